@@ -29,12 +29,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
 )
 
-// TestValues gives every attribute of the schema what a variable may bring: nothing, what is not known yet, fractions,
-// numbers beyond all bounds, empty and huge texts and collections, collections with nothing in them. Each is taken, or
-// refused with the attribute's name, before anything is applied; and no answer blames the provider.
+// TestValues sets every attribute to the values that a variable may supply: null, unknown, fractions, out-of-range
+// numbers, empty and huge strings and collections, and collections with null elements. Before any apply, each value
+// must be either accepted or rejected with the attribute's name, and no diagnostic may report a provider bug.
 //
-// Attributes are found in the schema, so a new one is tried without a word here. What a required one has while others
-// are tried is in samples.
+// The attributes come from the schema, so new ones are covered automatically. The sample method supplies values for the
+// required attributes.
 func TestValues(t *testing.T) {
 	v := newValues(t)
 	noKeys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) }))
@@ -78,7 +78,7 @@ func TestValues(t *testing.T) {
 	t.Logf("%d values", v.count)
 }
 
-// all tries every attribute of a schema beside those of a configuration.
+// all tests every attribute of a schema, starting from the given base configuration.
 func (v *values) all(name string, given map[string]any) {
 	s, ok := v.schemas[name]
 	if !ok {
@@ -87,7 +87,7 @@ func (v *values) all(name string, given map[string]any) {
 	v.tried[name] = true
 	kind, _ := s.ValueType().(tftypes.Object)
 	base := v.object(s.Block.Attributes, kind, given)
-	if said := v.try(name, kind, base, true); refusals(said) != "" && !strings.HasPrefix(name, "data.") { // whose clusters are not there
+	if said := v.try(name, kind, base, true); refusals(said) != "" && !strings.HasPrefix(name, "data.") { // a data source fails because its cluster does not exist
 		v.t.Errorf("%s: the configuration that others are made of is refused: %s", name, show(said))
 	}
 	for _, a := range s.Block.Attributes {
@@ -97,14 +97,14 @@ func (v *values) all(name string, given map[string]any) {
 	}
 }
 
-// values tries configurations.
+// values validates and plans configurations against an in-process provider.
 type values struct {
 	t       *testing.T
 	server  tfprotov6.ProviderServer
 	schemas map[string]*tfprotov6.Schema
 	dir     string
-	tried   map[string]bool // schemas
-	done    map[string]bool // attributes
+	tried   map[string]bool // schemas that were tested
+	done    map[string]bool // attributes that were tested
 	count   int
 }
 
@@ -132,7 +132,7 @@ func newValues(t *testing.T) *values {
 	for name, s := range all.DataSourceSchemas {
 		v.schemas["data."+name] = s
 	}
-	// What is on Compute Engine is not asked for: how that is reached is not known yet.
+	// Leave the "gce" attribute unknown, so that the provider sends no requests to Compute Engine.
 	kind := all.Provider.ValueType().(tftypes.Object)
 	config := v.object(all.Provider.Block.Attributes, kind, nil)
 	config = with(config, "gce", tftypes.NewValue(kind.AttributeTypes["gce"], tftypes.UnknownValue))
@@ -143,7 +143,7 @@ func newValues(t *testing.T) *values {
 	return v
 }
 
-// samples are what required attributes have while others are tried, by name.
+// sample returns the value that a required attribute has while other attributes are tested.
 func (v *values) sample(name string) any {
 	if name == "health_port" {
 		return 8502
@@ -151,7 +151,7 @@ func (v *values) sample(name string) any {
 	return cmp.Or(map[string]string{"directory": filepath.Join(v.dir, "orders"), "address": "10.0.0.9", "user": "ops", "path": "/etc/motd", "project": "acme-prod", "uuid": "47dece21-6f5b-4d4b-9d7c-1b1d6f1c9d55"}[name], "sample")
 }
 
-// object is one with what is given, samples for what else is required, and nothing else.
+// object builds an object from the given values. Other required attributes get samples, and the rest are null.
 func (v *values) object(attributes []*tfprotov6.SchemaAttribute, kind tftypes.Object, given map[string]any) tftypes.Value {
 	all := map[string]tftypes.Value{}
 	for _, a := range attributes {
@@ -183,25 +183,25 @@ func (v *values) object(attributes []*tfprotov6.SchemaAttribute, kind tftypes.Ob
 	return tftypes.NewValue(kind, all)
 }
 
-// with is an object with another value of an attribute.
+// with returns a copy of object with one attribute replaced.
 func with(object tftypes.Value, name string, value tftypes.Value) tftypes.Value {
 	all := maps.Clone(parts(object))
 	all[name] = value
 	return tftypes.NewValue(object.Type(), all)
 }
 
-// of is an attribute of an object, or an element of a map.
+// of returns an attribute of an object, or an element of a map.
 func of(object tftypes.Value, name string) tftypes.Value { return parts(object)[name] }
 
 func parts(object tftypes.Value) (all map[string]tftypes.Value) {
 	if err := object.As(&all); err != nil {
-		panic(err) // it is no object
+		panic(err) // not an object or map
 	}
 	return all
 }
 
-// attribute tries all values of one, and of those that are nested in it. now is what it has, and in puts another value in
-// its place.
+// attribute tests all values of an attribute and of its nested attributes. now is its current value, and in returns the
+// whole configuration with that value replaced.
 func (v *values) attribute(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, now tftypes.Value, in func(tftypes.Value) tftypes.Value) {
 	is := a.ValueType()
 	if where := name + " " + place(at); !v.done[where] {
@@ -240,7 +240,7 @@ func (v *values) attribute(name string, kind tftypes.Type, a *tfprotov6.SchemaAt
 	}
 }
 
-// values tries those of one attribute; false where it is for clusters of another kind.
+// values tests all values of one attribute. It returns false if the attribute belongs to another platform.
 func (v *values) values(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, is tftypes.Type, in func(tftypes.Value) tftypes.Value) bool {
 	all := brought(is)
 	without := v.check(name, kind, a, at, in, all[0], "")
@@ -252,18 +252,18 @@ func (v *values) values(name string, kind tftypes.Type, a *tfprotov6.SchemaAttri
 	return true
 }
 
-// value is what a variable brings.
+// value is a test value that a variable may supply.
 type value struct {
 	what    string
 	is      tftypes.Value
-	plain   bool   // another value of its type is planned in its place
-	refused bool   // whatever the attribute is
-	says    string // what a refusal has to say of the value
+	plain   bool   // only validated; another value of its type covers planning
+	refused bool   // every attribute must reject it
+	says    string // text that the error must contain
 }
 
-const huge = 1 << 13 // more than the provider takes in a collection
+const huge = 1 << 13 // exceeds the provider's limit for collections
 
-// brought are the values for an attribute of a type.
+// brought returns the test values for an attribute type.
 func brought(kind tftypes.Type) []value {
 	all := []value{{what: "nothing", is: tftypes.NewValue(kind, nil)}, {what: "what is not known", is: tftypes.NewValue(kind, tftypes.UnknownValue)}}
 	add := func(what string, refused bool, says string, is any) {
@@ -321,8 +321,8 @@ func brought(kind tftypes.Type) []value {
 	return all
 }
 
-// check tries one value, and returns what it is refused for. What is said of the configuration without
-// the attribute, too, is not about the value.
+// check tests one value and returns the error text. without is the error text with the attribute set to null; errors
+// that also appear there are not attributed to the value.
 func (v *values) check(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, in func(tftypes.Value) tftypes.Value, b value, without string) string {
 	where := fmt.Sprintf("%s: %s = %s", name, place(at), b.what)
 	defer func() {
@@ -345,7 +345,7 @@ func (v *values) check(name string, kind tftypes.Type, a *tfprotov6.SchemaAttrib
 	case b.refused && said == "":
 		v.t.Errorf("%s is taken", where)
 	case strings.TrimSpace(own) == "", without == "" && b.is.IsNull():
-	case !strings.Contains(own, a.Name) && (b.says == "" || !strings.Contains(own, strconv.Quote(b.says))): // a step's name is what it is called by
+	case !strings.Contains(own, a.Name) && (b.says == "" || !strings.Contains(own, strconv.Quote(b.says))): // a step is identified by its name
 		v.t.Errorf("%s: the attribute is not named: %s", where, short)
 	case b.refused && !a.Sensitive && !strings.Contains(own, b.says):
 		v.t.Errorf("%s: %s is not named: %s", where, b.says, short)
@@ -353,7 +353,7 @@ func (v *values) check(name string, kind tftypes.Type, a *tfprotov6.SchemaAttrib
 	return said
 }
 
-// refusals are the texts of errors.
+// refusals returns the text of the error diagnostics.
 func refusals(said []*tfprotov6.Diagnostic) string {
 	var b strings.Builder
 	for _, d := range said {
@@ -364,7 +364,7 @@ func refusals(said []*tfprotov6.Diagnostic) string {
 	return b.String()
 }
 
-// try validates a configuration, and plans it, as Terraform does.
+// try validates a configuration as Terraform does, and plans it if plan is set.
 func (v *values) try(name string, kind tftypes.Type, config tftypes.Value, plan bool) []*tfprotov6.Diagnostic {
 	ctx := v.t.Context()
 	as := dynamic(v.t, kind, config)

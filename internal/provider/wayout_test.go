@@ -19,10 +19,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
-// TestAccWayOut damages clusters, and has a plan for each that goes through. A row is a damage, a column is a command. A
-// cell is empty where the command goes through, and else has the words of the refusal, among them the command that does.
-// What is refused changes nothing: the commands follow one another on one cluster, and those that a message names
-// come after it.
+// TestAccWayOut damages clusters in various ways, and checks that some command can recover from each. Each row is a
+// kind of damage, and each column is a command. A cell is empty if the command succeeds. Otherwise it holds text from
+// the error, which names a command that works. A refused command changes nothing, so the commands run in sequence on
+// one cluster, and a command that an error recommends runs after that error.
 func TestAccWayOut(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -37,11 +37,12 @@ func TestAccWayOut(t *testing.T) {
 	)
 	var rows sync.WaitGroup
 	defer rows.Wait()
-	atOnce := make(chan struct{}, 5) // most of the time a cluster is waited for
+	atOnce := make(chan struct{}, 5) // the rows spend most of their time waiting
 	for _, d := range []struct {
 		name   string
 		damage func(*damaged)
-		// What each command says. lower is an apply that lowers the protection, and destroy comes after it.
+		// The expected error of each command. lower is an apply that disables deletion protection, and destroy runs
+		// after it.
 		plan, imports, apply, lower, destroy string
 	}{
 		{name: "a destroy was interrupted", damage: (*damaged).halfDestroyed, imports: noPlace},
@@ -51,7 +52,7 @@ func TestAccWayOut(t *testing.T) {
 		{name: "a data disk is gone", damage: (*damaged).diskGone, imports: noAgent, apply: restore, lower: restore},
 		{name: "cluster.json is gone", damage: func(d *damaged) {
 			d.remove("cluster.json")
-			d.must(0, "plan", "-detailed-exitcode") // its copy has all of it
+			d.must(0, "plan", "-detailed-exitcode") // the copy is complete
 		}},
 		{name: "cluster.json and its copy are gone", damage: func(d *damaged) { d.remove("cluster.json", "bin/cluster.json") }, plan: destroy, imports: destroy, apply: destroy},
 		{name: "the directory was deleted under it", damage: (*damaged).directoryGone, imports: noPlace, apply: restore, lower: restore},
@@ -83,7 +84,7 @@ func TestAccWayOut(t *testing.T) {
 				check("plan", d.plan, "plan")
 				check("import", d.imports, "import", "holdfast_cluster.c", "local:"+s.dir)
 				check("apply", d.apply, "apply", "-auto-approve")
-				if d.apply == "" { // it was mended
+				if d.apply == "" { // the apply repaired the damage
 					d.damage(c)
 				}
 				c.configured(open)
@@ -101,7 +102,7 @@ func TestAccWayOut(t *testing.T) {
 	}
 }
 
-// damaged is a cluster of one node, with a key, that things happen to.
+// damaged is a one-node cluster with a key, with methods that damage it.
 type damaged struct {
 	*workdir
 	keyless bool
@@ -123,7 +124,7 @@ resource "holdfast_kv" "k" {
 `)
 }
 
-// dead ends all processes and unmounts the disks, as a start of the machine does.
+// dead kills all processes and unmounts the disks, as a reboot does.
 func (d *damaged) dead() {
 	d.t.Helper()
 	st := d.status("a")
@@ -156,7 +157,8 @@ func (d *damaged) directoryGone() {
 	}
 }
 
-// cleared destroys the cluster behind Terraform's back, until the platform says words.
+// cleared destroys the cluster outside Terraform. If words is not empty, it stops when the platform's progress contains
+// words.
 func (d *damaged) cleared(words string) {
 	d.t.Helper()
 	_, id, _, err := d.Adopt(d.t.Context())
@@ -177,14 +179,14 @@ func (d *damaged) cleared(words string) {
 
 func (d *damaged) halfDestroyed() { d.cleared("stopping the engine") }
 
-// interrupted is Ctrl-C while the cluster is made.
+// interrupted simulates Ctrl-C during the cluster's creation.
 func (d *damaged) interrupted() {
 	d.t.Helper()
 	d.cleared("")
 	if err := os.Remove(filepath.Join(d.dir, "terraform.tfstate")); err != nil {
 		d.t.Fatal(err)
 	}
-	d.keyless = true // it would be another thing to apply
+	d.keyless = true // the key would be a second resource to apply
 	d.configured(guarded)
 	out := d.endAt("formatting disk", syscall.SIGINT, false, "apply", "-auto-approve")
 	d.says(out, "it was interrupted", "the next apply replaces it")
@@ -201,7 +203,7 @@ func (d *damaged) replaced() {
 	d.configured(guarded)
 }
 
-// another destroys the cluster behind Terraform's back, and has another state make one there.
+// another destroys the cluster outside Terraform, and creates a new one at its location from another state.
 func (d *damaged) another() {
 	d.t.Helper()
 	d.cleared("")
@@ -210,7 +212,7 @@ func (d *damaged) another() {
 	other.must(0, "apply", "-auto-approve")
 }
 
-// forget takes all out of the state; the next plan may then take over what is there.
+// forget removes all resources from the state, and checks that the next plan adopts the existing cluster.
 func (d *damaged) forget() {
 	d.t.Helper()
 	cmd, out := d.command("state", "rm", "holdfast_cluster.c", "holdfast_kv.k")

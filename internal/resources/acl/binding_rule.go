@@ -21,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 )
 
-// BindingRule is holdfast_acl_binding_rule.
+// BindingRule is the resource holdfast_acl_binding_rule.
 type BindingRule struct{ base }
 
 var (

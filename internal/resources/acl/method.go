@@ -22,7 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// AuthMethod is holdfast_acl_auth_method.
+// AuthMethod is the resource holdfast_acl_auth_method.
 type AuthMethod struct {
 	object[authMethod, storedMethod, *authMethod]
 }
@@ -40,7 +40,7 @@ func NewAuthMethod() resource.Resource {
 	}}
 }
 
-// storedMethod distinguishes a creation from an update, which for other objects the ID does.
+// storedMethod adds a flag that distinguishes a creation from an update. Other objects use their ID for that.
 type storedMethod struct {
 	api.ACLAuthMethod
 	exists bool
@@ -78,7 +78,7 @@ func (m *authMethod) wanted() storedMethod {
 	}}
 }
 
-// show keeps the configured spelling of values that the cluster has in another form.
+// show copies the cluster's object into m. It keeps the configured spelling of equivalent values.
 func (m *authMethod) show(is storedMethod) {
 	m.ID, m.Name, m.Description = types.StringValue(is.Name), types.StringValue(is.Name), types.StringValue(is.Description)
 	m.DisplayName, m.TokenLocality = types.StringValue(is.DisplayName), types.StringValue(cmp.Or(is.TokenLocality, "local"))

@@ -24,7 +24,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 )
 
-// Named are the attributes of policies and roles alike. The cluster knows them by an ID, and people by a name, which can change.
+// Named holds the attributes that policies, roles and auth methods share. Policies and roles have a fixed ID and a name
+// that can change.
 type Named struct {
 	Where
 	ID          types.String `tfsdk:"id"`
@@ -36,7 +37,7 @@ func (n *Named) named() *Named { return n }
 
 var nameRE = regexp.MustCompile(`^[A-Za-z0-9_-]{1,128}$`)
 
-// namedAttributes are those of Named beside a resource's own.
+// namedAttributes adds the attributes of Named to a resource's own.
 func namedAttributes(what string, own map[string]schema.Attribute) map[string]schema.Attribute {
 	own["id"] = schema.StringAttribute{Computed: true, MarkdownDescription: "ID of the " + what + ".", PlanModifiers: []planmodifier.String{stringplanmodifier.UseStateForUnknown()}}
 	own["name"] = schema.StringAttribute{
@@ -47,7 +48,8 @@ func namedAttributes(what string, own map[string]schema.Attribute) map[string]sc
 	return attributes(own)
 }
 
-// A model is what Terraform has of a policy or role, of which the cluster has a T.
+// A model is Terraform's representation of an ACL object whose API type is T. wanted converts the model to a T, and
+// show copies a T into the model.
 type model[M, T any] interface {
 	*M
 	named() *Named
@@ -55,10 +57,10 @@ type model[M, T any] interface {
 	show(T)
 }
 
-// object is the life of a policy or role.
+// object implements the lifecycle of a policy, role or auth method.
 type object[M, T any, P model[M, T]] struct {
 	base
-	what        string // it is, for people
+	what        string // the kind of object, for messages
 	byID        func(*api.Client, context.Context, string) (T, error)
 	byName      func(*api.Client, context.Context, string) (T, error)
 	set         func(*api.Client, context.Context, T) (T, error)
@@ -104,7 +106,7 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
 
-// has tells whether the cluster's object is what m wants, by whatever ID.
+// has reports whether the cluster's object equals what m specifies, ignoring the ID.
 func (r *object[M, T, P]) has(m M, there T) bool {
 	want := P(&m).wanted()
 	id := P(&m).named().ID
@@ -122,7 +124,7 @@ func (r *object[M, T, P]) Read(ctx context.Context, req resource.ReadRequest, re
 	n := P(&m).named()
 	gone, read := r.read(ctx, &n.Where, r.what+" "+n.Name.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		is, err := r.byID(c, ctx, n.ID.ValueString())
-		if errors.Is(err, api.ErrNoACL) { // it may have been deleted and created again: the plan shows how that one differs
+		if errors.Is(err, api.ErrNoACL) { // it may have been recreated under a new ID; the plan then shows the differences
 			is, err = r.byName(c, ctx, n.Name.ValueString())
 		}
 		if err == nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
-// Policy is holdfast_acl_policy.
+// Policy is the resource holdfast_acl_policy.
 type Policy struct {
 	object[policy, api.ACLPolicy, *policy]
 }
@@ -68,7 +68,7 @@ func (r *Policy) Schema(_ context.Context, _ resource.SchemaRequest, resp *resou
 	}
 }
 
-// rules refuses what an engine would.
+// rules validates a policy's rules as an engine would.
 type rules struct{}
 
 func (rules) Description(context.Context) string         { return "rules of an ACL policy" }

@@ -32,7 +32,7 @@ import (
 // requestTimeout bounds one operation; the engine itself retries within it.
 const requestTimeout = 30 * time.Second
 
-// Where names the cluster.
+// Where holds the attributes that identify the cluster.
 type Where struct {
 	Location  types.String `tfsdk:"location"`
 	ClusterID types.String `tfsdk:"cluster_id"`
@@ -43,7 +43,7 @@ func (w *Where) target() env.Target {
 	return env.Target{Location: w.Location, ClusterID: w.ClusterID, Endpoints: w.Endpoints}
 }
 
-// attributes are those of Where beside a resource's own.
+// attributes adds the attributes of Where to a resource's own.
 func attributes(own map[string]schema.Attribute) map[string]schema.Attribute {
 	own["location"] = schema.StringAttribute{
 		Optional: true, MarkdownDescription: "Location of the cluster: `holdfast_cluster.NAME.location`. Conflicts with `endpoints`.",
@@ -65,7 +65,7 @@ func attributes(own map[string]schema.Attribute) map[string]schema.Attribute {
 	return own
 }
 
-// base is what all of them have: the way to a cluster.
+// base gives all ACL resources access to their cluster.
 type base struct{ env *env.Env }
 
 // Configure implements resource.ResourceWithConfigure.
@@ -86,7 +86,7 @@ func (b *base) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 	}
 }
 
-// client reaches the cluster, and fills in its ID where that is not known.
+// client returns a client for the cluster, and fills in the cluster's ID if it is unknown.
 func (b *base) client(ctx context.Context, w *Where) (*api.Client, error) {
 	if w.Location.IsNull() {
 		if w.ClusterID.IsUnknown() {
@@ -116,7 +116,8 @@ func (b *base) do(ctx context.Context, w *Where, fn func(context.Context, *api.C
 	return b.env.Explain(w.target(), fn(ctx, c))
 }
 
-// read is do for a refresh. gone: what was asked for is not there any more, and is to be made again; nor was it read where ds has a warning.
+// read calls do for a refresh. gone means that the object no longer exists and must be created again. If neither gone
+// nor read is true, the request failed and ds has a diagnostic.
 func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client) error) (gone, read bool) {
 	if w.ClusterID.IsNull() {
 		w.ClusterID = types.StringUnknown()
@@ -137,12 +138,12 @@ func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnos
 	return false, true
 }
 
-// remove is do for a destroy. What is gone is gone.
+// remove calls do for a destroy. It succeeds if the cluster no longer exists.
 func (b *base) remove(ctx context.Context, w *Where, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client) error) {
 	err := b.do(ctx, w, fn)
 	switch {
 	case err == nil, w.target().Gone(err):
-	case !env.Refused(err) && b.unprotected(ctx, w): // who destroys the cluster deletes first what is in it
+	case !env.Refused(err) && b.unprotected(ctx, w): // a destroy deletes the cluster's objects first, and must not fail on them
 		ds.Append(diags.Warning(problem.Error{What: "It was not deleted", Why: fmt.Sprintf("%s: %v", what, err),
 			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the permissions remain in effect when it runs again."}))
 	default:
@@ -162,7 +163,8 @@ func (b *base) unprotected(ctx context.Context, w *Where) bool {
 	return err == nil && b.env.Unprotected(ctx, l)
 }
 
-// found finds what an import names, and notes where. fn looks there for the name.
+// found resolves an import ID, calls fn to look up the object's name in that cluster, and records the cluster in the
+// state.
 func (b *base) found(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse, what string, fn func(ctx context.Context, c *api.Client, name string) error) {
 	failed := "The " + what + " cannot be imported"
 	in, err := env.ParseInside(req.ID, what)
@@ -194,7 +196,7 @@ func (b *base) found(ctx context.Context, req resource.ImportStateRequest, resp 
 	}
 }
 
-// refused is what a person reads of an operation that failed.
+// refused converts the error of a failed operation to a problem for the user.
 func refused(what string, err error) problem.Error {
 	field, next := advice(err)
 	p := problem.From(what, err, next)
@@ -202,7 +204,7 @@ func refused(what string, err error) problem.Error {
 	return p
 }
 
-// advice is the attribute that an answer of the cluster is about, where there is one, and what to do.
+// advice returns the attribute that an API error refers to, if any, and the remedy.
 func advice(err error) (field, next string) {
 	const first = "Specify one that exists in the cluster. To create one from the same configuration first, refer to it as holdfast_acl_%s.NAME.id."
 	e, ok := errors.AsType[*api.Error](err)

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// What a cluster refuses is shown at the attribute that it is about, with what to do.
+// An API error is reported at the attribute that caused it, with a remedy.
 func TestRefused(t *testing.T) {
 	for _, c := range []struct {
 		status            int

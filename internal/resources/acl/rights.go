@@ -19,14 +19,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Rights are what tokens and roles alike can be given.
+// Rights holds the permissions that both tokens and roles can have.
 type Rights struct {
 	Policies          types.Set `tfsdk:"policies"`
 	ServiceIdentities types.Set `tfsdk:"service_identities"`
 	NodeIdentities    types.Set `tfsdk:"node_identities"`
 }
 
-// rightsAttributes are those of Rights beside a resource's own.
+// rightsAttributes adds the attributes of Rights to a resource's own.
 func rightsAttributes(what string, own map[string]schema.Attribute) map[string]schema.Attribute {
 	own["policies"] = names("Policies, by ID or name. With `holdfast_acl_policy.NAME.id`, the policy is created before the " + what + ". `global-management` grants all permissions.")
 	own["service_identities"] = names("Names of services that the " + what + " may register. Each also allows service discovery.")
@@ -41,7 +41,7 @@ func names(text string) schema.Attribute {
 	}
 }
 
-// given are the rights as the cluster takes them.
+// given converts the permissions to their API types.
 func (m *Rights) given() (policies []api.ACLLink, services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) {
 	for _, s := range texts(m.ServiceIdentities) {
 		services = append(services, api.ACLServiceIdentity{ServiceName: s})
@@ -52,7 +52,7 @@ func (m *Rights) given() (policies []api.ACLLink, services []api.ACLServiceIdent
 	return links(m.Policies), services, nodes
 }
 
-// has fills in the rights that the cluster has.
+// has sets the permissions from the cluster's values.
 func (m *Rights) has(policies []api.ACLLink, services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) {
 	var serviceNames, nodeNames []string
 	for _, s := range services {
@@ -64,7 +64,7 @@ func (m *Rights) has(policies []api.ACLLink, services []api.ACLServiceIdentity, 
 	m.Policies, m.ServiceIdentities, m.NodeIdentities = shown(m.Policies, policies), setOf(serviceNames), setOf(nodeNames)
 }
 
-// texts are the elements of a set, in order.
+// texts returns the sorted elements of a set.
 func texts(set types.Set) (all []string) {
 	for _, v := range set.Elements() {
 		if s, ok := v.(types.String); ok {
@@ -83,7 +83,7 @@ func setOf(all []string) types.Set {
 	return types.SetValueMust(types.StringType, values)
 }
 
-// links name policies or roles, each by its ID or name.
+// links converts a set of policy or role references, each an ID or a name, to API links.
 func links(set types.Set) (all []api.ACLLink) {
 	for _, s := range texts(set) {
 		if uuid.Validate(s) == nil {
@@ -95,11 +95,11 @@ func links(set types.Set) (all []api.ACLLink) {
 	return all
 }
 
-// builtIn is how the IDs of policies begin that every cluster has.
+// builtIn is the ID prefix of the built-in policies.
 const builtIn = "00000000-0000-0000-0000-"
 
-// shown are links as the set names them, and by name what it has not. After an import there is no set, and most
-// configurations have the IDs of resources.
+// shown converts links to a set, and spells each as the previous set did: by ID or by name. New links appear by name.
+// After an import there is no previous set, so all but the built-in policies appear by ID, as in most configurations.
 func shown(was types.Set, links []api.ACLLink) types.Set {
 	known := texts(was)
 	var all []string

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Role is holdfast_acl_role.
+// Role is the resource holdfast_acl_role.
 type Role struct {
 	object[role, api.ACLRole, *role]
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Token is holdfast_acl_token.
+// Token is the resource holdfast_acl_token.
 type Token struct{ base }
 
 var (
@@ -33,7 +33,7 @@ type token struct {
 	Where
 	Rights
 	AccessorID      types.String `tfsdk:"accessor_id"`
-	SecretID        types.String `tfsdk:"secret_id_wo"` // null but in the configuration
+	SecretID        types.String `tfsdk:"secret_id_wo"` // write-only: null except in the configuration
 	SecretIDVersion types.Int64  `tfsdk:"secret_id_wo_version"`
 	Description     types.String `tfsdk:"description"`
 	Roles           types.Set    `tfsdk:"roles"`
@@ -59,7 +59,7 @@ func (m *token) update(ctx context.Context, c *api.Client, was *api.ACLToken) er
 	return err
 }
 
-// show fills in what the cluster has.
+// show copies the cluster's token into m.
 func (m *token) show(t *api.ACLToken) {
 	m.Description, m.Roles = types.StringValue(t.Description), shown(m.Roles, t.Roles)
 	m.has(t.Policies, t.ServiceIdentities, t.NodeIdentities)
@@ -100,7 +100,7 @@ func (r *Token) Create(ctx context.Context, req resource.CreateRequest, resp *re
 		}
 		_, gerr := c.ACLToken(ctx, want.AccessorID)
 		if exists = gerr == nil; exists && !named && errors.Is(err, api.ErrOutcomeUnknown) {
-			return nil // the answer was lost, and no more: nobody else knows this accessor
+			return nil // only the response was lost, because no other client knows this accessor
 		}
 		if exists || errors.Is(err, api.ErrInvalidSecret) {
 			if adopted, aerr := r.adopt(ctx, c, &m, want, named, &resp.Diagnostics); adopted || aerr != nil {

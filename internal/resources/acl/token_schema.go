@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
-// Bounds of how long a token is good, as the engine has them.
+// The engine's limits for a token's lifetime.
 const (
 	minTTL = time.Minute
 	maxTTL = 24 * time.Hour
@@ -47,7 +47,7 @@ func (r *Token) Schema(_ context.Context, _ resource.SchemaRequest, resp *resour
 				Optional: true, MarkdownDescription: "Version number of the secret, required with `secret_id_wo`. A change replaces the token, using the secret configured at " +
 					"that time.",
 				PlanModifiers: []planmodifier.Int64{int64planmodifier.RequiresReplaceIf(func(_ context.Context, req planmodifier.Int64Request, resp *int64planmodifier.RequiresReplaceIfFuncResponse) {
-					resp.RequiresReplace = !req.StateValue.IsNull() // after an import it is the number of the secret that the token has
+					resp.RequiresReplace = !req.StateValue.IsNull() // after an import, the version describes the existing secret
 				}, another, another)},
 			},
 			"description": schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(""), MarkdownDescription: "Human-readable description."},
@@ -63,14 +63,14 @@ func (r *Token) Schema(_ context.Context, _ resource.SchemaRequest, resp *resour
 	}
 }
 
-// sameTime tells whether two durations are the same: 1h is 60m.
+// sameTime reports whether two durations are equal, such as 1h and 60m.
 func sameTime(a, b types.String) bool {
-	x, _ := time.ParseDuration(a.ValueString()) // one that is not there is 0
+	x, _ := time.ParseDuration(a.ValueString()) // null counts as 0
 	y, _ := time.ParseDuration(b.ValueString())
 	return x == y
 }
 
-// ttl takes durations that an engine takes.
+// ttl validates a token lifetime against the engine's limits.
 type ttl struct{}
 
 func (ttl) Description(context.Context) string         { return "a duration from 1m to 24h" }
@@ -86,7 +86,7 @@ func (ttl) ValidateString(_ context.Context, req validator.StringRequest, resp *
 	}
 }
 
-// aUUID takes UUIDs. A secret is not repeated.
+// aUUID validates a UUID. If secret is set, the error omits the value.
 type aUUID struct{ secret bool }
 
 func (aUUID) Description(context.Context) string         { return "a UUID" }

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
-// TestWithBegun: after an apply that failed, the state has the nodes that were there, as they were, and those that
-// the apply began to add. One that was to be removed is still in it.
+// TestWithBegun checks that the state after a failed apply has the previous nodes unchanged, including one that was to
+// be removed, plus the nodes that the apply started to add.
 func TestWithBegun(t *testing.T) {
 	nodes := func(of string, names ...string) types.Map {
 		all := map[string]attr.Value{}

@@ -26,7 +26,7 @@ func caCertificateAttribute() schema.Attribute {
 			"Null without TLS, and until the agents of an earlier release are upgraded."}
 }
 
-// observeCA updates ca_certificate. The last value stays if the nodes cannot be asked.
+// observeCA updates ca_certificate. It keeps the last value if the nodes cannot be queried.
 func (m *model) observeCA(ctx context.Context, p platform.Platform, d spec.Cluster, nodes observe.Nodes) {
 	if m.CACertificate.IsUnknown() {
 		m.CACertificate = types.StringNull()
@@ -35,7 +35,7 @@ func (m *model) observeCA(ctx context.Context, p platform.Platform, d spec.Clust
 		m.CACertificate = types.StringValue(d.ExternalCAs)
 		return
 	}
-	known, _ := pki.ParseCerts([]byte(m.CACertificate.ValueString())) // null has none
+	known, _ := pki.ParseCerts([]byte(m.CACertificate.ValueString())) // a null value yields no certificates
 	var fingerprints []string
 	for _, c := range known {
 		fingerprints = append(fingerprints, pki.Fingerprint(c))

@@ -15,13 +15,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// isClient tells whether an object of nodes says that it is no server.
+// isClient reports whether an element of "nodes" sets server = false.
 func isClient(node types.Object) bool {
 	server, ok := attribute[types.Bool](node, "server")
 	return ok && !server.ValueBool()
 }
 
-// clientProblems are what a configuration says of clients that holds for servers alone.
+// clientProblems returns an error for each server-only attribute that a client node sets.
 func (m *model) clientProblems() []problem.Error {
 	var all []problem.Error
 	for _, name := range slices.Sorted(maps.Keys(m.Nodes.Elements())) {
@@ -38,7 +38,7 @@ func (m *model) clientProblems() []problem.Error {
 	return all
 }
 
-// clientsVote plans voter = false of a client, where its default says true.
+// clientsVote plans voter = false for a client node, overriding the attribute's default of true.
 type clientsVote struct{}
 
 func (clientsVote) Description(context.Context) string               { return "A client never votes." }

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestCloudOf goes from a configuration to machines and back: an import gives the configuration again, as short as
-// it was.
+// TestCloudOf converts a configuration to machines and back. An import must reproduce the configuration without adding
+// defaults.
 func TestCloudOf(t *testing.T) {
 	for name, tc := range map[string]struct{ o, back config.GCE }{
 		"the least": {o: config.GCE{Network: new("default"), MachineType: new("n2-standard-4"), Image: config.Image, User: config.User}},
@@ -41,7 +41,7 @@ func TestCloudOf(t *testing.T) {
 			}
 			tc.back.Project = "acme-prod"
 			m := tc.o.Machines(map[string]config.Node{"a": {Zone: new("us-east4-a")}, "b": {Zone: new("us-west2-b")}}, []config.Store{{}}, config.Disk{})
-			for node, n := range m.Nodes { // as the project has it: of each machine
+			for node, n := range m.Nodes { // the project reports a type for each machine
 				n.MachineType = m.MachineType
 				m.Nodes[node] = n
 			}
@@ -52,7 +52,7 @@ func TestCloudOf(t *testing.T) {
 	}
 }
 
-// A disk that says no more than its size is of the default type, and is imported as such.
+// A disk that specifies only its size has the default type, and is imported without a type.
 func TestDiskOf(t *testing.T) {
 	for _, o := range []config.Disk{
 		{SizeGB: 100},
@@ -64,7 +64,7 @@ func TestDiskOf(t *testing.T) {
 	}
 }
 
-// What the platform would do comes first, and takes the place of what it was a moment ago; what the agent would do stays.
+// New platform steps replace the previous ones and come first. The agent's operations are kept.
 func TestPendingOfANode(t *testing.T) {
 	n := effectiveNode{Pending: []string{"gce: stop machine x", "disks: grow the ext4 of /dev/sdb from 10G to 12G"}}
 	want := []string{"gce: start machine orders-b", "disks: grow the ext4 of /dev/sdb from 10G to 12G"}
@@ -76,7 +76,7 @@ func TestPendingOfANode(t *testing.T) {
 	}
 }
 
-// planning is a platform that makes its machines.
+// planning is a fake platform that reports pending steps.
 type planning struct {
 	clustertest.Platform
 	pending platform.Pending
@@ -87,13 +87,14 @@ func (p *planning) Pending(context.Context, platform.Cluster) (platform.Pending,
 	return p.pending, p.err
 }
 
-// TestLookAtTheCloud: what Google cannot be asked is told; what cannot be done is told by the plan of the configuration, and
-// not by the refresh of the last one. Seen to fail with every error of Pending left out.
+// TestLookAtTheCloud checks that a refresh warns if Compute Engine does not respond. An impossible change is reported
+// by the plan of the new configuration, not by the refresh of the old one. The test fails if all errors from Pending
+// are ignored.
 func TestLookAtTheCloud(t *testing.T) {
 	for name, tc := range map[string]struct {
 		pending platform.Pending
 		err     error
-		want    []string // pending
+		want    []string // expected pending steps
 		told    string
 	}{
 		"the firewall": {pending: platform.Pending{"": {{Text: "create firewall rule holdfast-orders-nodes"}}}, want: []string{"gce: create firewall rule holdfast-orders-nodes"}},

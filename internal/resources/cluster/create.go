@@ -73,7 +73,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	own := plan.NextHold(was, w.Adopted, w.Want.Protected)
 	w.Hold = new(own)
 	switch {
-	case was.Unopened(): // it is replaced only after the cluster has opened, because any change voids its evidence
+	case was.Unopened(): // keep the record until the cluster opens, because any change voids the evidence that it never did
 		w.Hold = new(*was)
 	case was != nil && was.Word == "" && run.Unopened(limited, w.Platform, w.ID, was): // no disk has a record yet
 		w.Hold.Revision = 0
@@ -83,7 +83,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		return
 	}
 
-	// From here on something may exist that only the state remembers.
+	// From here on, resources may exist that only the state records, so save it first.
 	m.ID, m.Location = types.StringValue(w.ID), types.StringValue(w.Want.Location.String())
 	resp.Diagnostics.Append(view{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
 	m.Endpoints, m.CACertificate = types.MapValueMust(types.StringType, nil), types.StringNull()
@@ -104,7 +104,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
 	defer cancelAfter()
 	if _, unlike := errors.AsType[run.NotTheSame](err); unlike {
-		resp.State.RemoveResource(ctx) // with it in the state, the next apply would make the cluster what this one asks for
+		resp.State.RemoveResource(ctx) // otherwise the next apply would change the existing cluster to match this configuration
 		fail(problem.From("The cluster cannot be created here", err, ""))
 		return
 	}
@@ -133,9 +133,8 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		v.pending = append(v.pending, failedCreation)
 	}
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
-	// What the plan did not leave open is the plan's, also where the apply did not get there:
-	// Terraform takes another value for a bug. The next refresh
-	// tells what is.
+	// Values that were known in the plan must be returned unchanged, even if the apply did not reach them. Terraform
+	// reports any other value as a provider bug. The next refresh shows the actual values.
 	m.Settings = plannedSettings(ctx, req.Plan, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	if failure != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/file"
 )
 
-// TestDefaults: what the schema has for an attribute that is left out is what files have for it.
+// TestDefaults checks that the schema and cluster files have the same defaults.
 func TestDefaults(t *testing.T) {
 	attributes := clusterSchema(t.Context()).Attributes
 	var c config.Cluster
@@ -28,7 +28,7 @@ func TestDefaults(t *testing.T) {
 	var backup config.Backup
 	var ds diag.Diagnostics
 	ofBackup := backupAttribute().(schema.SingleNestedAttribute)
-	ofBackup.Attributes["destination"] = schema.StringAttribute{Default: stringdefault.StaticString("")} // has to be given
+	ofBackup.Attributes["destination"] = schema.StringAttribute{Default: stringdefault.StaticString("")} // required, so it has no default
 	of := func(in map[string]schema.Attribute, name string) attr.Value {
 		return objectOfDefaults(map[string]schema.Attribute{name: in[name]}).Attributes()[name]
 	}
@@ -91,7 +91,7 @@ func boolDefault(t *testing.T, a schema.Attribute) bool {
 	return is
 }
 
-// TestFileKnowsAll: whatever can be set of a cluster in Terraform, a file knows.
+// TestFileKnowsAll checks that cluster files accept every attribute that Terraform does.
 func TestFileKnowsAll(t *testing.T) {
 	for name, a := range clusterSchema(t.Context()).Attributes {
 		if !a.IsOptional() && !a.IsRequired() {

@@ -49,7 +49,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	}
 }
 
-// mayDelete reports whether this state holds the cluster and it is unprotected. Otherwise it adds an error.
+// mayDelete reports whether this state owns the cluster and the cluster is unprotected. Otherwise it adds an error.
 func mayDelete(ctx context.Context, p platform.Platform, m *model, where spec.Location, mine held, resp *resource.DeleteResponse) bool {
 	hold, err := p.Hold(ctx, m.ID.ValueString())
 	var loss *platform.Loss

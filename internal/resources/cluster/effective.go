@@ -22,7 +22,7 @@ const (
 	engineUnknown    = "unknown"
 )
 
-// effectiveNode is what a node is, in the words of the configuration.
+// effectiveNode is the observed state of a node, expressed with the configuration's attribute names.
 type effectiveNode struct {
 	Agent           string              `tfsdk:"agent"`
 	AgentVersion    types.String        `tfsdk:"agent_version"`
@@ -34,10 +34,10 @@ type effectiveNode struct {
 	SpecDifferences []string            `tfsdk:"spec_differences"`
 	RestartRequired []string            `tfsdk:"restart_required"`
 	Pending         []string            `tfsdk:"pending"`
-	Overridden      []agentapi.Override `tfsdk:"overridden"` // nil if there are none
+	Overridden      []agentapi.Override `tfsdk:"overridden"` // nil if nothing is overridden
 }
 
-// known is what a plan depends on.
+// known returns the facts about the node that a plan depends on.
 func (n effectiveNode) known() plan.Known {
 	k := plan.Known{Running: plan.EngineIsThere(n.Engine), Backend: n.RaftLogStore.Backend}
 	for _, s := range n.Stores {
@@ -49,7 +49,7 @@ func (n effectiveNode) known() plan.Known {
 	return k
 }
 
-// made are the nodes of d that were made.
+// made reports for each node whether it has been created.
 func made(d spec.Cluster, nodes map[string]effectiveNode) map[string]bool {
 	all := map[string]bool{}
 	for name, n := range nodes {
@@ -58,7 +58,8 @@ func made(d spec.Cluster, nodes map[string]effectiveNode) map[string]bool {
 	return all
 }
 
-// made tells whether the node was ever seen with its stores, or a client at all.
+// made reports whether the node has been created: a server was observed with its stores, or a client's agent has
+// responded.
 func (n effectiveNode) made(client bool) bool {
 	return len(n.Stores) > 0 || client && !n.AgentVersion.IsNull()
 }
@@ -80,15 +81,15 @@ type effectiveLog struct {
 	WAL               agentapi.WAL          `tfsdk:"wal"`
 }
 
-// effectiveMode is where the node's logs fail over to. Whether a side is armed,
-// well or in use changes by itself during a stall: the data sources have that.
+// effectiveMode is where the node's logs fail over to. It omits whether a side disk is armed, healthy or in use,
+// because that changes during a stall. The data sources report those values.
 type effectiveMode struct {
 	Mode  string   `tfsdk:"mode"`
 	Sides []string `tfsdk:"sides"`
 }
 
-// effectiveStore is a directory on a disk: a store's, or the side's. A plan that does
-// something to disks leaves open what they will be.
+// effectiveStore is the directory of a store or of the side disk. Its device and size are unknown in a plan that
+// changes disks.
 type effectiveStore struct {
 	Path      string       `tfsdk:"path"`
 	Device    types.String `tfsdk:"device"`
@@ -103,15 +104,14 @@ func (s effectiveStore) directory() platform.Directory {
 	return platform.Directory{Path: s.Path, Device: s.Device.ValueString()}
 }
 
-// open is the directory with its disk left open.
+// open returns s with an unknown device and size.
 func (s effectiveStore) open() effectiveStore {
 	return effectiveStore{Path: s.Path, Device: types.StringUnknown(), SizeBytes: types.Int64Unknown()}
 }
 
-// observed is what an agent's answer says in the words of the configuration. want
-// is the spec that the configuration means, nil where that is not known. A node
-// that does not answer keeps what was last seen of it, and one that does not tell what
-// is pending keeps that.
+// observed converts an agent's status to an effectiveNode. want is the spec that the configuration implies, or nil if
+// that is unknown. An unreachable node keeps its values from last, and a node that does not report its pending
+// operations keeps the previous ones.
 func observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last effectiveNode) effectiveNode {
 	last.Pending = nonNil(last.Pending)
 	if !n.Reachable() {
@@ -160,8 +160,8 @@ func logOf(s agentapi.RaftLogStore) effectiveLog {
 	return effectiveLog{ConfiguredBackend: s.Backend, DisableLogCache: s.DisableLogCache, Verification: s.Verification, BoltDB: s.BoltDB, WAL: s.WAL}
 }
 
-// differences lists what differs between a node's spec and the one that the
-// configuration means, but for what effective shows attribute by attribute.
+// differences lists the differences between a node's spec and the desired one, except those that "effective" shows as
+// separate attributes.
 func differences(have, want *agentapi.Spec) []string {
 	switch {
 	case want == nil:
@@ -181,16 +181,16 @@ func differences(have, want *agentapi.Spec) []string {
 	return append(plan.Changes(all), unmounted...)
 }
 
-// planned is what a node will be after an apply that succeeds. What no
-// configuration says stays as it is seen; what a new agent will find is unknown.
-// want is the spec that the configuration means, nil where that is not known.
+// planned returns the expected state of a node after a successful apply. Values that the configuration does not control
+// stay as observed, and values that a new agent will discover are unknown. want is the spec that the configuration
+// implies, or nil if that is unknown.
 func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec) effectiveNode {
 	p := now
 	p.Agent, p.Engine = agentRunning, agentapi.EngineRunning
 	if now.Agent != agentRunning || slices.ContainsFunc(now.Pending, plan.IsUpgrade) {
 		p.AgentVersion = types.StringUnknown()
 	}
-	if d.Nodes[name].Client { // it has none of what follows
+	if d.Nodes[name].Client { // a client has no log or disks
 		p.SpecDifferences, p.RestartRequired, p.Pending = []string{}, []string{}, []string{}
 		return p
 	}
@@ -229,9 +229,9 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 	return p
 }
 
-// seen is effective after an apply: what was observed, but for what the plan
-// promised and nothing acts on. A device may get another number when a machine is
-// mended; the next refresh shows it.
+// seen returns the state to record after an apply. It is the observed state, except that informational values keep what
+// the plan promised, as Terraform requires. For example, a device may be renumbered when a machine is repaired, which
+// the next refresh then shows.
 func seen(now, planned effectiveNode) effectiveNode {
 	observed := slices.Clone(now.Stores)
 	if now.SideDisk != nil {
@@ -258,7 +258,7 @@ func seen(now, planned effectiveNode) effectiveNode {
 	if planned.SideDisk != nil {
 		now.SideDisk = new(promised(*planned.SideDisk))
 	}
-	if now.Overridden != nil || planned.Overridden != nil { // the next refresh shows what remains of them
+	if now.Overridden != nil || planned.Overridden != nil { // the next refresh shows the remaining overrides
 		now.Overridden, now.RaftLogStore, now.WALFailover = planned.Overridden, planned.RaftLogStore, planned.WALFailover
 	}
 	if !planned.AgentVersion.IsUnknown() {

@@ -18,17 +18,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// TestObserved: what an agent says is what the plan of an unchanged node says, and
-// each thing that differs is in one place of effective, with both values.
+// TestObserved checks that the observed state of an unchanged node equals its planned state, and that each difference
+// appears in exactly one place in "effective", with both values.
 func TestObserved(t *testing.T) {
 	d := clustertest.ThreeNodes()
-	clustertest.SetNode(&d, "b", func(n *spec.Node) { n.LogStore.Verification.Interval = "5m" }) // its own
+	clustertest.SetNode(&d, "b", func(n *spec.Node) { n.LogStore.Verification.Interval = "5m" }) // a per-node override
 	for name, tc := range map[string]struct {
-		mode   string // disabled unless it says otherwise
+		mode   string // failover mode; disabled by default
 		change func(*agentapi.Status)
-		// pending is what the agents say that they would do.
+		// pending holds the operations that the agents report.
 		pending observe.Pending
-		differ  func(*effectiveNode) // from what is planned
+		differ  func(*effectiveNode) // turns the planned state into the expected observation
 	}{
 		"as it should be": {},
 		"an engine that was stopped": {
@@ -113,7 +113,7 @@ func TestObserved(t *testing.T) {
 			if diff := cmp.Diff(expected, got); diff != "" {
 				t.Error(diff)
 			}
-			// An apply that did not reach it says so, and only then.
+			// An apply reports a shortfall exactly when the node differs from the plan.
 			short := view{effective: map[string]effectiveNode{"a": asWanted(d)["a"], "b": got, "c": asWanted(d)["c"]}, specs: clustertest.Specs(d)}.short(d)
 			if (len(short) > 0) != (tc.differ != nil) {
 				t.Errorf("not reached: %v", short)
@@ -122,8 +122,8 @@ func TestObserved(t *testing.T) {
 	}
 }
 
-// TestSilentNode: a node that does not answer keeps what was last seen of it, and is
-// planned to answer again.
+// TestSilentNode checks that an unresponsive node keeps its last observed values, and that the plan expects it to
+// respond again.
 func TestSilentNode(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	silent := observe.Node{Name: "a", Err: errors.New("nobody there")}
@@ -146,8 +146,8 @@ func TestSilentNode(t *testing.T) {
 	}
 }
 
-// TestPendingDisks: a plan that does something to disks leaves open what they will be,
-// and nothing else; an apply fills it in. One that does something else does not.
+// TestPendingDisks checks that pending disk operations make the planned devices and sizes unknown, and that the apply
+// fills them in. Other pending operations leave them known.
 func TestPendingDisks(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	now := asWanted(d)["a"]
@@ -168,7 +168,7 @@ func TestPendingDisks(t *testing.T) {
 	if got := seen(after, p); got.Stores[0] != after.Stores[0] || *got.SideDisk != *after.SideDisk {
 		t.Errorf("after the apply: %+v", got)
 	}
-	// A node that does not tell keeps the last.
+	// A node that does not report its pending operations keeps the previous ones.
 	if got := observed(observe.Node{Name: "a", Status: clustertest.Answer(t, d, "a")}, observe.Pending{}, clustertest.Specs(d)["a"], now); len(got.Pending) != 2 {
 		t.Errorf("of a node that does not tell: %v", got.Pending)
 	}
@@ -178,7 +178,7 @@ func onDisk(path, device string, size int64) effectiveStore {
 	return storeOf(agentapi.StoreStatus{Path: path, Device: device, SizeBytes: size})
 }
 
-// TestSeen: an apply returns what was planned of what nothing acts on.
+// TestSeen checks that an apply returns the planned values of informational attributes.
 func TestSeen(t *testing.T) {
 	planned := effectiveNode{AgentVersion: types.StringValue("1"), Stores: []effectiveStore{onDisk("/s", "/dev/loop1", 1)}}
 	now := effectiveNode{AgentVersion: types.StringValue("2"), Engine: "running", Stores: []effectiveStore{onDisk("/s", "/dev/loop7", 2)}}

@@ -11,30 +11,33 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A cluster has one place, and any number of states may name it. So its place has on record who
-// holds it (platform.Hold), and whether it is protected. A creation that finds a cluster takes it over, and
-// the plan says so; only what an interrupted apply left is gone on with silently. With that the
-// state which had it before has lost it, and does not destroy it any more: another workspace's, or
-// that of the old cluster where create_before_destroy has the new one made first, in the same place.
+// A cluster has one location, but any number of states may refer to it. The location therefore records which state owns
+// the cluster (platform.Hold), and whether the cluster is protected. A creation that finds an existing cluster adopts
+// it, and the plan announces that; only an interrupted creation is resumed without notice. After an adoption, the
+// previous owner can no longer destroy the cluster. That owner may be another workspace, or the old resource when
+// create_before_destroy creates its replacement at the same location.
 
-// heldKey is of the private state.
+// heldKey is the key of held in the private state.
 const heldKey = "hold"
 
-// held is what a state knows of its hold on the cluster.
+// held is what a state records about its ownership of the cluster.
 type held struct {
-	Word string `json:"word"` // platform.Hold's
-	// Protected is deletion_protection, for the plan of a replacement: that gets nothing else of the old cluster.
+	Word string `json:"word"` // the owner ID in platform.Hold
+	// Protected copies deletion_protection for the plan of a replacement, which receives only the old resource's
+	// private state.
 	Protected bool `json:"protected,omitempty"`
-	// Lost: this state was to destroy the cluster, and another one has taken it over. The next refresh forgets it.
+	// Lost means that a destroy found that another state had adopted the cluster. The next refresh removes the resource
+	// from this state.
 	Lost bool `json:"lost,omitempty"`
 	// Restore means that the restore or the ACL setup of a new cluster is not known to be complete.
 	Restore bool `json:"restore,omitempty"`
-	// Dying and Unseen are of the last refresh: the cluster is half destroyed, or cannot be looked at.
+	// Dying means that the last refresh found the cluster partly destroyed. Unseen is the error if that refresh could
+	// not observe the cluster.
 	Dying  bool           `json:"dying,omitempty"`
 	Unseen *problem.Error `json:"unseen,omitempty"`
 	// Loss is set when the last refresh found that all data of the cluster is lost.
 	Loss *totalLoss `json:"loss,omitempty"`
-	// Lowers: the plan lowers the protection and does nothing else.
+	// Lowers means that the plan only disables deletion protection.
 	Lowers bool `json:"lowers,omitempty"`
 }
 
@@ -44,7 +47,8 @@ type private interface {
 	SetKey(ctx context.Context, key string, value []byte) diag.Diagnostics
 }
 
-// heldIn reads the private state; ok is false where it has nothing, as that of the first release.
+// heldIn reads the ownership record from the private state. ok is false if the record is missing, as in states written
+// by the first release.
 func heldIn(ctx context.Context, from private, ds *diag.Diagnostics) (h held, ok bool) {
 	return load[held](ctx, from, heldKey, ds)
 }

@@ -28,8 +28,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// ImportState implements resource.ResourceWithImportState: all of the state comes
-// from the platform, the agents' specs and the engines' settings.
+// ImportState implements resource.ResourceWithImportState. It builds the whole state from the platform, the agents'
+// specs and the engines' settings.
 func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
 	id := req.ID
 	if projectClusterRE.MatchString(id) {
@@ -101,7 +101,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		resp.Diagnostics.Append(diags.Error(problem.From("The cluster cannot be imported", err, "Nothing was changed.")))
 		return
 	}
-	protected := f.Cloud == nil || f.Cloud.DeletionProtection // machines on Compute Engine say it, too
+	protected := f.Cloud == nil || f.Cloud.DeletionProtection // Compute Engine machines also record the protection
 	if hold != nil {
 		protected = hold.Protected
 		held{Word: hold.Word}.keep(ctx, resp.Private, &resp.Diagnostics)
@@ -124,17 +124,17 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 // appear as an ACL setting that the configuration removes.
 const restrictBootstrap = "acl.restrict_bootstrap"
 
-// found is a cluster that nobody described: what configuration would mean it.
+// found is the configuration that describes an existing cluster, reconstructed for an import.
 type found struct {
 	id string
 	spec.Cluster
-	log   agentapi.RaftLogStore  // what most nodes have
-	nodes map[string]config.Node // with what differs from it
+	log   agentapi.RaftLogStore  // the most common log configuration
+	nodes map[string]config.Node // with only the per-node overrides
 	ssh   config.SSH
 	gce   config.GCE
 }
 
-// find describes the cluster of a platform. One agent with a spec has to answer.
+// find reconstructs the configuration of the cluster on a platform. At least one agent with a spec must respond.
 func find(ctx context.Context, p platform.Platform, where spec.Location) (*found, error) {
 	name, id, ok, err := p.Adopt(ctx)
 	switch {
@@ -169,7 +169,7 @@ func find(ctx context.Context, p platform.Platform, where spec.Location) (*found
 	return f, nil
 }
 
-// logs are the log stores of all nodes.
+// logs returns the log store configuration of each server.
 func (f *found) logs() map[string]agentapi.RaftLogStore {
 	all := map[string]agentapi.RaftLogStore{}
 	for name, n := range f.Nodes {
@@ -180,7 +180,7 @@ func (f *found) logs() map[string]agentapi.RaftLogStore {
 	return all
 }
 
-// objects are the nodes as a configuration has them, with what differs from what all have.
+// objects returns the "nodes" attribute, with only the values that differ from the cluster's.
 func (f *found) objects() map[string]config.Node {
 	all := map[string]config.Node{}
 	for name, node := range f.Nodes {
@@ -194,7 +194,7 @@ func (f *found) objects() map[string]config.Node {
 			if device == nil {
 				continue
 			}
-			for len(o.Stores) < i { // those before it say nothing
+			for len(o.Stores) < i { // pad for earlier stores without overrides
 				o.Stores = append(o.Stores, config.Device{})
 			}
 			o.Stores = append(o.Stores, *device)
@@ -204,8 +204,8 @@ func (f *found) objects() map[string]config.Node {
 	return all
 }
 
-// forgotten refuses a place that does not name the machine of every server: what a state does
-// not have, no plan can add to it.
+// forgotten returns an error if an SSH location omits the machine of a server. A later plan could not add a server that
+// is missing from the imported state.
 func (f *found) forgotten(where spec.Location) *problem.Error {
 	var names []string
 	for name := range f.nodes {
@@ -222,8 +222,7 @@ func (f *found) forgotten(where spec.Location) *problem.Error {
 		Next: "List the machines of all servers, including unreachable ones: " + spec.LocationForm + "."}
 }
 
-// at puts what was found in a place: what most machines have in common is ssh, the rest
-// is the nodes' own.
+// at sets the location. The most common user and port go into "ssh", and other values become per-node overrides.
 func (f *found) at(where spec.Location) {
 	f.Location = where
 	if where.Machines == nil {
@@ -238,7 +237,7 @@ func (f *found) at(where spec.Location) {
 	for name, m := range where.Machines {
 		n, ok := f.nodes[name]
 		if !ok {
-			continue // a machine that is no node: a plan says so
+			continue // not a node of the cluster; the plan reports it
 		}
 		n.Address, n.ClusterAddress = &m.Address, own(m.Cluster(), m.Address)
 		n.User, n.Port, n.HostKeys = own(m.User, user), own(int64(m.Port), int64(port)), m.HostKeys

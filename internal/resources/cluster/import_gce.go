@@ -12,14 +12,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// projectClusterRE is the id that a cluster on Compute Engine is imported by, too: PROJECT/CLUSTER.
+// projectClusterRE matches PROJECT/CLUSTER, the short import ID of a Compute Engine cluster.
 var projectClusterRE = regexp.MustCompile(`^[a-z0-9.:-]+/[a-z0-9-]+$`)
 
-// onCloud adds what the project says of a cluster's machines and disks.
+// onCloud adds the machines and disks that the Compute Engine project reports.
 func (f *found) onCloud(ctx context.Context, at *gce.Platform, where spec.Location) error {
 	made, err := at.Find(ctx)
 	if err != nil || made == nil {
-		return err // it was there a moment ago: a plan says what became of it
+		return err // if the cluster has just disappeared, the plan reports it
 	}
 	f.Cloud, f.gce = &made.Machines, cloudOf(where.Project, made.Machines)
 	for i, s := range made.Cluster.Stores {
@@ -30,7 +30,7 @@ func (f *found) onCloud(ctx context.Context, at *gce.Platform, where spec.Locati
 	f.SideDiskGB = made.Cluster.SideDisk.SizeBytes / spec.GiB
 	common := deref(f.gce.MachineType)
 	for name, n := range f.nodes {
-		n.Stores, n.SideDisk = nil, nil // by the names that the platform attached them with
+		n.Stores, n.SideDisk = nil, nil // the platform matches disks by their attachment names
 		m := made.Machines.Nodes[name]
 		n.Zone, n.MachineType, n.Image = own(m.Zone, ""), own(m.MachineType, common), own(m.Image, f.gce.Image)
 		n.DataDiskType = own(m.DataDisk, "")
@@ -42,7 +42,7 @@ func (f *found) onCloud(ctx context.Context, at *gce.Platform, where spec.Locati
 	return nil
 }
 
-// disk is the data disk of a store as the configuration has it.
+// disk returns the configuration of a store's data disk.
 func (f *found) disk(i int) config.Disk {
 	if f.Cloud == nil || i >= len(f.Cloud.Stores) {
 		return config.Disk{SizeGB: f.Stores[i].SizeGB}
@@ -50,7 +50,7 @@ func (f *found) disk(i int) config.Disk {
 	return config.DiskOf(f.Stores[i].SizeGB, f.Cloud.Stores[i])
 }
 
-// side is the side disk as the configuration has it.
+// side returns the configuration of the side disk.
 func (f *found) side() config.Disk {
 	if f.Cloud == nil {
 		return config.Disk{SizeGB: f.SideDiskGB}

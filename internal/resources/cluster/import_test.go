@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// TestForgotten: an import names the machines of all servers.
+// TestForgotten checks that an import must list the machines of all servers.
 func TestForgotten(t *testing.T) {
 	d := clustertest.OnMachines()
 	f := &found{Cluster: d, nodes: map[string]config.Node{"a": {}, "b": {}, "c": {}}}
@@ -28,7 +28,7 @@ func TestForgotten(t *testing.T) {
 	}
 }
 
-// TestObjects: what an import writes for each node is what it has of its own, and means the node.
+// TestObjects checks that an import writes only each node's overrides, and that they reproduce the node.
 func TestObjects(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	clustertest.SetNode(&d, "c", func(n *spec.Node) { n.LogStore.Backend, n.Voter = "boltdb", false })

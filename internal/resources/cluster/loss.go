@@ -24,10 +24,10 @@ import (
 )
 
 // A cluster that has lost all of its data stays in the state, so that no apply mistakes it for a new one. With
-// restore_from, an update creates it again under the same ID. The state is written only when that has finished: until then, the
-// platform reports the loss or the hold of the rebuild, and the next apply resumes.
+// restore_from, an update recreates it under the same ID. The state is written only when the rebuild has finished.
+// Until then, the platform reports either the loss or the rebuild's ownership record, and the next apply resumes.
 
-// totalLoss is what the last refresh found of a cluster without data.
+// totalLoss is what the last refresh found out about a cluster without data.
 type totalLoss struct {
 	Remains []string `json:"remains,omitempty"` // as in platform.Loss
 	Clients []string `json:"clients,omitempty"`
@@ -42,7 +42,8 @@ func (l *totalLoss) complete() bool {
 	return l != nil && !l.Resumes && l.Doubt == "" && len(l.Clients) == 0
 }
 
-// findLoss returns nil unless the cluster once had data and none is found now. found and exists are what Adopt returned.
+// findLoss returns nil unless the cluster once had data and no data is found now. found and exists are the results of
+// Adopt.
 func findLoss(ctx context.Context, p platform.Platform, m *model, d spec.Cluster, found string, exists bool, ds *diag.Diagnostics) *totalLoss {
 	id, last := m.ID.ValueString(), m.effectiveOf(ctx, ds)
 	hadData := slices.ContainsFunc(d.Names(), func(name string) bool { return len(last[name].Stores) > 0 })
@@ -83,7 +84,7 @@ func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spe
 	if err != nil {
 		return
 	}
-	if loss, _ := platform.LossOf(ctx, p, id); loss != nil { // after an error, the plan reports the refresh's
+	if loss, _ := platform.LossOf(ctx, p, id); loss != nil { // after an error, the plan reports the refresh's error
 		mine.Unseen, mine.Loss = nil, &totalLoss{Clients: loss.Clients}
 	} else if hold, _ := p.Hold(ctx, id); hold.Rebuilding(mine.Word) {
 		mine.Unseen, mine.Loss = nil, &totalLoss{Resumes: true}
@@ -148,7 +149,7 @@ func dataLost(d spec.Cluster, loss totalLoss) problem.Error {
 			"If the disks still exist, put them back instead. " + abandon}
 }
 
-// notices are the consequences of a rebuild.
+// notices returns the warnings about the consequences of a rebuild.
 func (l totalLoss) notices(want spec.Cluster) []problem.Error {
 	restored := problem.Error{Field: "restore_from", What: "This change recreates and restores the cluster",
 		Why:  "all data disks were lost. The cluster keeps its ID and gets the data of " + want.RestoreFrom + "; later writes are lost",

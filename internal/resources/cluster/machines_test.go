@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// configured is what a configuration of a cluster means.
+// configured converts a JSON configuration to a spec.Cluster.
 func configured(t *testing.T, config string) spec.Cluster {
 	t.Helper()
 	m := modelOf(t, config, nil)
@@ -37,8 +37,8 @@ const (
 	overSSH = `"ssh": {"user": "ops", "port": 2200}`
 )
 
-// TestConfigured: what a node says goes before what the cluster says, and certificates
-// are there wherever others than the machine itself reach a node.
+// TestConfigured checks that node attributes override the cluster's, and that TLS is enabled if any node has a
+// non-loopback address.
 func TestConfigured(t *testing.T) {
 	d := configured(t, `{`+attributes+`, `+overSSH+`, "tls": {"ca_rotation": "1"}, "nodes": {
 		"a": {"voter": true, "address": "10.0.0.1"},
@@ -64,7 +64,7 @@ func TestConfigured(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 
-	// Another way to write an address is no other place.
+	// A different spelling of an address is the same location.
 	a := configured(t, `{`+attributes+`, `+overSSH+`, "nodes": {"a": {"voter": true, "address": "FD00:0::1"}, "b": {"voter": true, "address": "B.example.com", "cluster_address": "::ffff:10.0.0.2"}}}`)
 	b := configured(t, `{`+attributes+`, `+overSSH+`, "nodes": {"a": {"voter": true, "address": "fd00::1"}, "b": {"voter": true, "address": "b.example.com", "cluster_address": "10.0.0.2"}}}`)
 	if diff := cmp.Diff(b.Location, a.Location); diff != "" || plan.Refusals(a, b, nil) != nil {
@@ -89,7 +89,7 @@ func TestConfigured(t *testing.T) {
 	}
 }
 
-// TestSteps: a step of a configuration is the agent's, and the other way round.
+// TestSteps converts provisioning steps from the configuration to the agent's type and back.
 func TestSteps(t *testing.T) {
 	d := configured(t, `{`+attributes+`, `+overSSH+`, "nodes": {"a": {"voter": true, "address": "10.0.0.1"}}, "provision": [
 		{"name": "f", "only": ["a"], "pause_before": "1s", "then": "all", "file": {"path": "/etc/f", "template": "{{.v}}{{.s}}", "vars": {"v": "1"}, "secret_vars": {"s": "x"}, "owner": "root", "group": "adm", "mode": "0640"}},

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// model is the resource as Terraform holds it.
+// model is the resource's Terraform data model.
 type model struct {
 	optionValues
 
@@ -40,16 +40,16 @@ type model struct {
 	Server       types.Object `tfsdk:"server"`
 	TLS          types.Object `tfsdk:"tls"`
 	Provision    types.List   `tfsdk:"provision"`
-	// ProvisionSecrets is in a configuration alone: plans and states never have it.
+	// ProvisionSecrets is write-only: it is null in plans and states.
 	ProvisionSecrets   types.Map      `tfsdk:"provision_secrets"`
-	GossipKey          types.String   `tfsdk:"gossip_key"`       // likewise
-	TLSCertificates    types.Map      `tfsdk:"tls_certificates"` // likewise
+	GossipKey          types.String   `tfsdk:"gossip_key"`       // write-only
+	TLSCertificates    types.Map      `tfsdk:"tls_certificates"` // write-only
 	SecretsVersion     types.String   `tfsdk:"provision_secrets_version"`
 	DeletionProtection types.Bool     `tfsdk:"deletion_protection"`
 	Binary             types.String   `tfsdk:"binary"`
 	Rollout            types.Object   `tfsdk:"rollout"`
 	RestoreFrom        types.String   `tfsdk:"restore_from"`
-	RestoreIdentity    types.String   `tfsdk:"restore_identity"` // only in a configuration
+	RestoreIdentity    types.String   `tfsdk:"restore_identity"` // write-only
 	RestoreKeepACLs    types.Bool     `tfsdk:"restore_keep_acls"`
 	Timeouts           timeouts.Value `tfsdk:"timeouts"`
 	Location           types.String   `tfsdk:"location"`
@@ -63,8 +63,7 @@ type model struct {
 	Effective          types.Map      `tfsdk:"effective"`
 }
 
-// decode reads a value that must be wholly known into a Go value; ok is false
-// where it is not, or not there.
+// decode converts an object, map or list to a Go value. ok is false if the value is null or not fully known.
 func decode[T any](ctx context.Context, v attr.Value, diags *diag.Diagnostics) (t T, ok bool) {
 	if v.IsNull() || !fullyKnown(ctx, v) {
 		return t, false
@@ -84,17 +83,16 @@ func decode[T any](ctx context.Context, v attr.Value, diags *diag.Diagnostics) (
 	return t, !ds.HasError()
 }
 
-// read is decode into what is there.
+// read is like decode, but stores the result in *into.
 func read[T any](ctx context.Context, v attr.Value, into *T, diags *diag.Diagnostics) (ok bool) {
 	*into, ok = decode[T](ctx, v, diags)
 	return ok
 }
 
-// refused is an error about a configuration.
+// refused returns the diagnostic for an invalid configuration.
 func refused(what string, err error) diag.Diagnostic { return diags.Error(problem.From(what, err, "")) }
 
-// desired is what the configuration means; ok is false while a part of it is
-// not known yet.
+// desired converts the configuration to a spec.Cluster. ok is false while any part of it is unknown.
 func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cluster, ok bool) {
 	c := config.Cluster{Name: m.Name.ValueString(), Binary: m.Binary.ValueString(),
 		DeletionProtection: m.DeletionProtection.IsUnknown() || m.DeletionProtection.ValueBool()}
@@ -139,7 +137,7 @@ func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cl
 	return d, true
 }
 
-// where reads which of the places the cluster is in.
+// where decodes the platform attribute (local, gce or ssh) into c.
 func (m *model) where(ctx context.Context, c *config.Cluster, diags *diag.Diagnostics) (ok bool) {
 	switch {
 	case !m.Local.IsNull():
@@ -153,9 +151,9 @@ func (m *model) where(ctx context.Context, c *config.Cluster, diags *diag.Diagno
 	return read(ctx, m.SSH, c.SSH, diags)
 }
 
-// place is where the cluster is; ok is false while that is not known.
+// place returns the cluster's location. ok is false while it is unknown.
 func (m *model) place(ctx context.Context, diags *diag.Diagnostics) (l spec.Location, ok bool) {
-	if !m.GCE.IsNull() { // the rest of it may be unknown
+	if !m.GCE.IsNull() { // the other attributes of gce may be unknown
 		project, ok := attribute[types.String](m.GCE, "project")
 		return spec.Location{Project: project.ValueString(), Cluster: m.Name.ValueString()}, ok && !m.Name.IsUnknown()
 	}
@@ -173,7 +171,7 @@ func (m *model) place(ctx context.Context, diags *diag.Diagnostics) (l spec.Loca
 	return l, err == nil
 }
 
-// own is a value that differs from the cluster's, nil where it does not.
+// own returns a pointer to value if it differs from base, and nil otherwise.
 func own[T comparable](value, base T) *T {
 	if value == base {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 )
 
-// cloudOf is the opposite of machines, for an import: what nodes have in common is the object's, and what is a default
-// is left out.
+// cloudOf reconstructs the "gce" attribute from existing machines for an import. It holds the values that the nodes
+// share, and omits defaults.
 func cloudOf(project string, m gce.Machines) config.GCE {
 	o := config.GCE{
 		Project: project, Network: own(strings.TrimPrefix(m.Network, "projects/"+project+"/global/networks/"), ""), Image: cmp.Or(m.Image, config.Image), BootDiskType: own(m.BootDisk, ""),
@@ -25,7 +25,7 @@ func cloudOf(project string, m gce.Machines) config.GCE {
 	o.BlockProjectKeys = m.BlockProjectKeys
 	o.ManageFirewall = own(!m.UnmanagedFirewall, true)
 	if len(o.Labels) == 0 {
-		o.Labels = nil // nobody said that there are none
+		o.Labels = nil // null, not an explicitly empty map
 	}
 	if len(o.Tags) == 0 {
 		o.Tags = nil

@@ -27,8 +27,8 @@ func anyLog() *rapid.Generator[agentapi.RaftLogStore] {
 	})
 }
 
-// TestOverlay: what a node is imported with, laid over the cluster's, is the node's
-// log store again; a node like the others has nothing of its own.
+// TestOverlay checks that a node's imported overrides, applied to the cluster's log store, reproduce the node's log
+// store. A node that matches the cluster has no overrides.
 func TestOverlay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		base, node := anyLog().Draw(t, "cluster"), anyLog().Draw(t, "node")
@@ -42,8 +42,8 @@ func TestOverlay(t *testing.T) {
 	})
 }
 
-// TestEffectiveHidesNothing: every attribute of a spec that a node differs in shows in
-// effective: in an attribute of its own or in spec_differences.
+// TestEffectiveHidesNothing checks that drift in any spec attribute appears in "effective", either as its own attribute
+// or in spec_differences.
 func TestEffectiveHidesNothing(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	want, _ := d.NodeSpec("an id", "a", clustertest.Machines(d))

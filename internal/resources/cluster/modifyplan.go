@@ -27,10 +27,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// ModifyPlan implements resource.ResourceWithModifyPlan: it refuses what cannot be
-// done, and shows what the configuration means for each node beside what the node is.
+// ModifyPlan implements resource.ResourceWithModifyPlan. It refuses unsupported changes, and plans the desired state of
+// each node so that Terraform shows how the observed state differs.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.State.Raw.IsNull() { // a new cluster: all that is computed is unknown
+	if req.State.Raw.IsNull() { // a new cluster: all computed attributes are unknown
 		r.planNew(ctx, req, resp)
 		return
 	}
@@ -43,7 +43,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	mine.Protected, mine.Lowers = was.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete(), false
 	defer func() { mine.keep(ctx, resp.Private, &resp.Diagnostics) }()
 	if req.Plan.Raw.IsNull() { // a destroy
-		if mine.Protected && !was.creationFailed() { // Delete removes that only if it has no data
+		if mine.Protected && !was.creationFailed() { // Delete removes a failed creation only if it has no data
 			resp.Diagnostics.Append(diags.Error(plan.Protected(was.Name.ValueString())))
 		}
 		return
@@ -116,7 +116,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	machines, err := r.machines(ctx, m.ID.ValueString(), want.Location)
-	if err != nil && want.Location.String() != old.Location.String() && !run.Unanswered(err) { // else the refresh before this plan said so
+	if err != nil && want.Location.String() != old.Location.String() && !run.Unanswered(err) { // for an unchanged location, the refresh reported the error
 		resp.Diagnostics.Append(diags.Error(problem.From("The machines cannot be used for the cluster", err, "Nothing was changed.")))
 		return
 	}
@@ -140,7 +140,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	case err != nil && run.Unanswered(err) && len(rec.Settled(plan.Reconfigured(old, want))) > 0:
 		resp.Diagnostics.Append(diags.Error(problem.From(run.NoCloud, err, "The steps for the new configuration are unknown. Nothing was changed.")))
 		return
-	case err != nil && run.Unanswered(err): // the refresh before this plan said so
+	case err != nil && run.Unanswered(err): // the refresh reported the error
 	case err != nil:
 		for _, err := range run.Causes(err) {
 			p := problem.From("This change cannot be applied", err, "Nothing was changed.")
@@ -213,7 +213,7 @@ func (r *Resource) withStalls(ctx context.Context, want spec.Cluster, known map[
 	}
 	p, err := r.env.Open(want.Location)
 	if err != nil {
-		return known // an apply says so
+		return known // the apply reports the error
 	}
 	for name, n := range observe.Agents(ctx, p, want.Names()) {
 		k := known[name]
@@ -223,15 +223,15 @@ func (r *Resource) withStalls(ctx context.Context, want spec.Cluster, known map[
 	return known
 }
 
-// repairs is what a plan says of damaged stores that the configuration gives up, and what it refuses of them. Only the nodes know
-// which stores they have now.
+// repairs returns the warnings and errors for the replace_store attributes. It queries the nodes, because only they
+// know their current store IDs.
 func (r *Resource) repairs(ctx context.Context, old, want spec.Cluster) (notices, refused []problem.Error) {
 	if !slices.ContainsFunc(want.Names(), func(name string) bool { return want.Nodes[name].ReplaceStore != "" }) {
 		return nil, nil
 	}
 	p, err := r.env.Open(want.Location)
 	if err != nil {
-		return nil, nil // an apply says so
+		return nil, nil // the apply reports the error
 	}
 	nodes := observe.Agents(ctx, p, want.Names())
 	if p := plan.MayRepair(want, plan.Repairs(want, nodes), plan.AfterFailback(plan.Nodes(want, nodes))); p != nil {
@@ -240,48 +240,49 @@ func (r *Resource) repairs(ctx context.Context, old, want spec.Cluster) (notices
 	return plan.RepairNotice(old, want, nodes), nil
 }
 
-// slowSides compares the disks, where the configuration has both take every write.
+// slowSides warns of slow side disks if the configuration sends every write to both disks.
 func (r *Resource) slowSides(ctx context.Context, want spec.Cluster) []problem.Error {
 	if !plan.BothAtOnce(want) {
 		return nil
 	}
 	p, err := r.env.Open(want.Location)
 	if err != nil {
-		return nil // an apply says so
+		return nil // the apply reports the error
 	}
 	return plan.SlowSides(want, observe.Agents(ctx, p, want.Names()))
 }
 
-// onMachines is what agents say that they would do for a configuration that means
-// something else for their machines than the last one. What is pending anyhow is in effective.
+// onMachines sends the agents a dry run of a configuration that changes their machines, and returns what they would do
+// as warnings. Operations that were already pending appear in "effective".
 func (r *Resource) onMachines(ctx context.Context, want spec.Cluster, specs map[string]*agentapi.Spec, config tfsdk.Config, cloud platform.Pending) []problem.Error {
 	if !want.Location.Remote() {
 		return nil
 	}
 	p, err := r.env.Open(want.Location)
 	if err != nil {
-		return nil // an apply says so
+		return nil // the apply reports the error
 	}
 	var given types.Map
-	var ds diag.Diagnostics // what is not known yet is not asked for
+	var ds diag.Diagnostics // discarded: unknown secrets are omitted from the dry run
 	ds.Append(config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
 	would, refused := observe.DryRuns(ctx, p, specs, secretsOf(ctx, given, &ds))
 	return plan.DryRun(would, refused, cloud.Lines())
 }
 
-// cloud is what the platform would do for a configuration to machines and disks that it makes.
+// cloud returns the steps that the platform would perform on the machines and disks that it manages.
 func (r *Resource) cloud(ctx context.Context, want spec.Cluster, id string, now map[string]effectiveNode) (platform.Pending, error) {
 	p, err := r.open(want)
 	if err != nil {
 		if want.Cloud == nil || errors.Is(err, env.ErrUnknown) {
-			err = nil // of others, an apply says so
+			err = nil // the apply reports the error
 		}
 		return nil, err
 	}
 	return platform.PendingOf(ctx, p, want.Platform(id, "", made(want, now)))
 }
 
-// placed are both configurations with the zones in which the project has nodes that name none, or will have them.
+// placed returns both configurations with zones filled in for the nodes that specify no zone: the current zone of an
+// existing node, or the planned zone of a new one.
 func (r *Resource) placed(ctx context.Context, old, want spec.Cluster, id string, now map[string]effectiveNode) (oldIn, wantIn spec.Cluster, err error) {
 	if len(old.Unplaced())+len(want.Unplaced()) == 0 {
 		return old, want, nil
@@ -294,7 +295,7 @@ func (r *Resource) placed(ctx context.Context, old, want spec.Cluster, id string
 	return old.In(zones), want.In(zones), err
 }
 
-// machinery is what of a configuration concerns machines below their engines.
+// machinery returns the parts of a configuration that affect the machines rather than the engines.
 func machinery(d spec.Cluster) []any {
 	disks := map[string][]platform.Device{}
 	for name, n := range d.Nodes {
@@ -303,9 +304,9 @@ func machinery(d spec.Cluster) []any {
 	return []any{d.Provision, d.TLS, d.Stores, d.SideDiskGB, disks, d.Cloud, d.Backup}
 }
 
-// machines are those that are there; where they cannot be seen, nil: what is planned of
-// them stays as it was. So it is with those of a cluster that is half destroyed, which the refresh
-// said: an error would keep Terraform, which plans before it destroys, from ending that.
+// machines returns the existing machines. It returns nil if they cannot be observed, in which case their planned values
+// stay unchanged. It also returns nil for a partly destroyed cluster, which the refresh has reported. An error would
+// prevent the destroy from finishing, because Terraform plans before it destroys.
 func (r *Resource) machines(ctx context.Context, id string, l spec.Location) (map[string]platform.Machine, error) {
 	p, err := r.env.Open(l)
 	if err != nil {

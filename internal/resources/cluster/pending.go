@@ -23,8 +23,7 @@ func platformLines(l spec.Location, steps []platform.Step) []string {
 	return all
 }
 
-// with is the node with what the platform would do to its machine, which comes before what its agent would. It
-// takes the place of what was pending of that kind before.
+// with returns n with its pending platform steps replaced by would. Platform steps come before the agent's operations.
 func (n effectiveNode) with(would []string) effectiveNode {
 	own := slices.DeleteFunc(slices.Clone(n.Pending), func(l string) bool {
 		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix)
@@ -33,8 +32,8 @@ func (n effectiveNode) with(would []string) effectiveNode {
 	return n
 }
 
-// upgraded is the node with the program that it would get, where it runs another one. Of one that does not answer,
-// what was last seen stays.
+// upgraded returns n with a pending upgrade if the node runs a binary whose SHA-256 sum is not program. An unreachable
+// node is returned unchanged.
 func (n effectiveNode) upgraded(now observe.Node, program string) effectiveNode {
 	if !now.Reachable() {
 		return n
@@ -47,11 +46,11 @@ func (n effectiveNode) upgraded(now observe.Node, program string) effectiveNode 
 	return n
 }
 
-// program is the SHA-256 sum of what the nodes of a cluster should run; empty where that is not known.
+// program returns the SHA-256 sum of the binary that the nodes should run, or "" if it is unknown.
 func (r *Resource) program(d spec.Cluster) string {
 	path, err := r.env.FindBinary(d.Binary)
 	if err != nil {
-		return "" // of a missing one the plan says so
+		return "" // the plan reports a missing binary
 	}
 	return build.Sum(path)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// kinds are those that the configuration gives; ok is false while that is not known.
+// kinds returns the platforms that the configuration sets. ok is false while any platform attribute is unknown.
 func (m *model) kinds() (given []config.Kind, ok bool) {
 	for _, o := range []struct {
 		kind config.Kind
@@ -35,8 +35,7 @@ func (m *model) kinds() (given []config.Kind, ok bool) {
 	return given, true
 }
 
-// placeProblems are what a configuration says of its machines that cannot be. What is
-// not known yet contradicts nothing.
+// placeProblems validates the platform and machine attributes. Unknown values cause no errors.
 func (m *model) placeProblems() []problem.Error {
 	given, ok := m.kinds()
 	if !ok {
@@ -55,7 +54,7 @@ func (m *model) placeProblems() []problem.Error {
 	return all
 }
 
-// foreign are the attributes that say something of clusters of another kind.
+// foreign returns an error for each attribute that is set but does not apply to platform k.
 func (m *model) foreign(k config.Kind) []problem.Error {
 	var all []problem.Error
 	said := func(at string, v attr.Value, of []config.Kind) {
@@ -71,7 +70,7 @@ func (m *model) foreign(k config.Kind) []problem.Error {
 		said(at, cluster[at], of)
 	}
 	for name, v := range m.Nodes.Elements() {
-		node, _ := v.(types.Object) // no object has no attributes
+		node, _ := v.(types.Object) // the zero Object has no attributes
 		for attribute, of := range config.Belongs.Node {
 			said("nodes."+name+"."+attribute, node.Attributes()[attribute], of)
 		}
@@ -92,8 +91,8 @@ func (m *model) foreign(k config.Kind) []problem.Error {
 	return all
 }
 
-// cloudProblems are what is wrong with the machines of a cluster on Compute Engine, as far as it is a matter of what is
-// missing. The platform says the rest, once all is known.
+// cloudProblems checks the name and the required attributes of a Compute Engine cluster. The platform validates the
+// rest once all values are known.
 func (m *model) cloudProblems() []problem.Error {
 	var all []problem.Error
 	missing := func(at, why, next string) {
@@ -125,7 +124,7 @@ func (m *model) cloudProblems() []problem.Error {
 	return all
 }
 
-// machineProblems are what is wrong with the machines of a cluster over SSH.
+// machineProblems validates the machines of an SSH cluster.
 func (m *model) machineProblems() []problem.Error {
 	machines := map[string]config.Reach{}
 	var disks []problem.Error
@@ -148,7 +147,7 @@ func (m *model) machineProblems() []problem.Error {
 	return append(config.MachineProblems(machines), disks...)
 }
 
-// said is a text that an object gives; nil where it gives none.
+// said returns a string attribute of an object: nil if it is null, and config.Unknown if it is unknown.
 func said(o types.Object, name string) *string {
 	v, ok := o.Attributes()[name].(types.String)
 	switch {
@@ -160,7 +159,7 @@ func said(o types.Object, name string) *string {
 	return new(v.ValueString())
 }
 
-// diskProblems are what is wrong with the disks of one machine.
+// diskProblems validates the disks of one machine.
 func (m *model) diskProblems(name string, node types.Object) []problem.Error {
 	if m.Stores.IsUnknown() || m.SideDisk.IsUnknown() {
 		return nil
@@ -202,7 +201,7 @@ func (m *model) diskProblems(name string, node types.Object) []problem.Error {
 	return config.OneDeviceTwice(name, disks)
 }
 
-// matchOf reads a match; ok is false where a part of it is not known.
+// matchOf decodes a "match" object. ok is false if any part of it is unknown.
 func matchOf(o types.Object) (match agentapi.DiskMatch, ok bool) {
 	for _, v := range o.Attributes() {
 		if v.IsUnknown() {

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// asWanted is what the nodes of d are after an apply.
+// asWanted returns the state of d's nodes after a successful apply.
 func asWanted(d spec.Cluster) map[string]effectiveNode {
 	all := map[string]effectiveNode{}
 	for _, name := range d.Names() {

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// planNew looks at what a new cluster needs before anybody says yes to it: the binary,
-// and the machines, where these are there already.
+// planNew checks the prerequisites of a new cluster before the user approves the plan: the binary, and any machines
+// that already exist.
 func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
@@ -32,7 +32,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if !known || resp.Diagnostics.HasError() {
 		return
 	}
-	steps := func(want spec.Cluster) { // left open until it is known where nodes go
+	steps := func(want spec.Cluster) { // the steps stay unknown until every node has a zone
 		if len(want.Unplaced()) == 0 {
 			resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("planned_operations"), plan.ForNew(want).Lines())...)
 		}
@@ -47,7 +47,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		return
 	}
 	old, replaces := heldIn(ctx, req.Private, &resp.Diagnostics)
-	if replaces { // its place is that of the old one, which is destroyed first
+	if replaces { // the old cluster occupies the location, and is destroyed first
 		if old.Protected {
 			resp.Diagnostics.Append(diags.Error(plan.Protected(want.Name)))
 		}
@@ -66,8 +66,8 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	}
 	found := run.Preflight(ctx, p, want, binary)
 	steps(found.Want)
-	// Terraform does not say whether it replaces a tainted resource, and also makes this plan before it destroys one.
-	// What the failed creation left may be the only obstacle, and Create checks again once it is gone.
+	// Terraform does not indicate whether it is replacing a tainted resource, and it runs this plan before it destroys
+	// one. The remains of the failed creation may be the only obstacle, and Create checks again once they are gone.
 	if found.Unopened {
 		warn(found.Refused, &resp.Diagnostics)
 	} else {

@@ -16,10 +16,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// provisionProblems are what is wrong with the steps of a configuration, as far as
-// they are known.
+// provisionProblems validates the provisioning steps, if they are known.
 func (m *model) provisionProblems(ctx context.Context) []problem.Error {
-	var ds diag.Diagnostics // an attribute's own validator says what does not fit
+	var ds diag.Diagnostics // discarded: each attribute's validator reports invalid values
 	objects, ok := decode[[]steps.OnNode](ctx, m.Provision, &ds)
 	if !ok {
 		return nil
@@ -39,7 +38,7 @@ func (m *model) provisionProblems(ctx context.Context) []problem.Error {
 	return steps.Problems(all, nodes, secrets)
 }
 
-// secretsOf are the secrets of a configuration, for the agents alone.
+// secretsOf decodes provision_secrets. The result must be sent only to the agents.
 func secretsOf(ctx context.Context, config types.Map, ds *diag.Diagnostics) agentapi.Secrets {
 	if config.IsNull() || config.IsUnknown() {
 		return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Read implements resource.Resource. A node that does not answer is a warning.
+// Read implements resource.Resource. An unresponsive node causes a warning.
 func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var m model
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
@@ -28,7 +28,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}
-	setIdentity(ctx, resp.Identity, d.Location, &resp.Diagnostics) // whatever is found: Terraform takes a read without it for a bug
+	setIdentity(ctx, resp.Identity, d.Location, &resp.Diagnostics) // always set: Terraform reports a missing identity as a provider bug
 	r.beginRefresh(ctx, &m, d, resp.Private, &resp.Diagnostics)
 	p, err := r.open(d)
 	var name, id string
@@ -59,7 +59,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 			return
 		}
 		store(ctx, resp.Private, unrepairableKey, []string{}, &resp.Diagnostics)
-		mine.Unseen = &unseen // the plan says so, and is not empty
+		mine.Unseen = &unseen // the plan reports it, and is not empty
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
 		return
 	case !ok && id == m.ID.ValueString():

@@ -25,22 +25,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// view is a cluster as it was observed, in the words of the configuration.
+// view is the observed state of a cluster, in the form of the resource's attributes.
 type view struct {
 	effective map[string]effectiveNode
-	specs     map[string]*agentapi.Spec // what the configuration means, where that is known
+	specs     map[string]*agentapi.Spec // the desired specs, if known
 	endpoints map[string]string
 	instances map[string]attr.Value
 	ready     []string
 	health    health.Verdict
-	settings  map[string]string // nil where no engine could be asked
-	pending   []string          // what is to be done for no certain node
+	settings  map[string]string // nil if no engine could be queried
+	pending   []string          // pending steps that concern no particular node
 	warnings  []problem.Error
 	seen      plan.Observation
 }
 
-// look observes the cluster. last is what was known of the nodes before, program the SHA-256 sum of what they should
-// run, empty where that is not known.
+// look observes the cluster. last is the previous state of the nodes. program is the SHA-256 sum of the binary that
+// they should run, or "" if it is unknown.
 func look(ctx context.Context, p platform.Platform, id, program string, d spec.Cluster, last map[string]effectiveNode) view {
 	v := view{effective: map[string]effectiveNode{}, pending: []string{}}
 	machines, err := p.Observe(ctx)
@@ -64,7 +64,7 @@ func look(ctx context.Context, p platform.Platform, id, program string, d spec.C
 		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).with(platformLines(d.Location, cloud[name])).upgraded(nodes[name], program)
 	}
 	v.pending = platformLines(d.Location, cloud[""])
-	if unasked != nil && run.Unanswered(unasked) && err == nil { // what cannot be done, the plan of the configuration says
+	if unasked != nil && run.Unanswered(unasked) && err == nil { // the plan reports other errors
 		v.warnings = append(v.warnings, problem.From(run.NoCloud, unasked, "The plan does not show what an apply would do on them."))
 	}
 	v.warnings = append(v.warnings, plan.HealthWarnings(v.health)...)
@@ -81,7 +81,7 @@ func look(ctx context.Context, p platform.Platform, id, program string, d spec.C
 	return v
 }
 
-// set writes what was observed into the model.
+// set writes the observations into the model.
 func (v view) set(ctx context.Context, m *model) diag.Diagnostics {
 	var ds, d diag.Diagnostics
 	m.Effective, d = effectiveValue(ctx, v.effective)
@@ -97,7 +97,7 @@ func (v view) set(ctx context.Context, m *model) diag.Diagnostics {
 	m.setInstances(v.instances)
 	v.settings = spec.Observed(v.settings, m.Settings.Elements())
 	switch {
-	case v.settings == nil, len(v.settings) == 0 && len(m.Settings.Elements()) == 0: // null and {} both say: none
+	case v.settings == nil, len(v.settings) == 0 && len(m.Settings.Elements()) == 0: // null and {} are equivalent, so keep the current value
 	default:
 		m.Settings, d = types.MapValueFrom(ctx, types.StringType, v.settings)
 		ds.Append(d...)
@@ -105,15 +105,15 @@ func (v view) set(ctx context.Context, m *model) diag.Diagnostics {
 	return ds
 }
 
-// effectiveType is the type of the attribute effective.
+// effectiveType is the type of the "effective" attribute.
 var effectiveType = computedAttributes()["effective"].GetType().(types.MapType) //nolint:forcetypeassert // it is a map a few lines from here
 
 func effectiveValue(ctx context.Context, nodes map[string]effectiveNode) (types.Map, diag.Diagnostics) {
 	return types.MapValueFrom(ctx, effectiveType.ElemType, nodes)
 }
 
-// effectiveOf reads the attribute effective, without the nodes that are unknown. A plan
-// of a node that does not answer leaves its agent_version open, and nothing else.
+// effectiveOf decodes the "effective" attribute, and omits nodes that are unknown. In the plan of an unresponsive node,
+// only agent_version is unknown.
 func (m *model) effectiveOf(ctx context.Context, ds *diag.Diagnostics) map[string]effectiveNode {
 	if m.Effective.IsNull() || m.Effective.IsUnknown() {
 		return nil
@@ -125,8 +125,8 @@ func (m *model) effectiveOf(ctx context.Context, ds *diag.Diagnostics) map[strin
 	return nodes
 }
 
-// short lists what an apply did not reach, comparing what was planned with what is, and with
-// it why the nodes say that they did not get there.
+// short lists where the observed state falls short of the plan after an apply, with the health findings that explain
+// why.
 func (v view) short(d spec.Cluster) []string {
 	lines := slices.Clone(v.pending)
 	for _, name := range d.Names() {

@@ -15,10 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// A plan that mends a node whose agent is gone leaves agent_version open. What it
-// says of the rest is binding all the same: after a reboot the disks come back as
-// other loop devices, and the apply must not show them before the next refresh.
-// Seen failing with effective read by decode, which wants every value known.
+// In a plan that repairs a node whose agent is down, agent_version is unknown but the other values are binding. After a
+// reboot the disks return as different loop devices, which the state must not show before the next refresh. The test
+// fails if "effective" is read with decode, which requires every value to be known.
 func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{"a": {Voter: true, LogStore: agentapi.RaftLogStore{Backend: "wal"}}}}
 	before := effectiveNode{
@@ -46,8 +45,8 @@ func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 	}
 }
 
-// What a node did not reach is told with the node's own words, also where its engine runs;
-// what is wrong with a node that reached all is no failure.
+// A node that falls short of the plan is reported with its health findings, even if its engine runs. Findings about a
+// node that matches the plan are not a failure.
 func TestShortSaysWhy(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	v := view{effective: asWanted(d), specs: clustertest.Specs(d), ready: d.Names(), health: health.Verdict{Findings: []health.Finding{
@@ -65,7 +64,7 @@ func TestShortSaysWhy(t *testing.T) {
 	}
 }
 
-// A plan that cannot look at machines does not promise the sides that another mode gives.
+// A plan that cannot observe the machines leaves the failover directories of a new mode unknown.
 func TestPlanWithoutMachines(t *testing.T) {
 	d := clustertest.OnMachines()
 	for name, tc := range map[string]struct {

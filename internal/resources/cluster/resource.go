@@ -23,18 +23,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// How long an operation may take where timeouts says nothing.
+// Default timeouts, which the "timeouts" attribute overrides.
 const (
 	createTimeout    = 10 * time.Minute
-	createSSHTimeout = 30 * time.Minute // programs go over the network, steps install packages
+	createSSHTimeout = 30 * time.Minute // includes uploading binaries and installing packages
 	updateTimeout    = 30 * time.Minute
 	deleteTimeout    = 10 * time.Minute
-	// lastLook is for observing how far an apply got after it failed or was
-	// interrupted: on the connections that are there, at disks too.
+	// lastLook limits the final observation after an apply, including one that failed or was interrupted. The
+	// observation reuses open connections, and also inspects the disks.
 	lastLook = 40 * time.Second
 )
 
-// Resource is holdfast_cluster.
+// Resource is the resource holdfast_cluster.
 type Resource struct{ env *env.Env }
 
 var (
@@ -51,7 +51,7 @@ func New() resource.Resource { return &Resource{} }
 // Metadata implements resource.Resource.
 func (r *Resource) Metadata(_ context.Context, req resource.MetadataRequest, resp *resource.MetadataResponse) {
 	resp.TypeName = req.ProviderTypeName + "_cluster"
-	resp.ResourceBehavior.MutableIdentity = true // machines get other addresses
+	resp.ResourceBehavior.MutableIdentity = true // machine addresses can change
 }
 
 // Configure implements resource.ResourceWithConfigure.
@@ -101,8 +101,8 @@ func warn(all []problem.Error, ds *diag.Diagnostics) {
 	}
 }
 
-// work prepares an apply; nil where that is an error. config is the configuration, which
-// alone has the secrets.
+// work prepares an apply, or returns nil after adding an error to ds. It needs config because plans do not contain the
+// secrets.
 func (r *Resource) work(ctx context.Context, m *model, config tfsdk.Config, ds *diag.Diagnostics) *run.Apply {
 	if ds.HasError() {
 		return nil
@@ -139,14 +139,14 @@ func (r *Resource) work(ctx context.Context, m *model, config tfsdk.Config, ds *
 	return w
 }
 
-// expect tells a platform which cluster the state has there.
+// expect passes the cluster ID from the state to platforms that check it.
 func expect(p platform.Platform, id string) {
 	if e, ok := p.(platform.Expecter); ok {
 		e.Expect(id)
 	}
 }
 
-// open is the platform that makes what a configuration means.
+// open returns the platform that can create the cluster d.
 func (r *Resource) open(d spec.Cluster) (platform.Platform, error) {
 	if d.Cloud != nil {
 		return r.env.OpenFor(d.Location, *d.Cloud)

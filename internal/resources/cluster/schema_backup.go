@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
-// backupAttribute is backup. Left out, nothing is backed up.
+// backupAttribute returns the schema of "backup". Backups are disabled if it is omitted.
 func backupAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
@@ -69,7 +69,8 @@ func restoreIdentityAttribute() schema.Attribute {
 			"It is in no plan or state, is sent to no node, and may be ephemeral. Requires Terraform 1.11 or OpenTofu 1.11."}
 }
 
-// withRestoreIdentity copies restore_identity, which no plan has, from the configuration. It returns false while that is unknown.
+// withRestoreIdentity copies the write-only restore_identity from the configuration. It returns false while the value
+// is unknown.
 func withRestoreIdentity(ctx context.Context, config tfsdk.Config, want *spec.Cluster, ds *diag.Diagnostics) (known bool) {
 	var id types.String
 	ds.Append(config.GetAttribute(ctx, path.Root("restore_identity"), &id)...)
@@ -93,7 +94,7 @@ func (identityValue) ValidateString(_ context.Context, req validator.StringReque
 	}
 }
 
-// backupValue is the engine's own check of one value. A destination that has a password in it is not repeated.
+// backupValue validates one value with the engine's own check. Errors do not reveal a password in the destination.
 type backupValue func(*options.Backup, string)
 
 func (backupValue) Description(context.Context) string { return "what an engine takes" }

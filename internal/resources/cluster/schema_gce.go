@@ -24,7 +24,7 @@ const osLogin = "Use OS Login, for organizations that require it. `user` is then
 	"os-login ssh-keys add`) and the role `roles/compute.osAdminLogin`. Disabled by default. If the project enables OS Login, " +
 	"a new cluster must set this attribute, and an existing one gets a warning until it does."
 
-// gceAttribute is gce: what all machines have in common.
+// gceAttribute returns the schema of "gce", the settings that all machines share.
 func gceAttribute() schema.Attribute {
 	optional := func(s string, v ...validator.String) schema.StringAttribute {
 		return schema.StringAttribute{Optional: true, MarkdownDescription: s, Validators: v}
@@ -84,7 +84,7 @@ func gceAttribute() schema.Attribute {
 	}
 }
 
-// cloudNodeAttributes are those of a node on Compute Engine.
+// cloudNodeAttributes returns the node attributes for Compute Engine.
 func cloudNodeAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"zone": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: zone of machine and disks. It cannot be changed. Default: one of `gce.zones`.",
@@ -100,7 +100,7 @@ func cloudNodeAttributes() map[string]schema.Attribute {
 	}
 }
 
-// cloudDiskAttributes are those of a disk that is made.
+// cloudDiskAttributes returns the disk attributes for Compute Engine.
 func cloudDiskAttributes() map[string]schema.Attribute {
 	positive := []validator.Int64{int64validator.AtLeast(1)}
 	return map[string]schema.Attribute{

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// bufferingAttribute is log.buffering. Left out, the nodes keep engine.log alone.
+// bufferingAttribute returns the schema of "log.buffering". If it is omitted, the nodes write only engine.log.
 func bufferingAttribute() schema.Attribute {
 	text := func(value, says string, v validate.Text) schema.StringAttribute {
 		return schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(value),
@@ -54,8 +54,7 @@ func size() validate.Text {
 	}}
 }
 
-// bufferSizes refuses a buffer that is smaller than what is written at once;
-// defaults count too.
+// bufferSizes rejects a max_buffer_size below flush_trigger_size, taking defaults into account.
 type bufferSizes struct{}
 
 func (bufferSizes) Description(context.Context) string {
@@ -77,7 +76,7 @@ func (bufferSizes) ValidateObject(_ context.Context, req validator.ObjectRequest
 		}
 		n, err := agentapi.ParseSize(fallback)
 		if err != nil {
-			return "", -1 // its own validator says so
+			return "", -1 // the attribute's own validator reports the error
 		}
 		return fallback, n
 	}

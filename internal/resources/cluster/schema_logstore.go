@@ -27,7 +27,7 @@ const (
 	intervalTxt = "Interval between checksums, as a Go duration such as `60s` or `5m`."
 )
 
-// logStoreAttribute is raft_logstore of the cluster: what is left out is the default.
+// logStoreAttribute returns the schema of the cluster's "raft_logstore". Omitted attributes have defaults.
 func logStoreAttribute() schema.Attribute {
 	return object("Storage of the raft log, with Consul's names. A change restarts the engines one at a time, followers first.", map[string]schema.Attribute{
 		"backend": schema.StringAttribute{
@@ -57,7 +57,7 @@ func logStoreAttribute() schema.Attribute {
 	})
 }
 
-// logStoreOverride is raft_logstore of one node: what is left out is the cluster's.
+// logStoreOverride returns the schema of a node's "raft_logstore". Omitted attributes are inherited from the cluster.
 func logStoreOverride() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional:            true,
@@ -85,7 +85,7 @@ func logStoreOverride() schema.Attribute {
 	}
 }
 
-// effectiveLogStore is raft_logstore as a node has it.
+// effectiveLogStore returns the schema of a node's observed "raft_logstore".
 func effectiveLogStore() schema.Attribute {
 	text := func(s string) schema.StringAttribute {
 		return schema.StringAttribute{Computed: true, MarkdownDescription: s}

@@ -18,8 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
-// object is an optional nested object whose attributes all have defaults: left
-// out, it is the object of those defaults.
+// object returns an optional nested attribute whose default is the object of its attributes' defaults.
 func object(text string, attributes map[string]schema.Attribute) schema.SingleNestedAttribute {
 	return schema.SingleNestedAttribute{
 		Optional: true, Computed: true,
@@ -29,7 +28,7 @@ func object(text string, attributes map[string]schema.Attribute) schema.SingleNe
 	}
 }
 
-// objectOfDefaults takes each attribute's own default; one without is null.
+// objectOfDefaults returns an object with each attribute's default, or null for an attribute without one.
 func objectOfDefaults(attributes map[string]schema.Attribute) types.Object {
 	ctx := context.Background()
 	kinds, values := map[string]attr.Type{}, map[string]attr.Value{}
@@ -65,13 +64,13 @@ func objectOfDefaults(attributes map[string]schema.Attribute) types.Object {
 		case schema.ListAttribute:
 			values[name] = types.ListNull(a.ElementType)
 		default:
-			panic(fmt.Sprintf("cluster: no default is known for %s, a %T", name, a)) // a test makes the schema
+			panic(fmt.Sprintf("cluster: no default is known for %s, a %T", name, a)) // any test that builds the schema catches this
 		}
 	}
 	return types.ObjectValueMust(kinds, values)
 }
 
-// oneStore is the list of stores where none is configured.
+// oneStore returns the default value of "stores".
 func oneStore() types.List {
 	one := objectOfDefaults(storeAttributes())
 	return types.ListValueMust(one.Type(context.Background()), []attr.Value{one})

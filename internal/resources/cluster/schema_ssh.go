@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
-// sshAttribute is ssh: what all machines have in common.
+// sshAttribute returns the schema of "ssh", the settings that all machines share.
 func sshAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
@@ -29,7 +29,7 @@ func sshAttribute() schema.Attribute {
 	}
 }
 
-// machineAttributes are those of a node over SSH.
+// machineAttributes returns the node attributes for SSH.
 func machineAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"address": schema.StringAttribute{
@@ -67,7 +67,7 @@ func machineAttributes() map[string]schema.Attribute {
 	}
 }
 
-// deviceAttributes say which device of a machine a disk is.
+// deviceAttributes returns the attributes that select a machine's block device for a disk.
 func deviceAttributes() map[string]schema.Attribute {
 	text := func(s string) schema.StringAttribute {
 		return schema.StringAttribute{Optional: true, MarkdownDescription: s, Validators: []validator.String{validate.NotEmpty()}}
@@ -98,7 +98,7 @@ func deviceAttributes() map[string]schema.Attribute {
 	}
 }
 
-// tlsAttribute is tls: how certificates are made.
+// tlsAttribute returns the schema of "tls", which controls how certificates are issued.
 func tlsAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
@@ -121,14 +121,14 @@ func tlsAttribute() schema.Attribute {
 	}
 }
 
-// provisionAttribute is provision: what is done on machines before disks and engines.
+// provisionAttribute returns the schema of "provision", the steps that run before disks and engines are set up.
 func provisionAttribute() schema.Attribute {
 	return steps.OnNodes("With `ssh` and `gce`: steps that run on the machines as root, in order, before disks and engines are set up. Each " +
 		"machine records them, and a step runs again if it was edited or the file that it wrote was modified. Steps must be " +
 		"idempotent. They are stored in plan and state, so put secrets in `provision_secrets`.")
 }
 
-// secretsAttributes are provision_secrets and its version.
+// secretsAttributes returns the schemas of "provision_secrets" and its version.
 func secretsAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"provision_secrets": schema.MapAttribute{
@@ -144,7 +144,7 @@ func secretsAttributes() map[string]schema.Attribute {
 	}
 }
 
-// sizeOf is size_gb of a disk.
+// sizeOf returns the schema of a disk's "size_gb".
 func sizeOf(value int64, text string, v validator.Int64) schema.Int64Attribute {
 	return schema.Int64Attribute{
 		Optional: true, Computed: true, Default: int64default.StaticInt64(value),

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// settingsList is for the documentation: sentences, because an attribute is an
-// item of a list there, which a table would end.
+// settingsList describes the settings for the documentation. It uses sentences because each attribute is rendered as a
+// list item, and a table would end the list.
 func settingsList() string {
 	var all []string
 	for _, s := range spec.Settings {
@@ -36,7 +36,7 @@ func settingsList() string {
 	return strings.Join(all, " ")
 }
 
-// brief is a duration without the zeros that Go writes behind it.
+// Brief formats a duration without trailing zero units, such as "1h" for "1h0m0s".
 func Brief(d time.Duration) string {
 	if d == 0 {
 		return "0s"

@@ -14,9 +14,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// sketch is what a configuration says as far as it is known, before defaults are
-// filled in: enough for what contradicts itself and for what is unwise. What is
-// not known yet contradicts nothing.
+// sketch returns a partial spec from the known values of a configuration, before Terraform fills in defaults. It is
+// sufficient to detect contradictions and risky settings. Unknown values are replaced by ones that cause no
+// diagnostics.
 func (m *model) sketch(ctx context.Context) spec.Cluster {
 	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{}, Ports: agentapi.Ports{Server: 8300, HTTP: 8500}}
 	d.Name = m.Name.ValueString()
@@ -26,7 +26,7 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 
 	located := !m.Nodes.IsUnknown() // the locality of every server is known
 	if m.Nodes.IsUnknown() {
-		d.Nodes["?"] = spec.Node{Voter: true} // one voter: nothing to say
+		d.Nodes["?"] = spec.Node{Voter: true} // a single voter causes no diagnostics
 	}
 	for name, v := range m.Nodes.Elements() {
 		n := spec.Node{Voter: true}
@@ -50,7 +50,7 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 		d.Nodes[name] = n
 	}
 	switch n := len(m.Stores.Elements()); {
-	case m.Stores.IsUnknown(): // any number: none contradicts nothing
+	case m.Stores.IsUnknown(): // an empty list causes no diagnostics
 	case n == 0:
 		d.Stores = make([]spec.Store, 1)
 	default:
@@ -77,14 +77,14 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 	if b, ok := attribute[types.Bool](m.Server, "leave_on_terminate"); ok {
 		d.ServerRules.LeaveOnTerminate = b.ValueBool()
 	}
-	var ds diag.Diagnostics // the settings' own validator says what is wrong with them
+	var ds diag.Diagnostics // discarded: the settings' own validator reports errors
 	d.Settings, _ = decode[map[string]string](ctx, m.Settings, &ds)
 	d.Options, _ = m.options(ctx, &ds)
 	if m.Datacenter.IsUnknown() { // its default would conflict with another datacenter of that name
 		d.Options.OtherDatacenters = nil
 	}
 	if preferred := &d.Options.LeaderPlacement.PreferredLocality; !located && agentapi.CheckLocality("", *preferred) == nil {
-		*preferred = "" // a server may turn out to be there
+		*preferred = "" // an unknown locality may turn out to match
 	}
 	return d
 }
@@ -107,7 +107,7 @@ func (m *model) localityOf(node types.Object) (locality string, known bool) {
 	return spec.LocalityOfZone(zone.ValueString()), known
 }
 
-// attribute is a known attribute of an object that is there.
+// attribute returns an attribute of an object, and whether it is known and not null.
 func attribute[T interface {
 	IsNull() bool
 	IsUnknown() bool

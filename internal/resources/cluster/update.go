@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Update implements resource.Resource. Where it fails, the state says how far it got.
+// Update implements resource.Resource. If it fails, the state records the progress made.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	var m, was model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
@@ -80,7 +80,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
 	defer cancelAfter()
 	for name, n := range last {
-		if err == nil { // what was pending is done, unless an agent says otherwise
+		if err == nil { // pending operations are done, unless an agent still reports them
 			n.Pending = nil
 			last[name] = n
 		}
@@ -93,9 +93,9 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		p := problem.From("The plan could not be applied to the cluster", err, "")
 		p.Next = join(p.Next, "Completed steps are kept, and the next apply resumes from here.")
 		resp.Diagnostics.Append(diags.Error(p))
-		// Nothing that is observed says how far these got; and an address that led nowhere
-		// must not be where the next plan looks for the cluster. What cannot be observed at all
-		// is as it was: a plan's values are promises, and some of them open.
+		// Restore the previous values of attributes whose progress cannot be observed, because planned values may be
+		// unapplied or unknown. This also keeps the next plan from looking for the cluster at a new address that did
+		// not work.
 		m.TLS, m.SecretsVersion, m.SSH, m.Location = was.TLS, was.SecretsVersion, was.SSH, was.Location
 		m.CACertificate = was.CACertificate
 		m.observeCA(after, w.Platform, old, v.seen.Nodes)
@@ -135,8 +135,8 @@ func (r *Resource) leaving(old spec.Cluster, ops plan.Operations, ds *diag.Diagn
 	return l
 }
 
-// withBegun are the nodes of before and those that an apply began to add: who takes them back has them removed, and does
-// not leave a server behind that nobody knows of.
+// withBegun returns the previous nodes plus those that the apply started to add. If the user then removes the new nodes
+// from the configuration, the next apply removes them from the cluster instead of leaving untracked servers.
 func withBegun(ctx context.Context, was, wanted types.Map, ds *diag.Diagnostics) types.Map {
 	all := maps.Clone(was.Elements())
 	for name, node := range wanted.Elements() {

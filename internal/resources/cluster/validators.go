@@ -24,8 +24,7 @@ var (
 	lowerRE = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 )
 
-// clusterName and nodeName are the rules of a DNS label. Nodes are lower case,
-// so that no two of them differ by case alone.
+// clusterName and nodeName validate DNS labels. Node names must be lowercase, so that no two differ only by case.
 func clusterName() validate.Text { return name("cluster", nameRE, "letters, digits and dashes") }
 func nodeName() validate.Text    { return name("node", lowerRE, "lower-case letters, digits and dashes") }
 
@@ -100,7 +99,7 @@ func word() validate.Text {
 	}}
 }
 
-// sideDiskSize names the field and both values.
+// sideDiskSize validates the minimum size of the side disk. Its error includes the field, the value and the minimum.
 type sideDiskSize struct{}
 
 func (sideDiskSize) Description(context.Context) string {

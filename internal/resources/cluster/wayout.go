@@ -19,21 +19,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Whatever state a cluster is in, there is a plan that goes through:
+// Whatever state a cluster is in, some plan succeeds:
 //
-//   - what is half destroyed is replaced, by a plan that shows it;
-//   - a cluster that has lost all of its data is restored if restore_from is set; see loss.go;
-//   - an apply that only lowers the protection does nothing else, so nothing is in its way;
-//   - of a cluster that is not protected, and whose configuration stays, a plan warns of what an apply would fail for.
-//     Terraform makes such a plan before it destroys, and an error there would keep it from that.
+//   - A partly destroyed cluster is replaced, and the plan shows the replacement.
+//   - A cluster that has lost all of its data is restored if restore_from is set; see loss.go.
+//   - An apply that only disables deletion protection does nothing else, so no other problem can block it.
+//   - For an unprotected cluster with an unchanged configuration, the plan reports as warnings the problems that would
+//     fail an apply. Terraform runs such a plan before a destroy, which an error would block.
 
 const giveUp = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
 
-// forgetGone is the way out when no machine responds, so that a total loss cannot be told from an outage.
+// forgetGone is the remedy when no machine responds, because a total loss is then indistinguishable from an outage.
 const forgetGone = "If all machines are permanently lost, remove the cluster from the state with terraform state rm. " +
 	"To restore it on other machines, then set restore_from and apply."
 
-// obstacle is what an apply would fail for. What was found may only be a warning: see above.
+// obstacle returns the diagnostic for a problem that would fail an apply. It is only a warning if the cluster is
+// unprotected and its configuration is unchanged, so that a destroy can proceed.
 func obstacle(p problem.Error, old, want spec.Cluster) diag.Diagnostic {
 	if !want.Protected && reflect.DeepEqual(old, want) {
 		return diags.Warning(p)
@@ -41,7 +42,7 @@ func obstacle(p problem.Error, old, want spec.Cluster) diag.Diagnostic {
 	return diags.Error(p)
 }
 
-// lowers tells whether all that an apply changes is that the cluster is not protected any more.
+// lowers reports whether the only change from old to want is that deletion protection is disabled.
 func lowers(old, want spec.Cluster) bool {
 	lowered := old
 	lowered.Protected = false
@@ -53,22 +54,22 @@ func lowers(old, want spec.Cluster) bool {
 	return old.Protected && reflect.DeepEqual(lowered, want)
 }
 
-// alone tells whether a plan that lowers the protection does nothing else. Machines on Compute Engine are protected
-// themselves: where all are well, an apply changes that, too.
+// alone reports whether a plan that disables deletion protection should skip all other work. Compute Engine machines
+// have their own protection flag, so if all nodes are ready, a full apply runs and clears that flag too.
 func (m *model) alone(ctx context.Context, want spec.Cluster, ds *diag.Diagnostics) bool {
 	var ready []string
 	ds.Append(m.ReadyNodes.ElementsAs(ctx, &ready, false)...)
 	return want.Cloud == nil || !slices.Equal(ready, want.Names())
 }
 
-// asWas takes over all that is computed: an apply changes none of it.
+// asWas copies all computed attributes from the prior state, for an apply that changes none of them.
 func (m *model) asWas(was *model) {
 	m.ID, m.Location, m.Endpoints, m.ReadyNodes, m.Pending = was.ID, was.Location, was.Endpoints, was.ReadyNodes, was.Pending
 	m.Instances, m.NetworkTag = was.Instances, was.NetworkTag
 	m.PlannedOperations, m.Effective, m.CACertificate = was.PlannedOperations, was.Effective, was.CACertificate
 }
 
-// planAnew replaces a cluster whose destruction was begun.
+// planAnew plans the replacement of a partly destroyed cluster.
 func (m *model) planAnew(resp *resource.ModifyPlanResponse) {
 	m.ID, m.Location, m.Endpoints = types.StringUnknown(), types.StringUnknown(), types.MapUnknown(types.StringType)
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
@@ -77,8 +78,8 @@ func (m *model) planAnew(resp *resource.ModifyPlanResponse) {
 	resp.RequiresReplace = append(resp.RequiresReplace, path.Root("id"))
 }
 
-// lower has the cluster not protected any more, whatever else is wrong with it. Where that cannot be put on record, the
-// state has it.
+// lower disables deletion protection, regardless of any other problem with the cluster. If the cluster cannot record
+// the change, the state still does.
 func (r *Resource) lower(ctx context.Context, m *model, mine held, resp *resource.UpdateResponse) {
 	where, ok := m.place(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
@@ -89,7 +90,7 @@ func (r *Resource) lower(ctx context.Context, m *model, mine held, resp *resourc
 	p, err := r.env.Open(where)
 	if err == nil {
 		expect(p, m.ID.ValueString())
-		w := run.Apply{Platform: p, ID: m.ID.ValueString()} // whose Want does not protect it
+		w := run.Apply{Platform: p, ID: m.ID.ValueString()} // the zero Want is unprotected
 		err = w.Protect(limited, mine.Word, true)
 	}
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
-// plannedSettings are the settings as the plan has them.
+// plannedSettings returns the "settings" attribute of a plan.
 func plannedSettings(ctx context.Context, plan tfsdk.Plan, ds *diag.Diagnostics) types.Map {
 	var m types.Map
 	ds.Append(plan.GetAttribute(ctx, path.Root("settings"), &m)...)

@@ -1,9 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package clusterstatus is the data source holdfast_cluster_status: what every
-// node of a cluster is at this moment, who leads included. It changes nothing; a
-// node that does not answer is shown as such.
+// Package clusterstatus implements the data source holdfast_cluster_status, which reports the leader and the current
+// state of every node. It changes nothing. A node that does not respond is reported as unreachable.
 package clusterstatus
 
 import (
@@ -25,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// DataSource is holdfast_cluster_status.
+// DataSource is the data source holdfast_cluster_status.
 type DataSource struct{ env *env.Env }
 
 var _ datasource.DataSourceWithConfigure = (*DataSource)(nil)
@@ -41,7 +40,7 @@ type model struct {
 	ID        types.String     `tfsdk:"id"`
 	Leader    types.String     `tfsdk:"leader"`
 	verdict
-	// OnSecondary are the nodes with a disk that hangs, in order.
+	// OnSecondary lists the nodes with a stalled disk, sorted by name.
 	OnSecondary []string        `tfsdk:"on_secondary"`
 	Nodes       map[string]node `tfsdk:"nodes"`
 }

@@ -1,11 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package image is the resource holdfast_image: an image of Compute Engine with agent,
-// engine and whatever steps put there, which holdfast_cluster takes for its machines.
+// Package image implements the resource holdfast_image: a Compute Engine image for the machines of a holdfast_cluster.
+// It contains the agent, the engine and the results of the provisioning steps.
 //
-// What decides the image's content decides its name: a plan that changes the one shows
-// the other, and an image that is there by that name is the one that is wanted. The rest
-// (where it is baked, its family and labels) changes nothing in it, and no plan replaces
-// an image for it.
+// The image's name is derived from the attributes that determine its content. A plan that changes the content therefore
+// shows a new name, and an existing image with that name is the desired one. The other attributes (build machine,
+// family and labels) do not affect the content, and never cause a replacement.
 package image

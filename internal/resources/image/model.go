@@ -47,7 +47,7 @@ type model struct {
 	Timeouts  timeouts.Value `tfsdk:"timeouts"`
 }
 
-// known tells whether values are known, with all that is in them.
+// known reports whether all values are fully known, including nested ones.
 func known(ctx context.Context, values ...attr.Value) bool {
 	for _, v := range values {
 		raw, err := v.ToTerraformValue(ctx)
@@ -58,7 +58,7 @@ func known(ctx context.Context, values ...attr.Value) bool {
 	return true
 }
 
-// recipe is what decides the image; false where a part of that is not known yet.
+// recipe returns the specification of the image, or false if part of it is not known yet.
 func (m *model) recipe(ctx context.Context, ds *diag.Diagnostics) (gce.Recipe, bool) {
 	if !known(ctx, m.Name, m.Source, m.DiskGB, m.Provision, m.Triggers) {
 		return gce.Recipe{}, false
@@ -68,7 +68,7 @@ func (m *model) recipe(ctx context.Context, ds *diag.Diagnostics) (gce.Recipe, b
 	return r, !ds.HasError()
 }
 
-// steps are the provisioning steps, which are known.
+// steps decodes the provisioning steps, which must be known.
 func (m *model) steps(ctx context.Context, ds *diag.Diagnostics) (all []agentapi.Step) {
 	var objects []steps.Object
 	if !m.Provision.IsNull() {
@@ -80,7 +80,7 @@ func (m *model) steps(ctx context.Context, ds *diag.Diagnostics) (all []agentapi
 	return all
 }
 
-// texts are the values of a map; nil where it is null or not all of it is known.
+// texts decodes a map of strings. It returns nil if the map is null or not fully known.
 func texts(ctx context.Context, m types.Map, ds *diag.Diagnostics) (out map[string]string) {
 	if !m.IsNull() && known(ctx, m) {
 		ds.Append(m.ElementsAs(ctx, &out, false)...)
@@ -88,7 +88,7 @@ func texts(ctx context.Context, m types.Map, ds *diag.Diagnostics) (out map[stri
 	return out
 }
 
-// oven is the machine that it is baked on.
+// oven returns the settings of the build machine, or false if one of them is not known yet.
 func (m *model) oven(ctx context.Context, ds *diag.Diagnostics) (gce.Oven, bool) {
 	if !known(ctx, m.Zone, m.MachineType, m.Network, m.Subnetwork, m.BootDisk, m.Tags, m.External, m.User, m.OSLogin) {
 		return gce.Oven{}, false
@@ -101,7 +101,7 @@ func (m *model) oven(ctx context.Context, ds *diag.Diagnostics) (gce.Oven, bool)
 	return o, !ds.HasError()
 }
 
-// show writes what the project says of the image.
+// show copies an existing image's attributes into m.
 func (m *model) show(ctx context.Context, i gce.Image, ds *diag.Diagnostics) {
 	m.ImageName, m.Image = types.StringValue(i.Name), types.StringValue("projects/"+m.Project.ValueString()+"/global/images/"+i.Name)
 	m.ID = types.StringValue(m.Project.ValueString() + "/" + i.Name)
@@ -117,7 +117,7 @@ func (m *model) show(ctx context.Context, i gce.Image, ds *diag.Diagnostics) {
 	}
 }
 
-// parseID reads PROJECT/IMAGE.
+// parseID parses PROJECT/IMAGE.
 func parseID(id string) (project, image string, ok bool) {
 	project, image, ok = strings.Cut(id, "/")
 	return project, image, ok && project != "" && image != "" && !strings.Contains(image, "/")

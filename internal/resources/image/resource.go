@@ -25,13 +25,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// How long an operation may take where timeouts says nothing.
+// Default timeouts, which the "timeouts" attribute overrides.
 const (
 	createTimeout = time.Hour // steps install packages
 	changeTimeout = 10 * time.Minute
 )
 
-// Resource is holdfast_image.
+// Resource is the resource holdfast_image.
 type Resource struct{ env *env.Env }
 
 var (
@@ -71,7 +71,7 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	if !m.Secrets.IsUnknown() {
 		secrets = append([]string{}, slices.Sorted(maps.Keys(m.Secrets.Elements()))...)
 	}
-	var ds diag.Diagnostics // of a step that lacks something, the schema says so
+	var ds diag.Diagnostics // discarded: the schema reports incomplete steps
 	all := m.steps(ctx, &ds)
 	if ds.HasError() {
 		return
@@ -81,7 +81,7 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	}
 }
 
-// bakery is that of the project. An image shares the connections of a cluster of its name.
+// bakery returns the image builder for the project. It shares connections with a cluster of the same name.
 func (r *Resource) bakery(m *model) (*gce.Bakery, error) {
 	p, err := r.env.Open(spec.Location{Project: m.Project.ValueString(), Cluster: m.Name.ValueString()})
 	if err != nil {
@@ -94,14 +94,15 @@ func (r *Resource) bakery(m *model) (*gce.Bakery, error) {
 	return at.Bakery(), nil
 }
 
-// ModifyPlan implements resource.ResourceWithModifyPlan: it names the image, and asks whether it can be made.
+// ModifyPlan implements resource.ResourceWithModifyPlan. It derives the image's name, and checks that the image can be
+// built.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() || r.env == nil {
 		return
 	}
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	var was types.String // the image that there is
+	var was types.String // the name of the existing image
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.GetAttribute(ctx, path.Root("image_name"), &was)...)
 	}
@@ -139,7 +140,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	}
 }
 
-// heldKey is of the private state: the hold on the image.
+// heldKey is the private state key of the image's owner ID.
 const heldKey = "hold"
 
 type held struct {
@@ -149,7 +150,7 @@ type held struct {
 func encode(hold string) []byte {
 	b, err := json.Marshal(held{hold})
 	if err != nil {
-		return nil // a string always can be
+		return nil // encoding a string cannot fail
 	}
 	return b
 }
@@ -186,7 +187,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	defer cancel()
 	var made gce.Image
 	if _, err = b.Bake(ctx, recipe, with, r.progress(ctx, &m)); err == nil {
-		made, err = b.Change(ctx, recipe, r.progress(ctx, &m)) // one that was taken over may have another family
+		made, err = b.Change(ctx, recipe, r.progress(ctx, &m)) // an adopted image may have a different family
 	}
 	if err != nil {
 		fail(err)
@@ -228,7 +229,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	}
 }
 
-// Update implements resource.Resource. Only family and labels change anything.
+// Update implements resource.Resource. Only the family and the labels affect the existing image.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// errTaken: the key's version is not the one that the write was to replace.
+// errTaken means that a check-and-set failed because the key has a different modify index.
 var errTaken = errors.New("the key has another version than expected")
 
 func (m *model) read() api.Read {
@@ -35,8 +35,8 @@ func (m *model) bytes() ([]byte, error) {
 	return []byte(m.Value.ValueString()), nil
 }
 
-// show writes what the cluster holds into the model, as the attribute that the
-// model uses; bytes that are no text always as base64.
+// show copies a key into the model, using the value attribute that the model already uses. A value that is not valid
+// UTF-8 always goes into value_base64.
 func (m *model) show(pair api.KVPair) {
 	switch {
 	case m.writeOnly():
@@ -62,7 +62,7 @@ func (r *Resource) get(ctx context.Context, m *model) (api.KVPair, error) {
 	return pair, err
 }
 
-// write replaces the version index of the key, 0 for none, and notes the new one.
+// write sets the key if its modify index is index (0 for a new key), and records the new index in m.
 func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -80,7 +80,7 @@ func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	if err != nil && !errors.Is(err, api.ErrOutcomeUnknown) && !unavailable(err) {
 		return err
 	}
-	// The version is in no answer to a write, and a lost answer is settled by looking.
+	// Read the key back, because a write does not return the new index. This also resolves a lost response.
 	pair, _, gerr := c.Get(ctx, key, m.read())
 	ours := gerr == nil && pair.ModifyIndex != index && bytes.Equal(pair.Value, value) && pair.Flags == flags
 	switch {
@@ -98,7 +98,7 @@ func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	}
 }
 
-// remove deletes the version of the key that the model knows. A key that is gone is gone.
+// remove deletes the key if it still has the model's modify index. A key that is already gone is not an error.
 func (r *Resource) remove(ctx context.Context, m *model) error {
 	c, err := r.client(ctx, m)
 	if err != nil {

@@ -30,16 +30,16 @@ func TestLimitsAreTheEngines(t *testing.T) {
 	}
 }
 
-// engine is one key behind /v1/kv, and what goes wrong with the next write.
+// engine is a fake /v1/kv with one key, which can inject faults into writes.
 type engine struct {
 	mu    sync.Mutex
 	pair  *api.KVPair // nil: no such key
 	index uint64      // of the last write
 
-	before func(e *engine) // somebody else's write, just before
-	after  func(e *engine) // and just after
-	lose   bool            // the answer is lost: the connection breaks
-	refuse int             // answer with this status and do nothing
+	before func(e *engine) // another client's write, just before ours
+	after  func(e *engine) // another client's write, just after ours
+	lose   bool            // close the connection instead of responding
+	refuse int             // respond with this status without writing
 }
 
 func (e *engine) set(value string, flags uint64) {
@@ -61,12 +61,12 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(http.StatusNotFound)
 			return
 		}
-		_ = json.NewEncoder(w).Encode([]api.KVPair{*e.pair}) // the client will say
+		_ = json.NewEncoder(w).Encode([]api.KVPair{*e.pair}) // the client reports a failed write
 		return
 	}
 	body, err := io.ReadAll(r.Body)
 	cas, perr := strconv.ParseUint(r.URL.Query().Get("cas"), 10, 64)
-	if err != nil || perr != nil { // a write that is no check-and-set must never be sent
+	if err != nil || perr != nil { // every write must be a check-and-set
 		http.Error(w, "not a check-and-set", http.StatusBadRequest)
 		return
 	}
@@ -87,7 +87,7 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodDelete:
 		e.remove()
 	default:
-		flags, _ := strconv.ParseUint(r.URL.Query().Get("flags"), 10, 64) // 0 where there are none
+		flags, _ := strconv.ParseUint(r.URL.Query().Get("flags"), 10, 64) // 0 if absent
 		e.set(string(body), flags)
 	}
 	if e.after != nil {
@@ -96,10 +96,10 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if e.lose {
 		panic(http.ErrAbortHandler)
 	}
-	_, _ = io.WriteString(w, strconv.FormatBool(ok)) // the client will say
+	_, _ = io.WriteString(w, strconv.FormatBool(ok)) // the client reports a failed write
 }
 
-// at is a model of the key on an engine.
+// at starts a server for e, and returns a model of its key.
 func (e *engine) at(t *testing.T, value string) *model {
 	t.Helper()
 	s := httptest.NewServer(e)
@@ -111,16 +111,16 @@ func (e *engine) at(t *testing.T, value string) *model {
 	}
 }
 
-// TestWrite: a write takes effect on the version that it was meant for, or is an
-// error; what became of a lost answer is looked up.
+// TestWrite checks that a write either replaces the intended version or fails, and that a lost response is resolved by
+// reading the key.
 func TestWrite(t *testing.T) {
 	const old, mine, theirs = "old", "mine", "theirs"
 	other := func(e *engine) { e.set(theirs, 0) }
 	for name, tc := range map[string]struct {
-		there bool   // the key is there already
+		there bool   // the key already exists
 		index uint64 // the version to replace
 		*engine
-		holds string // in the end
+		holds string // the final value
 		err   error
 	}{
 		"a new key":                          {holds: mine},
@@ -192,7 +192,7 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestShow: bytes that are no text are shown as base64, whichever attribute was used.
+// TestShow checks that a value that is not valid UTF-8 is shown as base64, whichever attribute was used.
 func TestShow(t *testing.T) {
 	text, none := types.StringValue, types.StringNull()
 	for name, tc := range map[string]struct {

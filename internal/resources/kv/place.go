@@ -21,17 +21,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A cluster can be named in several ways: by local, by location, each with and without cluster_id. An import does not see
-// which one the configuration has, so the state gets all, and a plan keeps those that the configuration leaves out for as
-// long as they mean the same cluster.
+// A configuration can identify a cluster by local or by location, each with or without cluster_id. An import cannot see
+// which form the configuration uses, so it writes all of them to the state. A plan keeps those that the configuration
+// omits for as long as they refer to the same cluster.
 
-// foundKey is of the private state: cluster_id is what an import found, and no condition that anybody set.
+// foundKey is a private state key. It marks a cluster_id that an import discovered, rather than one that the
+// configuration requires.
 const foundKey = "found"
 
-// plannedTime bounds looking for a key while planning.
+// plannedTime limits the lookup of a key during a plan.
 const plannedTime = 5 * time.Second
 
-// where are the attributes that name the cluster, as far as they are known.
+// where holds the attributes that identify the cluster. They may be unknown.
 type where struct {
 	local     types.Object
 	location  types.String
@@ -52,7 +53,7 @@ func whereOf(ctx context.Context, from attributes, ds *diag.Diagnostics) (w wher
 	return w
 }
 
-// place is where the cluster is. It is not known where endpoints name it.
+// place returns the cluster's location. known is false if the attributes are unknown or only endpoints are used.
 func (w where) place(ctx context.Context) (l spec.Location, known bool) {
 	if w.local.IsUnknown() || w.location.IsUnknown() || w.local.IsNull() && w.location.IsNull() {
 		return l, false
@@ -70,7 +71,7 @@ func (w where) place(ctx context.Context) (l spec.Location, known bool) {
 	return l, err == nil
 }
 
-// problem is what is wrong with how a configuration names the cluster.
+// problem returns an error if the attributes are incomplete or conflict with each other.
 func (w where) problem(ctx context.Context) *problem.Error {
 	const next = "Set one of them: location = holdfast_cluster.NAME.location works for every cluster."
 	if w.local.IsUnknown() || w.location.IsUnknown() || w.endpoints.IsUnknown() {
@@ -102,8 +103,8 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	}
 }
 
-// ModifyPlan implements resource.ResourceWithModifyPlan: it keeps what names the same cluster in another way, and says
-// where a new key is there already.
+// ModifyPlan implements resource.ResourceWithModifyPlan. It keeps the omitted attributes that refer to the same
+// cluster, and warns if a new key already exists.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() {
 		return // a destroy
@@ -125,7 +126,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	last, there := was.place(ctx)
 	open := !known && (!given.local.IsNull() || !given.location.IsNull())
 	switch {
-	case open: // what is kept is known with the place
+	case open: // the omitted attributes are unknown until the location is known
 		was = where{local: types.ObjectUnknown(given.local.AttributeTypes(ctx)), location: types.StringUnknown(), id: types.StringUnknown()}
 	case created && known:
 		was.location = types.StringValue(next.String())
@@ -152,11 +153,11 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if replaced, _ := req.Private.GetKey(ctx, plannedKey); created && replaced == nil {
 		r.warnOfTaken(ctx, req, resp)
 	}
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, plannedKey, []byte("true"))...) // a replacement is planned with it, and its key is the old one
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, plannedKey, []byte("true"))...) // lets the plan of a replacement know that the existing key is its own
 }
 
-// keepIndex keeps the version of a key that nothing changes: that the plan had it open comes from attributes that the
-// configuration leaves out.
+// keepIndex keeps modify_index if nothing else changes. Otherwise the omitted computed attributes alone would make it
+// unknown.
 func keepIndex(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	at := path.Root("modify_index")
 	var index types.Int64
@@ -167,11 +168,11 @@ func keepIndex(ctx context.Context, req resource.ModifyPlanRequest, resp *resour
 	}
 }
 
-// plannedKey is of the private state: there is a key of this resource.
+// plannedKey is a private state key. It marks a resource that already has a key.
 const plannedKey = "planned"
 
-// warnOfTaken says where a new key is there already. It is no error: another resource of the same
-// configuration may be about to delete it.
+// warnOfTaken warns if a new key already exists. This is not an error, because another resource in the same
+// configuration may be about to delete the key.
 func (r *Resource) warnOfTaken(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if r.env == nil || !req.Config.Raw.IsFullyKnown() {
 		return
@@ -203,7 +204,7 @@ func taken(key string) problem.Error {
 		Next: "Import it to manage it, or use another key."}
 }
 
-// found tells whether the state's cluster_id is what an import found.
+// found reports whether the state's cluster_id was discovered by an import.
 func found(ctx context.Context, from interface {
 	GetKey(ctx context.Context, key string) ([]byte, diag.Diagnostics)
 }, ds *diag.Diagnostics) bool {

@@ -24,7 +24,7 @@ import (
 // requestTimeout bounds one operation; the engine itself retries within it.
 const requestTimeout = 30 * time.Second
 
-// Resource is holdfast_kv.
+// Resource is the resource holdfast_kv.
 type Resource struct{ env *env.Env }
 
 var (
@@ -67,7 +67,7 @@ func (m *model) target() env.Target {
 	return env.Target{Local: m.Local, Location: m.Location, ClusterID: m.ClusterID, Endpoints: m.Endpoints}
 }
 
-// client reaches the cluster that the model names.
+// client returns a client for the model's cluster.
 func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 	return r.env.Client(ctx, m.target())
 }
@@ -107,7 +107,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	defer cancel()
 	asked := m
 	if found(ctx, req.Private, &resp.Diagnostics) {
-		asked.ClusterID = types.StringNull() // a cluster that is made anew has keys of its own
+		asked.ClusterID = types.StringNull() // the configuration does not require this ID, so accept a recreated cluster
 	}
 	pair, err := r.get(ctx, &asked)
 	switch refusal := env.RefusedRefresh(r.env.Explain(m.target(), err)); {
@@ -162,10 +162,10 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	defer cancel()
 	err := r.remove(ctx, &m)
 	switch {
-	case m.target().Gone(err): // it went with its cluster
+	case m.target().Gone(err): // the key was deleted with its cluster
 	case errors.Is(err, errTaken):
 		resp.Diagnostics.Append(diags.Error(changed(m.Key.ValueString())))
-	case err != nil && !env.Refused(err) && r.unprotected(ctx, &m): // who destroys the cluster deletes its keys first
+	case err != nil && !env.Refused(err) && r.unprotected(ctx, &m): // a destroy deletes the cluster's keys first, and must not fail on them
 		resp.Diagnostics.Append(diags.Warning(problem.Error{Field: "key", What: "The key was not deleted", Why: fmt.Sprintf("%s: %v", m.Key.ValueString(), err),
 			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the key still exists when it runs again."}))
 	case err != nil:
@@ -175,7 +175,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	}
 }
 
-// unprotected tells whether the key's cluster may be deleted: by what is on record, or as it has lost its record.
+// unprotected reports whether the key's cluster may be deleted. See env.Env.Unprotected.
 func (r *Resource) unprotected(ctx context.Context, m *model) bool {
 	if m.target().Direct() {
 		return false
@@ -233,7 +233,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		set("value_wo_version", foreignVersion)
 	}
 
-	// A read that finds nothing would say so of an object that Terraform never knew.
+	// Check that the key exists, because Terraform's own error for an empty read after an import is less clear.
 	var m model
 	resp.Diagnostics.Append(resp.State.Get(ctx, &m)...)
 	if resp.Diagnostics.HasError() {
@@ -244,7 +244,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	}
 }
 
-// unavailable tells an answer that says: not now.
+// unavailable reports whether err is a 5xx response, which may be temporary.
 func unavailable(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
 	return ok && e.Status >= http.StatusInternalServerError

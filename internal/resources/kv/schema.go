@@ -31,7 +31,7 @@ const (
 // Schema implements resource.Resource.
 func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	replace := []planmodifier.String{stringplanmodifier.RequiresReplace()}
-	// What was not said before is no other cluster.
+	// Setting or omitting an attribute does not change the cluster. Only a different value replaces the key.
 	replaceKnown := []planmodifier.String{stringplanmodifier.RequiresReplaceIf(func(_ context.Context, req planmodifier.StringRequest, resp *stringplanmodifier.RequiresReplaceIfFuncResponse) {
 		resp.RequiresReplace = !req.StateValue.IsNull() && !req.ConfigValue.IsNull()
 	}, "Another cluster has a key of its own.", "Another cluster has a key of its own.")}

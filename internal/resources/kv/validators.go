@@ -11,11 +11,11 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 )
 
-// bytesOf bounds the length of a text, in bytes as the engine counts it.
+// bytesOf validates the length of a string in bytes, as the engine counts it.
 type bytesOf struct {
 	what     string
 	min, max int
-	next     string // what to do where it is too long
+	next     string // the remedy for a string that is too long
 }
 
 func (v bytesOf) Description(context.Context) string {

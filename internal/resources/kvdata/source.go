@@ -32,7 +32,7 @@ const (
 	storedText = " Values are stored in state as plain text."
 )
 
-// Where are the attributes that select a cluster and a partition.
+// Where holds the attributes that select a cluster and a partition.
 type Where struct {
 	Location  types.String `tfsdk:"location"`
 	ClusterID types.String `tfsdk:"cluster_id"`
@@ -40,7 +40,7 @@ type Where struct {
 	Partition types.String `tfsdk:"partition"`
 }
 
-// attributes adds those of Where to a data source's own.
+// attributes adds the attributes of Where to a data source's own.
 func attributes(own map[string]schema.Attribute) map[string]schema.Attribute {
 	own["location"] = schema.StringAttribute{Optional: true, MarkdownDescription: "Location of the cluster: `holdfast_cluster.NAME.location`. Conflicts with `endpoints`.",
 		Validators: []validator.String{env.LocationValidator(), stringvalidator.ConflictsWith(path.MatchRoot("endpoints"))}}

@@ -1,9 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package snapshot is the resource holdfast_snapshot: a file with all keys of a cluster, saved where Terraform runs,
-// each time that its triggers change. It is for "before this upgrade": the cluster's own resource depends on it.
+// Package snapshot implements the resource holdfast_snapshot. Whenever its triggers change, it saves all keys of a
+// cluster to a file on the machine that runs Terraform. It is meant for a snapshot before an upgrade, with the cluster
+// resource depending on it.
 //
-// The file is nobody's but the user's once it is there. It is never deleted, and a run in another place, which
-// does not have it, saves no other one for that.
+// Once saved, the file belongs to the user. The provider never deletes it, and does not save a new one just because the
+// file is missing, as it is when Terraform runs on another machine.
 package snapshot

@@ -19,10 +19,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// lookTime is for finding the cluster. Saving may take as long as something arrives.
+// lookTime limits the time to locate the cluster. Saving may continue for as long as data arrives.
 const lookTime = time.Minute
 
-// Resource is holdfast_snapshot.
+// Resource is the resource holdfast_snapshot.
 type Resource struct{ env *env.Env }
 
 var (
@@ -58,8 +58,8 @@ func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, r
 	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
-// ModifyPlan implements resource.ResourceWithModifyPlan: where nothing asks for another snapshot, the
-// newest one stays what it is.
+// ModifyPlan implements resource.ResourceWithModifyPlan. It keeps the computed attributes unless a new snapshot is
+// needed.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() {
 		return
@@ -80,7 +80,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 }
 
-// another tells whether the configuration asks for another snapshot than it did.
+// another reports whether the configuration has changed in a way that requires a new snapshot.
 func (m *model) another(was *model) bool {
 	return !m.Triggers.Equal(was.Triggers) || !m.File.Equal(was.File) || !m.Partition.Equal(was.Partition) || !m.Recipients.Equal(was.Recipients)
 }
@@ -95,7 +95,8 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 }
 
-// Read implements resource.Resource. The file may be where another run of Terraform was: nobody looks for it.
+// Read implements resource.Resource. It does not check for the file, which may be on a machine where Terraform ran
+// earlier.
 func (r *Resource) Read(context.Context, resource.ReadRequest, *resource.ReadResponse) {}
 
 // Update implements resource.Resource.
@@ -111,10 +112,10 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 }
 
-// Delete implements resource.Resource. The file stays.
+// Delete implements resource.Resource. It does not delete the file.
 func (r *Resource) Delete(context.Context, resource.DeleteRequest, *resource.DeleteResponse) {}
 
-// save saves the cluster and fills in what the snapshot is. Without a cluster it warns.
+// save saves a snapshot and fills in its computed attributes. If the cluster does not exist, it only warns.
 func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
 	var recipients []string
 	if ds.Append(m.Recipients.ElementsAs(ctx, &recipients, false)...); ds.HasError() {
@@ -144,7 +145,7 @@ func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
 	m.Index, m.Keys = types.Int64Value(int64(info.Index)), types.Int64Value(info.Keys) //nolint:gosec // an index takes ages to get there
 }
 
-// client speaks to the cluster; nil where there is none.
+// client returns a client for the cluster, or nil if the cluster does not exist.
 func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 	if m.Location.IsNull() {
 		return r.env.Client(ctx, m.target())

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
-// save puts a snapshot in the place of the file once it is whole, on the disk and checked.
+// save writes a snapshot to a temporary file, and renames it to file once it is complete, synced and verified.
 func save(ctx context.Context, c *api.Client, partition, file string, recipients []string) (info api.SnapshotInfo, err error) {
 	crypt, err := backupcrypt.NewEncrypter(recipients)
 	if err != nil {
@@ -24,7 +24,7 @@ func save(ctx context.Context, c *api.Client, partition, file string, recipients
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return info, err
 	}
-	f, err := os.CreateTemp(dir, filepath.Base(file)+".partial*") // its owner's alone
+	f, err := os.CreateTemp(dir, filepath.Base(file)+".partial*") // mode 0600
 	if err != nil {
 		return info, err
 	}

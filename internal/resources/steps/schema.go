@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package steps has the attribute of provisioning steps. Their values are those of
+// Package steps defines the schema of provisioning steps. The corresponding value types are in
 // internal/cluster/config/steps.
 package steps
 
@@ -15,10 +15,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
-// Attribute is provision: steps for a machine.
+// Attribute returns the schema of "provision" for a single machine.
 func Attribute(text string) schema.Attribute { return attribute(text, nil) }
 
-// OnNodes is provision with steps that may be for some nodes of a cluster alone.
+// OnNodes returns the schema of "provision" for a cluster, where a step can be limited to some nodes.
 func OnNodes(text string) schema.Attribute {
 	names := func(s string) schema.ListAttribute {
 		return schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: s}

@@ -1,10 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package stores is the data source holdfast_stores: what every store of a cluster
-// measures, as GET /_status/stores answers it, and what its disk was measured to take
-// before, as the node's agent has it on record. It changes nothing. An engine that
-// does not answer has no stores here, and a warning says so.
+// Package stores implements the data source holdfast_stores. For every store of a cluster, it reports the values from
+// GET /_status/stores and the disk performance that the node's agent measured earlier. It changes nothing. The stores
+// of an unresponsive engine are omitted with a warning.
 package stores
 
 import (
@@ -22,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 )
 
-// DataSource is holdfast_stores.
+// DataSource is the data source holdfast_stores.
 type DataSource struct{ env *env.Env }
 
 var _ datasource.DataSourceWithConfigure = (*DataSource)(nil)
@@ -174,7 +173,7 @@ func describe(node string, s api.Store) store {
 	return d
 }
 
-// describeRates is nil where the store's disk was not measured.
+// describeRates returns the measured rates of a store's disk, or nil if it was not measured.
 func describeRates(path string, r *agentapi.Rates) *rates {
 	if r == nil {
 		return nil

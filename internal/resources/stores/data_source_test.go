@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// tags are the names of a struct's fields under a key of their tags.
+// tags returns the sorted names of a struct's fields in the given struct tag.
 func tags(t reflect.Type, key string) []string {
 	var names []string
 	for f := range t.Fields() {
@@ -34,7 +34,7 @@ func tags(t reflect.Type, key string) []string {
 	return names
 }
 
-// What an engine tells of failover is here under the same names, all of it.
+// The data source exposes all of the engine's failover fields under the same names.
 func TestFailoverHidesNothing(t *testing.T) {
 	for name, pair := range map[string][2]reflect.Type{
 		"failover":    {reflect.TypeFor[api.Failover](), reflect.TypeFor[failover]()},
@@ -53,7 +53,7 @@ func TestFailoverHidesNothing(t *testing.T) {
 	}
 }
 
-// Every value arrives where its name is.
+// Every value is copied to the field of the same name.
 func TestDescribeFailover(t *testing.T) {
 	const answer = `{"mode": "side-disk", "active": "secondary", "off": "o", "switch_count": 1, "hedge_count": 2, "primary_duration_ns": 3,
 		"secondary_duration_ns": 4, "hedge_ns": 5, "last_switch": {"at": "2026-11-25T12:00:00.5Z", "reason": "r"}, "replayed": 6,
@@ -77,7 +77,7 @@ func TestDescribeFailover(t *testing.T) {
 	}
 }
 
-// The rates of a node's disks are at the store whose disk was measured.
+// A node's disk rates are attached to the store whose disk was measured.
 func TestDescribeRates(t *testing.T) {
 	r := &agentapi.Rates{
 		Data: []agentapi.DiskRate{{Path: "/d", IOPS: 1, BandwidthBytes: 2}, {Path: "/e", IOPS: 3, BandwidthBytes: 4}},

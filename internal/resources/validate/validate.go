@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package validate has the validators of attributes that several resources have.
+// Package validate provides attribute validators that several resources share.
 package validate
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Text is a validator of strings over a pure check. Unknown and null pass.
+// Text adapts a check function to a string validator. Unknown and null values pass.
 type Text struct {
 	Rule  string
 	Check func(value string) *problem.Error
@@ -41,7 +41,7 @@ func (v Text) ValidateString(_ context.Context, req validator.StringRequest, res
 	}
 }
 
-// Is is a validator over a check that says what a value is instead.
+// Is returns a validator for check, whose error text must complete the sentence "this is ...".
 func Is(what, rule string, check func(string) error) Text {
 	return Text{rule, func(value string) *problem.Error {
 		if err := check(value); err != nil {
@@ -51,7 +51,7 @@ func Is(what, rule string, check func(string) error) Text {
 	}}
 }
 
-// Duration takes what Go writes, above zero.
+// Duration accepts a positive duration in Go syntax.
 func Duration() Text {
 	const rule = "Write a number and a unit, such as 100ms, 60s or 5m."
 	return Text{rule, func(value string) *problem.Error {
@@ -73,7 +73,7 @@ var (
 	errCloud = errors.New("not a valid Compute Engine name: up to 63 lower-case letters, digits and hyphens, starting with a letter")
 )
 
-// FileMode takes permissions, in octal.
+// FileMode accepts file permissions in octal.
 func FileMode() Text {
 	return Is("mode", "Write an octal number from 0001 to 0777.", func(value string) error {
 		if n, err := strconv.ParseUint(value, 8, 32); err != nil || n == 0 || n > 0o777 {
@@ -83,7 +83,7 @@ func FileMode() Text {
 	})
 }
 
-// NotEmpty takes everything that is more than blanks.
+// NotEmpty accepts any string that is not empty or all white space.
 func NotEmpty() Text {
 	return Is("value", "Set a value, or omit the attribute.", func(value string) error {
 		if strings.TrimSpace(value) == "" {
@@ -93,12 +93,12 @@ func NotEmpty() Text {
 	})
 }
 
-// User takes the name of a user whom one logs in as.
+// User accepts a login name.
 func User() Text {
 	return Is("user", "Specify a user name on the machine, such as ops.", spec.CheckUser)
 }
 
-// Project takes the id of a project of Google Cloud.
+// Project accepts a Google Cloud project ID.
 func Project() Text {
 	return Is("project", "Specify a project ID, such as acme-prod.", spec.CheckProject)
 }
@@ -108,7 +108,7 @@ var (
 	cloudRE = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
 )
 
-// Zone takes the name of a zone of Compute Engine.
+// Zone accepts a Compute Engine zone name.
 func Zone() Text {
 	return Is("zone", "Specify a zone name, such as us-east4-a; gcloud compute zones list prints them.", func(value string) error {
 		if !zoneRE.MatchString(value) {
@@ -118,10 +118,10 @@ func Zone() Text {
 	})
 }
 
-// CloudName takes a name of something on Compute Engine. of is what has it.
+// CloudName accepts a Compute Engine resource name. of is the kind of resource, for the error message.
 func CloudName(of string) Text { return Is(of, "Write it as gcloud prints it.", CheckCloudName) }
 
-// CheckCloudName says what a name is instead of one on Compute Engine.
+// CheckCloudName returns an error if value is not a valid Compute Engine resource name.
 func CheckCloudName(value string) error {
 	if !cloudRE.MatchString(value) {
 		return errCloud

@@ -1,10 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package step carries out what is done to a running cluster: one step after the other,
-// each behind a gate, and planned anew from what is observed after the one before.
+// Package step runs changes to a live cluster one step at a time. Gates check the cluster before and after each step,
+// and the next step is planned from a fresh observation.
 //
-// It keeps nothing. A run that was interrupted anywhere is gone on with by the next one.
+// The package keeps no state, so a new run resumes one that was interrupted at any point.
 package step
 
 import (
@@ -14,18 +14,17 @@ import (
 	"time"
 )
 
-// Step is one thing that is done.
+// Step is one operation on a cluster.
 type Step struct {
-	// Text says what, as a plan and the progress of an apply have it.
+	// Text describes the step in plans and progress reports.
 	Text string
-	// May says why the step may not begin now, and Done why it has not come to its end:
-	// empty where nothing is in the way. They are asked again until Options.Gate is over. nil: it
-	// may begin at once, and is done when Do returns.
+	// May is the step's precondition, and Done checks that the step has completed. Each is polled until it opens or
+	// Options.Gate expires. A nil gate is always open.
 	May, Done Gate
-	// Patience is how much longer than Options.Gate Done may take to open.
+	// Patience extends the timeout of Done beyond Options.Gate.
 	Patience time.Duration
-	// Busy says at what work the step still is whose time grows with the data, empty where at none. That
-	// time does not count for Done, up to BusyFor.
+	// Busy describes work in progress whose duration grows with the data, or returns "". While the step is busy, for up
+	// to BusyFor, Done does not time out.
 	Busy    Gate
 	BusyFor time.Duration
 	// Prepare, if set, runs once May is open, and May is then checked again. Cancel reverses it if the step fails
@@ -35,29 +34,30 @@ type Step struct {
 	Do      func(context.Context) error
 }
 
-// Gate looks at the cluster and says what is in the way.
+// A Gate inspects the cluster and returns the reason to keep waiting. It is open if the reason is empty.
 type Gate func(context.Context) (why string, err error)
 
-// Options of a run. Zero values mean the defaults.
+// Options configures a run. Zero values select the defaults.
 type Options struct {
-	// Gate is how long each gate may take to open; 30 s.
+	// Gate is how long each gate may take to open. The default is 30 s.
 	Gate time.Duration
-	// Every is the time between two looks; 100 ms.
+	// Every is the interval between polls of a gate. The default is 100 ms.
 	Every time.Duration
-	// Recovering, if set, describes a recovery that is in progress and ends automatically, or returns the empty string. While
-	// there is one, a closed gate does not time out until it has waited for RecoveryTime.
+	// Recovering, if set, describes an automatic recovery that is in progress, or returns "". During a recovery, a
+	// closed gate does not time out until it has waited for RecoveryTime.
 	Recovering   Gate
 	RecoveryTime time.Duration
-	// Tell, if set, is told of each step when it begins, and now and then while it is busy or waits for a recovery.
+	// Tell, if set, receives the text of each step as it starts, and periodic updates while the step is busy or waits
+	// for a recovery.
 	Tell func(text string)
 }
 
-// Incomplete says how far a run got and why it stopped.
+// Incomplete is the error of a run that stopped early. It records the progress and the reason.
 type Incomplete struct {
-	Done []string // texts of steps
+	Done []string // texts of the completed steps
 	Step string
 	Why  string
-	Err  error // what a gate timed out with, or what Do returned
+	Err  error // the error from a gate, Prepare or Do
 }
 
 func (e *Incomplete) Error() string { return e.Step + ": " + e.Why }
@@ -69,8 +69,8 @@ func (e *Incomplete) Unwrap() error { return e.Err }
 // context.DeadlineExceeded.
 var ErrGateTimeout = fmt.Errorf("the health check did not pass in time: %w", context.DeadlineExceeded)
 
-// Run does the step that next returns, and asks next again, until it returns none. The first step that
-// may not begin, fails, or does not end well ends the run with an *Incomplete.
+// Run calls next and performs the returned step, repeating until next returns nil. If a step's precondition, action or
+// health check fails, Run returns an *Incomplete.
 func Run(ctx context.Context, next func(context.Context) (*Step, error), o Options) error {
 	o = o.withDefaults()
 	var done []string
@@ -115,7 +115,7 @@ func (s *Step) perform(ctx context.Context, o Options) (why string, err error) {
 	return "", nil
 }
 
-// await waits for Done. A wait that began while the step was busy is followed by another one.
+// await waits for Done. If the step was busy when a wait started, a timeout starts another wait.
 func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
 	o.Gate += s.Patience
 	until := time.Now().Add(s.BusyFor)
@@ -148,7 +148,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Wait waits until the gate opens, at most for Options.Gate. The error includes what was in the way.
+// Wait waits up to Options.Gate for the gate to open. The error includes the last reason that it was closed.
 func (g Gate) Wait(ctx context.Context, o Options) error {
 	if why, err := g.wait(ctx, o.withDefaults()); err != nil {
 		return fmt.Errorf("%s: %w", why, err)
@@ -156,7 +156,7 @@ func (g Gate) Wait(ctx context.Context, o Options) error {
 	return nil
 }
 
-// wait looks until nothing is in the way, and returns what was last when the time is over.
+// wait polls the gate until it opens. On a timeout, it returns the last reason that the gate was closed.
 func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 	if g == nil {
 		return "", nil
@@ -191,12 +191,13 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 }
 
 const (
-	// recoveryPoll is the least time between two calls of Options.Recovering, and recoveryReport between two reports of it.
+	// recoveryPoll is the minimum interval between calls of Options.Recovering, and recoveryReport between reports of a
+	// recovery.
 	recoveryPoll   = time.Second
 	recoveryReport = 10 * time.Second
 )
 
-// timeout ends the wait for a gate.
+// timeout limits the wait for a gate.
 type timeout struct {
 	options                 *Options
 	timer                   *time.Timer

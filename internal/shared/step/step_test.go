@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// TestRun: each step is planned when the one before is done, begins and ends behind its
-// gates, and the first that does not go well is the last.
+// TestRun checks that each step is planned after the previous one completes, that it waits for its gates, and that the
+// first failure stops the run.
 func TestRun(t *testing.T) {
 	broken := errors.New("broken")
 	opens := func(after time.Duration, err error) Gate {
@@ -27,10 +27,10 @@ func TestRun(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		second func() *Step // of three
+		second func() *Step // the second of three steps
 		err    string
 		is     error
-		done   string // what was done
+		done   string // the steps that ran
 	}{
 		"all go well":           {second: func() *Step { return &Step{May: opens(time.Second, nil), Done: opens(3*time.Second, nil)} }, done: "012"},
 		"one may not begin":     {second: func() *Step { return &Step{May: opens(time.Hour, nil)} }, done: "0", is: context.DeadlineExceeded, err: "1: its precondition is not met: not yet"},

@@ -145,7 +145,7 @@ func Decode(text []byte, v any) (Value, error) {
 		return tree, err
 	}
 	d := Decoder{Tag: "json", Scalar: func(v Value, to reflect.Value) bool { return json.Unmarshal(v.Raw, to.Addr().Interface()) == nil }}
-	bad := d.Fill(tree, reflect.New(reflect.TypeOf(v).Elem()).Interface()) // a trial: v gets encoding/json's own result
+	bad := d.Fill(tree, reflect.New(reflect.TypeOf(v).Elem()).Interface()) // a dry run for errors; json.Unmarshal fills v below
 	if len(bad) == 0 {
 		return tree, json.Unmarshal(text, v)
 	}
@@ -164,7 +164,7 @@ func Decode(text []byte, v any) (Value, error) {
 	return tree, e
 }
 
-// Kind is what a person calls the values of a type.
+// Kind describes the values of a type for an error message.
 func Kind(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Bool:

@@ -14,15 +14,16 @@ import (
 	"unicode/utf8"
 )
 
-// MaxDepth is how deep values may be nested: a configuration needs eight levels.
+// MaxDepth limits the nesting of values. A configuration needs eight levels.
 const MaxDepth = 50
 
 var objectRE = regexp.MustCompile(`^(\s|(#|//).*\n)*\{`)
 
-// IsJSON tells a text in JSON from one in HCL. It begins with a brace, if not with a comment, which is a mistake in it.
+// IsJSON distinguishes JSON from HCL: JSON starts with a brace. Leading comments are skipped, so that the JSON parser
+// reports them as errors.
 func IsJSON(text []byte) bool { return objectRE.Match(text) }
 
-// ParseJSON reads the one value of a text.
+// ParseJSON parses a text that contains exactly one JSON value.
 func ParseJSON(text []byte) (Value, error) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return Value{}, &Error{Line: 1, Column: 1, What: "it is empty"}
@@ -35,7 +36,7 @@ func ParseJSON(text []byte) (Value, error) {
 	return r.value(0)
 }
 
-// reader goes through a text without a mistake of syntax.
+// reader builds the tree of a syntactically valid JSON text.
 type reader struct {
 	text []byte
 	dec  *json.Decoder
@@ -43,7 +44,7 @@ type reader struct {
 	offset, line, column int // the position of the last token
 }
 
-// next is where the next token begins.
+// next advances to the start of the next token and returns its position.
 func (r *reader) next() (offset, line, column int) {
 	to := int(r.dec.InputOffset())
 	for to < len(r.text) && strings.IndexByte(" \t\r\n,:", r.text[to]) >= 0 {
@@ -99,7 +100,7 @@ func (r *reader) object(depth int) (Object, error) {
 		if err != nil {
 			return nil, err
 		}
-		key, _ := t.(string) // JSON has nothing else there
+		key, _ := t.(string) // JSON keys are always strings
 		v, err := r.value(depth + 1)
 		if err != nil {
 			return nil, err
@@ -109,7 +110,7 @@ func (r *reader) object(depth int) (Object, error) {
 	return o, nil
 }
 
-// mistakes are what the decoder says of one, and what people say.
+// mistakes maps fragments of encoding/json's error messages to plainer ones.
 var mistakes = []struct{ says, words string }{
 	{"looking for beginning of object key string", "expected a field name in double quotes, not %s"},
 	{"looking for beginning of value", "expected a value, not %s: strings need double quotes"},
@@ -125,7 +126,7 @@ var mistakes = []struct{ says, words string }{
 	{"in literal", "write true, false or null, in lower case"},
 }
 
-// syntax tells a mistake in plain words.
+// syntax converts a syntax error to an Error with a position and a plain message.
 func syntax(text []byte, s *json.SyntaxError) error {
 	if strings.HasPrefix(s.Error(), "unexpected end") {
 		e := at(text, len(bytes.TrimRight(text, " \t\r\n")))

@@ -37,7 +37,7 @@ type store struct {
 	Path string `json:"path"`
 }
 
-// paths are one or several.
+// paths is a type with its own unmarshaler.
 type paths []string
 
 func (p *paths) UnmarshalJSON(b []byte) error {
@@ -62,7 +62,7 @@ func wide(text string, order binary.ByteOrder) string {
 	return string(b)
 }
 
-// TestSaved: however people save a file, it says the same.
+// TestSaved checks that a file decodes to the same value in every supported encoding and line ending.
 func TestSaved(t *testing.T) {
 	for name, text := range map[string]string{
 		"plain": good, "mark": "\ufeff" + good, "Windows": "\ufeff" + strings.ReplaceAll(good, "\n", "\r\n") + "\r\n\r\n", "blank lines": "\n\n" + good + "\n \n",
@@ -87,7 +87,7 @@ func TestSaved(t *testing.T) {
 	}
 }
 
-// TestText: what is no text is told with its place, and a limit is one.
+// TestText checks that invalid text is reported with its position, and that the size limit is enforced.
 func TestText(t *testing.T) {
 	for text, want := range map[string]string{
 		"a\r\nb\rc":                   "a\nb\nc",
@@ -121,7 +121,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-// TestWrong shows what a person reads, with the place.
+// TestWrong checks the message and position of each kind of error.
 func TestWrong(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                      "n.json:1:1: it is empty",
@@ -192,7 +192,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// FuzzDecode: what is read is what the standard library reads, and what is refused has a place in the text.
+// FuzzDecode checks that every error has a message and a position.
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{good, "", `{"a": [1, {"b": "\u00e9"}]}`, `{"name":"a","name":"b"}`, "\xff\xfe{\x00}\x00", "{\"a\":\n\n'x'}"} {
 		f.Add([]byte(seed))

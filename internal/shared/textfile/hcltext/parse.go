@@ -131,7 +131,7 @@ func wrong(at token.Pos, what string) error {
 	return &textfile.Error{Line: max(at.Line, 1), Column: max(at.Column, 1), What: what}
 }
 
-// tokens are the parser's words for what stands in a text.
+// tokens maps the parser's token names to plain descriptions.
 var tokens = map[string]string{
 	"EOF": "the end of the file", "IDENT": "a name", "NUMBER": "a number", "FLOAT": "a number", "BOOL": "true or false", "STRING": "a quoted string",
 	"HEREDOC": "a multi-line string", "LBRACK": "[", "LBRACE": "{", "COMMA": "a comma", "PERIOD": "a dot", "RBRACK": "]", "RBRACE": "}", "ASSIGN": "=",
@@ -140,7 +140,7 @@ var tokens = map[string]string{
 
 var tokenRE = regexp.MustCompile(`\b[A-Z]{3,}\b`)
 
-// sentences are the parser's, and people's.
+// sentences replaces the parser's phrases with plainer ones.
 var sentences = strings.NewReplacer(
 	"object expected closing RBRACE got: ", "a } is missing before ",
 	"nested object expected: LBRACE got: ", "a { is missing before ",
@@ -154,7 +154,7 @@ var sentences = strings.NewReplacer(
 
 var unknownRE = regexp.MustCompile(`^Unknown token: \S+ ([A-Z]+) (.*)$`)
 
-// words are a message of the parser as people say it.
+// words rewrites a parser message in plain language.
 func words(message string) string {
 	if m := unknownRE.FindStringSubmatch(message); m != nil {
 		if m[1] == "IDENT" {

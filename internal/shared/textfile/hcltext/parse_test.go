@@ -116,7 +116,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestWrong shows what a person reads: the parser's own words are those of its source.
+// TestWrong checks that errors use plain language instead of the parser's internal token names.
 func TestWrong(t *testing.T) {
 	for text, want := range map[string]string{
 		"a = {{":            "line 1, column 6: expected a name or a quoted string, but found {",
