@@ -88,7 +88,7 @@ func (v *values) all(name string, given map[string]any) {
 	kind, _ := s.ValueType().(tftypes.Object)
 	base := v.object(s.Block.Attributes, kind, given)
 	if said := v.try(name, kind, base, true); refusals(said) != "" && !strings.HasPrefix(name, "data.") { // a data source fails because its cluster does not exist
-		v.t.Errorf("%s: the configuration that others are made of is refused: %s", name, show(said))
+		v.t.Errorf("%s: the base configuration is rejected: %s", name, show(said))
 	}
 	for _, a := range s.Block.Attributes {
 		if a.Required || a.Optional {
@@ -265,7 +265,7 @@ const huge = 1 << 13 // exceeds the provider's limit for collections
 
 // brought returns the test values for an attribute type.
 func brought(kind tftypes.Type) []value {
-	all := []value{{what: "nothing", is: tftypes.NewValue(kind, nil)}, {what: "what is not known", is: tftypes.NewValue(kind, tftypes.UnknownValue)}}
+	all := []value{{what: "null", is: tftypes.NewValue(kind, nil)}, {what: "unknown", is: tftypes.NewValue(kind, tftypes.UnknownValue)}}
 	add := func(what string, refused bool, says string, is any) {
 		all = append(all, value{what: what, is: tftypes.NewValue(kind, is), refused: refused, says: says})
 	}
@@ -279,8 +279,8 @@ func brought(kind tftypes.Type) []value {
 	case tftypes.Map:
 		none, unknown := elements(kind.ElementType)
 		add("an empty map", false, "", map[string]tftypes.Value{})
-		add("a map with nothing in it", true, `"x"`, map[string]tftypes.Value{"x": none})
-		add("a map with what is not known", false, "", map[string]tftypes.Value{"x": unknown})
+		add("a map with a null element", true, `"x"`, map[string]tftypes.Value{"x": none})
+		add("a map with an unknown element", false, "", map[string]tftypes.Value{"x": unknown})
 		add("a map with an empty key", false, "", map[string]tftypes.Value{"": unknown})
 		many := map[string]tftypes.Value{}
 		for i := range huge {
@@ -290,14 +290,14 @@ func brought(kind tftypes.Type) []value {
 	case tftypes.List:
 		none, unknown := elements(kind.ElementType)
 		add("an empty list", false, "", []tftypes.Value{})
-		add("a list with nothing in it", true, "[0]", []tftypes.Value{none})
-		add("a list with what is not known", false, "", []tftypes.Value{unknown})
+		add("a list with a null element", true, "[0]", []tftypes.Value{none})
+		add("a list with an unknown element", false, "", []tftypes.Value{unknown})
 		add("a huge list", true, "8192", slices.Repeat([]tftypes.Value{unknown}, huge))
 	case tftypes.Set:
 		none, unknown := elements(kind.ElementType)
 		add("an empty set", false, "", []tftypes.Value{})
-		add("a set with nothing in it", true, "", []tftypes.Value{none})
-		add("a set with what is not known", false, "", []tftypes.Value{unknown})
+		add("a set with a null element", true, "", []tftypes.Value{none})
+		add("a set with an unknown element", false, "", []tftypes.Value{unknown})
 		add("a huge set", true, "8192", slices.Repeat([]tftypes.Value{unknown}, huge))
 	case tftypes.Object:
 	default:
@@ -306,7 +306,7 @@ func brought(kind tftypes.Type) []value {
 			add("a fraction", true, "1.5", 1.5)
 			add("zero", false, "0", 0)
 			plain("a negative number", "-7", -7)
-			add("a number beyond all bounds", true, "1000000000000000000000", new(big.Float).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(21), nil)))
+			add("an out-of-range number", true, "1000000000000000000000", new(big.Float).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(21), nil)))
 		case kind.Is(tftypes.String):
 			add("an empty text", false, "", "")
 			plain("blanks", "", " ")
@@ -343,7 +343,7 @@ func (v *values) check(name string, kind tftypes.Type, a *tfprotov6.SchemaAttrib
 	case strings.Contains(said, "error in the provider"), strings.Contains(said, "eport "), strings.Contains(said, "Value Conversion"):
 		v.t.Errorf("%s: the provider is blamed: %s", where, short)
 	case b.refused && said == "":
-		v.t.Errorf("%s is taken", where)
+		v.t.Errorf("%s is accepted, want an error", where)
 	case strings.TrimSpace(own) == "", without == "" && b.is.IsNull():
 	case !strings.Contains(own, a.Name) && (b.says == "" || !strings.Contains(own, strconv.Quote(b.says))): // a step is identified by its name
 		v.t.Errorf("%s: the attribute is not named: %s", where, short)

@@ -26,7 +26,7 @@ import (
 func TestAccWayOut(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("disks that can be taken away need root")
+		t.Skip("requires root for removable disks")
 	}
 	const (
 		destroy = "run terraform destroy"
@@ -191,7 +191,7 @@ func (d *damaged) interrupted() {
 	out := d.endAt("formatting disk", syscall.SIGINT, false, "apply", "-auto-approve")
 	d.says(out, "it was interrupted", "the next apply replaces it")
 	if strings.Contains(out, "choose another size") {
-		d.t.Errorf("an interruption is taken for a bad disk:\n%s", out)
+		d.t.Errorf("an interruption is reported as a bad disk:\n%s", out)
 	}
 }
 

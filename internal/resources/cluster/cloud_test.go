@@ -24,14 +24,14 @@ import (
 // defaults.
 func TestCloudOf(t *testing.T) {
 	for name, tc := range map[string]struct{ o, back config.GCE }{
-		"the least": {o: config.GCE{Network: new("default"), MachineType: new("n2-standard-4"), Image: config.Image, User: config.User}},
-		"all of it": {o: config.GCE{Network: new("backend"), MachineType: new("n2-standard-4"), Image: "projects/p/global/images/i", BootDiskType: new("pd-ssd"),
+		"minimal": {o: config.GCE{Network: new("default"), MachineType: new("n2-standard-4"), Image: config.Image, User: config.User}},
+		"complete": {o: config.GCE{Network: new("backend"), MachineType: new("n2-standard-4"), Image: "projects/p/global/images/i", BootDiskType: new("pd-ssd"),
 			ServiceAccount: new("a@p.iam.gserviceaccount.com"), Labels: map[string]string{"team": "orders"}, Tags: []string{"db"}, External: true,
 			User: "admin", OSLogin: new(true), SSHRanges: []string{"203.0.113.7/32"}, ByServiceAccount: true}},
-		"nothing is as good as none": {
+		"empty collections become null": {
 			o:    config.GCE{Network: new("default"), MachineType: new("n2-standard-4"), Image: config.Image, User: config.User, Labels: map[string]string{}, Tags: []string{}},
 			back: config.GCE{Network: new("default"), MachineType: new("n2-standard-4"), Image: config.Image, User: config.User}},
-		"a path is its name": {
+		"a network path becomes its name": {
 			o:    config.GCE{Network: new("projects/acme-prod/global/networks/backend"), MachineType: new("n2-standard-4"), Image: config.Image, User: config.User},
 			back: config.GCE{Network: new("backend"), MachineType: new("n2-standard-4"), Image: config.Image, User: config.User}},
 	} {
@@ -72,7 +72,7 @@ func TestPendingOfANode(t *testing.T) {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	if n.Pending[0] != "gce: stop machine x" {
-		t.Error("it was changed where others have it")
+		t.Error("with modified the original slice")
 	}
 }
 
@@ -98,7 +98,7 @@ func TestLookAtTheCloud(t *testing.T) {
 		told    string
 	}{
 		"the firewall": {pending: platform.Pending{"": {{Text: "create firewall rule holdfast-orders-nodes"}}}, want: []string{"gce: create firewall rule holdfast-orders-nodes"}},
-		"silent":       {err: &problem.Cause{What: "what is in the project", Err: fmt.Errorf("disks.list: %w", gce.ErrTemporary)}, want: []string{}, told: run.NoCloud},
+		"unresponsive": {err: &problem.Cause{What: "what is in the project", Err: fmt.Errorf("disks.list: %w", gce.ErrTemporary)}, want: []string{}, told: run.NoCloud},
 		"refused":      {err: &problem.Cause{What: "disk d cannot be changed as requested", Err: gce.ErrTaken}, want: []string{}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestLookAtTheCloud(t *testing.T) {
 				told = append(told, p.What)
 			}
 			if got := strings.Join(told, ", "); got != tc.told {
-				t.Errorf("told %q, want %q", got, tc.told)
+				t.Errorf("warnings: got %q, want %q", got, tc.told)
 			}
 		})
 	}

@@ -35,7 +35,7 @@ func TestDefaults(t *testing.T) {
 	nested := func(a schema.Attribute) attr.Value {
 		o, ok := a.(schema.SingleNestedAttribute)
 		if !ok {
-			t.Fatalf("%T is no object", a)
+			t.Fatalf("%T is not an object", a)
 		}
 		return objectOfDefaults(o.Attributes)
 	}

@@ -30,12 +30,12 @@ func TestObserved(t *testing.T) {
 		pending observe.Pending
 		differ  func(*effectiveNode) // turns the planned state into the expected observation
 	}{
-		"as it should be": {},
+		"no drift": {},
 		"an engine that was stopped": {
 			change: func(s *agentapi.Status) { s.Engine.State = agentapi.EngineStopped },
 			differ: func(e *effectiveNode) { e.Engine = "stopped" },
 		},
-		"what effective has an attribute for": {
+		"drift with its own attribute": {
 			change: func(s *agentapi.Status) {
 				s.Spec.RaftLogStore.Verification.Interval = "60s"
 				s.Spec.WALFailover.Mode = spec.SideDisk
@@ -45,7 +45,7 @@ func TestObserved(t *testing.T) {
 				e.WALFailover = effectiveMode{spec.SideDisk, []string{"/n/b/side"}}
 			},
 		},
-		"a side that somebody moved": {
+		"a moved side disk": {
 			mode: spec.SideDisk,
 			change: func(s *agentapi.Status) {
 				s.Spec.SideDisk.Path, s.Side.Path = "/elsewhere", "/elsewhere"
@@ -55,7 +55,7 @@ func TestObserved(t *testing.T) {
 				e.SpecDifferences = []string{"side_disk.path: /elsewhere → /n/b/side"}
 			},
 		},
-		"a log that failed over, which comes and goes by itself": {
+		"a transient failover is not drift": {
 			mode: spec.SideDisk,
 			change: func(s *agentapi.Status) {
 				s.Engine.Stores = &api.NodeStores{Stores: []api.Store{{Path: s.Stores[0].Path, EffectiveBackend: "wal",
@@ -63,13 +63,13 @@ func TestObserved(t *testing.T) {
 				s.Problems = []agentapi.Problem{{What: "a disk hangs"}}
 			},
 		},
-		"a disk that was made larger": {
+		"an enlarged disk": {
 			pending: observe.Pending{"b": {Operations: []agentapi.Operation{{Part: "disks", Text: "grow the ext4 of /dev/sdb from 10G to 12G"}}}},
 			differ: func(e *effectiveNode) {
 				e.Pending = []string{"disks: grow the ext4 of /dev/sdb from 10G to 12G"}
 			},
 		},
-		"what it has none for": {
+		"drift without its own attribute": {
 			change: func(s *agentapi.Status) {
 				s.Spec.Log.Level, s.Spec.Ports.HTTP, s.Spec.SideDisk = "trace", 8501, nil
 			},
@@ -85,7 +85,7 @@ func TestObserved(t *testing.T) {
 				e.RaftLogStore, e.WALFailover = effectiveLog{}, effectiveMode{Sides: []string{}}
 			},
 		},
-		"an engine that has not taken it over": {
+		"an engine that needs a restart": {
 			change: func(s *agentapi.Status) {
 				s.Engine.RestartRequired = []agentapi.Change{{Attribute: "raft_logstore.verification.interval", From: "60s", To: "5m"}}
 			},
@@ -142,7 +142,7 @@ func TestSilentNode(t *testing.T) {
 	}
 
 	if got := observed(silent, nil, nil, effectiveNode{}); got.Engine != engineUnknown || got.Stores == nil || got.SpecDifferences == nil || got.RestartRequired == nil || got.Pending == nil {
-		t.Errorf("of a node that was never seen: %+v", got)
+		t.Errorf("node that was never observed: %+v", got)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestPendingDisks(t *testing.T) {
 	}
 	// A node that does not report its pending operations keeps the previous ones.
 	if got := observed(observe.Node{Name: "a", Status: clustertest.Answer(t, d, "a")}, observe.Pending{}, clustertest.Specs(d)["a"], now); len(got.Pending) != 2 {
-		t.Errorf("of a node that does not tell: %v", got.Pending)
+		t.Errorf("node that reports no pending operations: %v", got.Pending)
 	}
 }
 
@@ -187,6 +187,6 @@ func TestSeen(t *testing.T) {
 	}
 	planned.AgentVersion = types.StringUnknown()
 	if got := seen(now, planned).AgentVersion; got != now.AgentVersion {
-		t.Errorf("what was left open is %v", got)
+		t.Errorf("unknown agent version: got %v, want the observed one", got)
 	}
 }

@@ -38,7 +38,7 @@ func TestObjects(t *testing.T) {
 			t.Errorf("node %s: %+v", name, o)
 		}
 		if own := o.RaftLogStore != nil; own != (name == "c") {
-			t.Errorf("node %s has something of its own: %t", name, own)
+			t.Errorf("node %s has an override: %t", name, own)
 		}
 	}
 }

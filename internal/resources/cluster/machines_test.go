@@ -105,7 +105,7 @@ func TestSteps(t *testing.T) {
 	}
 	for _, s := range want {
 		if diff := cmp.Diff(s, steps.Of(s).Spec()); diff != "" {
-			t.Errorf("there and back: %s", diff)
+			t.Errorf("round trip: %s", diff)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func TestShortSaysWhy(t *testing.T) {
 		{Node: "b", Summary: "the step tune failed", Detail: "exit status 3", Remedy: "Mend its script."},
 	}}}
 	if got := v.short(d); got != nil {
-		t.Errorf("all was reached: %q", got)
+		t.Errorf("got shortfalls %q, want none", got)
 	}
 	b := v.effective["b"]
 	b.Pending = []string{"provision: run step tune"}

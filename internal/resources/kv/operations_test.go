@@ -123,17 +123,17 @@ func TestWrite(t *testing.T) {
 		holds string // the final value
 		err   error
 	}{
-		"a new key":                          {holds: mine},
-		"a key that is there":                {there: true, index: 1, holds: mine},
-		"a new key that is there already":    {there: true, holds: old, err: errTaken},
-		"somebody writes first":              {there: true, index: 1, engine: &engine{before: other}, holds: theirs, err: errTaken},
-		"somebody deletes first":             {there: true, index: 1, engine: &engine{before: (*engine).remove}, err: errTaken},
-		"somebody writes the same first":     {engine: &engine{before: func(e *engine) { e.set(mine, 7) }}, holds: mine, err: errTaken},
-		"somebody writes at once":            {engine: &engine{after: other}, holds: theirs, err: errTaken},
-		"somebody deletes at once":           {engine: &engine{after: (*engine).remove}, err: errTaken},
-		"a lost answer, done":                {engine: &engine{lose: true}, holds: mine},
-		"a lost answer, not done":            {there: true, engine: &engine{lose: true}, holds: old, err: api.ErrOutcomeUnknown},
-		"a lost answer, and somebody writes": {engine: &engine{lose: true, after: other}, holds: theirs, err: api.ErrOutcomeUnknown},
+		"a new key":                                  {holds: mine},
+		"an existing key":                            {there: true, index: 1, holds: mine},
+		"a new key that already exists":              {there: true, holds: old, err: errTaken},
+		"another client writes first":                {there: true, index: 1, engine: &engine{before: other}, holds: theirs, err: errTaken},
+		"another client deletes first":               {there: true, index: 1, engine: &engine{before: (*engine).remove}, err: errTaken},
+		"another client writes the same value first": {engine: &engine{before: func(e *engine) { e.set(mine, 7) }}, holds: mine, err: errTaken},
+		"another client writes immediately after":    {engine: &engine{after: other}, holds: theirs, err: errTaken},
+		"another client deletes immediately after":   {engine: &engine{after: (*engine).remove}, err: errTaken},
+		"lost response, applied":                     {engine: &engine{lose: true}, holds: mine},
+		"lost response, not applied":                 {there: true, engine: &engine{lose: true}, holds: old, err: api.ErrOutcomeUnknown},
+		"lost response, then another client writes":  {engine: &engine{lose: true, after: other}, holds: theirs, err: api.ErrOutcomeUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := cmp.Or(tc.engine, &engine{})
@@ -153,7 +153,7 @@ func TestWrite(t *testing.T) {
 				t.Errorf("it holds %q, want %q", holds, tc.holds)
 			}
 			if err == nil && m.ModifyIndex.ValueInt64() != int64(e.pair.ModifyIndex) {
-				t.Errorf("the version is %v, noted is %v", e.pair.ModifyIndex, m.ModifyIndex)
+				t.Errorf("the modify index is %v, but the model has %v", e.pair.ModifyIndex, m.ModifyIndex)
 			}
 		})
 	}
@@ -172,10 +172,10 @@ func TestRemove(t *testing.T) {
 		gone bool
 		err  error
 	}{
-		"as it was":                  {gone: true},
-		"somebody wrote meanwhile":   {engine: &engine{before: func(e *engine) { e.set("theirs", 0) }}, err: errTaken},
-		"somebody deleted meanwhile": {engine: &engine{before: (*engine).remove}, gone: true},
-		"a lost answer":              {engine: &engine{lose: true}, gone: true},
+		"unchanged key":                {gone: true},
+		"another client writes first":  {engine: &engine{before: func(e *engine) { e.set("theirs", 0) }}, err: errTaken},
+		"another client deletes first": {engine: &engine{before: (*engine).remove}, gone: true},
+		"lost response":                {engine: &engine{lose: true}, gone: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := cmp.Or(tc.engine, &engine{})

@@ -32,12 +32,12 @@ func TestRun(t *testing.T) {
 		is     error
 		done   string // the steps that ran
 	}{
-		"all go well":           {second: func() *Step { return &Step{May: opens(time.Second, nil), Done: opens(3*time.Second, nil)} }, done: "012"},
-		"one may not begin":     {second: func() *Step { return &Step{May: opens(time.Hour, nil)} }, done: "0", is: context.DeadlineExceeded, err: "1: its precondition is not met: not yet"},
-		"one does not end well": {second: func() *Step { return &Step{Done: opens(time.Hour, nil)} }, done: "01", is: context.DeadlineExceeded, err: "1: the health check after this step failed: not yet"},
-		"nobody can look":       {second: func() *Step { return &Step{May: opens(0, broken)} }, done: "0", is: broken, err: "1: its precondition is not met: broken"},
-		"one fails":             {second: func() *Step { return &Step{Do: func(context.Context) error { return broken }} }, done: "0", is: broken, err: "1: broken"},
-		"the next is not known": {second: func() *Step { return nil }, done: "0", is: broken, err: "broken"},
+		"all succeed":            {second: func() *Step { return &Step{May: opens(time.Second, nil), Done: opens(3*time.Second, nil)} }, done: "012"},
+		"precondition times out": {second: func() *Step { return &Step{May: opens(time.Hour, nil)} }, done: "0", is: context.DeadlineExceeded, err: "1: its precondition is not met: not yet"},
+		"health check times out": {second: func() *Step { return &Step{Done: opens(time.Hour, nil)} }, done: "01", is: context.DeadlineExceeded, err: "1: the health check after this step failed: not yet"},
+		"observation fails":      {second: func() *Step { return &Step{May: opens(0, broken)} }, done: "0", is: broken, err: "1: its precondition is not met: broken"},
+		"one fails":              {second: func() *Step { return &Step{Do: func(context.Context) error { return broken }} }, done: "0", is: broken, err: "1: broken"},
+		"planning fails":         {second: func() *Step { return nil }, done: "0", is: broken, err: "broken"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestRun(t *testing.T) {
 					return s, nil
 				}, Options{Gate: 5 * time.Second, Tell: func(text string) { told.WriteString(text) }})
 				if !errors.Is(err, tc.is) || err != nil && err.Error() != tc.err || done.String() != tc.done || !strings.HasPrefix(told.String(), tc.done) {
-					t.Errorf("%v; done %s, told %s", err, &done, &told)
+					t.Errorf("%v; done %s, reported %s", err, &done, &told)
 				}
 			})
 		})

@@ -138,7 +138,7 @@ func TestWrong(t *testing.T) {
 				t.Errorf("%q\n got %s\nwant %s", text, got, want)
 			}
 		} else if want != "" {
-			t.Errorf("%q is read", text)
+			t.Errorf("%q was accepted, want an error", text)
 		}
 	}
 }
