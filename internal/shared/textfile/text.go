@@ -1,13 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package textfile reads the files that people write: configurations, specs, keys. They come as editors,
-// Windows and shells save them, and what is wrong with one is told by its line, column and field.
+// Package textfile reads files that people write, such as configurations, specs and keys. It accepts the encodings and
+// line endings that editors, Windows and shells produce, and reports errors by line, column and field.
 //
-// Documents are parsed into one tree with positions, Value: JSON here, HCL in package hcltext. A Decoder fills
-// structs from it.
+// Documents are parsed into one tree with positions, Value: JSON here, HCL in package hcltext. A Decoder fills structs
+// from it.
 //
-// What programs write for themselves, and what a user only stores, is not read here.
+// The package is not for files that programs write for their own use, or for data that users merely store.
 package textfile
 
 import (
@@ -22,15 +22,15 @@ import (
 	"unicode/utf8"
 )
 
-// Error is what is wrong with a text, and where. It never repeats a value: that may be a secret.
+// Error is a mistake in a text, with its position. It never quotes a value, which may be a secret.
 type Error struct {
-	File         string // empty where the text is in no file
-	Line, Column int    // from 1; the column counts characters
-	Field        string // as "stores.0.path"; empty where it is no field's
+	File         string // empty if the text is not from a file
+	Line, Column int    // 1-based; the column counts characters
+	Field        string // such as "stores.0.path"; empty if no field is concerned
 	What         string
 }
 
-// Error reads as "file:line:column: field: what".
+// Error formats e as "file:line:column: field: what".
 func (e *Error) Error() string {
 	var parts []string
 	if e.File != "" {
@@ -44,7 +44,7 @@ func (e *Error) Error() string {
 	return strings.Join(append(parts, e.What), ": ")
 }
 
-// In is err with the name of its file, where it is an Error.
+// In adds a file name to err if it is an *Error.
 func In(file string, err error) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		named := *e
@@ -54,10 +54,10 @@ func In(file string, err error) error {
 	return err
 }
 
-// Read reads a file of text, of limit bytes at most.
+// Read reads a text file of at most limit bytes, and normalizes it as Text does.
 func Read(path string, limit int64) ([]byte, error) { return open(path, limit, ReadFrom) }
 
-// ReadFrom is Read for a file that is open already.
+// ReadFrom is like Read for an open file.
 func ReadFrom(r io.Reader, path string, limit int64) ([]byte, error) {
 	b, err := all(r, path, limit)
 	if err != nil {
@@ -67,10 +67,11 @@ func ReadFrom(r io.Reader, path string, limit int64) ([]byte, error) {
 	return text, In(path, err)
 }
 
-// ReadKeys is Read for keys and certificates. What stands around them may be in any encoding: a comment, a name.
+// ReadKeys is like Read for keys and certificates. It does not require UTF-8, because the comments and names around
+// them may be in any encoding.
 func ReadKeys(path string, limit int64) ([]byte, error) { return open(path, limit, ReadKeysFrom) }
 
-// ReadKeysFrom is ReadKeys for a file that is open already.
+// ReadKeysFrom is like ReadKeys for an open file.
 func ReadKeysFrom(r io.Reader, path string, limit int64) ([]byte, error) {
 	b, err := all(r, path, limit)
 	return Unmarked(b), err
@@ -93,7 +94,7 @@ func all(r io.Reader, path string, limit int64) ([]byte, error) {
 	return b, err
 }
 
-// Text is Unmarked, where the text is one in UTF-8.
+// Text strips a byte-order mark and normalizes line endings. It returns an error unless the result is UTF-8 text.
 func Text(b []byte) ([]byte, error) {
 	b = Unmarked(b)
 	for i := 0; i < len(b); {
@@ -108,8 +109,8 @@ func Text(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Unmarked is b without a byte-order mark, and with lines that end as they do here. Where the mark is that of
-// UTF-16, which PowerShell's > writes, it is in UTF-8 afterwards.
+// Unmarked removes a byte-order mark from b and converts its line endings to "\n". It converts UTF-16 with a byte-order
+// mark, which PowerShell's > writes, to UTF-8.
 func Unmarked(b []byte) []byte {
 	switch {
 	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
@@ -120,7 +121,7 @@ func Unmarked(b []byte) []byte {
 		b = fromUTF16(b[2:], binary.BigEndian)
 	}
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
-	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n")) // else a comment at the beginning would take in all the rest
+	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n")) // otherwise a leading comment would extend over the whole file
 }
 
 func fromUTF16(b []byte, order binary.ByteOrder) []byte {
@@ -130,12 +131,12 @@ func fromUTF16(b []byte, order binary.ByteOrder) []byte {
 	}
 	text := []byte(string(utf16.Decode(units)))
 	if len(b)%2 != 0 {
-		text = append(text, 0xff) // half a character is as wrong here as in UTF-8
+		text = append(text, 0xff) // keep a truncated character invalid in UTF-8
 	}
 	return text
 }
 
-// at is an error at an offset of a text.
+// at returns an Error positioned at a byte offset in text.
 func at(text []byte, offset int) *Error {
 	before := text[:min(offset, len(text))]
 	return &Error{Line: 1 + bytes.Count(before, []byte("\n")), Column: 1 + utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])}
