@@ -1,17 +1,17 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package cluster has no code of its own. Below it is what concerns a cluster as a
-// whole, whoever asks for it:
+// Package cluster has no code of its own. Its subpackages manage a cluster as a whole, for both the provider and the
+// command line:
 //
-//	platform  where machines and disks come from: local, ssh, gce
-//	spec      what a cluster should be
-//	config    a cluster as a person writes it, and what that means
-//	observe   one look at all nodes
-//	plan      what is observed and what is wanted, to steps, refusals and warnings; pure
-//	run       an apply: makes the cluster what its spec says
-//	manage    plan, apply and destroy by a configuration alone, without Terraform's state
+//	platform  providers of machines and disks: local, ssh, gce
+//	spec      the desired state of a cluster
+//	config    the user's configuration, and its conversion to a spec
+//	observe   the current state of all nodes
+//	plan      a pure function from current and desired state to steps, errors and warnings
+//	run       the apply, which converges the cluster to its spec
+//	manage    plan, apply and destroy without a Terraform state
 //
-// A package imports those above it, and platforms call nobody back. Nothing here knows
-// Terraform, and nothing links raft.
+// A package imports only those listed above it, and platforms never call into higher layers. None of them links
+// Terraform or raft.
 package cluster

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// ThreeNodes is a configuration that all defaults fill.
+// ThreeNodes returns a local three-node cluster with default settings.
 func ThreeNodes() spec.Cluster {
 	node := spec.Node{Voter: true, LogStore: (&agentapi.Spec{}).WithDefaults().RaftLogStore, Stores: make([]platform.Device, 1)}
 	return spec.Cluster{
@@ -22,7 +22,7 @@ func ThreeNodes() spec.Cluster {
 	}
 }
 
-// Specs are what d means on the machines that a platform makes for it.
+// Specs returns the node specs of d on the machines that [Machines] returns.
 func Specs(d spec.Cluster) map[string]*agentapi.Spec { return d.NodeSpecs("an id", Machines(d)) }
 
 // SetNode changes one node of d.
@@ -39,7 +39,7 @@ func SetBackend(d *spec.Cluster, backend string) {
 	}
 }
 
-// OnMachines is threeNodes on machines over SSH.
+// OnMachines returns [ThreeNodes] on SSH machines.
 func OnMachines() spec.Cluster {
 	d := ThreeNodes()
 	d.Location = spec.Location{Machines: map[string]spec.Machine{}}
@@ -50,7 +50,7 @@ func OnMachines() spec.Cluster {
 	return d
 }
 
-// AsFound are the machines of d as a platform finds them: their agents make the disks.
+// AsFound returns the machines of d as a platform reports them when the agents format and mount the disks.
 func AsFound(d spec.Cluster) map[string]platform.Machine {
 	all := Machines(d)
 	for name, m := range all {
@@ -63,7 +63,7 @@ func AsFound(d spec.Cluster) map[string]platform.Machine {
 	return all
 }
 
-// Machines are what a platform makes for d.
+// Machines returns the machines that a platform would create for d.
 func Machines(d spec.Cluster) map[string]platform.Machine {
 	all := map[string]platform.Machine{}
 	for i, name := range d.Names() {
@@ -78,7 +78,7 @@ func Machines(d spec.Cluster) map[string]platform.Machine {
 	return all
 }
 
-// Answer is what the agent of a node says that is what d means.
+// Answer returns the agent status of a node that has converged to d.
 func Answer(t *testing.T, d spec.Cluster, name string) agentapi.Status {
 	t.Helper()
 	spec, ok := d.NodeSpec("an id", name, Machines(d))

@@ -1,6 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package clustertest has clusters for tests: their specs, their machines, and a platform
-// in memory whose agents answer what a test says.
+// Package clustertest provides test fixtures: cluster specs, their machines, and an in-memory platform with fake
+// agents.
 package clustertest

@@ -15,17 +15,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// Platform holds a cluster in memory. Nodes that are not among Agents are those whose agent
-// does not answer.
+// Platform is an in-memory platform. A node without an entry in Agents is unreachable.
 type Platform struct {
-	platform.Platform // what no test asks for
+	platform.Platform // nil: methods that are not overridden panic
 	Name, ID          string
 	There             bool
 	Held              *platform.Hold
 	Agents            map[string]*Agent
 	clients           map[string]*agentapi.Client
 	Machines          map[string]platform.Machine
-	Asked             platform.Cluster // by Preflight and Ensure
+	Asked             platform.Cluster // the last argument of Preflight or Ensure
 }
 
 // Observe implements platform.Platform.
@@ -53,18 +52,17 @@ func (p *Platform) Adopt(context.Context) (name, id string, ok bool, err error) 
 // Hold implements platform.Platform.
 func (p *Platform) Hold(context.Context, string) (*platform.Hold, error) { return p.Held, nil }
 
-// Agent answers with a status that a test may change. What is not implemented is
-// never asked for.
+// Agent is a fake agent whose status a test controls. Methods that it does not implement panic.
 type Agent struct {
 	agentapi.Backend
 	mu          sync.Mutex
 	State       agentapi.Status
-	AskedForPKI int // how often it was asked for certificates
+	AskedForPKI int // number of calls of PKI
 	Lost        bool
-	Put         *agentapi.Spec // the newest that was no dry run
-	// OnSpec, where set, is told of each spec that is no dry run.
+	Put         *agentapi.Spec // the latest spec, excluding dry runs
+	// OnSpec, if set, is called with each spec, excluding dry runs.
 	OnSpec func(*agentapi.Spec)
-	// Applying is the apply at work, heard when.
+	// Applying is the apply in progress, and heard is the time of its last heartbeat.
 	Applying agentapi.Applying
 	heard    time.Time
 }
@@ -109,14 +107,14 @@ func (a *Agent) Status(context.Context) agentapi.Status {
 	return a.State
 }
 
-// Set changes what it answers.
+// Set modifies the agent's status under its lock.
 func (a *Agent) Set(change func(*agentapi.Status)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change(&a.State)
 }
 
-// Serve makes the agents answer, over pipes of this process, until the test ends.
+// Serve serves the agents over in-process pipes until the test finishes.
 func (p *Platform) Serve(t *testing.T) {
 	t.Helper()
 	p.clients = map[string]*agentapi.Client{}
@@ -124,9 +122,9 @@ func (p *Platform) Serve(t *testing.T) {
 		l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 		server := &http.Server{Handler: agentapi.Handler(a)} //nolint:gosec // no stranger reaches a pipe
 		var wg sync.WaitGroup
-		wg.Go(func() { _ = server.Serve(l) }) // it ends when it is closed
+		wg.Go(func() { _ = server.Serve(l) }) // returns an error when closed
 		t.Cleanup(func() {
-			_ = server.Close() // nothing is lost with it
+			_ = server.Close() // no data can be lost
 			wg.Wait()
 		})
 		p.clients[name] = agentapi.NewClientWithDialer(l.dial)
@@ -149,7 +147,7 @@ func (fakeNode) DialContext(context.Context, string, string) (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// pipeListener accepts pipes, so that a test's time may be synctest's.
+// pipeListener accepts in-memory pipes, so that tests can use synctest's virtual time.
 type pipeListener struct {
 	conns  chan net.Conn // from dial to Accept, unbuffered; never closed
 	closed chan struct{} // closed by Close

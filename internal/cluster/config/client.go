@@ -11,19 +11,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Client tells whether the node is no server: server = false.
+// Client reports whether the node is a client node (server = false).
 func (n Node) Client() bool { return n.Server != nil && !*n.Server }
 
-// ofServers are the attributes of a node that say something of a server alone.
+// ofServers maps each server-only node attribute to the reason why a client cannot have it.
 var ofServers = map[string]string{
 	"voter": "a client never votes", "raft_logstore": "a client has no raft log", "stores": "a client holds no data", "side_disk": "a client has no log that could fail over",
 	"data_disk_type": "a client has no data disk", "replace_store": "a client has no store", "locality": "only servers report a locality",
 }
 
-// OfServers are the attributes of a node that ForServer refuses of a client.
+// OfServers returns the names of the server-only node attributes, sorted.
 func OfServers() []string { return slices.Sorted(maps.Keys(ofServers)) }
 
-// ForServer refuses an attribute that is given of a client, and says something of a server alone.
+// ForServer returns the error for a server-only attribute that is set on a client node.
 func ForServer(node, attribute string) problem.Error {
 	at := "nodes." + node + "." + attribute
 	return problem.Error{Field: at, What: "This attribute applies only to servers", Why: fmt.Sprintf("%s is set, but nodes.%s.server is false: %s", at, node, ofServers[attribute]),

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
 )
 
-// Cluster is a whole configuration, with its defaults. One of Local, SSH and GCE is set.
+// Cluster is a complete configuration with defaults applied. Exactly one of Local, SSH and GCE is set.
 type Cluster struct {
 	agentapi.Options
 
@@ -43,14 +43,14 @@ type (
 	Local struct {
 		Directory string `tfsdk:"directory"`
 	}
-	// SSH is what machines that are reached over SSH have in common.
+	// SSH holds the settings shared by all SSH machines.
 	SSH struct {
 		User *string `tfsdk:"user"`
 		Port int64   `tfsdk:"port"`
 	}
-	// Node is one node, with what is its own.
+	// Node holds the settings of one node.
 	Node struct {
-		Server         *bool     `tfsdk:"server"` // nil is true
+		Server         *bool     `tfsdk:"server"` // nil means true
 		Voter          bool      `tfsdk:"voter"`
 		Address        *string   `tfsdk:"address"`
 		ClusterAddress *string   `tfsdk:"cluster_address"`
@@ -68,12 +68,12 @@ type (
 		ReplaceStore   *string   `tfsdk:"replace_store"`
 		Locality       *string   `tfsdk:"locality"`
 	}
-	// Device says which device of a machine a disk is.
+	// Device selects the block device for one disk of a node.
 	Device struct {
 		Match *Match `tfsdk:"match"`
 		Wipe  *Wipe  `tfsdk:"wipe"`
 	}
-	// Match is what a device is recognized by.
+	// Match holds the properties that identify a device.
 	Match struct {
 		Name      *string `tfsdk:"name"`
 		Serial    *string `tfsdk:"serial"`
@@ -81,23 +81,23 @@ type (
 		ByID      *string `tfsdk:"by_id"`
 		SizeBytes *int64  `tfsdk:"size_bytes"`
 	}
-	// Wipe is a file system that may be destroyed.
+	// Wipe identifies an existing file system that may be destroyed.
 	Wipe struct {
 		Type string `tfsdk:"type"`
 		UUID string `tfsdk:"uuid"`
 	}
-	// TLS says how certificates are made.
+	// TLS configures how certificates are issued.
 	TLS struct {
 		Hosts               []string `tfsdk:"hosts"`
 		CertificateRotation *string  `tfsdk:"certificate_rotation"`
 		CARotation          *string  `tfsdk:"ca_rotation"`
 		CACertificates      *string  `tfsdk:"ca_certificates"`
 	}
-	// Ports are those of every node.
+	// Ports are the ports on which every node listens.
 	Ports struct {
 		Server int64  `tfsdk:"server"`
 		HTTP   int64  `tfsdk:"http"`
-		HTTPS  *int64 `tfsdk:"https"` // states of earlier versions have none
+		HTTPS  *int64 `tfsdk:"https"` // nil in states written by earlier versions
 		DNS    *int64 `tfsdk:"dns"`
 	}
 	// Store is a store that every node has.
@@ -115,11 +115,11 @@ type (
 		IOPS       *int64  `tfsdk:"iops"`
 		Throughput *int64  `tfsdk:"throughput"`
 	}
-	// Failover is what a log does while its disk hangs.
+	// Failover configures what a log does while its disk hangs.
 	Failover struct {
 		Mode string `tfsdk:"mode"`
 	}
-	// Backup is how the engines back the cluster up by themselves.
+	// Backup configures scheduled backups.
 	Backup struct {
 		Destination     string   `tfsdk:"destination"`
 		Interval        string   `tfsdk:"interval"`
@@ -128,18 +128,18 @@ type (
 		CredentialsFile *string  `tfsdk:"credentials_file"`
 		Recipients      []string `tfsdk:"recipients"`
 	}
-	// Log is that of the engines.
+	// Log configures the engines' logging.
 	Log struct {
 		Level     string     `tfsdk:"level"`
 		Buffering *Buffering `tfsdk:"buffering"`
 	}
-	// Buffering has the log written to buffered files.
+	// Buffering configures buffered log files.
 	Buffering struct {
 		MaxStaleness     string `tfsdk:"max_staleness"`
 		FlushTriggerSize string `tfsdk:"flush_trigger_size"`
 		MaxBufferSize    string `tfsdk:"max_buffer_size"`
 	}
-	// Rollout is how a new version comes onto the nodes.
+	// Rollout configures rolling upgrades.
 	Rollout struct {
 		KeepLevel bool `tfsdk:"keep_level"`
 	}
@@ -149,7 +149,7 @@ type (
 		SkipLeaveOnInterrupt bool `tfsdk:"skip_leave_on_interrupt"`
 		RejoinAfterLeave     bool `tfsdk:"rejoin_after_leave"`
 	}
-	// GCE is what machines on Compute Engine have in common.
+	// GCE holds the settings shared by all Compute Engine machines.
 	GCE struct {
 		Project          string            `tfsdk:"project"`
 		Zones            []string          `tfsdk:"zones"`
@@ -176,7 +176,7 @@ type (
 		DatacenterTags   []string          `tfsdk:"datacenter_tags"`
 		InstanceGroups   []string          `tfsdk:"instance_groups"`
 		ByServiceAccount bool              `tfsdk:"firewall_by_service_account"`
-		ManageFirewall   *bool             `tfsdk:"manage_firewall"` // nil is true
+		ManageFirewall   *bool             `tfsdk:"manage_firewall"` // nil means true
 	}
 )
 
@@ -188,7 +188,7 @@ func deref[T any](p *T) T {
 	return *p
 }
 
-// own is a value that differs from the cluster's, nil where it does not.
+// own returns a pointer to value, or nil if value equals base.
 func own[T comparable](value, base T) *T {
 	if value == base {
 		return nil

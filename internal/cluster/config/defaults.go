@@ -9,17 +9,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// What a machine on Compute Engine is where the configuration does not say.
+// Defaults for Compute Engine machines.
 const (
 	Image    = "projects/debian-cloud/global/images/family/debian-12"
 	User     = "ops"
 	DiskType = "pd-balanced"
 )
 
-// HTTPSPort is the port of the HTTP API over TLS where the configuration names none.
+// HTTPSPort is the default port of the HTTP API over TLS.
 const HTTPSPort = 8501
 
-// New is a configuration that says nothing: what is left out is what it has.
+// New returns a configuration with all defaults set.
 func New() Cluster {
 	c := Cluster{
 		Ports: Ports{Server: 8300, HTTP: 8500, HTTPS: new(int64(HTTPSPort))}, Stores: make([]Store, 1),
@@ -30,22 +30,22 @@ func New() Cluster {
 	return c
 }
 
-// SetDefaults makes it a store of which nothing is said.
+// SetDefaults resets s to the defaults.
 func (s *Store) SetDefaults() { *s = Store{Disk: Disk{SizeGB: 10}, FileSystem: spec.Ext4} }
 
-// SetDefaults makes it a node of which nothing is said.
+// SetDefaults resets n to the defaults.
 func (n *Node) SetDefaults() { *n = Node{Voter: true} }
 
-// SetDefaults makes them machines of which nothing is said.
+// SetDefaults resets s to the defaults.
 func (s *SSH) SetDefaults() { *s = SSH{Port: 22} }
 
-// SetDefaults makes them machines of which nothing is said.
+// SetDefaults resets g to the defaults.
 func (g *GCE) SetDefaults() { *g = GCE{Image: Image, User: User} }
 
-// SetDefaults makes it a backup of which nothing is said.
+// SetDefaults resets b to the defaults.
 func (b *Backup) SetDefaults() {
 	*b = Backup{Interval: options.DefaultBackupInterval, RetainCount: options.DefaultRetainCount}
 }
 
-// SetDefaults makes it a buffering of which nothing is said.
+// SetDefaults resets b to the defaults.
 func (b *Buffering) SetDefaults() { *b = Buffering(agentapi.DefaultBuffering) }

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// device is the disk of a node: what the node says goes before what all nodes have.
+// device returns the device for this disk on one node. The node's settings override the cluster's.
 func (o Disk) device(own *Device) platform.Device {
 	match, wipe := o.Match, o.Wipe
 	if own != nil {
@@ -30,7 +30,7 @@ func (o Match) spec() agentapi.DiskMatch {
 	return agentapi.DiskMatch{Name: deref(o.Name), Serial: deref(o.Serial), WWN: deref(o.WWN), ByID: deref(o.ByID), SizeBytes: deref(o.SizeBytes)}
 }
 
-// DeviceOf is a node's own device as the configuration has it, nil where a disk says nothing.
+// DeviceOf converts a disk's selection to a node's configuration. It returns nil if match and wipe are both empty.
 func DeviceOf(match agentapi.DiskMatch, wipe *agentapi.DiskContent) *Device {
 	var o Device
 	if match != (agentapi.DiskMatch{}) {

@@ -1,10 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package config is a cluster as a person writes it, and what that means as a spec.Cluster.
-// Terraform's resource holdfast_cluster and the files of "holdfast cluster" both end here, so
-// that the same words mean the same.
+// Package config defines the user's configuration of a cluster and converts it to a spec.Cluster. The Terraform
+// resource holdfast_cluster and the files of "holdfast cluster" both decode into these types, so their attributes have
+// the same meaning.
 //
-// The tag tfsdk of a field is its name in both. A pointer is what may be left out and has no
-// default.
+// A field's tfsdk tag is its attribute name in both. Pointer fields are optional attributes without a default.
 package config

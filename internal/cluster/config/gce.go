@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// Machines is what the machines of a cluster are made of.
+// Machines returns the description of the cluster's Compute Engine machines.
 func (o GCE) Machines(nodes map[string]Node, stores []Store, side Disk) *machines.Cluster {
 	m := &machines.Cluster{
 		Nodes: map[string]machines.Node{}, Zones: o.Zones, Network: deref(o.Network), MachineType: deref(o.MachineType), Image: o.Image,
@@ -37,12 +37,12 @@ func (o GCE) Machines(nodes map[string]Node, stores []Store, side Disk) *machine
 	return m
 }
 
-// Kind is the kind of a disk that is made.
+// Kind returns the type and provisioned performance of the disk.
 func (o Disk) Kind() machines.Disk {
 	return machines.Disk{Type: cmp.Or(deref(o.Type), DiskType), IOPS: deref(o.IOPS), ThroughputMiBs: deref(o.Throughput)}
 }
 
-// DiskOf is a disk of a kind as the configuration has it.
+// DiskOf is the inverse of [Disk.Kind].
 func DiskOf(sizeGB int64, k machines.Disk) Disk {
 	return Disk{SizeGB: sizeGB, Type: own(k.Type, DiskType), IOPS: own(k.IOPS, 0), Throughput: own(k.ThroughputMiBs, 0)}
 }

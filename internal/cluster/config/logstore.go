@@ -5,7 +5,7 @@ package config
 
 import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 
-// LogStore is what a node sets itself of raft_logstore. The rest is the cluster's.
+// LogStore holds a node's overrides of the cluster's raft_logstore. Nil fields are inherited.
 type LogStore struct {
 	Backend         *string       `tfsdk:"backend"`
 	DisableLogCache *bool         `tfsdk:"disable_log_cache"`
@@ -28,7 +28,7 @@ type (
 	}
 )
 
-// Over is the cluster's log store with what the node sets itself.
+// Over returns s, the cluster's log store settings, with the node's overrides applied.
 func (o *LogStore) Over(s agentapi.RaftLogStore) agentapi.RaftLogStore {
 	if o == nil {
 		return s
@@ -54,8 +54,8 @@ func set[T any](field, value *T) {
 	}
 }
 
-// LogStoreOf is the opposite of Over: what a node sets itself so that base, the
-// cluster's, becomes s. Nil where it sets nothing.
+// LogStoreOf is the inverse of [LogStore.Over]. It returns the overrides that turn base into s, or nil if the two are
+// equal.
 func LogStoreOf(s, base agentapi.RaftLogStore) *LogStore {
 	o := LogStore{
 		Backend:         own(s.Backend, base.Backend),

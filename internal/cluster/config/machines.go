@@ -16,17 +16,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Unknown stands for a text that is given, and that nobody knows yet.
+// Unknown marks a string that is set but whose value is not known until apply. It is compared by pointer.
 var Unknown = new(string)
 
-// Reach is how the machine of a node is reached, as far as a configuration says it. nil is what it does
-// not say; ssh.user and ssh.port are filled in.
+// Reach holds the configured connection settings of a node's machine. Nil fields are unset. The caller fills in
+// ssh.user and ssh.port as defaults.
 type Reach struct {
 	User, Address, ClusterAddress *string
 	Port                          int64
 }
 
-// MachineProblems are what is wrong with how machines over SSH are reached.
+// MachineProblems validates the connection settings of SSH machines.
 func MachineProblems(machines map[string]Reach) []problem.Error {
 	var all []problem.Error
 	add := func(at, what, why, next string) {
@@ -70,13 +70,13 @@ func MachineProblems(machines map[string]Reach) []problem.Error {
 	return all
 }
 
-// DiskAt is a disk of a node, and the attribute that says which device it is.
+// DiskAt is a disk of a node, with the path of the attribute that selects its device.
 type DiskAt struct {
 	Field string
 	Match agentapi.DiskMatch
 }
 
-// Disks are those of a node.
+// Disks returns a node's data disks, followed by its side disk.
 func (c Cluster) Disks(node string) []DiskAt {
 	n := c.Nodes[node]
 	at := func(common, own string, disk Disk, device *Device) DiskAt {
@@ -97,7 +97,7 @@ func (c Cluster) Disks(node string) []DiskAt {
 	return append(all, at("side_disk", "nodes."+node+".side_disk", c.SideDisk, n.SideDisk))
 }
 
-// OneDeviceTwice refuses disks of one node that are the same device.
+// OneDeviceTwice returns an error for each disk of a node that selects the same device as an earlier one.
 func OneDeviceTwice(node string, disks []DiskAt) []problem.Error {
 	var all []problem.Error
 	seen := map[agentapi.DiskMatch]string{}
@@ -116,7 +116,7 @@ func OneDeviceTwice(node string, disks []DiskAt) []problem.Error {
 	return all
 }
 
-// MoreDisks refuses more disks of a node than there are stores.
+// MoreDisks returns an error if a node lists more disks than the cluster has stores.
 func MoreDisks(node string, disks, stores int) *problem.Error {
 	if disks <= stores {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Spec is what the configuration means. The error is a *problem.Error.
+// Spec converts the configuration to a spec. Any error is a *problem.Error.
 func (c Cluster) Spec() (spec.Cluster, error) {
 	where, err := c.Location()
 	if err != nil {
@@ -80,8 +80,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 	return d, nil
 }
 
-// Location is where the cluster is. Of the configuration it reads the name, the kind of place and the
-// nodes.
+// Location returns where the cluster is. It uses only the name, the platform block and the nodes.
 func (c Cluster) Location() (spec.Location, error) {
 	switch {
 	case c.Local != nil:
@@ -113,7 +112,7 @@ func (c Cluster) Location() (spec.Location, error) {
 	return l, nil
 }
 
-// reachable tells whether others than the machine itself reach a node of the cluster.
+// reachable reports whether any node has a cluster address other than a loopback address.
 func reachable(l spec.Location) bool {
 	if l.Project != "" {
 		return true
@@ -134,7 +133,7 @@ func (b *Backup) spec() *options.Backup {
 		Recipients: strings.Join(b.Recipients, " ")}
 }
 
-// BackupOf is the opposite: the backup as the configuration has it.
+// BackupOf converts backup options to their configuration.
 func BackupOf(b options.Backup) Backup {
 	return Backup{Destination: b.Destination, Interval: b.Interval, RetainCount: int64(b.RetainCount), RetainAge: own(b.RetainAge, ""), CredentialsFile: own(b.CredentialsFile, ""),
 		Recipients: slices.Collect(strings.FieldsSeq(b.Recipients))}
@@ -144,7 +143,7 @@ func (o Log) spec() agentapi.Log {
 	return agentapi.Log{Level: o.Level, Buffering: (*agentapi.Buffering)(o.Buffering)}
 }
 
-// LogOf is the opposite: the log as the configuration has it.
+// LogOf converts an agent's log settings to their configuration.
 func LogOf(l agentapi.Log) Log {
 	return Log{Level: l.Level, Buffering: (*Buffering)(l.Buffering)}
 }

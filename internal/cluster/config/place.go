@@ -11,20 +11,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Kind is one of the attributes that say where a cluster is.
+// Kind is the name of an attribute that selects a platform.
 type Kind string
 
-// The kinds of places.
+// The platforms.
 const (
 	OnLocal Kind = "local"
 	OnSSH   Kind = "ssh"
 	OnGCE   Kind = "gce"
 )
 
-// where is how a kind is named to a person.
+// where describes each platform in messages.
 var where = map[Kind]string{OnLocal: "on this machine", OnSSH: "on machines over SSH", OnGCE: "on Compute Engine"}
 
-// OnePlace refuses a configuration that gives none of the kinds, or several.
+// OnePlace returns an error unless exactly one platform is given.
 func OnePlace(given []Kind) *problem.Error {
 	if len(given) == 1 {
 		return nil
@@ -37,7 +37,8 @@ func OnePlace(given []Kind) *problem.Error {
 		Next: "Set one of them: local = { directory = … } for this machine, ssh = { user = … } and nodes.NAME.address for existing machines, gce = { project = …, zones = […] } to create machines."}
 }
 
-// Belongs says which kinds of clusters attributes are for, those of nodes and of disks by their names alone.
+// Belongs lists the platforms to which each platform-specific attribute applies. Node and disk attributes are keyed by
+// their last path element.
 var Belongs = struct{ Cluster, Node, Disk map[string][]Kind }{
 	Cluster: map[string][]Kind{"provision": {OnSSH, OnGCE}, "provision_secrets": {OnSSH, OnGCE},
 		"addresses": {OnSSH, OnGCE}, "verify_incoming": {OnSSH, OnGCE}},
@@ -48,7 +49,8 @@ var Belongs = struct{ Cluster, Node, Disk map[string][]Kind }{
 	Disk: map[string][]Kind{"match": {OnSSH}, "wipe": {OnSSH}, "type": {OnGCE}, "iops": {OnGCE}, "throughput": {OnGCE}},
 }
 
-// Foreign refuses an attribute that is for clusters of other kinds than k; nil where it is for these.
+// Foreign returns an error if the attribute at, which applies to the platforms in of, is set on a cluster of another
+// platform k.
 func Foreign(at string, of []Kind, k Kind) *problem.Error {
 	if slices.Contains(of, k) {
 		return nil

@@ -18,11 +18,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// lastLook is for what is recorded and read after an apply that took all of its time.
+// lastLook is the timeout for the final write and read, which run even if the apply used up its own timeout.
 const lastLook = 40 * time.Second
 
-// Apply does what p says, and returns the HTTP API of every node. step is told what is done. Interrupted anywhere, the
-// next one goes on.
+// Apply executes p and returns the HTTP endpoint of every node. It reports progress through step. If it is interrupted,
+// the next apply resumes the work.
 func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, args ...any)) (map[string]string, error) {
 	if p.seen == nil || len(p.Errors) > 0 {
 		return nil, errors.New("a plan with errors cannot be applied")
@@ -84,10 +84,10 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	return c.Want.Endpoints(machines), err
 }
 
-// Endpoints is the HTTP API of every node as the plan found it.
+// Endpoints returns the HTTP endpoint of every node, as observed for the plan.
 func (c *Cluster) Endpoints(p *Plan) map[string]string { return c.Want.Endpoints(p.seen.Machines) }
 
-// hold is what is to be on record of who holds the cluster.
+// hold returns the ownership record that the apply should store.
 func (c *Cluster) hold(s *Seen) platform.Hold {
 	h := platform.Hold{Unfinished: true}
 	if s.ID != "" && !s.Dying {
@@ -97,7 +97,7 @@ func (c *Cluster) hold(s *Seen) platform.Hold {
 	return h
 }
 
-// Destroy removes the cluster with all its data. Where there is none, it does nothing.
+// Destroy removes the cluster with all its data. It does nothing if the cluster does not exist.
 func (c *Cluster) Destroy(ctx context.Context, s *Seen, step func(format string, args ...any)) error {
 	if s.ID == "" {
 		return nil
@@ -121,7 +121,7 @@ func (c *Cluster) Destroy(ctx context.Context, s *Seen, step func(format string,
 	return nil
 }
 
-// Spared is why the cluster is not destroyed; nil where it may be.
+// Spared returns the reason why the cluster must not be destroyed, or nil if it may be.
 func (c *Cluster) Spared(s *Seen) *problem.Error {
 	switch {
 	case s.ID == "" || s.Dying, s.unopened && s.hold.Word == word:

@@ -1,11 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package manage makes and changes a cluster by its configuration alone. Where Terraform
-// has a state, it asks the machines what the cluster is: Look finds out, Plan compares that with
-// what is wanted, Apply and Destroy act.
+// Package manage creates and changes a cluster from its configuration alone. Instead of keeping a state as Terraform
+// does, it reads the current state from the machines, compares it with the configuration, and applies the difference.
 //
-// Plans say the same as Terraform's, and applies do the same, since packages plan and run have both. Who holds
-// a cluster is on record in its place (platform.Hold): one word stands for all files. So a plan tells that a
-// cluster is taken over from a Terraform state, and that state learns it from the record.
+// Plans and applies match Terraform's, because both use packages plan and run. The platform records which owner manages
+// a cluster, and all configuration files share one owner ID. A plan can therefore report that it adopts a cluster from
+// a Terraform state, and that state detects the adoption from the record.
 package manage

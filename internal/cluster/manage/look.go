@@ -19,26 +19,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Seen is the cluster that is in the place.
+// Seen is the observed state of the cluster at the configured location.
 type Seen struct {
-	// ID is empty where there is none.
+	// ID is empty if no cluster exists.
 	ID string
-	// Dying says that its destruction was begun.
+	// Dying is set if a destroy has started and not finished.
 	Dying bool
-	// Known says that an agent told what the cluster should be: Is, but for the settings, which are nil where
-	// no engine could be asked.
+	// Known is set if an agent reported its spec. Is then holds the cluster's current configuration, with nil settings
+	// if no engine could be queried.
 	Known    bool
 	Is       spec.Cluster
 	Machines map[string]platform.Machine
 	Nodes    observe.Nodes
 
-	at   platform.Platform // of all nodes that there are
+	at   platform.Platform // covers all existing nodes, including those that are no longer configured
 	hold *platform.Hold
 	// unopened is set for a failed creation that has never accepted clients, and so has no data to protect.
 	unopened bool
 }
 
-// Look asks the machines what is there, and changes nothing.
+// Look reads the cluster's current state from the machines. It changes nothing.
 func (c *Cluster) Look(ctx context.Context) (*Seen, error) {
 	p, err := c.Open(c.Want.Location)
 	if err != nil {
@@ -77,13 +77,13 @@ func (c *Cluster) Look(ctx context.Context) (*Seen, error) {
 		return nil, err
 	}
 	s.Known = true
-	for name, n := range s.Is.Nodes { // what a silent node logs to is not known, and no difference
+	for name, n := range s.Is.Nodes { // an unreachable node's log store is unknown and must not cause a diff
 		if _, wanted := c.Want.Nodes[name]; wanted && !n.Client && s.Nodes[name].Status.Spec == nil {
 			n.LogStore = c.Want.Nodes[name].LogStore
 			s.Is.Nodes[name] = n
 		}
 	}
-	for name, n := range s.Is.Nodes { // what was replaced already is no difference
+	for name, n := range s.Is.Nodes { // a store that was already replaced must not cause a diff
 		if wanted := c.Want.Nodes[name].ReplaceStore; !plan.HasStore(s.Nodes[name], wanted) {
 			n.ReplaceStore = wanted
 			s.Is.Nodes[name] = n
@@ -97,7 +97,7 @@ func (c *Cluster) Look(ctx context.Context) (*Seen, error) {
 	return s, nil
 }
 
-// told is the spec of a server, nil where no agent has one.
+// told returns the spec of the first server whose agent has one, or nil.
 func (s *Seen) told() *agentapi.Spec {
 	for _, name := range s.Nodes.Names() {
 		if spec := s.Nodes[name].Status.Spec; spec != nil && !spec.IsClient() {
@@ -107,8 +107,8 @@ func (s *Seen) told() *agentapi.Spec {
 	return nil
 }
 
-// others looks at the servers that the configuration does not name. A platform of machines knows only those that it
-// is told of.
+// others adds the nodes that the configuration no longer lists to s. The SSH platform sees only the machines that it is
+// opened with, so it is reopened with all of them.
 func (c *Cluster) others(ctx context.Context, s *Seen, told *agentapi.Spec) error {
 	if c.Want.Location.Machines == nil {
 		return nil
@@ -131,8 +131,8 @@ func (c *Cluster) others(ctx context.Context, s *Seen, told *agentapi.Spec) erro
 	return nil
 }
 
-// place is where the servers are that a spec names. How one is reached that the configuration does not have, nobody
-// has on record: as most others are, at the address that they know it by.
+// place returns the location of the nodes that a spec lists. SSH settings are not recorded, so a node that is missing
+// from the configuration gets the most common user and port, and its cluster address.
 func (c *Cluster) place(told *agentapi.Spec) spec.Location {
 	if c.Want.Location.Machines == nil {
 		return c.Want.Location
@@ -147,7 +147,7 @@ func (c *Cluster) place(told *agentapi.Spec) spec.Location {
 		servers = append(servers, agentapi.Server{Name: c.Name, Address: c.Address})
 	}
 	for _, server := range servers {
-		host, _, _ := net.SplitHostPort(server.Address) // an agent took it
+		host, _, _ := net.SplitHostPort(server.Address) // validated by an agent
 		m, wanted := c.Want.Location.Machines[server.Name]
 		switch {
 		case !wanted:
@@ -160,14 +160,14 @@ func (c *Cluster) place(told *agentapi.Spec) spec.Location {
 	return l
 }
 
-// known is what a plan has to know of each node.
+// known returns the facts about each node that the planner needs.
 func (s *Seen) known() map[string]plan.Known {
 	all := map[string]plan.Known{}
 	for name, n := range s.Nodes {
 		was, there := s.Is.Nodes[name]
 		server := there && !was.Client
 		k := plan.Observed(n.Status)
-		if server && !k.HoldsData() { // it does not answer, and was made all the same
+		if server && !k.HoldsData() { // unreachable, but it was created and may hold data
 			k.Stores = make([]platform.Directory, max(len(s.Is.Stores), 1))
 		}
 		k.Stalled = n.Stalled()
@@ -179,7 +179,7 @@ func (s *Seen) known() map[string]plan.Known {
 // unfinished reports whether the apply that creates the cluster was interrupted.
 func (s *Seen) unfinished() bool { return s.hold != nil && s.hold.Unfinished }
 
-// holding are the nodes that hold data.
+// holding returns the set of nodes that hold data.
 func (s *Seen) holding() map[string]bool {
 	all := map[string]bool{}
 	for name := range s.Is.Nodes {
@@ -188,5 +188,5 @@ func (s *Seen) holding() map[string]bool {
 	return all
 }
 
-// Names are those of all nodes that there are.
+// Names returns the names of all existing nodes, sorted.
 func (s *Seen) Names() []string { return slices.Sorted(maps.Keys(s.Machines)) }

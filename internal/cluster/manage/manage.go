@@ -13,28 +13,28 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// word is that of the hold of whoever uses a file.
+// word is the owner ID of every cluster that is managed from a file.
 const word = "file"
 
-// How long an apply and a destroy may take where nobody says.
+// Default timeouts of apply and destroy.
 const (
 	createLocal = 10 * time.Minute
 	change      = 30 * time.Minute
 	destroy     = 10 * time.Minute
 )
 
-// Cluster is a cluster and what it should be.
+// Cluster is the desired state of a cluster, with the inputs needed to apply it.
 type Cluster struct {
 	Want spec.Cluster
-	// Binary is the path of the program that the nodes run.
+	// Binary is the path of the binary that the nodes run.
 	Binary  string
 	Secrets agentapi.Secrets
-	// Certificates are those of an external CA, by node.
+	// Certificates holds the certificates from an external CA, by node.
 	Certificates map[string]agentapi.KeyPair
-	// Open returns the platform of a place. It is asked for the place of Want, and for the same with
-	// nodes that Want has no more.
+	// Open returns the platform of a location. It is called with Want.Location, and with that location extended by
+	// nodes that Want no longer lists.
 	Open func(spec.Location) (platform.Platform, error)
-	// Create, Update and Delete are how long each may take; 0 is the default.
+	// Create, Update and Delete are timeouts. Zero selects the default.
 	Create, Update, Delete time.Duration
 }
 

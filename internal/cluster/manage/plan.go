@@ -19,22 +19,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// What an apply would do to the cluster as a whole.
+// Values of Plan.Action.
 const (
 	Create = "create"
 	Update = "update"
-	Resume = "resume" // nobody says what the cluster is before its agents run
+	Resume = "resume" // the cluster exists, but no agent reports its configuration
 	None   = "none"
 )
 
-// Plan is what an apply would do, and what it says before that.
+// Plan describes what an apply would do, with any errors and warnings.
 type Plan struct {
 	Action string `json:"action"`
-	// Changes are what differs, a line each.
+	// Changes has one line per difference.
 	Changes []string `json:"changes"`
 	// Operations are the steps of the apply, one for each node. Changes also has those that only update records.
 	Operations plan.Operations `json:"operations"`
-	// Errors keep an apply from beginning.
+	// Errors prevent the apply from starting.
 	Errors   []problem.Error `json:"errors"`
 	Warnings []problem.Error `json:"warnings"`
 
@@ -87,7 +87,7 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 	return p
 }
 
-// planNew is the plan of a cluster that is not there.
+// planNew plans the creation of the cluster.
 func (c *Cluster) planNew(ctx context.Context, p *Plan) {
 	p.Action = Create
 	if p.seen.Dying {
@@ -99,7 +99,8 @@ func (c *Cluster) planNew(ctx context.Context, p *Plan) {
 	p.warn(found.Notices...)
 }
 
-// planResume is the plan of a cluster no agent of which tells what it is: they do not run, or have no spec yet.
+// planResume plans for an existing cluster whose configuration is unknown, because its agents are down or have no spec
+// yet.
 func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	p.Action = Resume
 	for _, name := range c.Want.Names() {
@@ -132,7 +133,7 @@ func (c *Cluster) planSetup(ctx context.Context, p *Plan) {
 	}
 }
 
-// planHold is what a plan says of whose the cluster is, and whether it is protected.
+// planHold plans changes of the cluster's owner and deletion protection.
 func (c *Cluster) planHold(p *Plan) {
 	was := p.seen.hold
 	if was != nil && was.Word == word {
@@ -154,7 +155,7 @@ func (c *Cluster) planHold(p *Plan) {
 		Next: "After this apply, that state can no longer destroy it, and its plans report that. Remove it from that state with terraform state rm. To return the cluster to Terraform, apply its resource there."})
 }
 
-// planChanges is the plan of a cluster that is there.
+// planChanges plans the update of an existing cluster.
 func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	s, known := p.seen, p.seen.known()
 	p.refuse(plan.Refusals(s.Is, c.Want, known)...)
@@ -220,8 +221,9 @@ func (c *Cluster) planMachines(ctx context.Context, p *Plan) observe.Pending {
 	return would
 }
 
-// planPlatform is what the platform would do to machines and disks. What it cannot do keeps nobody from giving the
-// cluster up: the apply that ends its protection begins with that.
+// planPlatform returns the platform's pending changes to machines and disks. When the apply removes deletion
+// protection, platform errors are only warnings: the apply removes the protection first, so a broken cluster can still
+// be destroyed.
 func (c *Cluster) planPlatform(ctx context.Context, p *Plan) platform.Pending {
 	would, err := platform.PendingOf(ctx, p.seen.at, c.Want.Platform(p.seen.ID, c.Binary, p.seen.holding()))
 	tell := p.refuse

@@ -8,15 +8,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// NodeStatus is one node as its agent tells of it.
+// NodeStatus is the status of a node as its agent reports it.
 type NodeStatus struct {
 	Name  string `json:"name"`
 	Agent string `json:"agent"` // running | unreachable
-	// Engine is the state of its engine, empty where no agent answers, and so are the rest.
+	// Engine is the engine's state. It is empty if the agent is unreachable, as are Role and Backend.
 	Engine string `json:"engine"`
-	// Role is leader, follower, non-voter or client, empty where the engine does not run.
+	// Role is leader, follower, non-voter or client. It is empty if the engine is not running.
 	Role string `json:"role"`
-	// Backend is that of the log on its disks.
+	// Backend is the backend of the log on the node's disks.
 	Backend string `json:"backend"`
 	HTTP    string `json:"http"`
 	// Problems are the findings about the node, one per line.

@@ -16,22 +16,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// ErrNoEngine: no engine of the cluster runs whose API could be asked.
+// ErrNoEngine means that no engine is available to serve an API request.
 var ErrNoEngine = errors.New("no engine of the cluster is running")
 
-// Client returns a client of the servers that run, or else of the other nodes, the leader's first, each
-// reached through its own node, so that an API on loopback is no obstacle. A node is
-// addressed by its name: with certificates, every node has the same address of its own.
+// Client returns an API client for the running servers, leader first, or for the client nodes if no server runs. Each
+// connection goes through the node's communicator, so an API on loopback is reachable. Nodes are addressed by name
+// because with TLS they all have the same loopback address.
 func (ns Nodes) Client(p platform.Platform) (*api.Client, error) {
 	names := ns.members()
 	leader := ns.Leader()
-	// The secret of its owner is good at an engine, and not where a client passes it on.
+	// Prefer servers: a node's local token is not valid in a request that a client node forwards.
 	if servers := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return ns[name].Client() }); len(servers) > 0 {
 		names = servers
 	}
 	slices.SortStableFunc(names, func(a, b string) int { return first(b == leader) - first(a == leader) })
 	var addresses []string
-	own := map[string]string{} // the address on the node, by that which the client knows
+	own := map[string]string{} // maps name:port to the address on the node
 	for _, name := range names {
 		address := ns[name].Status.Engine.HTTPAddress
 		_, port, err := net.SplitHostPort(address)
@@ -72,7 +72,7 @@ func first(is bool) int {
 	return 0
 }
 
-// Settings are the settings that somebody set, as the leader has them.
+// Settings returns the explicitly set cluster settings, read from the leader.
 func (ns Nodes) Settings(ctx context.Context, p platform.Platform) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, AgentTimeout)
 	defer cancel()
@@ -95,10 +95,9 @@ func (ns Nodes) Settings(ctx context.Context, p platform.Platform) (map[string]s
 	return set, nil
 }
 
-// Linearizable reads through a majority of each partition and says why it could
-// not.
+// Linearizable performs a consistent read on each partition, which requires a quorum, and returns the first failure.
 func (ns Nodes) Linearizable(ctx context.Context, p platform.Platform) error {
-	if closed := ns.AwaitingSetup(); len(closed) > 0 { // they refuse to read keys
+	if closed := ns.AwaitingSetup(); len(closed) > 0 { // these nodes refuse key reads
 		_, err := closed.Setup(ctx, p)
 		return err
 	}

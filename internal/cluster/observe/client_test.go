@@ -18,9 +18,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// sameAddress is a platform whose engines all have one address, each on its machine.
+// sameAddress is a platform whose engines all listen on the same address, each on its own machine.
 type sameAddress struct {
-	platform.Platform // what no test asks for
+	platform.Platform // nil: methods that are not overridden panic
 	engines           map[string]*httptest.Server
 	t                 *testing.T
 }
@@ -43,9 +43,8 @@ func (w way) DialContext(ctx context.Context, network, address string) (net.Conn
 	return new(net.Dialer).DialContext(ctx, network, w.p.engines[w.name].Listener.Addr().String())
 }
 
-// TestOneAddressOnEveryNode: engines with certificates have their plain API at the same
-// address each, on their own loopback. The client reaches each of them through its node,
-// the leader first, by a name that every engine takes, and through no proxy.
+// With TLS, every engine serves its plaintext API on the same loopback address. The client must reach each engine
+// through its node, try the leader first, send a Host header that every engine accepts, and ignore HTTP_PROXY.
 func TestOneAddressOnEveryNode(t *testing.T) {
 	t.Setenv("HTTP_PROXY", "http://127.0.0.1:1")
 	p := &sameAddress{t: t, engines: map[string]*httptest.Server{}}
@@ -56,7 +55,7 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 				http.Error(w, "this node is not called "+host, http.StatusForbidden)
 				return
 			}
-			_, _ = fmt.Fprintf(w, `{"settings": {"node": %q}, "set": ["node"]}`, name) // the test sees what comes
+			_, _ = fmt.Fprintf(w, `{"settings": {"node": %q}, "set": ["node"]}`, name) // the client checks the response
 		}))
 		t.Cleanup(p.engines[name].Close)
 		state := "Follower"
@@ -70,7 +69,7 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 	t.Cleanup(p.engines["0"].Close)
 	nodes["0"] = Node{Name: "0", Status: agentapi.Status{Spec: &agentapi.Spec{Node: "0", Clients: []agentapi.ClientNode{{Name: "0"}}},
 		Engine: agentapi.Engine{State: agentapi.EngineRunning, HTTPAddress: plain, Leader: "127.0.0.1:8300", Stores: &api.NodeStores{}}}}
-	for _, first := range []string{"b", "a", "c"} { // once the leader's engine ends, any other
+	for _, first := range []string{"b", "a", "c"} { // after the leader's engine stops, the others are tried
 		set, err := nodes.Settings(t.Context(), p)
 		if err != nil || set["node"] != first {
 			t.Errorf("%v answers, want %s: %v", set, first, err)

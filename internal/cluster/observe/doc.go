@@ -1,8 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package observe asks the nodes of a cluster what they are: every agent in
-// parallel, and the engines' API for what the whole cluster shares. It changes
-// nothing, keeps nothing, and knows nothing of Terraform. A node that does not
-// answer in time is an observation, not an error.
+// Package observe reads the current state of a cluster. It queries all agents in parallel, and the engines' API for
+// cluster-wide state. It is read-only, stateless and independent of Terraform. A node that does not respond in time is
+// reported as unreachable, not as an error.
 package observe

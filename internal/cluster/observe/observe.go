@@ -23,33 +23,32 @@ import (
 const DefaultPartition = health.DefaultPartition
 
 const (
-	// AgentTimeout bounds the wait for one agent's answer: over SSH that takes a command
-	// on the machine. A connection that has to be made first is the platform's matter,
-	// which every caller asks for its machines before.
+	// AgentTimeout limits the wait for one agent's response, which over SSH includes running a command. It need not
+	// cover connection setup, because callers query the platform for its machines first.
 	AgentTimeout = 20 * time.Second
-	// PendingTimeout bounds the wait for an agent that looks at disks and files.
+	// PendingTimeout limits the wait for an agent that inspects disks and files.
 	PendingTimeout = 30 * time.Second
 	// parallel is how many agents are queried concurrently. Agents that time out should do so together.
 	parallel = 64
 )
 
-// Node is one node as it was seen.
+// Node is the observed state of one node.
 type Node struct {
 	Name string
-	// Err is why the agent gave no status; Status is empty then.
+	// Err is set if the agent returned no status. Status is then empty.
 	Err    error
 	Status agentapi.Status
 }
 
-// Reachable tells whether the agent answered.
+// Reachable reports whether the agent responded.
 func (n Node) Reachable() bool { return n.Err == nil }
 
-// EngineRunning tells whether the agent answered and its engine serves.
+// EngineRunning reports whether the agent responded and its engine is serving.
 func (n Node) EngineRunning() bool {
 	return n.Reachable() && n.Status.Engine.State == agentapi.EngineRunning
 }
 
-// Partition is the named partition as the node's engine sees it.
+// Partition returns the named partition as the node's engine reports it.
 func (n Node) Partition(name string) (api.Partition, bool) {
 	for _, p := range n.Partitions() {
 		if p.Name == name {
@@ -59,10 +58,10 @@ func (n Node) Partition(name string) (api.Partition, bool) {
 	return api.Partition{}, false
 }
 
-// Partitions are all partitions as the node's engine sees them.
+// Partitions returns all partitions as the node's engine reports them.
 func (n Node) Partitions() []api.Partition { return n.Status.Engine.Stores.Partitions() }
 
-// Client tells whether the node is no server, as its agent has it.
+// Client reports whether the agent's spec describes a client node.
 func (n Node) Client() bool { return n.Status.Spec.IsClient() }
 
 // Waiting returns what a server waits for before it is a full member, or the empty string.
@@ -75,7 +74,7 @@ func (n Node) Waiting() string {
 	return ""
 }
 
-// leads tells whether the node's engine says that it leads the named partition.
+// leads reports whether the node's engine claims to lead the partition.
 func (n Node) leads(partition string) bool {
 	p, ok := n.Partition(partition)
 	return ok && n.EngineRunning() && p.State == "Leader"
@@ -117,7 +116,7 @@ func (n Node) stores(matches func(*api.Failover) bool) []string {
 // Nodes are the nodes of a cluster by name.
 type Nodes map[string]Node
 
-// Agents asks the agents of the named nodes, each AgentTimeout at most.
+// Agents fetches the status of the named nodes, waiting at most AgentTimeout for each.
 func Agents(ctx context.Context, p platform.Platform, names []string) Nodes {
 	nodes := Nodes{}
 	for name, a := range ask(ctx, p, names, AgentTimeout, (*agentapi.Client).Status) {
@@ -126,11 +125,11 @@ func Agents(ctx context.Context, p platform.Platform, names []string) Nodes {
 	return nodes
 }
 
-// Pending are what the agents of a cluster would do for the specs that they have.
+// Pending holds each agent's pending operations, by node.
 type Pending map[string]agentapi.Pending
 
-// Pendings asks the agents of the named nodes what they would do, each PendingTimeout
-// at most. Those that do not tell are not in it.
+// Pendings fetches the pending operations of the named nodes, waiting at most PendingTimeout for each. Nodes whose
+// request fails are omitted.
 func Pendings(ctx context.Context, p platform.Platform, names []string) Pending {
 	all := Pending{}
 	for name, a := range ask(ctx, p, names, PendingTimeout, (*agentapi.Client).Pending) {
@@ -141,9 +140,9 @@ func Pendings(ctx context.Context, p platform.Platform, names []string) Pending 
 	return all
 }
 
-// DryRuns asks the agents of the specs' nodes what they would do for them, each
-// PendingTimeout at most, and what would keep them from it. Those that do not answer are
-// not in it; refused are the refusals.
+// DryRuns sends each node its spec as a dry run, waiting at most PendingTimeout for each. would holds the resulting
+// operations and problems, and refused holds the errors of agents that rejected their spec. Unreachable nodes are in
+// neither.
 func DryRuns(ctx context.Context, p platform.Platform, specs map[string]*agentapi.Spec, secrets agentapi.Secrets) (would Pending, refused map[string]error) {
 	would, refused = Pending{}, map[string]error{}
 	question := func(name string) func(*agentapi.Client, context.Context) (agentapi.SpecResult, error) {
@@ -166,7 +165,7 @@ type answer[T any] struct {
 	err    error
 }
 
-// ask asks the agents of the named nodes the same, at once, each for bound at most.
+// ask sends the same request to the agents of the named nodes concurrently, with a timeout for each.
 func ask[T any](ctx context.Context, p platform.Platform, names []string, bound time.Duration, question func(*agentapi.Client, context.Context) (T, error)) map[string]answer[T] {
 	return askEach(ctx, p, names, bound, func(string) func(*agentapi.Client, context.Context) (T, error) { return question })
 }
@@ -174,7 +173,7 @@ func ask[T any](ctx context.Context, p platform.Platform, names []string, bound 
 func askEach[T any](ctx context.Context, p platform.Platform, names []string, bound time.Duration, question func(name string) func(*agentapi.Client, context.Context) (T, error)) map[string]answer[T] {
 	var (
 		wg      sync.WaitGroup
-		slots   = make(chan struct{}, parallel) // holds one value per agent being asked
+		slots   = make(chan struct{}, parallel) // semaphore
 		answers = make([]answer[T], len(names))
 	)
 	for i, name := range names {
@@ -194,14 +193,13 @@ func askEach[T any](ctx context.Context, p platform.Platform, names []string, bo
 	return all
 }
 
-// Names are the nodes' names in order.
+// Names returns the node names, sorted.
 func (ns Nodes) Names() []string { return slices.Sorted(maps.Keys(ns)) }
 
-// Leader names the node that leads the default partition in the newest term,
-// empty where none says so.
+// Leader returns the node that leads the default partition in the highest term, or "" if no node claims to lead it.
 func (ns Nodes) Leader() string { return ns.LeaderOf(DefaultPartition) }
 
-// LeaderOf is Leader of any partition.
+// LeaderOf is like [Nodes.Leader] for the given partition.
 func (ns Nodes) LeaderOf(partition string) string {
 	leader, term := "", uint64(0)
 	for _, name := range ns.Names() {
@@ -212,8 +210,8 @@ func (ns Nodes) LeaderOf(partition string) string {
 	return leader
 }
 
-// Partitions names every partition that an engine tells of, in order; the
-// default one is always among them.
+// Partitions returns the sorted names of all partitions that any engine reports. The default partition is always
+// included.
 func (ns Nodes) Partitions() []string {
 	names := []string{DefaultPartition}
 	for _, n := range ns {
@@ -225,11 +223,11 @@ func (ns Nodes) Partitions() []string {
 	return slices.Compact(names)
 }
 
-// Keys are how many keys the cluster holds, of all partitions.
+// Keys returns the number of keys in all partitions.
 func (ns Nodes) Keys() int64 {
 	all := int64(0)
 	for _, name := range ns.Partitions() {
-		most := int64(0) // a node that is behind may know of fewer
+		most := int64(0) // a lagging node may report fewer
 		for _, n := range ns {
 			if p, ok := n.Partition(name); ok {
 				most = max(most, p.Keys)
@@ -240,7 +238,7 @@ func (ns Nodes) Keys() int64 {
 	return all
 }
 
-// EngineError says that an engine ends by itself each time it is started.
+// EngineError reports an engine that exits every time it is started.
 type EngineError struct{ Node, LastExit string }
 
 func (e *EngineError) Error() string {
@@ -257,6 +255,6 @@ func exitReason(lastExit string) string {
 	if i < 0 {
 		return lastExit
 	}
-	reason, _, _ := strings.Cut(lastExit[i+len(own):], "\nSee the log above.") // the reader has no log above
+	reason, _, _ := strings.Cut(lastExit[i+len(own):], "\nSee the log above.") // the user does not see that log
 	return strings.TrimSpace(reason)
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// oneAgent is a platform whose nodes have one agent.
+// oneAgent is a platform whose nodes share one agent.
 type oneAgent struct {
-	platform.Platform // what no test asks for
+	platform.Platform // nil: methods that are not overridden panic
 	server            *httptest.Server
 }
 
@@ -34,8 +34,8 @@ func (p oneAgent) DialContext(context.Context, string, string) (net.Conn, error)
 	return nil, net.ErrClosed
 }
 
-// TestSettled: an engine that did not answer its agent once is not shown as one that starts, and
-// one that the agent is at work for is not waited for.
+// An engine that briefly fails to respond to its agent is not reported as starting. Settled does not wait for an engine
+// whose agent is converging.
 func TestSettled(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
@@ -53,7 +53,7 @@ func TestSettled(t *testing.T) {
 				if asked.Add(1) == 3 {
 					st.Engine.State = agentapi.EngineRunning
 				}
-				_ = json.NewEncoder(w).Encode(st) // the test sees what comes
+				_ = json.NewEncoder(w).Encode(st) // the client checks the response
 			}))}
 			t.Cleanup(p.server.Close)
 			n := Settled(t.Context(), p, []string{"a"})["a"]

@@ -12,17 +12,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// tokens are the secrets by which engines let the owners of their machines do everything. The agents have them, and each is asked once.
+// tokens caches the local token of each node's engine, which grants the machine's owner full access. Each agent is
+// queried once.
 type tokens struct {
 	p  platform.Platform
 	mu sync.Mutex
 	of map[string]string // by node
 }
 
-// tokenTime is how long an agent may take. Where it has no secret to give, the engine says what is missing.
+// tokenTime limits the request for a token. If it fails, the API request is sent without a token and the engine reports
+// the missing permission.
 const tokenTime = 5 * time.Second
 
-// add gives a request to a node the secret that is good there.
+// add sets the token of the request's target node on r.
 func (t *tokens) add(r *http.Request) {
 	node := r.URL.Hostname()
 	t.mu.Lock()

@@ -1,12 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package platform is the contract between the cluster resource and the places
-// that machines and disks come from. A platform makes machines and disks; a
-// communicator reaches the agent and the engine's API on one of them.
+// Package platform defines the interface between cluster management and the providers of machines and disks. A Platform
+// creates machines and disks, and a Communicator connects to the agent and the engine's API on one machine.
 //
-// A platform decides nothing about raft, specs or engines: it hands out
-// machines with mounted directories and an agent that answers.
+// A platform makes no decisions about raft, specs or engines. It supplies machines with mounted directories and a
+// running agent.
 package platform
 
 import (
@@ -18,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Cluster is what a platform is asked to make.
+// Cluster describes the machines and disks that a platform should provide.
 type Cluster struct {
 	Name string
 	ID   string
@@ -29,45 +28,44 @@ type Cluster struct {
 	SideDisk Disk
 	// Binary is the path of the holdfast binary that the machines shall run.
 	Binary string
-	// Hold is put on record with what is made first; nil: none. One that is there stays.
+	// Hold, if not nil, is recorded with the first resource that is created. An existing record is kept.
 	Hold *Hold
 }
 
-// Node is one machine to be made, or to be found.
+// Node is a machine that the platform creates or connects to.
 type Node struct {
 	Name string
-	// Client: it is no server, and gets no disks.
+	// Client marks a client node, which gets no disks.
 	Client bool
-	// Voter: its loss counts. A platform that chooses where nodes are keeps these apart.
+	// Voter marks a voting server. A platform that places nodes spreads the voters across zones.
 	Voter bool
-	// Stores, in the order of Cluster.Stores, and SideDisk say which of the machine's
-	// devices the disks are, where the platform finds disks instead of making them.
-	// What is left out is a blank one.
+	// Stores, in the order of Cluster.Stores, and SideDisk select the machine's devices on platforms that use existing
+	// disks. An omitted selection matches a blank device.
 	Stores   []Device
 	SideDisk Device
-	// Known says that the node was made before, and holds data. A machine that is found
-	// and knows nothing of it is refused, by the very look that it is taken after. A platform that
-	// makes machines itself knows which it made.
+	// Known is set if the node was created earlier and holds data. An existing machine without a record of the node is
+	// then refused, based on the same inspection that would otherwise claim it. A platform that creates its machines
+	// tracks this itself.
 	Known bool
 }
 
-// Device says which device of a machine a disk is.
+// Device selects a block device of a machine.
 type Device struct {
 	Match agentapi.DiskMatch
-	// Wipe is what may be destroyed on it, nil: nothing.
+	// Wipe identifies existing content that may be destroyed. If it is nil, nothing may be.
 	Wipe *agentapi.DiskContent
-	// LocalSSD: it is one, blank after its machine was stopped, and a store on it is made anew then.
+	// LocalSSD marks a local SSD. It is blank after its machine was stopped, and its store is then recreated.
 	LocalSSD bool
 }
 
 // Disk is a disk that every node gets.
 type Disk struct {
-	// SizeBytes is the disk's size, the least one where it is found.
+	// SizeBytes is the size of a created disk, or the minimum size of an existing one.
 	SizeBytes  int64
 	FileSystem string // ext4 | xfs
 }
 
-// Machine is one node as the platform made it.
+// Machine is a node as the platform provides it.
 type Machine struct {
 	Name string
 	// Zone is set by Observe on a platform that has zones.
@@ -78,80 +76,75 @@ type Machine struct {
 	SideDisk Directory
 }
 
-// Directory is where a store or the side lives on a machine.
+// Directory is the location of a store or of the side disk on a machine.
 type Directory struct {
-	// Path never changes. It may not exist yet where nobody wrote to it.
+	// Path never changes. It may not exist before the first write.
 	Path string
-	// Device is the block device that is mounted there, by the name it has
-	// now: a machine's start may change it. It is empty where the platform
-	// gave a plain directory (the local platform without root), and in
-	// Observe where nothing is mounted.
+	// Device is the current name of the mounted block device, which may change at a reboot. It is empty for a plain
+	// directory (the local platform without root), and in the result of Observe if nothing is mounted.
 	Device string
-	// SizeBytes and FileSystem (ext4 | xfs) are what was asked for, also where
-	// there is a plain directory.
+	// SizeBytes and FileSystem (ext4 | xfs) are the requested values, even for a plain directory.
 	SizeBytes  int64
 	FileSystem string
-	// Disk is what the node's agent has to find, format and mount for it; nil where
-	// the platform did.
+	// Disk describes the device that the node's agent must find, format and mount. It is nil if the platform has done
+	// so.
 	Disk *agentapi.Disk
 }
 
-// Platform makes the machines and disks of one cluster. Every method is
-// idempotent: after an interruption at any point, calling it again goes on.
-// What a person has to mend comes as an *Error.
+// Platform manages the machines and disks of one cluster. Every method is idempotent: after an interruption at any
+// point, calling it again resumes the work. Errors that an operator must fix describe the next step (see package
+// problem).
 type Platform interface {
-	// Preflight reports what would make Ensure fail, changing nothing: a
-	// directory of another cluster, a port in use, a missing tool.
+	// Preflight reports conditions that would make Ensure fail, such as another cluster's directory, a port in use or a
+	// missing tool. It changes nothing.
 	Preflight(ctx context.Context, c Cluster) error
-	// Ensure makes or repairs machines, disks, mounts and agents, and returns
-	// the machines of c's nodes by name. Existing data is kept, nodes that c
-	// does not name are left as they are, and engines are not touched.
-	// progress, which may be nil, gets one line per step, one at a time.
+	// Ensure creates or repairs machines, disks, mounts and agents, and returns the machines of c's nodes by name. It
+	// keeps existing data, and does not touch engines or nodes that c does not list. progress, which may be nil, is
+	// called with one line per step and never concurrently.
 	//
-	// A cluster that the platform holds already must have c's name and ID: a
-	// creation asks Adopt first and goes on with the ID that it returns.
+	// If a cluster already exists, it must have c's name and ID. A creation therefore calls Adopt first and continues
+	// with the returned ID.
 	Ensure(ctx context.Context, c Cluster, progress func(string)) (map[string]Machine, error)
-	// Adopt returns the name and ID of the cluster that the platform already holds
-	// in the same place, ok false where there is none. A cluster whose destruction
-	// was begun does not count, Ensure ends that first; its name and ID are
-	// returned all the same.
+	// Adopt returns the name and ID of the cluster that exists at the platform's location. ok is false if no cluster
+	// exists. For a partially destroyed cluster, ok is false but the name and ID are returned; Ensure finishes that
+	// destruction first.
 	Adopt(ctx context.Context) (name, id string, ok bool, err error)
-	// Hold returns what is on record of who holds the cluster of that id; nil where nothing is, where
-	// the cluster is gone, and where its destruction was begun.
+	// Hold returns the ownership record of the cluster with the given ID. It returns nil if no record exists, or if the
+	// cluster is wholly or partially destroyed.
 	Hold(ctx context.Context, id string) (*Hold, error)
-	// SetHold puts h on record for the cluster of that id. Where that does not succeed everywhere it is
-	// an error, and what is on record then is h where its revision is the highest.
+	// SetHold stores h as the ownership record of the cluster with the given ID. It returns an error unless every copy
+	// is written. After a partial write, h is still in effect if it has the highest revision.
 	SetHold(ctx context.Context, id string, h Hold) error
-	// Observe returns the machines that are there, without mending anything;
-	// none where there is no cluster, or one whose destruction was begun.
+	// Observe returns the existing machines without repairing anything. It returns no machines if the cluster does not
+	// exist or is partially destroyed.
 	Observe(ctx context.Context) (map[string]Machine, error)
-	// Node returns the way to one node. It connects lazily and never fails.
+	// Node returns the communicator of a node. It connects lazily and never fails.
 	Node(name string) Communicator
-	// Remove takes the machine of one node from the cluster of that id: its processes, its disks with all that
-	// is on them, and the record of it. Its server has left the cluster before. One that is not there
-	// any more is no error. progress as in Ensure.
+	// Remove removes a node's processes, its disks with all their data, and its record from the cluster with the given
+	// ID. Its server must already have left the cluster. Removing a missing node succeeds. progress is used as in
+	// Ensure.
 	Remove(ctx context.Context, id, node string, progress func(string)) error
-	// Destroy stops engines and agents and removes machines, disks and files
-	// that belong to the cluster of that id, and nothing else. A cluster that is
-	// not there any more is no error. progress as in Ensure.
+	// Destroy stops engines and agents, and removes the machines, disks and files of the cluster with the given ID and
+	// nothing else. Destroying a missing cluster succeeds. progress is used as in Ensure.
 	Destroy(ctx context.Context, id string, progress func(string)) error
 }
 
-// Expecter is a Platform whose machines may get a new system and keep their disks. Who knows which cluster is to be
-// there says so: a machine that knows nothing, and has this node's store of that cluster, is the node.
+// Expecter is a Platform whose machines may be reinstalled while keeping their disks. A caller that knows the cluster's
+// ID passes it to Expect. A machine that has no record, but has the node's store of that cluster, is then recognized as
+// the node.
 type Expecter interface {
 	Expect(id string)
 }
 
-// Planner is a Platform that makes its machines itself, and says what Ensure would do before it does.
+// Planner is a Platform that creates its machines and can preview the changes of Ensure.
 type Planner interface {
 	Platform
-	// Pending returns what Ensure would do to machines, disks and network of c, changing nothing. What
-	// cannot be done is an error. What would be done on machines that are there, their agents say.
+	// Pending returns what Ensure would do to the machines, disks and network of c, and changes nothing. An impossible
+	// change is an error. Changes inside existing machines are reported by their agents instead.
 	Pending(ctx context.Context, c Cluster) (Pending, error)
 }
 
-// PendingOf is what p would do to machines that it makes itself; nothing on other platforms.
+// PendingOf returns the pending changes of p if it is a Planner, and nil otherwise.
 func PendingOf(ctx context.Context, p Platform, c Cluster) (Pending, error) {
 	planner, ok := p.(Planner)
 	if !ok {
@@ -160,15 +153,15 @@ func PendingOf(ctx context.Context, p Platform, c Cluster) (Pending, error) {
 	return planner.Pending(ctx, c)
 }
 
-// Placer is a Platform that chooses where nodes are whose place nobody names.
+// Placer is a Platform that chooses a zone for nodes that do not specify one.
 type Placer interface {
 	Platform
-	// Places returns the zone of each node of c, by name: where it is, or where Ensure would make it now. Of a node that may
-	// be in a zone that does not answer there is none.
+	// Places returns the zone of each node of c by name: its current zone, or the one in which Ensure would create it
+	// now. A node that may be in an unresponsive zone is omitted.
 	Places(ctx context.Context, c Cluster) (map[string]string, error)
 }
 
-// PlacesOf is where p has the nodes of c, or would make them; nothing on platforms that do not choose.
+// PlacesOf returns the zones of c's nodes if p is a Placer, and nil otherwise.
 func PlacesOf(ctx context.Context, p Platform, c Cluster) (map[string]string, error) {
 	placer, ok := p.(Placer)
 	if !ok {
@@ -177,39 +170,38 @@ func PlacesOf(ctx context.Context, p Platform, c Cluster) (map[string]string, er
 	return placer.Places(ctx, c)
 }
 
-// Stopper is a Platform some of whose changes stop a machine, or replace it. Ensure leaves these undone: they
-// are made one node at a time, by who knows when the cluster can do without that node.
+// Stopper is a Platform on which some changes stop or replace a machine. Ensure skips those changes. The caller applies
+// them one node at a time, when the cluster can tolerate the loss of that node.
 type Stopper interface {
 	Platform
-	// Stops makes the machines and disks of c, as far as that stops no machine that runs, and returns
-	// what is left.
+	// Stops applies the changes to c's machines and disks that stop no running machine, and returns the remaining ones.
 	Stops(ctx context.Context, c Cluster, progress func(string)) ([]Stop, error)
-	// Stop makes what is left of one node. What belongs on a new machine, Ensure brings there.
+	// Stop applies the remaining changes of one node. A replaced machine still needs Ensure to install its software.
 	Stop(ctx context.Context, c Cluster, node string, progress func(string)) error
 }
 
-// Cleaner is a Platform that keeps the disks which a node has no use for any more until the node is well without them.
+// Cleaner is a Platform that keeps a node's obsolete disks until the node is healthy without them.
 type Cleaner interface {
 	Platform
-	// Clean deletes them. All nodes of c are full members of the cluster.
+	// Clean deletes the obsolete disks. All nodes of c must be full members of the cluster.
 	Clean(ctx context.Context, c Cluster, progress func(string)) error
 }
 
-// Stop is what stops the machine of one node.
+// Stop describes the changes that require stopping one node's machine.
 type Stop struct {
 	Node string
-	// Address is what the machine has now, and Changes are what is done to it, a line each.
+	// Address is the machine's current address. Changes has one line per change.
 	Address string
 	Changes []string
 	// Replaces is set if the machine is deleted and created again.
 	Replaces bool
 }
 
-// Pending is what Ensure would do, by node and in order; under "" is what
-// is done for no certain node. It is empty where there is nothing to do.
+// Pending lists the steps that Ensure would take, by node and in order. Cluster-wide steps are under the key "". It is
+// empty if nothing would change.
 type Pending map[string][]Step
 
-// Lines are all of it, a line each, with the nodes' names.
+// Lines returns one line per step, prefixed with the node's name.
 func (p Pending) Lines() []string {
 	var out []string
 	for _, node := range slices.Sorted(maps.Keys(p)) {
@@ -224,10 +216,10 @@ func (p Pending) Lines() []string {
 	return out
 }
 
-// Communicator reaches one node. Safe for concurrent use.
+// Communicator connects to one node. It is safe for concurrent use.
 type Communicator interface {
-	// Agent speaks to the node's agent. Its calls return
-	// agentapi.ErrUnreachable (wrapped) where no agent answers.
+	// Agent returns a client for the node's agent. Its calls return a wrapped agentapi.ErrUnreachable if the agent does
+	// not respond.
 	Agent() *agentapi.Client
 	// DialContext connects to an address as seen from the node (its API may
 	// listen on loopback only). It fits http.Transport.DialContext.

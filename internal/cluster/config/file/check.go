@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// check tells what is wrong with a file that can be read, and fills c where nothing is.
+// check validates a decoded file and fills in c, which is complete only if no problem was recorded.
 func (f *filler) check(d *document, c *Cluster) {
 	add := func(p *problem.Error) {
 		if p != nil {
@@ -98,7 +98,7 @@ func invalid(at string, value any, why, next string) *problem.Error {
 	return &problem.Error{Field: at, What: "Invalid value", Why: fmt.Sprintf("%s = %q: %s", at, fmt.Sprint(value), why), Next: next}
 }
 
-// places checks where the cluster is, and what is for clusters in other places.
+// places validates the choice of platform and the platform-specific attributes.
 func (f *filler) places(d *document) {
 	var given []config.Kind
 	for _, k := range []config.Kind{config.OnLocal, config.OnSSH, config.OnGCE} {
@@ -140,7 +140,7 @@ func (f *filler) places(d *document) {
 	}
 }
 
-// kindsOf are the kinds of clusters that an attribute is for.
+// kindsOf returns the platforms to which an attribute applies.
 func kindsOf(at string) []config.Kind {
 	words := strings.Split(at, ".")
 	kinds, ok := config.Belongs.Cluster[at]
@@ -156,7 +156,7 @@ func kindsOf(at string) []config.Kind {
 	return kinds
 }
 
-// values checks what no agent does.
+// values validates the values that the agent's spec validation does not cover.
 func (f *filler) values(d *document) {
 	add := func(at string, value any, why, next string) {
 		f.problems = append(f.problems, *invalid(at, value, why, next))
@@ -221,7 +221,7 @@ func (f *filler) values(d *document) {
 	}
 }
 
-// device checks what a disk is recognized by, and what may be destroyed on it.
+// device validates the match and wipe attributes of a disk.
 func (f *filler) device(at string, match *config.Match, wipe *config.Wipe) {
 	given := map[string]*string{}
 	if match != nil {
@@ -240,7 +240,7 @@ func (f *filler) device(at string, match *config.Match, wipe *config.Wipe) {
 	}
 }
 
-// nodes has the checks of an agent look at what the file means for each node.
+// nodes runs the agent's validation on each node's spec, using placeholder machines.
 func (f *filler) nodes(d spec.Cluster) {
 	machines := map[string]platform.Machine{}
 	for i, name := range d.Names() {
@@ -254,7 +254,7 @@ func (f *filler) nodes(d spec.Cluster) {
 	for _, name := range d.Names() {
 		s, ok := d.NodeSpec(uuid.Nil.String(), name, machines)
 		if !ok {
-			continue // a machine for each was made above
+			continue // unreachable: every node has a placeholder machine
 		}
 		p, refused := errors.AsType[*agentapi.Error](s.ValidateSecured())
 		if !refused {

@@ -19,7 +19,7 @@ import (
 // filler collects the problems of one file.
 type filler struct {
 	problems []problem.Error
-	lines    map[string]int // of every attribute that the file gives
+	lines    map[string]int // line number of each attribute that the file sets
 }
 
 func (f *filler) refuse(at string, line int, what, why, next string) {
@@ -91,7 +91,7 @@ func (f *filler) complete(at string, o textfile.Object, t reflect.Type) {
 	}
 }
 
-// required are the attributes without which an object says nothing, by its type.
+// required lists the required attributes of each type of object.
 var required = map[string][]string{
 	"file.document": {"name", "nodes"}, "Local": {"directory"}, "GCE": {"project"}, "Wipe": {"type", "uuid"},
 	"steps.OnNode": {"name"}, "steps.File": {"path"},

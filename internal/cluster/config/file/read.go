@@ -22,19 +22,19 @@ import (
 // Version is the newest version of the format.
 const Version = 1
 
-// maxFile bounds a file. What an agent takes is less.
+// maxFile is the maximum file size in bytes. It exceeds the agent's request limit.
 const maxFile = 16 << 20
 
-// Cluster is what a file says.
+// Cluster is the content of a configuration file.
 type Cluster struct {
 	Spec spec.Cluster
-	// Secrets are those of the provisioning steps, and the gossip key.
+	// Secrets holds the secrets of the provisioning steps, and the gossip key.
 	Secrets agentapi.Secrets
-	// Certificates are those of an external CA, by node.
+	// Certificates holds the certificates from an external CA, by node.
 	Certificates map[string]agentapi.KeyPair
-	// Create, Update and Delete are how long each may take; 0 is the default.
+	// Create, Update and Delete are timeouts. Zero selects the default.
 	Create, Update, Delete time.Duration
-	// Cautions are what the file warns of.
+	// Cautions are warnings about the configuration.
 	Cautions []problem.Error
 }
 
@@ -44,7 +44,7 @@ type document struct {
 
 	Version        int64                       `tfsdk:"version"`
 	Secrets        map[string]string           `tfsdk:"provision_secrets"`
-	SecretsVersion *string                     `tfsdk:"provision_secrets_version"` // agents see which secrets changed
+	SecretsVersion *string                     `tfsdk:"provision_secrets_version"` // ignored: agents detect which secrets changed
 	GossipKey      string                      `tfsdk:"gossip_key"`
 	Certificates   map[string]agentapi.KeyPair `tfsdk:"tls_certificates"`
 	Timeouts       timeouts                    `tfsdk:"timeouts"`
@@ -56,7 +56,7 @@ type timeouts struct {
 	Delete string `tfsdk:"delete"`
 }
 
-// Problems are all that is wrong with a file.
+// Problems lists the errors in a file.
 type Problems []problem.Error
 
 func (ps Problems) Error() string {
@@ -67,8 +67,8 @@ func (ps Problems) Error() string {
 	return strings.Join(all, "\n")
 }
 
-// Read reads the file at path. A relative local.directory is taken from the file's own directory. The error is a
-// Problems.
+// Read reads the file at path. Relative paths in it are resolved against the file's directory. Any error is a
+// [Problems].
 func Read(path string) (*Cluster, error) {
 	text, err := read(path)
 	if err != nil {
@@ -92,7 +92,7 @@ func read(path string) ([]byte, error) {
 	return textfile.Read(path, maxFile)
 }
 
-// Parse reads the text of a file that is in the directory dir.
+// Parse parses the contents of a file, resolving relative paths against dir.
 func Parse(text []byte, dir string) (*Cluster, error) {
 	f := filler{lines: map[string]int{}}
 	tree, unreadable := f.parse(text)
@@ -130,7 +130,7 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 	return c, nil
 }
 
-// told are the problems in the order of the file, each with its line.
+// told returns the problems in file order, each with its line number.
 func (f *filler) told() Problems {
 	all := Problems{}
 	for _, p := range f.problems {
@@ -140,7 +140,7 @@ func (f *filler) told() Problems {
 	return all
 }
 
-// placed is a problem with the line that it is about.
+// placed prefixes the problem's reason with its line number.
 func (f *filler) placed(p problem.Error) problem.Error {
 	if line := f.line(p.Field); line > 0 {
 		p.Why = fmt.Sprintf("line %d: %s", line, p.Why)
@@ -148,7 +148,8 @@ func (f *filler) placed(p problem.Error) problem.Error {
 	return p
 }
 
-// line is that of an attribute, or of what it would be in; 0 for the whole.
+// line returns the line of an attribute or, if it is unset, of its nearest parent. It returns 0 for the file as a
+// whole.
 func (f *filler) line(at string) int {
 	for at != "" {
 		if line, ok := f.lines[at]; ok {

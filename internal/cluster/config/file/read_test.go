@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestRefused shows what a person reads about a file. `go test -run TestRefused -rewrite` writes the
-// answers anew. In a file, \r, \0 and \ufeff are these characters.
+// TestRefused checks the messages for invalid files. `go test -run TestRefused -rewrite` regenerates the expected
+// output. In the input, \r, \0, \ufeff and \xff are escape sequences.
 func TestRefused(t *testing.T) {
 	datadriven.RunTest(t, "testdata/refused", func(t *testing.T, d *datadriven.TestData) string {
 		text := strings.NewReplacer(`\r`, "\r", `\0`, "\x00", `\ufeff`, "\ufeff", `\xff`, "\xff").Replace(d.Input)
@@ -62,7 +62,7 @@ const asJSON = `{"version": 1, "name": "orders", "local": {"directory": "/etc/ho
  "log": {"buffering": {"max_staleness": "2s"}}, "settings": {"storage.max_sync_duration": "30s"},
  "timeouts": {"create": "20m"}, "deletion_protection": false, "tls": null}`
 
-// TestBothForms: HCL and JSON mean the same, with defaults wherever nothing is said.
+// TestBothForms checks that HCL and JSON are equivalent, and that omitted attributes get their defaults.
 func TestBothForms(t *testing.T) {
 	hcl, err := Parse([]byte(asHCL), "/etc/holdfast")
 	if err != nil {
@@ -84,7 +84,7 @@ func TestBothForms(t *testing.T) {
 	}
 }
 
-// TestEscaped: what Terraform would compute is refused, and what is escaped for it means the characters.
+// TestEscaped checks that Terraform templates are rejected and that escaped ones are read literally.
 func TestEscaped(t *testing.T) {
 	script := func(text string) (*Cluster, error) {
 		return Parse([]byte("name = \"o\"\nssh = { user = \"root\" }\nnodes = { a = { address = \"10.0.0.1\" } }\nprovision = [{ name = \"p\", shell = { script = \""+text+"\" } }]"), "/")
@@ -118,7 +118,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// FuzzParse: no text makes the reader panic, and what is refused says what to do.
+// FuzzParse checks that no input causes a panic and that every error suggests a next step.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{asHCL, asJSON, `{"nodes": [{}]}`, "nodes = [[[", "a \"b\" { }", "x = <<E\ny\nE\n", `ssh = { user = "${"} "}`, "{\"name\": 1e9}"} {
 		f.Add([]byte(seed))

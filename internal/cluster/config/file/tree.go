@@ -84,8 +84,8 @@ func (f *filler) prepare(at string, v *textfile.Value, hcl bool, depth int) erro
 	return nil
 }
 
-// plain is a text of HCL with its escaped templates as the characters that they mean, as Terraform reads
-// it; ok is false where there is a template.
+// plain unescapes $${ and %%{ in an HCL string, as Terraform does. ok is false if the string contains an unescaped
+// template.
 func plain(text string) (_ string, ok bool) {
 	for _, mark := range []string{"${", "%{"} {
 		escaped := mark[:1] + mark

@@ -1,8 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package steps are provisioning steps as configurations have them, and what is wrong with
-// them before anything is asked.
+// Package steps defines the configuration of provisioning steps, and validates it without contacting an agent.
 package steps
 
 import (
@@ -23,7 +22,7 @@ import (
 
 // The provisioning steps, as Go values.
 type (
-	// OnNode is a step of a cluster, which may be for some of its nodes.
+	// OnNode is a cluster's step, optionally restricted to some nodes.
 	OnNode struct {
 		Object
 
@@ -64,7 +63,7 @@ type (
 	}
 )
 
-// Spec is the step as the agent takes it.
+// Spec converts the step to the agent's format.
 func (o Object) Spec() agentapi.Step {
 	s := agentapi.Step{
 		Name: o.Name, PauseBefore: deref(o.PauseBefore), Timeout: deref(o.Timeout),
@@ -83,14 +82,14 @@ func (o Object) Spec() agentapi.Step {
 	return s
 }
 
-// Spec is the step as the agent takes it.
+// Spec converts the step to the agent's format.
 func (o OnNode) Spec() agentapi.Step {
 	s := o.Object.Spec()
 	s.Only, s.Except = o.Only, o.Except
 	return s
 }
 
-// Of is the opposite of OnNode's Spec.
+// Of is the inverse of [OnNode.Spec].
 func Of(s agentapi.Step) OnNode {
 	o := Object{
 		Name: s.Name, PauseBefore: own(s.PauseBefore, ""), Timeout: own(s.Timeout, ""),
@@ -109,7 +108,7 @@ func Of(s agentapi.Step) OnNode {
 	return OnNode{Object: o, Only: s.Only, Except: s.Except}
 }
 
-// secretNames are the secrets that a step names, with the attribute that does.
+// secretNames returns the secrets that a step references, keyed by the referencing attribute.
 func secretNames(s agentapi.Step) map[string]string {
 	named := map[string]string{}
 	if s.File != nil {
@@ -125,12 +124,12 @@ func secretNames(s agentapi.Step) map[string]string {
 	return named
 }
 
-// maxSteps bounds all steps of a spec, as they are sent: a half of what an agent reads. The rest
-// is for secrets and what else is in it.
+// maxSteps limits the encoded size of a spec's steps to half of the agent's request limit. The other half is left for
+// secrets and the rest of the spec.
 const maxSteps = agentapi.MaxBody / 2
 
-// Problems are what is wrong with steps. nodes are those of the cluster, secrets
-// the names of those that are given; each nil where that is not known, or there is none.
+// Problems validates steps against the names of the cluster's nodes and of the supplied secrets. A nil list skips the
+// corresponding check.
 func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 	var all []problem.Error
 	var readable []agentapi.Step
@@ -171,7 +170,7 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 		return all
 	}
 	at := refused.Field
-	for i, s := range slices.Backward(steps) { // of two of one name, it is about the second
+	for i, s := range slices.Backward(steps) { // a duplicate name is reported at the later step
 		if rest, ok := strings.CutPrefix(at, "provision."+s.Name); ok && s.Name != "" && (rest == "" || rest[0] == '.') {
 			at = fmt.Sprintf("provision.%d%s", i, rest)
 			break
@@ -180,8 +179,8 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 	return append(all, problem.Error{Field: at, What: "Invalid provisioning step", Why: refused.Why, Next: refused.Next})
 }
 
-// legible is a step without the durations and the mode that cannot be read: their attributes'
-// validators tell them, and what else is wrong is to be told, too.
+// legible returns s without unparsable durations and file mode. The schema's validators report those, and clearing them
+// lets the step's other errors surface.
 func legible(s agentapi.Step) agentapi.Step {
 	for _, text := range []*string{&s.PauseBefore, &s.Timeout, &s.Backoff} {
 		if _, err := time.ParseDuration(*text); err != nil {
@@ -206,7 +205,7 @@ func deref[T any](p *T) T {
 	return *p
 }
 
-// own is what an optional attribute has for a value: nothing, where it is the base.
+// own returns a pointer to value, or nil if value equals base.
 func own[T comparable](value, base T) *T {
 	if value == base {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Each mistake is told at its attribute, and what a validator of the schema tells is not told again.
+// Each error is reported at its attribute, and errors from the schema's validators are not repeated.
 func TestProblems(t *testing.T) {
 	shell := func(change func(*agentapi.Step)) agentapi.Step {
 		s := agentapi.Step{Name: "packages", Shell: &agentapi.ShellStep{Inline: []string{"true"}}}
@@ -25,7 +25,7 @@ func TestProblems(t *testing.T) {
 	same := func(*agentapi.Step) {}
 	for name, tc := range map[string]struct {
 		steps []agentapi.Step
-		want  []string // "attribute: what it says"
+		want  []string // "attribute: part of the message"
 	}{
 		"nothing wrong": {steps: []agentapi.Step{shell(same), file(func(f *agentapi.FileStep) { f.SecretVars = map[string]string{"token": "t"} })}},
 		"a node that is none": {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Only = []string{"a", "z"} })},

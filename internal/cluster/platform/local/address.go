@@ -38,12 +38,11 @@ var (
 
 func address(network, host int) string { return fmt.Sprintf("127.0.%d.%d", network, host) }
 
-// free reports what keeps a node from listening on addr.
+// free returns an error if the node cannot listen on addr at the given ports.
 type free func(node string, addr netip.Addr, ports agentapi.Ports) error
 
-// assign returns rec with an address for every node that has none, in the order
-// of the names: on the network that the record has, or else on the first
-// candidate where all of its nodes' ports are free.
+// assign returns a copy of rec in which every node has an address, assigned in name order. It uses the record's network
+// if one is set, and otherwise the first candidate on which the ports of all nodes are free.
 func assign(rec *record, candidates []int, free free) (*record, error) {
 	if rec.Network != 0 {
 		candidates = []int{rec.Network}
@@ -55,7 +54,7 @@ func assign(rec *record, candidates []int, free free) (*record, error) {
 			return next, nil
 		}
 		if len(candidates) == 1 || errors.Is(err, errTooMany) || errors.Is(err, errAllPorts) {
-			return nil, err // another network is no better
+			return nil, err // another network would not help
 		}
 		if why, ok := errors.AsType[*problem.Cause](err); ok && first.Err == nil {
 			first = &problem.Cause{What: why.What, Err: why.Err, Next: why.Next}
@@ -97,15 +96,15 @@ func assignOn(rec *record, network int, free free) (*record, error) {
 	return rec, nil
 }
 
-// networks are the candidates for a new cluster: from one that follows from the
-// directory on, so that two clusters made at the same time rarely meet, without
-// those of the clusters whose agents run here, be their engines stopped.
+// networks returns the candidate networks for a new cluster. The order starts at a hash of the directory, so that
+// concurrently created clusters rarely collide. Networks of clusters with a running agent are excluded, even if their
+// engines are stopped.
 func (l *Local) networks() []int {
 	if l.cfg.Network != 0 {
 		return []int{l.cfg.Network}
 	}
 	h := fnv.New32a()
-	_, _ = h.Write([]byte(l.dir)) // a hash does not fail
+	_, _ = h.Write([]byte(l.dir)) // hash writes never fail
 	first := int(h.Sum32() % maxNetwork)
 	used := usedNetworks()
 	var all []int
@@ -148,8 +147,8 @@ func usedNetworks() []int {
 	return used
 }
 
-// portsFree reports the first port of a node that something else than this
-// cluster listens on, and who that is.
+// portsFree returns an error for the first of a node's ports on which a process outside this cluster listens. The error
+// names the process.
 func (l *Local) portsFree(node string, addr netip.Addr, ports agentapi.Ports) error {
 	for _, port := range []int{ports.Server, ports.HTTP} {
 		at := netip.AddrPortFrom(addr, uint16(port))
@@ -169,11 +168,11 @@ func (l *Local) portsFree(node string, addr netip.Addr, ports agentapi.Ports) er
 	return nil
 }
 
-// ownerWait is for how long a port is looked at that nobody seems to have: whoever had it ended between two looks,
-// such as an engine that starts anew.
+// ownerWait is how long a busy port with no visible owner is retried. The owner may have exited between the two checks,
+// for example a restarting engine.
 const ownerWait = 2 * time.Second
 
-// portFree is portsFree for one port. told says that its owner is known, or that it does not matter.
+// portFree checks one port. The first result is true if the outcome is final, because the owner is known or irrelevant.
 func (l *Local) portFree(node string, at netip.AddrPort) (told bool, err error) {
 	ln, err := net.Listen("tcp", at.String())
 	if err == nil {
@@ -200,9 +199,8 @@ func (l *Local) portFree(node string, at netip.AddrPort) (told bool, err error) 
 		Next: "Stop that process, or configure other ports."}
 }
 
-// listens reports whether pid is an engine of this cluster. Where it is not
-// known, 0, it may be the node's own that was killed and is held by its disk: that keeps
-// its sockets, but the kernel shows no files of it any more.
+// listens reports whether pid is an engine of this cluster. If pid is 0 (unknown), the owner may be the node's own
+// engine, killed but blocked on its disk. Such a process keeps its sockets, but /proc no longer lists its files.
 func (l *Local) listens(node string, pid int) (bool, error) {
 	all, err := l.processes()
 	return slices.ContainsFunc(all, func(p process) bool {
@@ -210,8 +208,7 @@ func (l *Local) listens(node string, pid int) (bool, error) {
 	}), err
 }
 
-// owner returns the process that has one of these sockets; 0 where that cannot
-// be told.
+// owner returns the process that holds one of the sockets, or 0 if it cannot be determined.
 func owner(inodes map[string]bool) (pid int, name string) {
 	if len(inodes) == 0 {
 		return 0, ""
@@ -239,7 +236,7 @@ func owner(inodes map[string]bool) (pid int, name string) {
 	return 0, ""
 }
 
-// commandLine is empty for a process that has ended, or ends.
+// commandLine returns a process's command line, or "" if the process is exiting or has exited.
 func commandLine(pid int) string {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {
@@ -256,14 +253,14 @@ func commandName(pid int) string {
 	return strings.TrimSpace(string(b))
 }
 
-// listeners returns the inodes of the sockets that listen on at, and whether it is
-// one that listens on every address.
+// listeners returns the inodes of the sockets that listen on at, and whether any of them is bound to the wildcard
+// address.
 func listeners(at netip.AddrPort) (found map[string]bool, everywhere bool) {
 	found = map[string]bool{}
 	for _, path := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 		f, err := os.Open(path)
 		if err != nil {
-			continue // without IPv6
+			continue // IPv6 may be disabled
 		}
 		lines := bufio.NewScanner(f)
 		for lines.Scan() {
@@ -273,7 +270,7 @@ func listeners(at netip.AddrPort) (found map[string]bool, everywhere bool) {
 				everywhere = everywhere || local.Addr().IsUnspecified()
 			}
 		}
-		_ = f.Close() // it was only read
+		_ = f.Close() // read-only
 	}
 	return found, everywhere
 }

@@ -84,7 +84,7 @@ func TestAssign(t *testing.T) {
 	}
 }
 
-// Every network is a candidate once, from one on that follows from the directory.
+// Each network is a candidate at most once, and the first depends on the directory.
 func TestNetworks(t *testing.T) {
 	a, b := (&Local{dir: "/a"}).networks(), (&Local{dir: "/b"}).networks()
 	if a[0] == b[0] {
@@ -99,8 +99,8 @@ func TestNetworks(t *testing.T) {
 	}
 }
 
-// A port that somebody has is told with its address and its process, be it by
-// the address or by a wildcard, and nothing is made.
+// A busy port is reported with its address and process, whether it is bound to that address or to a wildcard. Nothing
+// is created.
 func TestPortInUse(t *testing.T) {
 	t.Parallel()
 	for _, listen := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::]:0"} {
@@ -129,8 +129,8 @@ func TestPortInUse(t *testing.T) {
 	}
 }
 
-// A port whose owner has just ended is waited for: an engine that starts anew is between two processes. Here the socket is
-// on its way between two ends of a pipe, where no process has it.
+// A busy port without a visible owner is retried, as needed while an engine restarts. The test hides the socket by
+// leaving it in flight on a Unix socket pair, where no process holds it.
 func TestPortOfNobody(t *testing.T) {
 	t.Parallel()
 	for name, released := range map[string]bool{"released": true, "kept": false} {
@@ -233,7 +233,7 @@ func TestParseCommand(t *testing.T) {
 	}
 }
 
-// An agent inherits what its machine needs and no secret of Terraform's.
+// An agent inherits basic system variables, but not Terraform's secrets.
 func TestEnvironment(t *testing.T) {
 	got := environment([]string{
 		"PATH=/bin", "HOME=/root", "TF_VAR_token=x", "AWS_SECRET_ACCESS_KEY=x", "HOLDFAST_PROGRESS=/p", "HOLDFAST_BINARY=/b",
@@ -252,7 +252,7 @@ func TestGlobQuote(t *testing.T) {
 	}
 }
 
-// The next line of an error is always there, whatever was left out.
+// An error's message is well formed with any of its optional parts omitted.
 func TestError(t *testing.T) {
 	inner := errors.New("no luck.")
 	for want, e := range map[string]*problem.Cause{

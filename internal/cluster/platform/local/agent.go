@@ -20,12 +20,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Bounds of what is waited for.
+// Timeouts.
 const (
-	answerBound = 5 * time.Second  // a running agent's answer
-	readyBound  = 15 * time.Second // a new agent's first answer
-	agentGentle = 5 * time.Second  // an agent's end, before it is killed
-	killBound   = 5 * time.Second  // the end of what was killed
+	answerBound = 5 * time.Second  // for a running agent's response
+	readyBound  = 15 * time.Second // for a new agent's first response
+	agentGentle = 5 * time.Second  // between SIGTERM and SIGKILL for an agent
+	killBound   = 5 * time.Second  // for a process to exit after SIGKILL
 )
 
 var (
@@ -33,8 +33,8 @@ var (
 	errAgentSilent = errors.New("the agent does not respond")
 )
 
-// ensureAgent sees to it that an agent of the binary answers on the node. One
-// that runs another binary is replaced: its successor adopts the engine.
+// ensureAgent ensures that the node has a responsive agent that runs binary. Any other agent is replaced, and the new
+// agent adopts the engine.
 func (l *Local) ensureAgent(ctx context.Context, node, binary string, say say) error {
 	running, err := l.agents(node)
 	if err != nil {
@@ -70,8 +70,8 @@ func (l *Local) answers(ctx context.Context, node string, bound time.Duration) b
 	return err == nil
 }
 
-// startAgent starts an agent in a session of its own, so that it outlives this
-// process and its terminal, and waits until it answers.
+// startAgent starts an agent in a new session, so that it outlives this process and its terminal, and waits until it
+// responds.
 func (l *Local) startAgent(ctx context.Context, node, binary string, say say) error {
 	dir := l.nodeDir(node)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -99,8 +99,8 @@ func (l *Local) startAgent(ctx context.Context, node, binary string, say say) er
 		return &problem.Cause{What: "the agent of node " + node + " cannot be started", Err: err, Next: "Check that " + binary + " can be executed: its file system may be mounted noexec."}
 	}
 	say("node %s: started the agent (pid %d)", node, cmd.Process.Pid)
-	ended := make(chan error, 1)        // one result
-	go func() { ended <- cmd.Wait() }() // owned by the agent: it ends when that does
+	ended := make(chan error, 1)        // buffered, so the sender never blocks
+	go func() { ended <- cmd.Wait() }() // runs until the agent exits
 	bound := time.NewTimer(readyBound)
 	defer bound.Stop()
 	poll := time.NewTicker(10 * time.Millisecond)
@@ -131,7 +131,7 @@ func exitReason(err error) error {
 	return err
 }
 
-// logFrom returns the end of a log that begins at offset.
+// logFrom returns at most the last 2000 bytes that a log has after offset.
 func logFrom(path string, offset int64) string {
 	b, err := os.ReadFile(path)
 	if err != nil || int64(len(b)) < offset {
@@ -141,15 +141,15 @@ func logFrom(path string, offset int64) string {
 	return strings.TrimSpace(string(b[max(0, len(b)-2000):]))
 }
 
-// environment is what an agent and its engine inherit: what a process needs of its
-// machine and Holdfast's own variables, and no secret of Terraform's.
+// environment returns the variables that an agent and its engine inherit: basic system variables and Holdfast's own.
+// The rest is dropped because it may contain Terraform's secrets.
 func environment(all []string) []string {
 	var env []string
 	for _, v := range all {
 		switch name, _, _ := strings.Cut(v, "="); name {
 		case "PATH", "HOME", "LANG", "TZ", "TMPDIR", "GODEBUG", "GOMAXPROCS", "GOMEMLIMIT", "GOTRACEBACK", "GOCOVERDIR":
 			env = append(env, v)
-		case "HOLDFAST_PROGRESS", "HOLDFAST_BINARY": // the provider's
+		case "HOLDFAST_PROGRESS", "HOLDFAST_BINARY": // for the provider only
 		default:
 			if strings.HasPrefix(name, "HOLDFAST_") {
 				env = append(env, v)

@@ -13,12 +13,12 @@ import (
 	"testing"
 )
 
-// Whoever applies under a lock, as flock does it, gives the lock back: the agents, which stay, do not have it.
-// Seen to fail without supervise.CloseOnExec.
+// Agents outlive the apply, so they must not inherit its descriptors, such as a lock taken by flock(1). This test fails
+// without supervise.CloseOnExec.
 func TestAgentInheritsNothing(t *testing.T) {
 	t.Parallel()
 	lock := filepath.Join(t.TempDir(), "lock")
-	fd, err := syscall.Open(lock, syscall.O_CREAT|syscall.O_RDWR, 0o600) // os.Open would close it in children
+	fd, err := syscall.Open(lock, syscall.O_CREAT|syscall.O_RDWR, 0o600) // os.Open would set O_CLOEXEC
 	if err != nil {
 		t.Fatal(err)
 	}

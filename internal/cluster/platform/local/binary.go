@@ -35,8 +35,8 @@ func checkBinary(path string) error {
 	return nil
 }
 
-// install copies a binary to where the nodes run it from. The name follows from
-// the content, so that a build never changes what a running node executes.
+// install copies a binary into the cluster's bin directory. The name is derived from the content, so a new build never
+// overwrites a running binary.
 func (l *Local) install(src string) (string, error) {
 	path, err := installTo(l.binDir(), src)
 	if err != nil {
@@ -50,7 +50,7 @@ func installTo(dir, src string) (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = in.Close() }() // it was only read
+	defer func() { _ = in.Close() }() // read-only
 	sum, err := build.SumOf(in)
 	if err != nil {
 		return "", err
@@ -77,13 +77,13 @@ func installTo(dir, src string) (path string, err error) {
 		err = os.Rename(path+".new", path)
 	}
 	if err != nil {
-		_ = os.Remove(path + ".new") // it may have filled the disk; the next run removes it, too
+		_ = os.Remove(path + ".new") // it may have filled the disk; the next run retries the removal
 		return "", err
 	}
 	return path, nil
 }
 
-// removeOldBinaries removes copies that no process runs, keep apart.
+// removeOldBinaries removes all copies that no process runs, except keep.
 func (l *Local) removeOldBinaries(keep string) error {
 	entries, err := os.ReadDir(l.binDir())
 	if err != nil {

@@ -16,9 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
 )
 
-// The test binary is also the holdfast binary that the clusters of these tests
-// run, by the name that install gives it. The command line links this package, so that only a
-// package of its own can link both.
+// TestMain lets the test binary act as holdfast when it runs under the name that install gives it. It is in the
+// external test package because package cli imports this one.
 func TestMain(m *testing.M) {
 	if strings.HasPrefix(filepath.Base(os.Args[0]), local.BinaryPrefix) {
 		os.Exit(cli.Run(context.Background(), os.Args[1:], cli.Env{

@@ -3,15 +3,14 @@
 
 package local
 
-// Config says where a cluster lives.
+// Config configures the local platform.
 type Config struct {
-	// Directory holds all of the cluster. It is made where it is missing; one
-	// that holds something else is refused.
+	// Directory holds the whole cluster. It is created if missing, and rejected if it contains other files.
 	Directory string
-	// Root asks for loop devices (true) or plain directories (false). Nil is
-	// loop devices where this process may make and mount them.
+	// Root selects loop devices (true) or plain directories (false). If it is nil, loop devices are used when this
+	// process may attach and mount them.
 	Root *bool
-	// Network is x of the nodes' addresses 127.0.x.y. 0 chooses one whose
-	// ports are free. What a cluster has once is kept.
+	// Network is the x in the nodes' addresses 127.0.x.y. Zero selects a network whose ports are free. An existing
+	// cluster keeps its network.
 	Network int
 }

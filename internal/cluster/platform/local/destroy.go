@@ -24,15 +24,15 @@ import (
 )
 
 var (
-	errInUse    = errors.New("its device is still in use") // by somebody else
+	errInUse    = errors.New("its device is still in use") // outside this cluster
 	errLink     = errors.New("it is a symbolic link")
 	errNoAnswer = errors.New("the disk does not respond")
 )
 
-// Bounds of what a destroy waits for.
+// Timeouts of a destroy.
 const (
-	engineGentle = 10 * time.Second // an engine's end, before it is killed
-	unmountBound = 10 * time.Second // what still holds a mount
+	engineGentle = 10 * time.Second // between SIGTERM and SIGKILL for an engine
+	unmountBound = 10 * time.Second // for a busy mount to be released
 )
 
 // Destroy implements platform.Platform.
@@ -43,24 +43,24 @@ func (l *Local) Destroy(ctx context.Context, id string, progress func(string)) (
 		return err
 	}
 	if _, serr := os.Lstat(l.lockPath()); rec == nil && errors.Is(serr, os.ErrNotExist) {
-		return nil // nothing is made where nothing is
+		return nil // nothing to destroy; avoid creating the lock file
 	}
 	lock := l.lock
-	if rec != nil { // whose directory may be gone
+	if rec != nil { // the directory may have been deleted
 		lock = l.makeLocked
 	}
 	unlock, err := lock(ctx, say)
-	if errors.Is(err, os.ErrNotExist) { // another run has just ended it
+	if errors.Is(err, os.ErrNotExist) { // another run has just destroyed the cluster
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, unlock()) }() // which removes the directory
+	defer func() { err = errors.Join(err, unlock()) }() // unlock removes the directory
 	if rec, err = l.find(); err != nil || rec == nil {
 		return err
 	}
-	if rec.Unrecorded && rec.ID == "" { // it may be any
+	if rec.Unrecorded && rec.ID == "" { // the leftovers do not identify their cluster
 		rec.ID = id
 	}
 	if rec.ID != id {
@@ -71,16 +71,15 @@ func (l *Local) Destroy(ctx context.Context, id string, progress func(string)) (
 	return l.dismantle(ctx, rec, say)
 }
 
-// dismantle removes everything of a cluster: agents first, so that none starts
-// an engine again, then engines, mounts, and the files that were made here. The
-// record goes last: until then an interrupted run is ended by the next. What is
-// not ours stops it before anything is unmounted or removed.
+// dismantle removes a whole cluster. It stops the agents first, so that they cannot restart engines, and then removes
+// engines, mounts and the files that this package created. The record is removed last, so that the next run can finish
+// an interrupted one. A foreign mount or link aborts it before anything is unmounted or removed.
 func (l *Local) dismantle(ctx context.Context, rec *record, say say) error {
 	if !rec.Destroying || rec.Unrecorded {
 		rec = rec.clone()
 		rec.Destroying, rec.Unrecorded, rec.ID = true, false, cmp.Or(rec.ID, "unknown")
-		// A full disk must not keep us from emptying it. Without the mark, who
-		// goes on after an interruption is told that disks are lost.
+		// A full disk must not prevent the destroy that would free it. If the mark cannot be saved, a run after an
+		// interruption reports the disks as lost.
 		if err := l.save(rec); err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
 			return err
 		}
@@ -95,7 +94,7 @@ func (l *Local) dismantle(ctx context.Context, rec *record, say say) error {
 	return nil
 }
 
-// Remove implements platform.Platform. The record goes last, as of a whole cluster.
+// Remove implements platform.Platform. As in Destroy, the record is updated last.
 func (l *Local) Remove(ctx context.Context, id, node string, progress func(string)) (err error) {
 	say := steps(progress)
 	unlock, err := l.lock(ctx, say)
@@ -118,7 +117,7 @@ func (l *Local) Remove(ctx context.Context, id, node string, progress func(strin
 	return l.save(rec)
 }
 
-// clear removes everything of some nodes but their record.
+// clear removes the processes, mounts and files of the given nodes, but not their record.
 func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, say say) error {
 	if err := l.endAll(ctx, roleAgent, nodes, say); err != nil {
 		return err
@@ -126,7 +125,7 @@ func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, s
 	if err := l.checkForeign(rec); err != nil {
 		return err
 	}
-	// A frozen file system holds its engine, and would outlive its unmount.
+	// Thaw first: a frozen file system blocks its engine and survives an unmount.
 	err := l.eachNode(ctx, nodes, func(ctx context.Context, node string) error {
 		for _, v := range l.volumes(rec, node) {
 			if err := v.thaw(ctx, say); err != nil {
@@ -152,7 +151,7 @@ func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, s
 	if err != nil {
 		return err
 	}
-	// A mount that came meanwhile would lose its files.
+	// Check again, because removal would delete the files of a mount that appeared in the meantime.
 	if err := l.checkForeign(rec); err != nil {
 		return err
 	}
@@ -165,19 +164,19 @@ func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, s
 	return nil
 }
 
-// checkForeign refuses where removing would go into what is not ours: a directory
-// that was replaced by a link, or a mount below it that is no disk of the cluster.
+// checkForeign returns an error if removal would reach data outside the cluster: through a directory that was replaced
+// by a symbolic link, or through a mount that is not one of the cluster's disks.
 func (l *Local) checkForeign(rec *record) error {
 	refuse := func(err error, next string) error {
 		return &problem.Cause{What: "the cluster in " + l.dir + " is not removed", Err: err, Next: next + " and destroy again; nothing was removed."}
 	}
-	trees := []string{l.nodesDir(), l.binDir()} // which are removed with all that is in them
+	trees := []string{l.nodesDir(), l.binDir()} // removed recursively
 	for _, dir := range append(trees, l.disksDir()) {
 		if fi, err := os.Lstat(dir); err == nil && fi.Mode()&os.ModeSymlink != 0 {
 			return refuse(fmt.Errorf("%w: %s", errLink, dir), "Replace the link with the directory itself")
 		}
 	}
-	var ours []mountinfo.Mount // by point and device
+	var ours []mountinfo.Mount // identified by mount point and device
 	for node := range rec.Nodes {
 		for _, v := range l.volumes(rec, node) {
 			attached, err := loopsOf(v.image)
@@ -217,8 +216,7 @@ func (l *Local) removeNode(rec *record, node string, othersRemain bool) error {
 	return os.RemoveAll(l.nodeDir(node))
 }
 
-// removeRest removes what is not a node's, the record last. A directory that holds
-// a file which is not ours stays.
+// removeRest removes the cluster-wide files, the record last. A directory that contains a foreign file is kept.
 func (l *Local) removeRest() error {
 	if err := os.RemoveAll(l.binDir()); err != nil {
 		return err
@@ -231,7 +229,7 @@ func (l *Local) removeRest() error {
 	return syncDir(l.dir)
 }
 
-// remove removes a file, or a directory that is empty and nobody's mount point.
+// remove removes a file or an empty directory. It ignores missing paths, non-empty directories and mount points.
 func remove(path string) error {
 	err := os.Remove(path)
 	for _, harmless := range []error{os.ErrNotExist, unix.ENOTEMPTY, unix.EBUSY} {
@@ -242,7 +240,7 @@ func remove(path string) error {
 	return err
 }
 
-// endAll ends the processes of one role on the nodes, at once.
+// endAll concurrently stops the processes of one role on the given nodes.
 func (l *Local) endAll(ctx context.Context, role string, nodes []platform.Node, say say) error {
 	all, err := l.processes()
 	if err != nil {
@@ -260,7 +258,7 @@ func (l *Local) endAll(ctx context.Context, role string, nodes []platform.Node, 
 			gentle = engineGentle
 		}
 		say("node %s: stopping the %s (pid %d)", p.node, p.role, p.PID)
-		go func() { // owned by this call: its answer is waited for
+		go func() { // its result is awaited below
 			if err := end(ctx, p, gentle, killBound); err != nil {
 				errs <- &problem.Cause{What: p.String() + " cannot be stopped", Err: err,
 					Next: "Wait for its disk, and destroy again; nothing was removed."}
@@ -276,13 +274,13 @@ func (l *Local) endAll(ctx context.Context, role string, nodes []platform.Node, 
 	return joined
 }
 
-// fiThaw is FITHAW, _IOWR('X', 120, int), as amd64 and arm64 have it; FIFREEZE is one less.
+// fiThaw is FITHAW, _IOWR('X', 120, int), on amd64 and arm64. FIFREEZE is one less.
 const fiThaw = 0xC0045878
 
-// inTime runs a call that a disk may hold in the kernel, and gives it up after
-// bound. It ends then when the kernel lets it.
+// inTime runs a call that may block on a disk in the kernel, and stops waiting after bound. The goroutine then lingers
+// until the call returns.
 func inTime(ctx context.Context, bound time.Duration, call func() error) error {
-	done := make(chan error, 1) // one result, whether somebody waits or not
+	done := make(chan error, 1) // buffered, so an abandoned call can finish
 	go func() { done <- call() }()
 	select {
 	case err := <-done:
@@ -294,7 +292,7 @@ func inTime(ctx context.Context, bound time.Duration, call func() error) error {
 	}
 }
 
-// thaw thaws the file system of a mounted volume that somebody froze.
+// thaw thaws the volume's file system if it is mounted and frozen.
 func (v volume) thaw(ctx context.Context, say say) error {
 	device, err := v.device()
 	if err != nil || device == "" {
@@ -324,8 +322,8 @@ func (v volume) thaw(ctx context.Context, say say) error {
 	return nil
 }
 
-// unmount takes a volume from the machine. The loop device clears itself with
-// its last mount; one that was attached by hand is detached.
+// unmount unmounts a volume and waits until its loop device is gone. A device normally detaches itself with its last
+// mount; a manually attached one is detached here.
 func (v volume) unmount(ctx context.Context, say say) error {
 	stuck := func(err error) error {
 		return &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be unmounted from %s", v.name, v.node, v.point), Err: err,
@@ -382,8 +380,8 @@ func (v volume) unmount(ctx context.Context, say say) error {
 	return err
 }
 
-// inUse says what keeps a device that is not mounted here: another mount, or a file
-// system that was frozen when somebody unmounted it.
+// inUse returns an error that explains why an unmounted device is still busy: it is mounted elsewhere, or its file
+// system was unmounted while frozen.
 func (v volume) inUse(d loop) error {
 	e := &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be removed", v.name, v.node), Err: fmt.Errorf("%w: %s", errInUse, d.path()),
 		Next: fmt.Sprintf("If it was frozen, mount %s anywhere, thaw it there (fsfreeze -u) and unmount it; otherwise stop the process that has it open (fuser %[1]s). Then destroy again.", d.path())}

@@ -21,15 +21,15 @@ import (
 
 const giveUp = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
 
-// errLost is returned for a disk that was there once and may have held data.
+// errLost is returned for a missing disk that may have held data.
 var errLost = errors.New("the disk is missing")
 
 // volume is one disk of one node.
 type volume struct {
 	node, name string
 	disk       diskRecord
-	image      string // the file below it; empty for a plain directory
-	point      string // where it is mounted, or the directory itself
+	image      string // backing file; empty for a plain directory
+	point      string // mount point, or the plain directory
 	fstab      string
 }
 
@@ -41,11 +41,12 @@ func (v volume) lost(path, next string) error {
 	}
 }
 
-// missing reports whether the file of the disk is gone.
+// missing reports whether the disk's image is missing.
 func (v volume) missing() (bool, error) { return absent(v.fstab, v.image) }
 
-// remakes tells whether the image of a disk is gone, and is to be made anew. The others have what was acknowledged: the
-// agent makes the store anew, and the server joins its cluster as a new one. kept says why they may not.
+// remakes reports whether the disk's image is missing and should be recreated. This is safe if the other nodes hold all
+// acknowledged writes: the agent recreates the store, and the server rejoins as a new member. A non-empty kept is the
+// reason why recreation is unsafe, and turns a missing image into an error.
 func (v volume) remakes(kept string) (bool, error) {
 	gone, err := v.missing()
 	if err != nil || !gone {
@@ -67,7 +68,7 @@ func (v volume) remakes(kept string) (bool, error) {
 	return true, nil
 }
 
-// anew says what becomes of a disk that is made anew.
+// anew describes the recreation of the disk, for plans and progress output.
 func (v volume) anew() string {
 	if v.name == "side" {
 		return "its side disk is lost: creating a blank one"
@@ -75,7 +76,7 @@ func (v volume) anew() string {
 	return fmt.Sprintf("the store of %s is lost with its disk %s: a blank one is created, and the server rejoins", v.node, v.name)
 }
 
-// remakeImage makes the image of a disk anew that is gone.
+// remakeImage recreates the disk's image if it is missing.
 func (v volume) remakeImage(ctx context.Context, kept string, say say) error {
 	if anew, err := v.remakes(kept); err != nil || !anew {
 		return err
@@ -93,7 +94,7 @@ func (v volume) checkDirectory() error {
 	return nil
 }
 
-// makeDirectory makes the disk of who is not root.
+// makeDirectory creates the plain directory that serves as a disk without root.
 func (v volume) makeDirectory(say say) error {
 	if _, err := os.Stat(v.point); err == nil {
 		return nil
@@ -105,8 +106,8 @@ func (v volume) makeDirectory(say say) error {
 	return syncDir(filepath.Dir(v.point))
 }
 
-// makeImage makes a formatted image, unless there is one. It is formatted under
-// a name of its own that no other run uses: an image that has its final name may hold data.
+// makeImage creates a formatted image unless one exists. It formats under a unique temporary name, because an image
+// with its final name may hold data.
 func (v volume) makeImage(ctx context.Context, say say) error {
 	if _, err := os.Stat(v.image); !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -128,7 +129,7 @@ func (v volume) makeImage(ctx context.Context, say say) error {
 	}
 	say("node %s: formatting disk %s with %s", v.node, v.name, v.disk.FileSystem)
 	if err := v.format(ctx, next); err != nil {
-		if ctx.Err() != nil { // mkfs was killed: that says nothing of the disk
+		if ctx.Err() != nil { // mkfs was cancelled, so its error is meaningless
 			return context.Cause(ctx)
 		}
 		return &problem.Cause{What: fmt.Sprintf("node %s: disk %s cannot be formatted", v.node, v.name), Err: err,
@@ -144,8 +145,8 @@ func (v volume) makeImage(ctx context.Context, say say) error {
 	return syncDir(filepath.Dir(v.image))
 }
 
-// removeUnfinished removes what a killed run was formatting. Its mkfs may live on:
-// it writes to a file without a name then.
+// removeUnfinished removes the images that a killed run was formatting. If that run's mkfs is still running, it writes
+// to an unlinked file.
 func (v volume) removeUnfinished() error {
 	left, err := filepath.Glob(globQuote(v.image) + ".*.new")
 	if err != nil {
@@ -159,20 +160,19 @@ func (v volume) removeUnfinished() error {
 	return nil
 }
 
-// globQuote takes the meaning from the characters of path that Glob knows.
+// globQuote escapes the characters of path that are special to filepath.Glob.
 func globQuote(path string) string {
 	return strings.NewReplacer("\\", "\\\\", "*", "\\*", "?", "\\?", "[", "\\[").Replace(path)
 }
 
-// format runs mkfs on a new file. The file reads as zeros, which mkfs is told:
-// inode tables and journal need no writing, neither now nor in the background
-// after the mount, where it would disturb what is measured.
+// format runs mkfs on a new file. It declares the file zeroed, so that inode tables and the journal are written neither
+// now nor in the background after the mount, which would disturb measurements.
 func (v volume) format(ctx context.Context, path string) error {
 	if v.disk.FileSystem == "xfs" {
 		return run(ctx, "mkfs.xfs", "-q", "-K", "-f", path)
 	}
-	// A store holds few files: an inode per MiB is plenty. A small journal
-	// has touched all of its blocks soon, so that the sparse file below grows no more for it.
+	// A store has few files, so one inode per MiB is enough. A small journal soon touches all its blocks, after which
+	// it no longer grows the sparse file.
 	args := []string{"-q", "-F", "-b", "4096", "-m", "0", "-N", fmt.Sprint(max(v.disk.SizeBytes>>20, 4096))}
 	if v.disk.SizeBytes >= 1<<30 {
 		args = append(args, "-J", "size=32")
@@ -188,7 +188,7 @@ func (v volume) format(ctx context.Context, path string) error {
 	return nil
 }
 
-// run runs a tool, with what it said in the error.
+// run runs a tool and includes its output in any error.
 func run(ctx context.Context, name string, args ...string) error {
 	path, err := tool(name)
 	if err != nil {
@@ -201,7 +201,7 @@ func run(ctx context.Context, name string, args ...string) error {
 	return nil
 }
 
-// tool finds a command in PATH, or where administrators' commands are.
+// tool finds a command in PATH or in the sbin directories.
 func tool(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err == nil {

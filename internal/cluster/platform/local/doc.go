@@ -1,39 +1,33 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package local makes a cluster's nodes on this machine: every node has a
-// loopback address of its own and the same ports, its agent and its engine are
-// detached processes, and its disks are files.
+// Package local runs a cluster's nodes on the local machine. Each node has its own loopback address and uses the same
+// ports. Agents and engines are detached processes, and disks are files.
 //
-// As root a disk is a loop device over a sparse file with a file system on it,
-// mounted, so that each disk of each node can be stalled alone. Without root it is
-// a plain directory. The record says which ("mode"); a Directory without
-// a Device shows it.
+// As root, a disk is a mounted loop device backed by a sparse file, so that each disk can be stalled independently.
+// Without root it is a plain directory. The record stores the choice as "mode", and a plain directory has no Device.
 //
-// On disk, in the cluster's directory:
+// The cluster's directory contains:
 //
 //	cluster.json                   the record: names, addresses, disks; see record.go
-//	lock                           held by whoever changes the cluster
+//	lock                           held by the process that changes the cluster
 //	bin/holdfast-<sha256>          the binary that the nodes run
-//	bin/cluster.json               a copy of the record, read where that is gone or damaged
-//	disks/<node>-<disk>.img        a disk's image; .img.*.new is one that never held data
+//	bin/cluster.json               a copy of the record, used if the original is missing or corrupt
+//	disks/<node>-<disk>.img        a disk image; .img.*.new is unfinished and never held data
 //	nodes/<node>/                  the agent's directory, and agent.log
-//	nodes/<node>/data1, …/side     where the disks are mounted; stores are in store/ there
+//	nodes/<node>/data1, …/side     mount points; each store is in the subdirectory store/
 //
-// Each step is durable before the next one relies on it, and can be taken again:
-// a run that was killed anywhere is continued by the next. An image gets its name
-// once it is formatted, so no image of that name is ever formatted; once all
-// disks of a node were made, which the record says before its agent starts, a
-// disk that is missing is an error and never replaced by an empty one, as that
-// would take a voter's promises back.
+// Each step is idempotent, and is durable before the next step relies on it, so the next run resumes one that was
+// killed at any point. An image is renamed to its final name after it is formatted, and is never formatted again.
+// Before a node's agent starts, the record notes that all its disks exist. From then on a missing disk counts as lost,
+// because silently replacing it would make a voter forget its votes and acknowledged entries. A lost image is recreated
+// only if the other nodes have their disks and form a majority, and its server then rejoins as a new member.
 //
-// Loop devices clear themselves at their last close: one that was attached and not
-// mounted does not outlive its maker.
+// Loop devices detach automatically on their last close, so one that was attached but not mounted does not outlive the
+// process that attached it.
 //
-// A process belongs to the cluster when it runs a binary of its bin directory on one of its
-// node directories, or when it is the one that an agent recorded by pid, start time and boot;
-// no other is ever signalled.
+// A process belongs to the cluster if it runs one of the cluster's binaries on one of its node directories, or if an
+// agent recorded its PID, start time and boot ID. No other process is ever signalled.
 //
-// The package knows nothing of raft, specs and Terraform. It neither resizes disks
-// nor removes single nodes.
+// The package is independent of raft, specs and Terraform. It does not resize disks.
 package local

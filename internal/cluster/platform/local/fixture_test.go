@@ -28,7 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// bound is how long a test waits for anything.
+// bound is the timeout of every wait in these tests.
 const bound = 30 * time.Second
 
 // fixture is one cluster of a test.
@@ -36,10 +36,10 @@ type fixture struct {
 	*Local
 	cluster platform.Cluster
 	said    *transcript
-	user    *syscall.Credential // of the run in another process, nil for this one's
+	user    *syscall.Credential // user of the child process; nil for the current user
 }
 
-// transcript keeps what a run said.
+// transcript collects a run's progress lines.
 type transcript struct {
 	mu    sync.Mutex
 	lines []string
@@ -59,7 +59,7 @@ func (s *transcript) take() []string {
 	return lines
 }
 
-// eachMode runs a test with loop devices, where it may, and with plain directories.
+// eachMode runs a test with loop devices, if permitted, and with plain directories.
 func eachMode(t *testing.T, test func(t *testing.T, root bool)) {
 	t.Run("loop devices", func(t *testing.T) {
 		needRoot(t)
@@ -78,8 +78,8 @@ func needRoot(t *testing.T) {
 	}
 }
 
-// newFixture is a cluster that is not made yet, in a directory of its own. After the
-// test nothing of it may be there that a destroy would not take away.
+// newFixture returns a cluster that is not yet created, in its own directory. Anything left of it is removed after the
+// test.
 func newFixture(t *testing.T, root bool, nodes ...string) *fixture {
 	t.Helper()
 	place, err := os.MkdirTemp(scratch, "") //nolint:usetesting // what a killed run left is found below scratch
@@ -132,7 +132,7 @@ func (f *fixture) ensure(t *testing.T) map[string]platform.Machine {
 	return machines
 }
 
-// destroy destroys the cluster, after which nothing of it is there.
+// destroy destroys the cluster and checks that nothing is left.
 func (f *fixture) destroy(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), bound)
@@ -154,7 +154,7 @@ func (f *fixture) nothingLeft(t *testing.T) {
 	}
 }
 
-// start gives a node its spec and waits until its engine answers.
+// start sends a node its spec and waits until its engine is running.
 func (f *fixture) start(t *testing.T, machines map[string]platform.Machine, node string) agentapi.Status {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), bound)
@@ -177,7 +177,7 @@ func (f *fixture) start(t *testing.T, machines map[string]platform.Machine, node
 	return f.running(t, node)
 }
 
-// running waits until a node's engine answers.
+// running waits until a node's engine is running.
 func (f *fixture) running(t *testing.T, node string) agentapi.Status {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), bound)
@@ -193,8 +193,8 @@ func (f *fixture) running(t *testing.T, node string) agentapi.Status {
 	}
 }
 
-// runDoomed makes or destroys the cluster in another process, which is killed at
-// a step, or never at 0. It returns what that said, and whether it was killed before its end.
+// runDoomed creates or destroys the cluster in a child process that is killed at step killAt, or never if killAt is 0.
+// It returns the child's output and whether it was killed.
 func (f *fixture) runDoomed(t *testing.T, destroy bool, killAt int) (said string, killed bool) {
 	t.Helper()
 	c, err := json.Marshal(f.cluster)
@@ -219,7 +219,7 @@ func (f *fixture) runDoomed(t *testing.T, destroy bool, killAt int) (said string
 	return string(out), true
 }
 
-// doomed is the other process.
+// doomed is the main function of the child process.
 func doomed(text string) int {
 	if text == bystander {
 		time.Sleep(time.Hour) // until it is killed
@@ -240,7 +240,7 @@ func doomed(text string) int {
 			fmt.Println(line)
 			if step++; step == o.KillAt {
 				_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-				select {} // until it comes
+				select {} // wait for the signal
 			}
 		}
 		if o.Destroy {
@@ -256,8 +256,7 @@ func doomed(text string) int {
 	return 0
 }
 
-// failure fails the test unless err is for a person, its reason is one of want, and
-// it says words.
+// failure fails the test unless err is a complete *problem.Cause that wraps want and contains all words.
 func failure(t *testing.T, err, want error, words ...string) {
 	t.Helper()
 	e, ok := errors.AsType[*problem.Cause](err)

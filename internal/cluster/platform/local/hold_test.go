@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// TestHold: a record of the first release has no hold and gets one, and is of the next version then.
+// A record from the first release has no owner. Setting one upgrades the record to version 2.
 func TestHold(t *testing.T) {
 	dir := t.TempDir()
 	l := &Local{dir: dir}

@@ -24,13 +24,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Local is the platform of one directory. Safe for concurrent use: whoever
-// changes something holds the directory's lock.
+// Local is the platform for one cluster directory. It is safe for concurrent use, because every change holds the
+// directory's lock.
 type Local struct {
-	dir   string // absolute, without symbolic links: /proc and the mount table name it so
+	dir   string // absolute and without symbolic links, as in /proc and the mount table
 	cfg   Config
 	fstab string
-	// expected is the ID of the cluster that is to be there, "" where nobody said.
+	// expected is the cluster ID that was passed to Expect, if any.
 	expected atomic.Value
 }
 
@@ -52,7 +52,7 @@ func New(cfg Config) (platform.Platform, error) {
 	return &Local{dir: dir, cfg: cfg, fstab: defaultFstab}, nil
 }
 
-// resolve makes path absolute and free of links, as far as it exists.
+// resolve makes path absolute and resolves symbolic links in the part that exists.
 func resolve(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -64,7 +64,7 @@ func resolve(path string) (string, error) {
 			return filepath.Join(resolved, missing), nil
 		}
 		if _, lerr := os.Lstat(path); !errors.Is(err, os.ErrNotExist) || lerr == nil {
-			return "", err // a link to nowhere, too
+			return "", err // includes dangling links
 		}
 		missing = filepath.Join(filepath.Base(path), missing)
 		path = filepath.Dir(path)
@@ -89,7 +89,7 @@ func (l *Local) volume(mode, node, disk string, d diskRecord) volume {
 	return v
 }
 
-// volumes are the disks of one node: its stores in order, then the side disk. A client has none.
+// volumes returns a node's disks: its stores in order, then the side disk. A client node has no disks.
 func (l *Local) volumes(rec *record, node string) []volume {
 	if rec.Nodes[node].Client {
 		return nil
@@ -104,7 +104,7 @@ func (l *Local) volumes(rec *record, node string) []volume {
 // Ensure implements platform.Platform.
 func (l *Local) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (_ map[string]platform.Machine, err error) {
 	say := steps(progress)
-	if _, err := l.look(); err != nil { // before anything is made
+	if _, err := l.look(); err != nil { // check before creating anything
 		return nil, err
 	}
 	unlock, err := l.makeLocked(ctx, say)
@@ -160,21 +160,20 @@ func (l *Local) Ensure(ctx context.Context, c platform.Cluster, progress func(st
 	return machines, l.removeOldBinaries(binary)
 }
 
-// makeLocked makes the directory and locks it.
+// makeLocked creates the directory and locks it.
 func (l *Local) makeLocked(ctx context.Context, say say) (unlock func() error, err error) {
 	for {
 		if err := os.MkdirAll(l.dir, 0o755); err != nil {
 			return nil, l.failed("create the directory "+l.dir, err)
 		}
-		// A destroy that was waited for took the directory with it.
+		// Retry if a destroy removed the directory while this run waited for the lock.
 		if unlock, err = l.lock(ctx, say); !errors.Is(err, os.ErrNotExist) {
 			return unlock, err
 		}
 	}
 }
 
-// makeDisks makes the disks of nodes that have none yet, and records that they
-// have them: from then on a missing one is a loss.
+// makeDisks creates missing disks and records that the nodes have them. From then on, a missing disk counts as lost.
 func (l *Local) makeDisks(ctx context.Context, rec *record, nodes []platform.Node, say say) error {
 	kept, err := l.kept(rec)
 	if err != nil {
@@ -217,11 +216,11 @@ func (l *Local) makeDisks(ctx context.Context, rec *record, nodes []platform.Nod
 	return nil
 }
 
-// kept says why no disk that is gone is made anew, empty where one may be: one node at a time
-// gets a blank one, and the others have to be a majority.
+// kept returns the reason why lost disks must not be recreated, or "" if they may be. Only one node at a time may get a
+// blank disk, and the other nodes must form a majority.
 func (l *Local) kept(rec *record) (string, error) {
 	if rec.Mode != modeRoot {
-		return "", nil // a directory is never made anew
+		return "", nil // plain directories are never recreated
 	}
 	var lost []string
 	for node, n := range rec.Nodes {
@@ -243,7 +242,7 @@ func (l *Local) kept(rec *record) (string, error) {
 	return "", nil
 }
 
-// ensureNode mounts the disks of a node and sees to its agent.
+// ensureNode mounts a node's disks and ensures that its agent runs.
 func (l *Local) ensureNode(ctx context.Context, rec *record, node, binary string, say say) (platform.Machine, error) {
 	if rec.Mode == modeRoot {
 		for _, v := range l.volumes(rec, node) {
@@ -261,7 +260,7 @@ func (l *Local) ensureNode(ctx context.Context, rec *record, node, binary string
 	return l.machine(rec, node)
 }
 
-// machine is a node as it is now.
+// machine returns the current state of a node's machine.
 func (l *Local) machine(rec *record, node string) (platform.Machine, error) {
 	m := platform.Machine{Name: node, Address: rec.Nodes[node].Address}
 	for _, v := range l.volumes(rec, node) {
@@ -297,7 +296,7 @@ func (l *Local) Adopt(context.Context) (name, id string, ok bool, err error) {
 	return rec.Name, id, !rec.Destroying, err
 }
 
-// Expect implements platform.Expecter: what is left of a cluster may not say which one it was.
+// Expect implements platform.Expecter. The leftovers of a cluster may not contain its ID.
 func (l *Local) Expect(id string) { l.expected.Store(id) }
 
 // Observe implements platform.Platform.
@@ -332,8 +331,8 @@ func (c communicator) DialContext(ctx context.Context, network, address string) 
 	return d.DialContext(ctx, network, address)
 }
 
-// eachNode runs f for all nodes at once. The first error cancels the others;
-// it comes back once all have ended.
+// eachNode runs f for all nodes concurrently. The first error cancels the other calls, and is returned once they have
+// all finished.
 func (l *Local) eachNode(ctx context.Context, nodes []platform.Node, f func(ctx context.Context, node string) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, n := range nodes {
@@ -342,12 +341,12 @@ func (l *Local) eachNode(ctx context.Context, nodes []platform.Node, f func(ctx 
 	return group.Wait()
 }
 
-// say tells one step.
+// say reports the progress of one step.
 type say func(format string, args ...any)
 
 // steps makes progress safe for concurrent use.
 func steps(progress func(string)) say {
-	var mu sync.Mutex // one line at a time
+	var mu sync.Mutex // serializes calls of progress
 	return func(format string, args ...any) {
 		if progress == nil {
 			return
@@ -358,8 +357,8 @@ func steps(progress func(string)) say {
 	}
 }
 
-// failed is an error whose reason says enough of what to do. What ended a run
-// because it was asked to is told as it is.
+// failed wraps an error whose message is self-explanatory with generic advice. A *problem.Cause and context errors are
+// returned unchanged.
 func (l *Local) failed(what string, err error) error {
 	if _, ok := errors.AsType[*problem.Cause](err); ok || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err

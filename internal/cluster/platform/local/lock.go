@@ -26,9 +26,8 @@ const lockWait = 30 * time.Second
 
 var errBusy = errors.New("another run has locked it")
 
-// lock keeps other runs out of the directory until the function it returns is
-// called or this process ends: os.ErrNotExist where there is no directory. The
-// function takes the lock and an empty directory away where they hold no cluster.
+// lock locks the directory until unlock is called or this process exits. It returns os.ErrNotExist if the directory
+// does not exist. If no cluster exists at that point, unlock also removes the lock file and the empty directory.
 func (l *Local) lock(ctx context.Context, say say) (unlock func() error, err error) {
 	deadline := time.Now().Add(lockWait)
 	told := false
@@ -56,17 +55,17 @@ func (l *Local) lock(ctx context.Context, say say) (unlock func() error, err err
 	}
 }
 
-// tidy removes the lock and a directory that is empty without it where no cluster came
-// to be, or the one that was has gone. The caller holds the lock.
+// tidy removes the lock file, and the directory if it is then empty, unless a cluster record exists. The caller must
+// hold the lock.
 func (l *Local) tidy() error {
 	if _, err := os.Lstat(l.recordPath()); !errors.Is(err, os.ErrNotExist) {
-		return nil // a cluster, or what cannot be told
+		return nil // a cluster exists, or may exist
 	}
 	if err := errors.Join(remove(l.recordPath()+".new"), remove(l.lockPath())); err != nil {
 		return err
 	}
 	err := remove(l.dir)
-	if errors.Is(err, os.ErrPermission) { // it was made for us where we may make none: it stays, empty
+	if errors.Is(err, os.ErrPermission) { // the parent is not writable, so the empty directory stays
 		return nil
 	}
 	if err != nil {
@@ -75,7 +74,7 @@ func (l *Local) tidy() error {
 	return syncDir(filepath.Dir(l.dir))
 }
 
-// tryLock returns the locked file, or nil and who holds it.
+// tryLock returns the locked file, or nil and the PID of the lock's holder.
 func tryLock(path string) (*os.File, string, error) {
 	for {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
@@ -90,20 +89,19 @@ func tryLock(path string) (*os.File, string, error) {
 			}
 			return nil, strings.TrimSpace(string(b)), nil
 		}
-		// A run may remove the file that it holds: what we locked may be
-		// another file than the one that is there by now.
+		// The previous holder may have removed the file, so check that path still names the file that was locked.
 		if same(f, path) {
 			err = f.Truncate(0)
 			if err == nil {
 				_, err = f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 			}
 			if err != nil {
-				_ = f.Close() // the error before it is the one to tell
+				_ = f.Close() // the earlier error takes precedence
 				return nil, "", err
 			}
 			return f, "", nil
 		}
-		_ = f.Close() // it is nobody's lock any more
+		_ = f.Close() // the file was unlinked; retry
 	}
 }
 

@@ -24,16 +24,16 @@ var errNoLoop = errors.New("no loop device can be attached")
 // loop is one attached loop device.
 type loop struct {
 	number  int
-	backing string // its file's path as the kernel sees it, " (deleted)" cut off
-	dev     uint64 // device and inode of its file
+	backing string // path of the backing file as the kernel reports it, without " (deleted)"
+	dev     uint64 // device and inode of the backing file
 	ino     uint64
 }
 
 func (d loop) path() string   { return fmt.Sprintf("/dev/loop%d", d.number) }
 func (d loop) majMin() string { return fmt.Sprintf("%d:%d", loopMajor, d.number) }
 
-// loops returns the attached loop devices whose file has a name for which
-// match says yes. No other is opened: that would keep it from being cleared.
+// loops returns the attached loop devices whose backing file's base name satisfies match. Other devices are not opened,
+// because that would delay their detachment.
 func loops(match func(base string) bool) ([]loop, error) {
 	files, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	if err != nil {
@@ -43,7 +43,7 @@ func loops(match func(base string) bool) ([]loop, error) {
 	for _, file := range files {
 		b, err := os.ReadFile(file)
 		if err != nil {
-			continue // it was cleared since
+			continue // detached in the meantime
 		}
 		backing := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), " (deleted)")
 		if !match(filepath.Base(backing)) {
@@ -52,7 +52,7 @@ func loops(match func(base string) bool) ([]loop, error) {
 		name := filepath.Base(filepath.Dir(filepath.Dir(file)))
 		n, err := strconv.Atoi(strings.TrimPrefix(name, "loop"))
 		if err != nil {
-			continue // a partition, or a name that is not the kernel's
+			continue // a partition, or a nonstandard name
 		}
 		d := loop{number: n, backing: backing}
 		f, err := openLoop(n, os.O_RDONLY)
@@ -62,7 +62,7 @@ func loops(match func(base string) bool) ([]loop, error) {
 		st, err := unix.IoctlLoopGetStatus64(int(f.Fd()))
 		_ = f.Close() // nothing was written
 		if errors.Is(err, unix.ENXIO) {
-			continue // cleared since
+			continue // detached in the meantime
 		}
 		if err != nil {
 			return nil, fmt.Errorf("query the backing file of %s: %w", d.path(), err)
@@ -73,9 +73,9 @@ func loops(match func(base string) bool) ([]loop, error) {
 	return found, nil
 }
 
-// loopsOf returns the devices attached to the file at path, by the file's
-// identity: the path may have been another one when it was attached. A plain
-// directory, "", has none: its user may not look at anybody's devices.
+// loopsOf returns the devices attached to the file at path. It compares device and inode, because the file may have had
+// another path when it was attached. For a plain directory (path "") it returns nil, since an unprivileged user cannot
+// open loop devices.
 func loopsOf(path string) ([]loop, error) {
 	if path == "" {
 		return nil, nil
@@ -96,7 +96,7 @@ func loopsOf(path string) ([]loop, error) {
 	return found, err
 }
 
-// openLoop opens a loop device, making its node where /dev is not the kernel's own.
+// openLoop opens a loop device. It creates the device node if necessary, for systems on which /dev is not devtmpfs.
 func openLoop(n, flag int) (*os.File, error) {
 	path := loop{number: n}.path()
 	f, err := os.OpenFile(path, flag, 0)
@@ -109,9 +109,8 @@ func openLoop(n, flag int) (*os.File, error) {
 	return os.OpenFile(path, flag, 0)
 }
 
-// attach attaches a file to a free device and returns it open. The device
-// clears itself when nobody has it open or mounted any more: a run that is
-// killed before it mounts leaves none behind.
+// attach attaches a file to a free loop device and returns the open device. The device detaches automatically once it
+// is neither open nor mounted, so a run that is killed before mounting leaks no device.
 func attach(image string) (*os.File, error) {
 	file, err := os.OpenFile(image, os.O_RDWR, 0)
 	if err != nil {
@@ -135,7 +134,7 @@ func attach(image string) (*os.File, error) {
 			}
 			_ = dev.Close() // nothing was written
 		}
-		// Somebody else was faster with this one, or is removing it.
+		// Retry if another process took this device first or is removing it.
 		if !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.ENXIO) && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("attach %s to /dev/loop%d: %w", image, n, err)
 		}
@@ -144,9 +143,8 @@ func attach(image string) (*os.File, error) {
 	return nil, fmt.Errorf("%w: each was taken before it could be used", errNoLoop)
 }
 
-// configure asks for direct I/O, as a second page cache below the file system's
-// would only take memory and hold dirty pages that no disk holds; where the file
-// cannot be opened so, the device goes without.
+// configure binds dev to file, with direct I/O if the file supports it. A second page cache below the mounted file
+// system would waste memory and hold dirty pages that are not on disk.
 func configure(dev, file *os.File) error {
 	var err error
 	for _, flags := range []uint32{unix.LO_FLAGS_AUTOCLEAR | unix.LO_FLAGS_DIRECT_IO, unix.LO_FLAGS_AUTOCLEAR} {
@@ -159,7 +157,7 @@ func configure(dev, file *os.File) error {
 	return err
 }
 
-// detach clears a device, at once or when its last user goes.
+// detach detaches a device immediately, or when its last user closes it.
 func detach(d loop) error {
 	f, err := openLoop(d.number, os.O_RDONLY)
 	if err != nil {

@@ -24,14 +24,14 @@ var (
 	errTwoDevices = errors.New("the image is mounted through two devices at the same time")
 )
 
-// mounts returns the mounts for which match says yes, in the kernel's order.
+// mounts returns the mounts that satisfy match, in the kernel's order.
 func mounts(match func(mountinfo.Mount) bool) ([]mountinfo.Mount, error) {
 	table, err := mountinfo.Read()
 	if table == nil && err != nil {
 		return nil, err
 	}
 	var found []mountinfo.Mount
-	for _, m := range table { // a line that was not understood is not ours
+	for _, m := range table { // unparsable lines cannot be the cluster's mounts
 		if match(m) {
 			found = append(found, m)
 		}
@@ -44,7 +44,7 @@ func mountsAt(point string) ([]mountinfo.Mount, error) {
 	return mounts(func(m mountinfo.Mount) bool { return m.Point == point })
 }
 
-// mountsOf returns where a device is mounted.
+// mountsOf returns the mounts of a device.
 func mountsOf(d loop) ([]mountinfo.Mount, error) {
 	return mounts(func(m mountinfo.Mount) bool { return m.MajMin() == d.majMin() })
 }
@@ -67,10 +67,10 @@ func (v volume) device() (string, error) {
 	return attached[i].path(), nil
 }
 
-// ensureMounted attaches and mounts a volume, from whatever state.
+// ensureMounted attaches and mounts a volume, whatever its current state.
 func (v volume) ensureMounted(say say) error {
 	var err error
-	for range 3 { // a device may clear itself between looking and mounting
+	for range 3 { // a device may detach itself between the lookup and the mount
 		if err = v.mountOnce(say); !errors.Is(err, unix.ENXIO) && !errors.Is(err, unix.ENOENT) {
 			break
 		}
@@ -100,7 +100,7 @@ func (v volume) mountOnce(say say) error {
 	if attached, err = v.keepOne(attached); err != nil {
 		return err
 	}
-	for range len(at) - 1 { // mounted again on top of itself: harmless, but in the way of umount
+	for range len(at) - 1 { // stacked mounts are harmless, but obstruct umount
 		if err := unix.Unmount(v.point, unix.UMOUNT_NOFOLLOW); err != nil && !errors.Is(err, unix.EBUSY) {
 			return err
 		}
@@ -123,7 +123,7 @@ func (v volume) mountOnce(say say) error {
 	return nil
 }
 
-// mountOptions keep ext4 from clearing inode tables in the background.
+// mountOptions returns the options that keep ext4 from zeroing inode tables in the background.
 func (v volume) mountOptions() string {
 	if v.disk.FileSystem == "ext4" {
 		return "noinit_itable"
@@ -143,8 +143,8 @@ func (v volume) openDevice(attached []loop, say say) (*os.File, error) {
 	return dev, nil
 }
 
-// keepOne sees to it that the image has one device at most. Two file systems
-// that are mounted from one image destroy it.
+// keepOne detaches duplicate loop devices of the image, leaving at most one. Mounting an image through two devices
+// would corrupt it.
 func (v volume) keepOne(attached []loop) ([]loop, error) {
 	if len(attached) < 2 {
 		return attached, nil
@@ -177,7 +177,7 @@ func (v volume) keepOne(attached []loop) ([]loop, error) {
 	return used, nil
 }
 
-// settled asks again until something has gone, bound at most.
+// settled polls gone until it returns true or an error, or until bound has passed.
 func settled(ctx context.Context, bound time.Duration, gone func() (bool, error)) (bool, error) {
 	deadline := time.Now().Add(bound)
 	for {

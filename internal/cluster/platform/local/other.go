@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// New refuses: loop devices, loopback addresses beyond 127.0.0.1 and pidfds are Linux's.
+// New returns an error, because loop devices, pidfds and loopback addresses other than 127.0.0.1 require Linux.
 func New(Config) (platform.Platform, error) {
 	return nil, &problem.Cause{
 		What: "the local platform is not available here",

@@ -14,8 +14,8 @@ import (
 
 var _ platform.Planner = (*Local)(nil)
 
-// Pending implements platform.Planner: it tells of disks that are lost. Agents see theirs only once the
-// platform has mounted them.
+// Pending implements platform.Planner. It reports lost disks, which agents cannot report because they see a disk only
+// after the platform has mounted it.
 func (l *Local) Pending(_ context.Context, c platform.Cluster) (platform.Pending, error) {
 	rec, err := l.look()
 	if err != nil || rec == nil || rec.Destroying {

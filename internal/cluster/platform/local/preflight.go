@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// minFree is what the real disk must have left for each node in bytes: a log's
-// first segments, a journal and a snapshot. The images are sparse.
+// minFree is the free space in bytes that each new node needs on the host's disk, for the first log segments, a journal
+// and a snapshot. The images are sparse.
 const minFree = 512 << 20
 
 var (
@@ -34,7 +34,7 @@ func (l *Local) Preflight(_ context.Context, c platform.Cluster) error {
 		return err
 	}
 	if rec != nil && rec.Destroying {
-		rec = nil // Ensure ends that first
+		rec = nil // Ensure finishes the destruction first
 	}
 	if err := checkBinary(c.Binary); err != nil {
 		return err
@@ -60,7 +60,8 @@ func (l *Local) Preflight(_ context.Context, c platform.Cluster) error {
 	return l.checkFileSystem(int64(len(next.Nodes)-made) * minFree)
 }
 
-// checkFileSystem looks at the file system that the directory is on, or will be.
+// checkFileSystem checks that the file system of the cluster's directory is writable, allows execution and has need
+// bytes free.
 func (l *Local) checkFileSystem(need int64) error {
 	const elsewhere = "Set local.directory to a directory on another disk, or change the mount options of this one; nothing was changed."
 	dir := l.dir
@@ -88,8 +89,8 @@ func (l *Local) checkFileSystem(need int64) error {
 	return nil
 }
 
-// prepare returns the record that c asks for, every node with an address whose
-// ports are free or ours. It changes nothing.
+// prepare returns the record for c, in which every node has an address whose ports are free or used by this cluster. It
+// changes nothing.
 func (l *Local) prepare(rec *record, c platform.Cluster) (*record, error) {
 	for _, n := range c.Nodes {
 		if !validName(n.Name) {
@@ -117,8 +118,7 @@ func (l *Local) prepare(rec *record, c platform.Cluster) (*record, error) {
 	return assign(next, l.networks(), l.portsFree)
 }
 
-// mayMount reports whether this process may attach and mount loop devices: root, and
-// not in a container that keeps it from that.
+// mayMount reports whether this process may attach and mount loop devices. Root in a restricted container may not.
 func mayMount() bool {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var caps [2]unix.CapUserData // 32 capabilities each

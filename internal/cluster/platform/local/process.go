@@ -27,24 +27,23 @@ const (
 	roleEngine = "engine"
 )
 
-// errHeld is returned for a process that was killed and does not end.
+// errHeld is returned for a process that does not exit after SIGKILL.
 var errHeld = errors.New("it was killed but is blocked in the kernel by an unresponsive disk or a frozen file system")
 
 // process is an agent or an engine of this cluster.
 type process struct {
 	supervise.Identity
 	role, node string
-	exe        string // what it runs, empty where the kernel does not say any more
+	exe        string // path of its binary; empty if /proc no longer reports it
 }
 
 func (p process) String() string {
 	return fmt.Sprintf("the %s of node %s (pid %d)", p.role, p.node, p.PID)
 }
 
-// processes returns the agents and engines that run a binary of this directory
-// on one of its nodes, and those that the agents recorded. The first knows one
-// that died before it was recorded, the second one that was killed and is held:
-// it has no command line any more.
+// processes returns the cluster's agents and engines from two sources. Scanning /proc finds a process that was never
+// recorded. The agents' records find a process that was killed but is blocked in the kernel, which no longer has a
+// command line.
 func (l *Local) processes() ([]process, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -69,7 +68,7 @@ func (l *Local) processes() ([]process, error) {
 			p := process{role: role, node: filepath.Base(filepath.Dir(path))}
 			b, err := os.ReadFile(path)
 			if err != nil || json.Unmarshal(b, &p.Identity) != nil || p.PID <= 1 {
-				continue // what it does not say, the process table does
+				continue // rely on the scan of /proc
 			}
 			if !slices.ContainsFunc(found, func(f process) bool { return f.Identity == p.Identity }) && alive(p.Identity) {
 				found = append(found, p)
@@ -79,13 +78,13 @@ func (l *Local) processes() ([]process, error) {
 	return found, nil
 }
 
-// inspect says what a pid is, if it is ours.
+// inspect identifies the process with the given PID, if it belongs to this cluster.
 func (l *Local) inspect(pid int) (process, bool) {
 	if _, ok := l.observe(pid); !ok {
 		return process{}, false
 	}
-	// What is observed after the identity was taken is of that process or of a
-	// later one, and a later one is not signalled under this identity.
+	// Take the identity and then inspect the process again. If the PID was reused in between, the identity is stale and
+	// the new process is never signalled.
 	id, err := supervise.Identify(pid)
 	if err != nil {
 		return process{}, false
@@ -107,7 +106,7 @@ func (l *Local) observe(pid int) (p process, ok bool) {
 	}
 	exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	p.exe = strings.TrimSuffix(exe, " (deleted)")
-	ours := strings.HasPrefix(p.exe, filepath.Join(l.binDir(), binaryPrefix)) || filepath.Dir(p.exe) == l.nodeDir(p.node) // an engine's own
+	ours := strings.HasPrefix(p.exe, filepath.Join(l.binDir(), binaryPrefix)) || filepath.Dir(p.exe) == l.nodeDir(p.node) // an engine runs from its node's directory
 	return p, err == nil && ours
 }
 
@@ -126,17 +125,18 @@ func (l *Local) parseCommand(args []string) (role, node string, ok bool) {
 	return args[1], node, ok && validName(node)
 }
 
-// alive reports whether the process that id names is there, be it held.
+// alive reports whether the process exists, even if it is blocked in the kernel.
 func alive(id supervise.Identity) bool {
 	p, err := supervise.Open(id)
 	if err != nil {
 		return !errors.Is(err, supervise.ErrGone)
 	}
-	_ = p.Close() // it was only looked at
+	_ = p.Close() // opened only as a probe
 	return true
 }
 
-// end terminates a process and kills it after gentle; errHeld if it is there after that still.
+// end sends SIGTERM to a process, and SIGKILL after gentle. It returns errHeld if the process still exists after a
+// further hard.
 func end(ctx context.Context, p process, gentle, hard time.Duration) error {
 	fd, err := supervise.Open(p.Identity)
 	if errors.Is(err, supervise.ErrGone) {
@@ -146,9 +146,9 @@ func end(ctx context.Context, p process, gentle, hard time.Duration) error {
 		return err
 	}
 	ended := make(chan struct{}) // closed by the watcher
-	go func() {                  // owned by this call: Close ends it
+	go func() {                  // stopped by the deferred Close
 		defer close(ended)
-		_ = fd.Wait() // an error is our own Close
+		_ = fd.Wait() // fails only after Close
 	}()
 	defer func() { _ = fd.Close(); <-ended }()
 	for _, step := range []struct {

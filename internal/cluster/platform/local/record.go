@@ -26,15 +26,15 @@ import (
 
 const (
 	recordFormat  = "holdfast-local-cluster"
-	recordVersion = 1 // as the first release reads it
-	heldVersion   = 2 // of a record with a hold
-	clientVersion = 3 // of one with a client
+	recordVersion = 1 // readable by the first release
+	heldVersion   = 2 // adds the ownership record
+	clientVersion = 3 // adds client nodes
 )
 
 // Modes of a cluster's disks.
 const (
 	modeRoot  = "loop devices"      // sparse images, mounted
-	modePlain = "plain directories" // for who is not root
+	modePlain = "plain directories" // without root
 )
 
 var (
@@ -60,14 +60,14 @@ type record struct {
 	Stores   []diskRecord          `json:"stores"`
 	SideDisk diskRecord            `json:"side_disk"`
 	Nodes    map[string]nodeRecord `json:"nodes"`
-	// Destroying: its destruction was begun and can only be ended.
+	// Destroying is set once a destroy has started. The cluster can then only be destroyed.
 	Destroying bool `json:"destroying,omitempty"`
-	// Hold is since version 2.
+	// Hold was added in version 2.
 	Hold *platform.Hold `json:"hold,omitempty"`
 
-	// Stale: cluster.json and its copy are not both this record. The next apply writes them.
+	// Stale is set if cluster.json or its copy differs from this record. The next apply rewrites both.
 	Stale bool `json:"-"`
-	// Unrecorded: it was made up of what is left of a cluster.
+	// Unrecorded is set if the record was reconstructed from the cluster's leftovers.
 	Unrecorded bool `json:"-"`
 }
 
@@ -80,9 +80,9 @@ type diskRecord struct {
 // nodeRecord is one node.
 type nodeRecord struct {
 	Address string `json:"address"`
-	// Made: its disks were all there once, and may hold data since.
+	// Made is set once all the node's disks were created. From then on they may hold data.
 	Made bool `json:"made,omitempty"`
-	// Client: it has no disks. It is since version 3.
+	// Client marks a node without disks. It was added in version 3.
 	Client bool `json:"client,omitempty"`
 }
 
@@ -97,7 +97,7 @@ func (r *record) names() []platform.Node {
 	return nodes
 }
 
-// servers is how many nodes have disks.
+// servers returns the number of nodes that have disks.
 func (r *record) servers() (n int) {
 	for _, node := range r.Nodes {
 		if !node.Client {
@@ -117,8 +117,7 @@ func (r *record) clone() *record {
 	return &c
 }
 
-// decodeRecord reads cluster.json and believes only what this version writes:
-// its names become paths that Destroy removes.
+// decodeRecord parses cluster.json and validates it strictly, because its names become paths that Destroy removes.
 func decodeRecord(b []byte) (*record, error) {
 	var head struct {
 		Format  string `json:"format"`
@@ -174,11 +173,11 @@ func (d diskRecord) check() error {
 
 var nameRE = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 
-// validName tells the names that an agent takes, each one safe element of a path.
+// validName reports whether an agent accepts name. Such a name is also a safe path element.
 func validName(name string) bool { return nameRE.MatchString(name) }
 
-// look says what the directory holds: a cluster, or nil where it is free
-// (missing, empty, or left by a run that was killed before it made anything).
+// look returns the record of the cluster in the directory. It returns nil if the directory is free: missing, empty, or
+// left by a run that was killed before it created anything.
 func (l *Local) look() (*record, error) {
 	rec, err := l.find()
 	if err == nil && rec != nil && rec.Unrecorded {
@@ -190,18 +189,18 @@ func (l *Local) look() (*record, error) {
 	return rec, nil
 }
 
-// find is look for who destroys: it finds a cluster without a record, too, whatever is left of it.
+// find is like look, but also returns a cluster that has data and no record, so that it can be destroyed.
 func (l *Local) find() (*record, error) {
 	rec, err := l.search()
 	if errors.Is(err, errForeign) || rec != nil && rec.Unrecorded {
-		// Who looks need not hold the lock, so another run may have begun a cluster since the record
-		// was missed. The record is the first of its files: whoever saw another one finds it now.
+		// Readers need not hold the lock, so another run may have started a cluster after the record was found missing.
+		// The record is the first file written, so a second search finds it.
 		return l.search()
 	}
 	return rec, err
 }
 
-// search reads the record, or else its copy, or else what is left, in this order.
+// search reads the record, falling back to its copy and then to the cluster's leftovers.
 func (l *Local) search() (*record, error) {
 	const next = "Set local.directory to an empty or a new directory; nothing was changed in this one."
 	b, err := os.ReadFile(l.recordPath())
@@ -221,7 +220,7 @@ func (l *Local) search() (*record, error) {
 	if err == nil {
 		rec, err := decodeRecord(b)
 		if err == nil {
-			copied, _ := os.ReadFile(l.copyPath()) // one that cannot be read differs
+			copied, _ := os.ReadFile(l.copyPath()) // an unreadable copy counts as stale
 			rec.Stale = !bytes.Equal(b, copied)
 			return rec, nil
 		}
@@ -287,8 +286,8 @@ func (l *Local) save(rec *record) error {
 	return nil
 }
 
-// merge returns the record that c asks for, given the one that is there, nil
-// if none. New nodes have no address yet. It decides what may change.
+// merge returns the record for c, given the existing record or nil. It rejects unsupported changes. New nodes have no
+// address yet.
 func merge(rec *record, c platform.Cluster, mode string) (*record, error) {
 	want := &record{Format: recordFormat, Version: recordVersion, Name: c.Name, ID: c.ID, Mode: mode, Ports: c.Ports, Nodes: map[string]nodeRecord{}, Hold: c.Hold}
 	for _, d := range c.Stores {

@@ -22,21 +22,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A cluster whose record is gone, and the copy of it, too, is known by what is left: processes, mounted disks, loop
-// devices and directories of nodes. That is enough to destroy it, and too little to go on with it. Where no data is
-// left, it counts as a cluster whose destruction was interrupted; where there is, only a destroy touches it.
+// A cluster that has lost both its record and the copy is recognized by its leftovers: processes, mounts, loop devices
+// and node directories. They are enough to destroy the cluster, but not to keep managing it. If no data is left, it is
+// treated as partially destroyed. If data is left, only a destroy may touch it.
 
 var errUnrecorded = errors.New("cluster.json and its copy in bin are missing")
 
-// remains describes what is left of a cluster that has no record, as one that is being destroyed; nil where nothing is.
+// remains reconstructs a record, marked as being destroyed, from a cluster's leftovers. It returns nil if nothing is
+// left.
 func (l *Local) remains() (*record, error) {
 	rec := &record{Format: recordFormat, Version: recordVersion, Mode: modePlain, Network: 1, Nodes: map[string]nodeRecord{},
 		SideDisk: diskRecord{SizeBytes: 1, FileSystem: "ext4"}, Destroying: true, Unrecorded: true}
 	disks := 1
 	add := func(node, disk string) {
 		if validName(node) {
-			rec.Nodes[node] = nodeRecord{Address: "127.0.1.1", Made: true} // no address is needed to destroy it
-			n, _ := strconv.Atoi(strings.TrimPrefix(disk, "data"))         // 0 for the side
+			rec.Nodes[node] = nodeRecord{Address: "127.0.1.1", Made: true} // placeholder: a destroy needs no address
+			n, _ := strconv.Atoi(strings.TrimPrefix(disk, "data"))         // 0 for the side disk
 			disks = max(disks, n)
 		}
 	}
@@ -64,7 +65,7 @@ func (l *Local) remains() (*record, error) {
 	for _, path := range known {
 		add(filepath.Base(filepath.Dir(path)), "")
 	}
-	if len(rec.Nodes) == 0 { // files that look like images may be anybody's
+	if len(rec.Nodes) == 0 { // image files alone do not prove that a cluster existed
 		return nil, nil
 	}
 	images, err := l.images()
@@ -85,7 +86,7 @@ func (l *Local) remains() (*record, error) {
 
 var imageRE = regexp.MustCompile(`^(.+)-(data[0-9]+|side)\.img$`)
 
-// images are the files of disks, and those that a loop device still has open.
+// images returns the disk images, including deleted ones that a loop device still has open.
 func (l *Local) images() ([]string, error) {
 	found, err := filepath.Glob(filepath.Join(globQuote(l.disksDir()), "*.img"))
 	if err != nil {
@@ -95,7 +96,7 @@ func (l *Local) images() ([]string, error) {
 	for _, file := range attached {
 		b, err := os.ReadFile(file)
 		if err != nil {
-			continue // it was cleared since
+			continue // detached in the meantime
 		}
 		if path := strings.TrimSuffix(strings.TrimSpace(string(b)), " (deleted)"); filepath.Dir(path) == l.disksDir() {
 			found = append(found, path)
@@ -104,7 +105,7 @@ func (l *Local) images() ([]string, error) {
 	return found, err
 }
 
-// toldBySpecs is which cluster the nodes were of, as their agents have it; empty where none has.
+// toldBySpecs returns the cluster's name and ID from the first stored node spec, or empty strings if no node has one.
 func (l *Local) toldBySpecs(rec *record) (name, id string) {
 	for _, node := range slices.Sorted(maps.Keys(rec.Nodes)) {
 		var kept struct {
@@ -120,7 +121,7 @@ func (l *Local) toldBySpecs(rec *record) (name, id string) {
 	return "", ""
 }
 
-// refuseData refuses to go on where what is left of a cluster without a record has data: somebody may want it.
+// refuseData returns an error if a cluster without a record still has data, which the user may want to keep.
 func (l *Local) refuseData(rec *record) error {
 	var with []string
 	for _, node := range slices.Sorted(maps.Keys(rec.Nodes)) {
