@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Cautions are what a configuration warns of, whether there is a cluster or not.
+// Cautions returns the warnings that depend only on the configuration.
 func Cautions(d Cluster) []problem.Error {
 	var all []problem.Error
 	if n := d.Voters(); n > 0 && n%2 == 0 {
@@ -40,8 +40,8 @@ func UnusedSideDisk(mode string) []problem.Error {
 	return []problem.Error{{Field: "side_disk", What: "The side disk is not used", Why: fmt.Sprintf("side_disk is set, but wal_failover.mode is %q", mode), Next: next}}
 }
 
-// tooManyLocal refuses local SSDs for half of the voters or more: when all machines were stopped, as by whoever saves money
-// at night, the others have to be a majority that remembers.
+// tooManyLocal returns an error if half or more of the voters use local SSDs. These are blank after all machines were
+// stopped, for example to save money at night, so the other voters must form a majority.
 func tooManyLocal(d Cluster) *problem.Error {
 	local := slices.DeleteFunc(d.Local(), func(name string) bool { return !d.Nodes[name].Voter })
 	n := d.Voters()
@@ -58,7 +58,7 @@ func tooManyLocal(d Cluster) *problem.Error {
 	return p
 }
 
-// Contradictions are what a configuration says that cannot be.
+// Contradictions returns the errors of an inconsistent configuration.
 func Contradictions(d Cluster) []problem.Error {
 	var all []problem.Error
 	add := func(at, what, why, next string) {

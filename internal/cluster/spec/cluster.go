@@ -35,14 +35,13 @@ const GiB = 1 << 30
 // MinSideDiskGB is the smallest side disk, in GiB.
 const MinSideDiskGB = 25
 
-// Cluster is what a configuration means: every default filled in, per node what
-// holds for that node.
+// Cluster is the desired state of a cluster, with defaults applied and overrides resolved for each node.
 type Cluster struct {
 	Name         string
 	Location     Location
 	Binary       string
 	Ports        agentapi.Ports
-	HTTPHosts    []string // names of the plain HTTP API
+	HTTPHosts    []string // host names of the plaintext HTTP API
 	Options      agentapi.Options
 	Nodes        map[string]Node
 	Stores       []Store
@@ -52,35 +51,34 @@ type Cluster struct {
 	Log          agentapi.Log
 	ServerRules  agentapi.ServerRules
 	Settings     map[string]string
-	// TLS, where set, has every node get certificates; CARotation is the word that the
-	// cluster's newest CA is asked for with.
+	// TLS, if set, gives every node certificates. CARotation is the trigger value of the newest CA; changing it rotates
+	// the CA.
 	TLS        *agentapi.TLS
 	CARotation string
 	// ExternalCAs are the external CAs that TLS.ExternalCA identifies, in PEM. Only a configuration has them.
 	ExternalCAs string
 	Provision   []agentapi.Step
-	// Protected is deletion_protection; true while that is not known.
+	// Protected is deletion_protection. It is true while that value is unknown.
 	Protected bool
-	// KeepLevel: what the previous version cannot read is not written yet.
+	// KeepLevel prevents writing formats that the previous version cannot read.
 	KeepLevel bool
-	// RestoreFrom is the file whose keys a new cluster begins with; empty for none.
+	// RestoreFrom, if not empty, is the backup from which a new cluster is restored.
 	RestoreFrom string
 	// RestoreIdentity decrypts RestoreFrom. It is a secret, and is sent to no node.
 	RestoreIdentity backupcrypt.Identity `json:"-"`
 	// RestoreKeepACLs ignores the tokens, policies and roles in RestoreFrom.
 	RestoreKeepACLs bool
-	// Cloud, where set, is what machines on Compute Engine are made of.
+	// Cloud, if set, describes the machines on Compute Engine.
 	Cloud *machines.Cluster
 }
 
-// Node is one of its nodes.
+// Node is the desired state of one node.
 type Node struct {
-	// Client: it is no server. It holds no data and has no vote, and the rest of this is empty.
+	// Client marks a client node, which has no data and no vote. Its other fields are empty.
 	Client   bool
 	Voter    bool
 	LogStore agentapi.RaftLogStore
-	// Stores, in the order of the cluster's, and SideDisk say which devices of a machine
-	// over SSH they are.
+	// Stores, in the order of the cluster's stores, and SideDisk select the devices of an SSH machine.
 	Stores   []platform.Device
 	SideDisk platform.Device
 	// ReplaceStore is the ID of a damaged store that may be replaced by a blank one.
@@ -96,9 +94,8 @@ type Store struct {
 	Attrs      []string
 }
 
-// on is the disk that was asked for last as it is asked for now; nil where nobody has to
-// find one. device is the configuration's; nil where the platform attaches the disk and knows
-// its name.
+// on returns the last requested disk, updated to the current configuration. It returns nil if last is nil, because the
+// agent then manages no disk. device is the configured selection, or nil if the platform attaches and names the disk.
 func (s Store) on(last *agentapi.Disk, device *platform.Device) *agentapi.Disk {
 	if last == nil {
 		return nil
@@ -111,7 +108,7 @@ func (s Store) on(last *agentapi.Disk, device *platform.Device) *agentapi.Disk {
 	return &next
 }
 
-// said is a device as the configuration says it.
+// said returns the configured device, or nil on Compute Engine, where the platform selects it.
 func (d Cluster) said(device platform.Device) *platform.Device {
 	if d.Cloud != nil {
 		return nil
@@ -119,12 +116,12 @@ func (d Cluster) said(device platform.Device) *platform.Device {
 	return &device
 }
 
-// sideStore is the side disk in the terms of a store's.
+// sideStore describes the side disk as a Store.
 func (d Cluster) sideStore() Store {
 	return Store{SizeGB: d.SideDiskGB, FileSystem: Ext4}
 }
 
-// device is the device of the store of that number.
+// device returns the device of store i.
 func (n Node) device(i int) platform.Device {
 	if i < len(n.Stores) {
 		return n.Stores[i]
@@ -132,15 +129,15 @@ func (n Node) device(i int) platform.Device {
 	return platform.Device{}
 }
 
-// Names are those of the nodes, sorted.
+// Names returns the node names, sorted.
 func (d Cluster) Names() []string { return slices.Sorted(maps.Keys(d.Nodes)) }
 
-// Servers are the nodes that are no clients, sorted.
+// Servers returns the names of the servers, sorted.
 func (d Cluster) Servers() []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return d.Nodes[name].Client })
 }
 
-// Voters is how many nodes vote.
+// Voters returns the number of voters.
 func (d Cluster) Voters() int {
 	n := 0
 	for _, node := range d.Nodes {
@@ -151,7 +148,8 @@ func (d Cluster) Voters() int {
 	return n
 }
 
-// Local are the nodes whose data is on local SSDs, which are blank after their machine was stopped; sorted.
+// Local returns the sorted names of the nodes whose data is on local SSDs, which are blank after the machine was
+// stopped.
 func (d Cluster) Local() []string {
 	if d.Cloud == nil {
 		return nil
@@ -159,7 +157,7 @@ func (d Cluster) Local() []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return !d.Cloud.Nodes[name].Local() })
 }
 
-// Unplaced are the nodes on Compute Engine that name no zone, sorted: the platform chooses it.
+// Unplaced returns the sorted names of the Compute Engine nodes without a zone, for which the platform chooses one.
 func (d Cluster) Unplaced() []string {
 	if d.Cloud == nil {
 		return nil
@@ -167,7 +165,7 @@ func (d Cluster) Unplaced() []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return d.Cloud.Nodes[name].Zone != "" })
 }
 
-// In is the cluster with zones for the nodes that name none.
+// In returns a copy of d in which nodes without a zone get the one from zones.
 func (d Cluster) In(zones map[string]string) Cluster {
 	if len(d.Unplaced()) == 0 {
 		return d
@@ -183,13 +181,14 @@ func (d Cluster) In(zones map[string]string) Cluster {
 	return d
 }
 
-// Platform is what the platform is asked to make. known are the nodes that were made before, and hold data.
+// Platform returns the request to the platform for d. known is the set of nodes that were created earlier and hold
+// data.
 func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Cluster {
 	c := platform.Cluster{
 		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary,
 		SideDisk: platform.Disk{SizeBytes: d.SideDiskGB * GiB, FileSystem: Ext4},
 	}
-	c.Ports.DNS = 0 // it is on loopback, and may change
+	c.Ports.DNS = 0 // DNS listens on loopback, and its port may change
 	for _, name := range d.Names() {
 		n := d.Nodes[name]
 		c.Nodes = append(c.Nodes, platform.Node{Name: name, Client: n.Client, Voter: n.Voter, Stores: n.Stores, SideDisk: n.SideDisk, Known: known[name] && !n.Client})
@@ -200,8 +199,8 @@ func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Clu
 	return c
 }
 
-// NodeSpec is what the named node should be on the machines that the platform made, or that it
-// made for another configuration. ok is false where a machine is missing.
+// NodeSpec returns the agent spec of the named node on the given machines, which may have been created for an earlier
+// configuration. ok is false if a machine or a store is missing.
 func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine) (s *agentapi.Spec, ok bool) {
 	node, ok := d.Nodes[name]
 	m, made := machines[name]
@@ -249,7 +248,7 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 	return s.WithDefaults(), true
 }
 
-// NodeSpecs are those of all nodes, but for those that NodeSpec cannot tell.
+// NodeSpecs returns the specs of all nodes for which NodeSpec succeeds.
 func (d Cluster) NodeSpecs(id string, machines map[string]platform.Machine) map[string]*agentapi.Spec {
 	all := map[string]*agentapi.Spec{}
 	for _, name := range d.Names() {
@@ -260,7 +259,7 @@ func (d Cluster) NodeSpecs(id string, machines map[string]platform.Machine) map[
 	return all
 }
 
-// Endpoints is the HTTP API of each node: HTTPS where there are certificates.
+// Endpoints returns the URL of each node's HTTP API, using HTTPS if TLS is enabled.
 func (d Cluster) Endpoints(machines map[string]platform.Machine) map[string]string {
 	all := map[string]string{}
 	scheme, port := "http://", d.Ports.HTTP

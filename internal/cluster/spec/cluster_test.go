@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// TestDisksAsAskedFor: a spec asks for the disks of the configuration, not for those that the last
-// apply recorded; on machines whose disks the platform made there is nothing to ask for.
+// A spec requests the configured disks, not those that the last apply recorded. It requests no disks if the platform
+// created and mounted them.
 func TestDisksAsAskedFor(t *testing.T) {
 	d := clustertest.OnMachines()
 	there := clustertest.AsFound(d)

@@ -1,7 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package spec says what a cluster should be: where it is, its nodes, disks, ports and
-// settings, with every default filled in; what of it contradicts itself; and what that
-// means for the agent of one node.
+// Package spec defines the desired state of a cluster: its location, nodes, disks, ports and settings, with all
+// defaults applied. It validates that state and derives each node's agent spec from it.
 package spec

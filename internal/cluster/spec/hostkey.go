@@ -14,11 +14,11 @@ import (
 
 var errHostKey = errors.New("not a known_hosts line, an ssh_host_*_key.pub line, or a fingerprint SHA256:…")
 
-// hostKeyTypes are those that a machine may show.
+// hostKeyTypes lists the supported host key types.
 var hostKeyTypes = []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521, ssh.KeyAlgoRSA}
 
-// HostKey is the short form of a machine's key, "ssh-ed25519 SHA256:…": of a line of
-// known_hosts, of a public key, or of a fingerprint, which may leave its type out.
+// HostKey converts a known_hosts line, a public key or a fingerprint to the short form "ssh-ed25519 SHA256:…". A
+// fingerprint without a type is returned without one.
 func HostKey(line string) (string, error) {
 	fields := strings.Fields(line)
 	if strings.ContainsAny(strings.TrimSpace(line), "\r\n") || len(fields) == 0 || strings.HasPrefix(fields[0], "@") {

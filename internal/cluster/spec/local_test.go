@@ -13,11 +13,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestVotersOnLocalSSDs: they are fewer than half. A node in capitals does not vote.
+// Fewer than half of the voters may use local SSDs. An upper-case letter is a non-voter.
 func TestVotersOnLocalSSDs(t *testing.T) {
 	for _, tc := range []struct {
 		persistent, local string // a letter for each node
-		refused           string // what it says, empty for nothing
+		refused           string // prefix of the error; empty if valid
 	}{
 		{persistent: "abc"},
 		{persistent: "ab", local: "c"},

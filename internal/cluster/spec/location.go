@@ -17,28 +17,28 @@ import (
 	"strings"
 )
 
-// Location is where a cluster is: a directory of this machine, machines that are
-// reached over SSH, or a project of Google's. Nothing in it is secret. One of Directory, Machines and Project is set.
+// Location is where a cluster is: a local directory, machines reached over SSH, or a Google Cloud project. It contains
+// no secrets. Exactly one of Directory, Machines and Project is set.
 type Location struct {
 	Directory string
-	// Machines are by the name of their node.
+	// Machines maps node names to machines.
 	Machines map[string]Machine
-	// Project has the cluster of the name Cluster on Compute Engine; there it has no other name.
+	// Project and Cluster identify a cluster on Compute Engine, where its name is its only identifier.
 	Project, Cluster string
 }
 
-// Remote tells whether its nodes are machines of their own.
+// Remote reports whether the nodes run on dedicated machines.
 func (l Location) Remote() bool { return l.Machines != nil || l.Project != "" }
 
 // Machine is a machine that is reached over SSH.
 type Machine struct {
 	User    string
-	Address string // name or IP address, as Normal has it
+	Address string // normalized host name or IP address
 	Port    int
-	// ClusterAddress is the IP address that the other nodes and clients use; empty is Address.
+	// ClusterAddress is the IP address that the other nodes and clients use. It defaults to Address.
 	ClusterAddress string
-	// HostKeys are its keys, "ssh-ed25519 SHA256:…" or "SHA256:…"; none are those of
-	// the provider's known_hosts file.
+	// HostKeys have the form "ssh-ed25519 SHA256:…" or "SHA256:…". If the list is empty, the provider's known_hosts
+	// file is used.
 	HostKeys []string
 }
 
@@ -49,14 +49,13 @@ const (
 	sshPort     = 22
 )
 
-// LocationForm tells how a location is written.
+// LocationForm describes the syntax of a location.
 const LocationForm = "local:DIRECTORY, or gce:PROJECT/CLUSTER, or ssh:NODE=USER@ADDRESS[:PORT][/CLUSTER_ADDRESS][#SHA256:FINGERPRINT],…"
 
-// Cluster is the address that the other nodes use.
+// Cluster returns the address that the other nodes use.
 func (m Machine) Cluster() string { return cmp.Or(m.ClusterAddress, m.Address) }
 
-// String is the one text of the location: the identity of a cluster, and what it is
-// imported by.
+// String returns the canonical form of the location, which is a cluster's identity and import ID.
 //
 //	local:/srv/orders
 //	gce:acme-prod/orders
@@ -95,7 +94,7 @@ func (m Machine) text() string {
 	return b.String()
 }
 
-// ParseLocation is the opposite of String. A directory is made absolute.
+// ParseLocation is the inverse of String. It makes a directory absolute.
 func ParseLocation(text string) (Location, error) {
 	if directory, ok := strings.CutPrefix(text, localPrefix); ok && directory != "" {
 		abs, err := filepath.Abs(directory)
@@ -191,10 +190,10 @@ func parseMachine(text string) (Machine, error) {
 	return m, nil
 }
 
-// pinRE is a host key in a location, with what follows it.
+// pinRE matches a host key in a location, including the delimiter that follows it.
 var pinRE = regexp.MustCompile(`^#(?:[a-z0-9-]+:)?SHA256:[A-Za-z0-9+/]{43}(?:[,#]|$)`)
 
-// CutLocation cuts LOCATION#REST apart. ok is false where there is no REST.
+// CutLocation splits LOCATION#REST. ok is false if REST is missing or empty.
 func CutLocation(text string) (location, rest string, ok bool) {
 	for i := range len(text) {
 		if text[i] != '#' || strings.HasPrefix(text, sshPrefix) && pinRE.MatchString(text[i:]) {
@@ -206,7 +205,7 @@ func CutLocation(text string) (location, rest string, ok bool) {
 }
 
 var (
-	// A project has an id, before which there may be the domain that it belongs to.
+	// A project ID may be prefixed with its domain.
 	projectRE = regexp.MustCompile(`^([a-z0-9.-]+:)?[a-z][a-z0-9-]{4,28}[a-z0-9]$`)
 	clusterRE = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
@@ -215,7 +214,7 @@ var (
 	hostRE = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?)*$`)
 )
 
-// What is wrong with a part of a location: "… is not the name of a user".
+// Errors for the parts of a location. Each completes the sentence "… is".
 var (
 	errNode    = errors.New("not a lower-case DNS label")
 	errUser    = errors.New("not a valid user name")
@@ -226,7 +225,7 @@ var (
 	errNotOne  = errors.New("not the address of a single machine")
 )
 
-// CheckNode says what is wrong with the name of a node, nil where nothing is.
+// CheckNode validates a node name.
 func CheckNode(name string) error {
 	if !nodeRE.MatchString(name) {
 		return errNode
@@ -234,7 +233,7 @@ func CheckNode(name string) error {
 	return nil
 }
 
-// CheckProject says what is wrong with the id of a project of Google's, nil where nothing is.
+// CheckProject validates a Google Cloud project ID.
 func CheckProject(id string) error {
 	if !projectRE.MatchString(id) {
 		return errProject
@@ -242,7 +241,7 @@ func CheckProject(id string) error {
 	return nil
 }
 
-// CheckUser says what is wrong with the name of a user, nil where nothing is.
+// CheckUser validates a user name.
 func CheckUser(user string) error {
 	if !userRE.MatchString(user) {
 		return errUser
@@ -250,21 +249,19 @@ func CheckUser(user string) error {
 	return nil
 }
 
-// CheckAddress says what is wrong with the address of a machine: a name or an IP
-// address, without a port.
+// CheckAddress validates a machine's address: a host name or an IP address, without a port.
 func CheckAddress(address string) error {
 	if ip, err := netip.ParseAddr(address); err == nil && ip.Zone() == "" {
 		return nil
 	}
-	// What is all digits and dots is a mistaken address: no top-level domain is a number.
+	// A name of only digits and dots is a mistyped IP address, since no top-level domain is numeric.
 	if len(address) > 253 || !hostRE.MatchString(address) || strings.Trim(address, "0123456789.") == "" {
 		return errAddress
 	}
 	return nil
 }
 
-// Normal is an address as it is compared: of one IP address there is one text, and a name is in
-// lower case.
+// Normal returns the canonical form of an address, for comparisons. Host names are converted to lower case.
 func Normal(address string) string {
 	if ip, err := netip.ParseAddr(address); err == nil {
 		return ip.Unmap().String()
@@ -272,7 +269,7 @@ func Normal(address string) string {
 	return strings.ToLower(address)
 }
 
-// CheckClusterAddress says what is wrong with the address that other nodes use.
+// CheckClusterAddress validates the address that other nodes use.
 func CheckClusterAddress(address string) error {
 	ip, err := netip.ParseAddr(address)
 	switch {

@@ -74,7 +74,7 @@ func TestLocation(t *testing.T) {
 	}
 }
 
-// TestOneTextPerPlace: what means the same is written the same.
+// Equivalent locations have the same string form.
 func TestOneTextPerPlace(t *testing.T) {
 	l := Location{Machines: map[string]Machine{"b": {User: "ops", Address: "10.0.0.2"}, "a": {User: "ops", Address: "10.0.0.1", Port: 22, ClusterAddress: "10.0.0.1"}}}
 	if got := l.String(); got != "ssh:a=ops@10.0.0.1,b=ops@10.0.0.2" {
@@ -104,7 +104,7 @@ func TestHostKey(t *testing.T) {
 		"dss " + pin:                          "",
 		"@cert-authority * " + publicKey:      "",
 		publicKey + "\n" + publicKey:          "",
-		"ssh-rsa " + strings.Fields(publicKey)[1]: "", // another type than the key's
+		"ssh-rsa " + strings.Fields(publicKey)[1]: "", // the type does not match the key
 	} {
 		if got, err := HostKey(line); got != want || (err == nil) != (want != "") {
 			t.Errorf("%q is %q, %v", line, got, err)

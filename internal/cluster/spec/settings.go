@@ -25,14 +25,14 @@ const (
 // the engine; a test compares this table with the engine's own.
 type Setting struct {
 	Name         string
-	Default      string // the default
-	WithFailover string // the default where the log may fail over
+	Default      string // the default without failover
+	WithFailover string // the default if failover is enabled
 	Min, Max     time.Duration
 	Help         string
-	Choices      []string // where it is a word, and no duration
+	Choices      []string // allowed values; nil for a duration
 }
 
-// Settings are all that there are.
+// Settings lists all cluster settings.
 var Settings = []Setting{
 	{Name: SettingACLPolicy, Default: "allow", WithFailover: "allow", Help: "whether requests that no rule matches are allowed, if `acl.enabled` is true", Choices: []string{"allow", "deny"}},
 	{Name: "acl.enable_key_list_policy", Default: "false", WithFailover: "false", Help: "whether listing keys requires the `list` permission instead of `read`", Choices: []string{"false", "true"}},
@@ -52,11 +52,11 @@ var Settings = []Setting{
 	{SettingThreshold, "100ms", "100ms", time.Millisecond, 2 * time.Hour, "how long a disk operation may take before the log fails over", nil},
 }
 
-// auto is a value of a setting whose default it is.
+// auto is accepted by the settings that have it as their default.
 const auto = "auto"
 
-// Observed are a cluster's settings for who compares them with those of a configuration. Who may do what is not changed by
-// silence: such a setting that the configuration does not have is somebody else's, and left out.
+// Observed returns the settings in have that should be compared with the configuration. It drops ACL settings that want
+// omits: they are managed elsewhere, and omitting one must not change access control.
 func Observed[T any](have map[string]string, want map[string]T) map[string]string {
 	rest := maps.Clone(have)
 	maps.DeleteFunc(rest, func(name, _ string) bool {
@@ -66,10 +66,10 @@ func Observed[T any](have map[string]string, want map[string]T) map[string]strin
 	return rest
 }
 
-// rights is what the names of settings begin with that say who may do what.
+// rights is the name prefix of the ACL settings.
 const rights = "acl."
 
-// ForgottenRights refuses to take such a setting back by leaving it out; nil where none was.
+// ForgottenRights returns an error if want omits an ACL setting that old has.
 func ForgottenRights(old, want map[string]string) *problem.Error {
 	for _, name := range slices.Sorted(maps.Keys(old)) {
 		if _, wanted := want[name]; !wanted && strings.HasPrefix(name, rights) {
@@ -80,7 +80,7 @@ func ForgottenRights(old, want map[string]string) *problem.Error {
 	return nil
 }
 
-// CheckSetting returns what is wrong with one setting.
+// CheckSetting validates one setting.
 func CheckSetting(name, value string) *problem.Error {
 	i := slices.IndexFunc(Settings, func(s Setting) bool { return s.Name == name })
 	if i < 0 {
@@ -113,8 +113,7 @@ func CheckSetting(name, value string) *problem.Error {
 	return nil
 }
 
-// ThresholdAboveSync warns where the settings turn failover off although a mode
-// turns it on. Defaults count too.
+// ThresholdAboveSync returns a warning if the mode enables failover but the settings, including defaults, prevent it.
 func ThresholdAboveSync(set map[string]string, mode string) *problem.Error {
 	if mode == Disabled {
 		return nil

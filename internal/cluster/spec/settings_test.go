@@ -29,7 +29,7 @@ func TestSettingsAreTheEngines(t *testing.T) {
 	}
 }
 
-// FuzzCheckSetting: the provider takes what the engine takes, and nothing else.
+// FuzzCheckSetting checks that the provider accepts exactly the settings that the engine accepts.
 func FuzzCheckSetting(f *testing.F) {
 	f.Add(SettingMaxSync, "20s")
 	f.Add(SettingMaxSync, "99ms")
@@ -49,7 +49,7 @@ func FuzzCheckSetting(f *testing.F) {
 	})
 }
 
-// Rights that somebody switched on are nobody's to take away by silence.
+// Omitting an ACL setting never resets it.
 func TestSettingsOfRights(t *testing.T) {
 	have := map[string]string{SettingACL: "true", SettingACLPolicy: "deny", SettingMaxSync: "30s"}
 	if diff := cmp.Diff(map[string]string{SettingACL: "true", SettingMaxSync: "30s"}, Observed(have, map[string]string{SettingACL: "false"})); diff != "" {

@@ -31,7 +31,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// disks attaches, mounts and freezes what a cluster's disks may be found as.
+// disks puts a cluster's disk into a given state by attaching, mounting or freezing it.
 type disks struct {
 	t *testing.T
 	v volume
@@ -45,7 +45,7 @@ func (f *fixture) disk(t *testing.T, name string) disks {
 	return disks{t, f.volume(mode, "a", name, d)}
 }
 
-// attach attaches the image to a device that stays without a mount.
+// attach attaches the image to a device that stays attached without a mount.
 func (d disks) attach() loop {
 	d.t.Helper()
 	dev, err := attach(d.v.image)
@@ -105,7 +105,7 @@ func (d disks) unmount() {
 
 func unmountWhenIdle(t *testing.T, point string) {
 	t.Helper()
-	// A process that another test starts has our files open until it runs its program.
+	// A child that another test forks holds this process's open files until it calls exec, so retry.
 	gone, err := settled(t.Context(), bound, func() (bool, error) {
 		err := unix.Unmount(point, 0)
 		if errors.Is(err, unix.EBUSY) {
@@ -118,7 +118,7 @@ func unmountWhenIdle(t *testing.T, point string) {
 	}
 }
 
-// mountElse mounts something that is not the cluster's.
+// mountElse mounts a file system that does not belong to the cluster.
 func mountElse(t *testing.T, point string) {
 	t.Helper()
 	err := os.MkdirAll(point, 0o700)
@@ -143,8 +143,7 @@ func stopAll(t *testing.T, f *fixture) {
 	}
 }
 
-// What may be lying around, in whatever state, is taken over by the next run, and
-// taken away by a destroy.
+// The next run reuses leftovers in any state, and a destroy removes them.
 func TestLeftovers(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -219,15 +218,15 @@ func TestLeftovers(t *testing.T) {
 	}
 }
 
-// A destroy does not go into what somebody else mounted, nor takes it away. It
-// says where it is, and does its work once that has gone.
+// A destroy neither enters nor unmounts a foreign mount. It reports the mount point, and succeeds once the mount is
+// gone.
 func TestForeignMount(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
 	for _, tc := range []struct {
 		name, at string
 		root     bool
-		leave    bool // the next Ensure does not mind
+		leave    bool // Ensure tolerates the mount
 	}{
 		{"over a disk's place", "nodes/a/data1", true, false},
 		{"over a plain directory", "nodes/a/data1", false, true},
@@ -257,7 +256,7 @@ func TestForeignMount(t *testing.T) {
 	}
 }
 
-// A directory that was moved elsewhere and linked is not followed.
+// A destroy does not follow a directory that was replaced by a symbolic link.
 func TestLink(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
@@ -277,7 +276,7 @@ func TestLink(t *testing.T) {
 	f.destroy(t)
 }
 
-// A file that somebody put beside ours stays, in its directory.
+// A destroy keeps a foreign file and its directory.
 func TestForeignFile(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
@@ -294,7 +293,7 @@ func TestForeignFile(t *testing.T) {
 	}
 }
 
-// A device that somebody mounted elsewhere, too, is neither cleared nor forgotten.
+// A destroy fails, and keeps the image, while the device is also mounted elsewhere.
 func TestMountedElsewhere(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -317,7 +316,7 @@ func TestMountedElsewhere(t *testing.T) {
 	f.destroy(t)
 }
 
-// One image through two devices at once is a broken file system: refused.
+// An image that is mounted through two devices is rejected, because that corrupts its file system.
 func TestMountedTwice(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -335,12 +334,12 @@ func TestMountedTwice(t *testing.T) {
 	f.destroy(t)
 }
 
-// writesBelow reports whether a thread of a process is in pwrite on a file below dir. State D would not show that
-// a frozen disk holds it: every page fault has that state for a moment.
+// writesBelow reports whether a thread of the process is in pwrite on a file under dir. State D would not prove that a
+// frozen disk blocks it, because every page fault enters that state briefly.
 func writesBelow(pid int, dir string) bool {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/syscall", pid)) // the pattern is valid
 	return slices.ContainsFunc(threads, func(path string) bool {
-		b, _ := os.ReadFile(path) // the thread may have ended
+		b, _ := os.ReadFile(path) // the thread may have exited
 		var call, fd int
 		if _, err := fmt.Sscanf(string(b), "%d 0x%x", &call, &fd); err != nil || call != unix.SYS_PWRITE64 {
 			return false
@@ -350,8 +349,7 @@ func writesBelow(pid int, dir string) bool {
 	})
 }
 
-// A frozen file system holds its engine in the kernel, and its device after an
-// unmount. A destroy thaws it.
+// A frozen file system blocks its engine in the kernel, and keeps its device busy after an unmount. A destroy thaws it.
 func TestFrozen(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -360,11 +358,11 @@ func TestFrozen(t *testing.T) {
 	d := f.disk(t, "data1")
 	commit(t, st)
 	d.freeze(true)
-	// It writes, and is held: it does not end when it is killed.
+	// The engine blocks in a write, so it does not exit when it is killed.
 	client := engineClient(t, st)
-	go func() { _ = client.Delete(t.Context(), "held", api.Write{}) }() // ended by the engine's end
+	go func() { _ = client.Delete(t.Context(), "held", api.Write{}) }() // returns when the engine exits
 	wait.Within(t, bound, "a write of the engine is held", func() bool { return writesBelow(st.Engine.PID, d.v.point) })
-	// An apply meanwhile takes its sockets for the engine's, alive or killed.
+	// An apply attributes the sockets to the engine both before and after the kill.
 	f.ensure(t)
 	if err := syscall.Kill(st.Engine.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -381,8 +379,8 @@ func TestFrozen(t *testing.T) {
 	}
 }
 
-// A frozen file system that somebody unmounted keeps its device: its image is not
-// removed, and the advice that is given helps.
+// A file system that was unmounted while frozen keeps its device busy. A destroy keeps the image, and the advice in its
+// error works.
 func TestFrozenAndUnmounted(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -405,8 +403,8 @@ func TestFrozenAndUnmounted(t *testing.T) {
 	f.destroy(t)
 }
 
-// A pid in a record is a process only with its start time and boot: another one that has the
-// pid by now is never signalled.
+// A recorded PID identifies a process only together with its start time and boot ID. A process that reuses the PID is
+// never signalled.
 func TestStalePID(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
@@ -437,7 +435,7 @@ func TestStalePID(t *testing.T) {
 			t.Errorf("%+v: processes %+v %v", stale, got, err)
 		}
 	}
-	// The record of a process that lives is one: the test of the test.
+	// As a control, the record of a live process is recognized.
 	b, err := json.Marshal(theirs)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(f.nodeDir("a"), roleEngine+"-process.json"), b, 0o600)
@@ -454,7 +452,7 @@ func TestStalePID(t *testing.T) {
 	}
 }
 
-// Command lines and binaries like ours, below another directory, are not ours.
+// A process with a matching command line does not belong to the cluster if its binary is in another directory.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
@@ -480,7 +478,7 @@ func TestStrangers(t *testing.T) {
 	g.destroy(t)
 }
 
-// A disk that was there once is not replaced by an empty one.
+// Without a majority of other nodes, a lost disk is not replaced by an empty one.
 func TestLostDisk(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {
@@ -508,7 +506,7 @@ func TestLostDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.ensure(t)
-		// Gone below its mount, it is told, too; a destroy finds its device all the same.
+		// An image that is deleted while mounted is also reported, and a destroy still finds its device.
 		if root {
 			if err := os.Remove(lost); err != nil {
 				t.Fatal(err)
@@ -522,7 +520,7 @@ func TestLostDisk(t *testing.T) {
 	})
 }
 
-// Where the others are a majority, a lost disk is made anew, and a plan says so before.
+// If the other nodes form a majority, a lost disk is recreated, and the plan announces it.
 func TestLostDiskIsMadeAnew(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -556,7 +554,7 @@ func TestLostDiskIsMadeAnew(t *testing.T) {
 	f.destroy(t)
 }
 
-// A broken file system is told and not formatted.
+// A corrupt file system is reported and not formatted.
 func TestDamagedImage(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -578,7 +576,7 @@ func TestDamagedImage(t *testing.T) {
 	f.destroy(t)
 }
 
-// A binary that does not run is told with what it said.
+// The error for a binary that fails to start includes its output.
 func TestBadBinary(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
@@ -603,8 +601,8 @@ func TestBadBinary(t *testing.T) {
 	}
 }
 
-// A cluster is found without its record: by the copy as if nothing had happened, and by what is left of it
-// to be destroyed. With data in it, nothing else touches it.
+// A cluster with a corrupt record is recovered from the copy. Without either file it is recognized by its leftovers,
+// and while it has data only a destroy may touch it.
 func TestWithoutRecord(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {
@@ -645,7 +643,7 @@ func engineClient(t *testing.T, st agentapi.Status) *api.Client {
 	return client
 }
 
-// commit waits until an engine has committed a write. It deletes, since disks this small take no new data.
+// commit waits until an engine has committed a write. It uses a delete, because disks this small reject new data.
 func commit(t *testing.T, st agentapi.Status) {
 	t.Helper()
 	client := engineClient(t, st)
@@ -672,7 +670,7 @@ func (f *fixture) wipe(t *testing.T, st agentapi.Status) {
 	}
 }
 
-// What stays of a cluster whose directory was removed under it is no obstacle for a new one.
+// The leftovers of a running cluster whose directory was removed do not block a new cluster.
 func TestDirectoryRemoved(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {

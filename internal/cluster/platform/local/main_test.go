@@ -25,12 +25,11 @@ import (
 	scratchdir "github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
-// All clusters live below one directory of this process, holdfast-local-test-*
-// in TMPDIR, whose lock it holds. A test process that was killed, by a timeout for
-// example, leaves it with agents, mounts and devices: the next one takes away
-// every such directory whose lock is free.
+// All clusters are under one directory, holdfast-local-test-* in TMPDIR, which this process keeps locked. A test
+// process that is killed, for example by a timeout, leaves agents, mounts and devices behind. The next test process
+// removes every such directory that is not locked.
 
-// Main runs the tests, or is the run that gets killed.
+// Main runs the tests, or acts as the child process that gets killed.
 func Main(m *testing.M) int {
 	if order := os.Getenv(doomedVariable); order != "" {
 		return doomed(order)
@@ -38,10 +37,10 @@ func Main(m *testing.M) int {
 	return testMain(m)
 }
 
-// BinaryPrefix begins the name that install gives the holdfast binary.
+// BinaryPrefix is the prefix of the name that install gives the holdfast binary.
 const BinaryPrefix = binaryPrefix
 
-// dirs are the directories of the processes of these tests.
+// dirs manages the scratch directories of test processes.
 var dirs = scratchdir.Kind{Prefix: "holdfast-local-test-", Release: release}
 
 var scratch string // the directory of this process
@@ -52,7 +51,7 @@ func testMain(m *testing.M) (code int) {
 		return 1
 	}
 	if err := dirs.Sweep(); err != nil {
-		fmt.Fprintln(os.Stderr, err) // no reason not to test
+		fmt.Fprintln(os.Stderr, err) // not fatal
 	}
 	own, err := dirs.Make()
 	if err != nil {
@@ -84,7 +83,7 @@ func leftovers(dir string) []string {
 	return left
 }
 
-// obliterate removes dir with all that belongs to it.
+// obliterate removes dir with its processes, mounts and loop devices.
 func obliterate(dir string) error {
 	if err := release(dir); err != nil {
 		return err
@@ -92,16 +91,16 @@ func obliterate(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// release ends all that belongs to dir, by other means than those that are
-// tested. It is called with directories of test processes alone.
+// release removes the processes, mounts and loop devices of dir, without using the code under test. dir must be in a
+// test's scratch directory.
 func release(dir string) error {
 	for bound := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		for _, pid := range pidsBelow(dir) {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may just have ended
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have just exited
 		}
 		for _, m := range slices.Backward(mountsBelow(dir)) {
-			_ = freeze(m.Point, false)                      // it seldom was frozen
-			_ = unix.Unmount(m.Point, unix.UMOUNT_NOFOLLOW) // what is busy is tried again
+			_ = freeze(m.Point, false)                      // fails unless it is frozen
+			_ = unix.Unmount(m.Point, unix.UMOUNT_NOFOLLOW) // a busy mount is retried
 		}
 		for _, d := range loopsBelow(dir) {
 			unfreeze(d, filepath.Join(dir, "thaw"))
@@ -117,7 +116,7 @@ func release(dir string) error {
 	}
 }
 
-// unfreeze thaws what was unmounted while it was frozen.
+// unfreeze thaws a file system that was unmounted while frozen.
 func unfreeze(d loop, point string) {
 	if os.MkdirAll(point, 0o700) == nil && unix.Mount(d.path(), point, "ext4", 0, "") == nil {
 		_ = freeze(point, false)
@@ -127,7 +126,7 @@ func unfreeze(d loop, point string) {
 
 // pidsBelow returns the processes that run a binary below dir.
 func pidsBelow(dir string) []int {
-	exes, _ := filepath.Glob("/proc/[0-9]*/exe") // the pattern is good
+	exes, _ := filepath.Glob("/proc/[0-9]*/exe") // the pattern is valid
 	var pids []int
 	for _, path := range exes {
 		exe, err := os.Readlink(path)
@@ -151,7 +150,7 @@ func loopsBelow(dir string) []loop {
 		return nil
 	}
 	var found []loop
-	files, _ := filepath.Glob("/sys/block/loop*/loop/backing_file") // the pattern is good
+	files, _ := filepath.Glob("/sys/block/loop*/loop/backing_file") // the pattern is valid
 	for _, file := range files {
 		b, err := os.ReadFile(file)
 		n, aerr := strconv.Atoi(strings.TrimPrefix(filepath.Base(filepath.Dir(filepath.Dir(file))), "loop"))
@@ -162,23 +161,23 @@ func loopsBelow(dir string) []loop {
 	return found
 }
 
-// doomedVariable makes the test binary a run that is killed at a step. Its name
-// does not begin as those that an agent inherits.
+// doomedVariable turns the test binary into a run that is killed at a given step. Its name lacks the HOLDFAST_ prefix,
+// so agents do not inherit it.
 const doomedVariable = "LOCAL_TEST_DOOMED"
 
-// bystander, in doomedVariable, is a process that only stays.
+// bystander, as the value of doomedVariable, makes the process sleep.
 const bystander = "bystander"
 
-// order is what a doomed run does.
+// order holds the instructions for the child process.
 type order struct {
 	Config  Config
 	Cluster json.RawMessage // platform.Cluster
 	Destroy bool
-	// KillAt is the step, from 1, at which the run kills itself, once it was told.
+	// KillAt is the step, counting from 1, after whose progress line the process kills itself.
 	KillAt int
 }
 
-// identityOf fails the test where there is no such process.
+// identityOf returns a process's identity, and fails the test if the process does not exist.
 func identityOf(t *testing.T, pid int) supervise.Identity {
 	t.Helper()
 	id, err := supervise.Identify(pid)
@@ -188,7 +187,7 @@ func identityOf(t *testing.T, pid int) supervise.Identity {
 	return id
 }
 
-// tree lists all that is in a directory, and what the files hold.
+// tree maps each path under dir to its content, or to its type if it is not a regular file.
 func tree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	found := map[string]string{}

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// What a cluster may not be asked for is told before anything is made.
+// An invalid cluster is rejected before anything is created.
 func TestBadCluster(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -49,7 +49,7 @@ func TestBadCluster(t *testing.T) {
 	}
 }
 
-// File systems that a cluster cannot live on.
+// Unsuitable file systems are rejected.
 func TestBadFileSystem(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -58,7 +58,7 @@ func TestBadFileSystem(t *testing.T) {
 		flags   uintptr
 		options string
 		want    error
-		later   error // what Ensure runs into where nobody asked Preflight
+		later   error // the error of Ensure if Preflight is skipped
 	}{
 		{"read-only", unix.MS_RDONLY, "size=1m", unix.EROFS, unix.EROFS},
 		{"noexec", unix.MS_NOEXEC, "size=1g", errNoExec, unix.EACCES},
@@ -92,7 +92,7 @@ func TestBadFileSystem(t *testing.T) {
 	}
 }
 
-// obliterateBelow takes away what is in a directory, which stays.
+// obliterateBelow removes the contents of dir but keeps dir.
 func obliterateBelow(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -101,7 +101,7 @@ func obliterateBelow(dir string) error {
 	return err
 }
 
-// A tool that is missing is named with its package.
+// The error for a missing tool names its package.
 func TestMissingTool(t *testing.T) {
 	needRoot(t)
 	f := newFixture(t, true, "a")
@@ -135,7 +135,7 @@ func TestOtherCluster(t *testing.T) {
 	f.destroy(t)
 }
 
-// Two runs in one directory wait for each other: both end well, and one cluster is there.
+// Concurrent runs in one directory are serialized: both succeed, and one cluster results.
 func TestTwoRuns(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
@@ -154,7 +154,7 @@ func TestTwoRuns(t *testing.T) {
 	if n := len(pidsBelow(f.dir)); n != 1 {
 		t.Errorf("%d processes, want the agent", n)
 	}
-	// A destroy and two creations of it: whatever the order, nothing breaks.
+	// Two concurrent destroys also succeed, in either order.
 	for _, run := range []func() error{
 		func() error { return f.Destroy(t.Context(), f.cluster.ID, nil) },
 		func() error { return g.Destroy(t.Context(), g.cluster.ID, nil) },
@@ -167,12 +167,12 @@ func TestTwoRuns(t *testing.T) {
 	f.nothingLeft(t)
 }
 
-// What another run makes while this one looks at the directory is not taken for somebody's files, or for ruins.
+// Files that another run creates during a lookup are not mistaken for foreign files or for leftovers.
 func TestMadeWhileLooking(t *testing.T) {
 	t.Parallel()
 	for _, made := range []string{"lock", "nodes/a/agent.lock"} {
 		f := newFixture(t, false, "a")
-		// Who has missed the record opens its copy: a pipe, which holds them until it is closed.
+		// A reader that finds no record opens the copy. As a FIFO, the copy blocks the reader until it is closed.
 		if err := errors.Join(os.MkdirAll(f.binDir(), 0o700), unix.Mkfifo(f.copyPath(), 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -189,7 +189,7 @@ func TestMadeWhileLooking(t *testing.T) {
 	}
 }
 
-// A run that does not get its turn says who has it.
+// A run that cannot get the lock reports the holder.
 func TestLockedOut(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")

@@ -189,7 +189,7 @@ func (l *Local) look() (*record, error) {
 	return rec, nil
 }
 
-// find is like look, but also returns a cluster that has data and no record, so that it can be destroyed.
+// find returns the cluster in the directory, even one that has data and no record, so that it can be destroyed.
 func (l *Local) find() (*record, error) {
 	rec, err := l.search()
 	if errors.Is(err, errForeign) || rec != nil && rec.Unrecorded {

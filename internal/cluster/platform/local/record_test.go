@@ -19,8 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// goldenRecord is cluster.json as version 1 writes it: what a released provider
-// wrote has to be read by every later one.
+// goldenRecord is cluster.json in version 1. Every later provider must be able to read it.
 const goldenRecord = `{
   "format": "holdfast-local-cluster",
   "version": 1,
@@ -120,7 +119,7 @@ func TestDecodeRecordRefuses(t *testing.T) {
 			}
 		})
 	}
-	// Cut anywhere, it is damaged and never another record.
+	// Every truncation is detected as corruption and never parses as another record.
 	for i := range len(goldenRecord) - 1 {
 		if r, err := decodeRecord([]byte(goldenRecord[:i])); !errors.Is(err, errRecord) {
 			t.Fatalf("the first %d bytes: %+v %v", i, r, err)
@@ -159,7 +158,7 @@ func FuzzDecodeRecord(f *testing.F) {
 	})
 }
 
-// What may change of a cluster that is there, and what may not.
+// TestMerge checks which changes to an existing cluster are allowed.
 func TestMerge(t *testing.T) {
 	base := func() platform.Cluster {
 		return platform.Cluster{
@@ -222,14 +221,13 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-// A directory that is not a cluster's, or one that cannot be read, is refused by
-// every method, and nothing in it is changed.
+// Every method rejects a foreign or unreadable directory and leaves it unchanged.
 func TestLook(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
 		files map[string]string
-		free  bool // it may be used
+		free  bool // the directory may be used
 		want  error
 		words []string
 	}{
@@ -298,7 +296,7 @@ func TestNew(t *testing.T) {
 		_, err := New(cfg)
 		failure(t, err, nil)
 	}
-	// Names in /proc and in the mount table are without links.
+	// Symbolic links are resolved, as they are in /proc and the mount table.
 	target := filepath.Join(dir, "real")
 	link := filepath.Join(dir, "way")
 	if err := errors.Join(os.Mkdir(target, 0o700), os.Symlink(target, link)); err != nil {
@@ -314,7 +312,7 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// A cluster that the provider of 38dbf5e made is known.
+// A record written by the provider at commit 38dbf5e is still readable.
 func TestReleasedRecord(t *testing.T) {
 	b, err := os.ReadFile("testdata/38dbf5e.json")
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// Up, all alive, again without a change, down, nothing left.
+// TestLife creates a cluster, applies it again without changes, and destroys it without leftovers.
 func TestLife(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {
@@ -67,7 +67,7 @@ func TestLife(t *testing.T) {
 			t.Errorf("the store lies on %+v", a.Stores[0])
 		}
 
-		// Again: nothing is made, and nobody is replaced.
+		// A second Ensure creates nothing and replaces no process.
 		f.said.take()
 		again := f.ensure(t)
 		if d := cmp.Diff(machines, again); d != "" {
@@ -86,7 +86,7 @@ func TestLife(t *testing.T) {
 			t.Errorf("adopt: %q %q %v %v", name, id, ok, err)
 		}
 
-		// An agent that was killed comes back and finds its engine.
+		// A killed agent is restarted and adopts its engine.
 		if err := syscall.Kill(a.Agent.PID, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
@@ -104,8 +104,8 @@ func TestLife(t *testing.T) {
 	})
 }
 
-// A run that is killed at any of its steps is continued by the next one, keeping
-// what it had made, or destroyed without a trace.
+// After a run is killed at any step, the next run either resumes it and keeps what it created, or destroys it
+// completely.
 func TestKilledAnywhere(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {
@@ -139,8 +139,8 @@ func TestKilledAnywhere(t *testing.T) {
 	})
 }
 
-// A destroy that is killed at any of its steps is ended by the next, or by the
-// next cluster that is made in its place.
+// After a destroy is killed at any step, the next destroy or the creation of another cluster in the same directory
+// finishes it.
 func TestDestroyKilledAnywhere(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {
@@ -175,7 +175,7 @@ func (f *fixture) afterKilledDestroy(t *testing.T, step int, another bool) {
 	if machines, err := f.Observe(t.Context()); err != nil || len(machines) > 0 {
 		t.Errorf("killed at %d, there are %v %v", step, machines, err)
 	}
-	if id != "" { // the same one cannot be: part of it is gone
+	if id != "" { // a partially destroyed cluster cannot be applied
 		_, err := f.Ensure(t.Context(), f.cluster, nil)
 		failure(t, err, errChanged, "partially destroyed")
 	}
@@ -189,8 +189,7 @@ func (f *fixture) afterKilledDestroy(t *testing.T, step int, another bool) {
 	f.destroy(t)
 }
 
-// Data survives everything but a destroy: the disks are mounted again after
-// whatever took their mounts, with their content.
+// Data survives everything except a destroy: unmounted disks are mounted again with their content.
 func TestRepair(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {
@@ -210,7 +209,7 @@ func TestRepair(t *testing.T) {
 		for _, m := range mountsBelow(f.dir) {
 			unmountWhenIdle(t, m.Point)
 		}
-		// A device goes with its last user: a test of another package may have it in a mount namespace of its own.
+		// A device is detached only after its last user, which may be a mount namespace of another package's test.
 		var left []string
 		if gone, err := settled(t.Context(), bound, func() (bool, error) { left = leftovers(f.dir); return len(left) == 0, nil }); err != nil || !gone {
 			t.Fatalf("still there: %q %v", left, err)
@@ -226,7 +225,7 @@ func TestRepair(t *testing.T) {
 			t.Errorf("after the repair: %q %v", b, err)
 		}
 
-		// Another binary replaces the agents and leaves the engine; the old one goes.
+		// A new binary replaces the agents and keeps the engine running. The old binary is removed.
 		before := f.running(t, "a")
 		b, err := os.ReadFile(f.cluster.Binary)
 		if err != nil {
@@ -241,14 +240,14 @@ func TestRepair(t *testing.T) {
 		if after.Agent.PID == before.Agent.PID || after.Engine.PID != before.Engine.PID {
 			t.Errorf("agent %d and engine %d were %d and %d", after.Agent.PID, after.Engine.PID, before.Agent.PID, before.Engine.PID)
 		}
-		if n := len(tree(t, f.binDir())); n != 3 { // the directory, the agents' program, and the copy of the record
+		if n := len(tree(t, f.binDir())); n != 3 { // the directory, the agents' binary, and the copy of the record
 			t.Errorf("%d files in bin", n-1)
 		}
 		f.destroy(t)
 	})
 }
 
-// A cluster grows by nodes, and keeps those that a call does not name.
+// Ensure adds nodes, and keeps those that it is not given.
 func TestMoreNodes(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "b")
@@ -268,13 +267,13 @@ func TestMoreNodes(t *testing.T) {
 	f.destroy(t)
 }
 
-// Clusters side by side have different networks, be their engines stopped.
+// Clusters on one machine get different networks, even if their engines are stopped.
 func TestSideBySide(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
 	g := newFixture(t, false, "a")
 	g.cluster.Ports = f.cluster.Ports
-	// The second would choose the network that the first one has.
+	// Make the first cluster's network the second cluster's first candidate.
 	rec := networkOf(t, f)
 	candidates := append([]int{rec}, g.networks()...)
 	if slices.Contains(g.networks(), rec) {
@@ -291,11 +290,11 @@ func TestSideBySide(t *testing.T) {
 	}
 	g.start(t, m, "a")
 	f.destroy(t)
-	g.running(t, "a") // the other one is not touched
+	g.running(t, "a") // the other cluster is unaffected
 	g.destroy(t)
 }
 
-// networkOf makes f's cluster and returns its network.
+// networkOf creates f's cluster and returns its network.
 func networkOf(t *testing.T, f *fixture) int {
 	t.Helper()
 	f.ensure(t)
@@ -306,8 +305,8 @@ func networkOf(t *testing.T, f *fixture) int {
 	return rec.Network
 }
 
-// Who is not root has a whole life, too, beside root's cluster of the same names:
-// it may not look at that one's devices.
+// An unprivileged user can create and destroy a cluster while root runs one with the same names, whose devices that
+// user cannot open.
 func TestNotRoot(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
@@ -316,7 +315,7 @@ func TestNotRoot(t *testing.T) {
 	f.ensure(t)
 	place := filepath.Dir(g.dir)
 	installed, err := installTo(place, g.cluster.Binary)
-	binary := filepath.Join(place, "made") // another name than the one that makes it a holdfast
+	binary := filepath.Join(place, "made") // a name that does not make the test binary act as holdfast
 	if err := errors.Join(err, os.Rename(installed, binary), os.Chmod(scratch, 0o755), os.Chmod(place, 0o755), os.Mkdir(g.dir, 0o700), os.Chown(g.dir, nobody, nobody)); err != nil {
 		t.Fatal(err)
 	}
@@ -332,7 +331,7 @@ func TestNotRoot(t *testing.T) {
 		t.Error("its agent does not answer")
 	}
 	g.runDoomed(t, true, 0)
-	if got := tree(t, g.dir); len(got) > 1 || len(leftovers(g.dir)) > 0 { // the directory is in one of root's
+	if got := tree(t, g.dir); len(got) > 1 || len(leftovers(g.dir)) > 0 { // the directory stays, because root owns its parent
 		t.Errorf("left: %q %q", got, leftovers(g.dir))
 	}
 	f.destroy(t)

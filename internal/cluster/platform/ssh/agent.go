@@ -23,15 +23,15 @@ import (
 //go:embed script/record.sh
 var recordScript string
 
-// Bounds of what is waited for. A machine that is emulated takes its time.
+// Timeouts. They are generous because emulated machines are slow.
 const (
 	installBound = 3 * time.Minute
-	removeBound  = 10 * time.Minute // systemd gives the engine and each mount two
+	removeBound  = 10 * time.Minute // systemd allows two minutes for the engine and for each mount
 	answerBound  = 15 * time.Second
 )
 
-// ensure makes the machine the node: claimed, with the binary and an agent that
-// answers. rec is the record that was there when it was looked at; nil: none.
+// ensure claims the machine, installs the binary and starts the agent. rec is the record found during inspection, or
+// nil.
 func (n *node) ensure(ctx context.Context, c platform.Cluster, asked platform.Node, bin *binary, rec *record, say say) (platform.Machine, error) {
 	want := recordFor(c, asked, rec)
 	switch {
@@ -68,13 +68,13 @@ func (n *node) ensure(ctx context.Context, c platform.Cluster, asked platform.No
 	return want.machine(n.address), nil
 }
 
-// claim makes the record of a machine that has none.
+// claim creates the record on a machine that has no record yet.
 func (n *node) claim(ctx context.Context, rec *record) error {
 	err := n.write(ctx, rec, true)
 	if !errors.Is(err, errOther) {
 		return err
 	}
-	// Another run was here since, or an earlier attempt of this one whose answer was lost.
+	// The record was created by another run, or by an earlier attempt of this run whose response was lost.
 	f, err := n.look(ctx)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (n *node) claim(ctx context.Context, rec *record) error {
 	return f.mayBe(rec.Cluster, platform.Node{Name: rec.Node}, nil)
 }
 
-// write writes the record. Where claim is true there must be none: errOther.
+// write writes the record. If claim is true and a record exists, it returns errOther.
 func (n *node) write(ctx context.Context, rec *record, claim bool) error {
 	b, err := rec.encode()
 	if err != nil {
@@ -102,8 +102,8 @@ func (n *node) write(ctx context.Context, rec *record, claim bool) error {
 	return err
 }
 
-// start installs the agent's service, has it run the binary that is there, and checks that
-// the agent answers. One that does so already is left alone.
+// start installs the agent's service for the installed binary, and checks that the agent responds. An agent that
+// already runs that binary is not restarted.
 func (n *node) start(ctx context.Context, say say) error {
 	result, err := n.host.Run(ctx, sshhost.Command{What: "holdfast agent install", Args: []string{binaryPath, "agent", "install", "-node", n.name},
 		Root: true, Idempotent: true, Timeout: installBound})
@@ -123,8 +123,8 @@ func (n *node) start(ctx context.Context, say say) error {
 	return nil
 }
 
-// status asks the agent. An answer that ends early is an agent's end or the connection's: the
-// machine is asked which, and the agent once more.
+// status fetches the agent's status. A truncated response means that either the agent exited or the connection broke,
+// so status tests the connection and then retries once.
 func (n *node) status(ctx context.Context) (agentapi.Status, error) {
 	ask := func() (agentapi.Status, error) {
 		bound, cancel := context.WithTimeout(ctx, answerBound)
@@ -136,7 +136,7 @@ func (n *node) status(ctx context.Context) (agentapi.Status, error) {
 		return st, err
 	}
 	if _, err := n.host.Run(ctx, sshhost.Command{What: "checking the connection", Script: "exit 0", Idempotent: true, Timeout: answerBound}); err != nil {
-		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil { // a machine that runs nothing in so long is out of reach
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil { // a machine that cannot run a no-op in time counts as unreachable
 			err = fmt.Errorf("%w: %w", sshhost.ErrConnectionLost, err)
 		}
 		return st, err
@@ -144,7 +144,7 @@ func (n *node) status(ctx context.Context) (agentapi.Status, error) {
 	return ask()
 }
 
-// noAgent is why there is no agent, for a person.
+// noAgent adds advice to the error of an agent that did not start.
 func (n *node) noAgent(ctx context.Context, err error) error {
 	if ctx.Err() != nil || lost(err) {
 		return err
@@ -152,7 +152,7 @@ func (n *node) noAgent(ctx context.Context, err error) error {
 	return &problem.Cause{What: "the agent of " + n.cfg.Address + " does not come up", Err: err, Next: "See journalctl -u holdfast-agent there, and apply again."}
 }
 
-// broke tells what a cut connection means for an apply.
+// broke adds advice to the error of a connection that was lost during an apply.
 func (n *node) broke(err error) error {
 	if !errors.Is(err, sshhost.ErrConnectionLost) {
 		return err
@@ -160,16 +160,15 @@ func (n *node) broke(err error) error {
 	return &problem.Cause{What: "the connection to " + n.cfg.Address + " was lost", Err: err, Next: "Apply again to resume."}
 }
 
-// goBack puts the last binary whose agent answered in the place of one whose agent does
-// not come up, and returns why, with what became of it. Where the machine could not be
-// asked, nothing is known of the new one, and it stays.
+// goBack restores the last working binary after the new one's agent failed to start. It returns the failure with the
+// outcome of the rollback. After a connection failure the new binary is kept, because it may work.
 func (n *node) goBack(ctx context.Context, rec *record, installed string, failure error, say say) error {
 	if ctx.Err() != nil || lost(failure) || rec.Binary == "" || rec.Binary == installed {
 		return failure
 	}
 	before, err := n.previous(ctx)
 	if err != nil || before != rec.Binary {
-		return failure // there is nothing to go back to, or the machine is gone now
+		return failure // no binary to restore, or the machine became unreachable
 	}
 	say("the agent of the new binary did not come up, rolling back to the previous one")
 	what := fmt.Sprintf("the new holdfast binary (%.12s) does not run on %s", installed, n.cfg.Address)
@@ -186,7 +185,7 @@ func (n *node) goBack(ctx context.Context, rec *record, installed string, failur
 		Next: fmt.Sprintf("The previous one (%.12s) was restored, and its agent responds. See journalctl -u holdfast-agent there.", before)}
 }
 
-// lost tells whether a failure is one of the connection: it says nothing of the agent.
+// lost reports whether err is a connection failure, which implies nothing about the agent.
 func lost(err error) bool {
 	for _, class := range []error{sshhost.ErrConnectionLost, sshhost.ErrUnreachable, sshhost.ErrClosed, sshhost.ErrRefused, sshhost.ErrAuth, sshhost.ErrHostKey} {
 		if errors.Is(err, class) {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// TestSetUpAnew: a machine that knows nothing is the node whose store it has, and no other's.
+// A reinstalled machine is recognized as the node whose store it has, and as no other node.
 func TestSetUpAnew(t *testing.T) {
 	identity := base64.StdEncoding.EncodeToString([]byte(`{"format":"holdfast-store","version":1,"identity":{"cluster":"orders","cluster_id":"id-1","node":"a"}}`))
 	f, err := parseLook("10.0.0.1", []byte("holdfast: disks=bm8gSlNPTg== "+identity+"\nholdfast: complete=yes\n"))

@@ -18,22 +18,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Baking is what a machine gets before an image is made of its disk.
+// Baking holds what is installed on a machine before an image is created from its disk.
 type Baking struct {
-	Binary  string // path of the holdfast binary, which goes to where nodes have it
+	Binary  string // local path of the holdfast binary, which is installed at the nodes' usual path
 	Steps   []agentapi.Step
 	Secrets agentapi.Secrets
 }
 
 const (
-	// bakeBound is for all steps together: each has a bound of its own.
+	// bakeBound limits all steps together. Each step also has its own timeout.
 	bakeBound = 2 * time.Hour
 	sealBound = 2 * time.Minute
 )
 
-// Bake installs the binary on a machine, runs the steps there, and then takes from it what is its alone: nobody
-// can log in any more. It returns the SHA-256 of the binary. It waits for a machine that starts. The machine
-// is somebody's who throws it away where Bake fails: nothing goes on from there.
+// Bake prepares a machine for imaging and returns the SHA-256 of the binary. It waits for the machine to boot, installs
+// the binary, runs the steps, and removes machine-specific data, after which login is impossible. A failure cannot be
+// resumed, so the caller must discard the machine.
 func Bake(ctx context.Context, n Node, access Access, b Baking, progress func(string)) (sha256 string, err error) {
 	bin, err := openBinary(b.Binary)
 	if err != nil {
@@ -75,7 +75,7 @@ func Bake(ctx context.Context, n Node, access Access, b Baking, progress func(st
 
 var errSteps = errors.New("not all provisioning steps completed")
 
-// prepare runs the steps. Secrets travel by standard input.
+// prepare runs the provisioning steps. Secrets are sent on standard input.
 func (n *node) prepare(ctx context.Context, b Baking, progress func(string)) error {
 	recipe, err := json.Marshal(map[string]any{"steps": b.Steps, "secrets": b.Secrets})
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 )
 
-// TestBake: the binary is installed, steps run, the machine is sealed last; a step that fails ends it unsealed. Secrets are in
-// no progress and no error.
+// Bake installs the binary, runs the steps, and seals the machine last. A failed step leaves the machine unsealed.
+// Secrets appear in neither progress nor errors.
 func TestBake(t *testing.T) {
 	t.Parallel()
 	m := startMachine(t, sshdtest.Options{})

@@ -19,7 +19,7 @@ import (
 //go:embed script/uninstall.sh
 var uninstallScript string
 
-// binary is the holdfast binary that the machines shall run.
+// binary is the holdfast binary to install on the machines.
 type binary struct {
 	file   *os.File
 	size   int64
@@ -34,7 +34,7 @@ func openBinary(path string) (_ *binary, err error) {
 		}
 	}()
 	fi, err := os.Stat(path)
-	if err == nil && (!fi.Mode().IsRegular() || fi.Mode()&0o111 == 0 && runtime.GOOS != "windows") { // where no file has such a mode
+	if err == nil && (!fi.Mode().IsRegular() || fi.Mode()&0o111 == 0 && runtime.GOOS != "windows") { // Windows has no execute bits
 		err = errBinary
 	}
 	if err != nil {
@@ -51,9 +51,9 @@ func openBinary(path string) (_ *binary, err error) {
 	return &binary{file: f, size: fi.Size(), goarch: arch}, nil
 }
 
-func (b *binary) close() { _ = b.file.Close() } // it was only read
+func (b *binary) close() { _ = b.file.Close() } // read-only
 
-// requirements are what a machine has to be to run it.
+// requirements returns what a machine needs to run the binary.
 func (b *binary) requirements() sshhost.Requirements { return sshhost.DefaultRequirements(b.goarch) }
 
 // upload installs the binary, unless the machine has it.
@@ -61,8 +61,7 @@ func (b *binary) upload(ctx context.Context, n *node) (sshhost.Installed, error)
 	return n.host.Upload(ctx, sshhost.File{Path: binaryPath, Content: b.file, Size: b.size, Mode: 0o755, Owner: "root:root", Root: true, GOARCH: b.goarch})
 }
 
-// previous is the SHA-256 of the binary before the one that is installed; empty
-// where there is none.
+// previous returns the SHA-256 of the previously installed binary, or "" if it does not exist.
 func (n *node) previous(ctx context.Context) (string, error) {
 	result, err := n.host.Run(ctx, sshhost.Command{What: "inspecting " + binaryPath + ".previous", Root: true, Idempotent: true, Timeout: lookBound,
 		Env:    map[string]string{"PREVIOUS": binaryPath + ".previous"},
@@ -70,7 +69,7 @@ func (n *node) previous(ctx context.Context) (string, error) {
 	return strings.TrimSpace(sshhost.Answer(result.Stdout)["previous"]), err
 }
 
-// uninstall removes the binary, and what installing it left.
+// uninstall removes the binary and the files left by its uploads.
 func (n *node) uninstall(ctx context.Context) error {
 	_, err := n.host.Run(ctx, sshhost.Command{What: "removing " + binaryPath, Script: uninstallScript, Root: true, Idempotent: true, Timeout: lookBound,
 		Env: map[string]string{"DIR": binaryDir, "NAME": binaryName}})

@@ -21,46 +21,44 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Config says which machines the nodes are, and how they are reached.
+// Config lists the nodes' machines and how to connect to them.
 type Config struct {
-	// Nodes are the machines, by the name of the node that each is.
+	// Nodes maps node names to machines.
 	Nodes  map[string]Node
 	Access Access
-	// Replaceable says that whoever made the machines replaces them, and attaches to each the disks of its node: one that
-	// knows nothing of a node that was made before is then taken for it, and no blank disk for one of its.
-	// Users are made when such a machine starts.
+	// Replaceable is set if another platform replaces the machines and reattaches each node's disks. A machine without
+	// a record is then accepted as an existing node, but a blank disk is not accepted as one of that node's disks. Such
+	// machines create their users during boot.
 	Replaceable bool
 }
 
-// Node is one machine. All that is text in it is public: it may be in a state or an import id.
+// Node is one machine. Its strings are not secret, and may appear in a state or an import ID.
 type Node struct {
 	User    string
 	Address string // a name or an IP address, without a port
-	Port    int    // 22
-	// HostKeys are lines of known_hosts or fingerprints. Where there are none,
-	// Access.KnownHosts says which key the machine has.
+	Port    int    // default 22
+	// HostKeys are known_hosts lines or fingerprints. If it is empty, Access.KnownHosts is used.
 	HostKeys []string
-	// MoreHostKeys, where not nil, asks a machine that shows none of HostKeys for all that it has told by
-	// now: sshhost.HostKey.Again.
+	// MoreHostKeys, if not nil, fetches the machine's currently published host keys when it presents none of HostKeys.
+	// See sshhost.HostKey.Again.
 	MoreHostKeys func(context.Context) ([]string, error)
-	// ClusterAddress is the IP address of the machine that its server binds and the
-	// other nodes dial. It may be left out where Address is that.
+	// ClusterAddress is the IP address that the node's server binds and the other nodes dial. It defaults to Address.
 	ClusterAddress string
 	// Instance is set by the platform that creates the machine, for Access.Proxy.
 	Instance sshhost.Instance
 }
 
-// Access is how whoever applies logs in to all of them. Nothing of it belongs into a state.
+// Access holds the credentials and route for logging in to all machines. It must not be stored in a state.
 type Access struct {
 	Key        sshhost.Key
 	KnownHosts []string // known_hosts files; "~/" is the home directory
-	// Record adds the key of a machine that KnownHosts do not know to the first of them.
+	// Record appends an unknown machine's key to the first file of KnownHosts.
 	Record bool
-	// Jump are the machines to go through, the first one first.
+	// Jump lists the jump hosts in connection order.
 	Jump []sshhost.Endpoint
 	// Proxy, if set, connects to the first jump host, or else to each machine.
 	Proxy sshhost.ProxyCommand
-	// BootTimeout and AttemptTimeout are sshhost.Config's; 0 is its default.
+	// BootTimeout and AttemptTimeout are as in sshhost.Config. Zero selects the default.
 	BootTimeout, AttemptTimeout time.Duration
 }
 
@@ -78,13 +76,13 @@ var nameRE = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 // names are the nodes' names, sorted.
 func (c Config) names() []string { return slices.Sorted(maps.Keys(c.Nodes)) }
 
-// validate finds what can never work, without a look at any machine.
+// validate checks the configuration without contacting any machine.
 func (c Config) validate() error {
 	if len(c.Nodes) == 0 {
 		return &problem.Cause{What: "the machines of the cluster are not known", Err: errNodes, Next: "Specify the machine of every node."}
 	}
 	var found errs
-	ssh, cluster := map[string]string{}, map[string]string{} // by address: whose it is
+	ssh, cluster := map[string]string{}, map[string]string{} // address to node name
 	for _, name := range c.names() {
 		n := c.Nodes[name]
 		wrong := func(field, value string, err error, next string) {
@@ -111,7 +109,7 @@ func (c Config) validate() error {
 	return found.join(len(c.Nodes))
 }
 
-// clusterAddress is what the node's server binds.
+// clusterAddress returns the address that the node's server binds.
 func (n Node) clusterAddress() (string, error) {
 	ip, err := netip.ParseAddr(cmp.Or(n.ClusterAddress, n.Address))
 	switch {
@@ -125,14 +123,14 @@ func (n Node) clusterAddress() (string, error) {
 	return ip.Unmap().String(), nil
 }
 
-// host is the way to the machine. attempts may be nil.
+// host returns the SSH client for a machine. attempts may be nil.
 func (c Config) host(n Node, attempts chan struct{}, progress func(string)) (*sshhost.Host, error) {
 	way := c.Access.way(n)
 	way.UserComes, way.Attempts, way.Progress = c.Replaceable, attempts, progress
 	return sshhost.New(way)
 }
 
-// way is how a machine is reached.
+// way returns the SSH configuration for a machine.
 func (a Access) way(n Node) sshhost.Config {
 	key := sshhost.HostKey{Given: n.HostKeys, Again: n.MoreHostKeys}
 	if len(n.HostKeys) == 0 {

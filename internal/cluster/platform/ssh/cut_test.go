@@ -21,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 )
 
-// behind reaches one machine through a relay.
+// behind starts a machine and a relay in front of it. It returns configurations with and without the relay.
 func behind(t *testing.T) (m *machine, r *sshdtest.Relay, through, straight Config) {
 	t.Helper()
 	m = startMachine(t, sshdtest.Options{})
@@ -35,12 +35,12 @@ func behind(t *testing.T) (m *machine, r *sshdtest.Relay, through, straight Conf
 	return m, r, through, straight
 }
 
-// everyCut has TestCutAnywhere cut at many more points.
+// everyCut is the environment variable that makes TestCutAnywhere cut at many more points.
 const everyCut = "HOLDFAST_TEST_EVERY_CUT"
 
-// cuts are points of a run that sends total bytes, one at least in each of its steps: before the
-// first that is told (login, facts, look and claim) there are four, and between two of them one.
-// told are how many bytes were sent when each was.
+// cuts returns the byte offsets at which to cut a run that sends total bytes. told holds the bytes sent at each
+// progress line. Every step gets at least one cut: four before the first line (login, facts, inspection and claim), and
+// one between consecutive lines.
 func cuts(told []int64, total int64) []int64 {
 	at := []int64{0}
 	if os.Getenv(everyCut) != "" {
@@ -63,9 +63,8 @@ func cuts(told []int64, total int64) []int64 {
 	return slices.DeleteFunc(slices.Compact(at), func(n int64) bool { return n < 0 || n >= total })
 }
 
-// The connection is cut after N bytes and does not come back, for N in every step of an Ensure
-// and of a Destroy. Each time the error says so, and the next run ends what was begun and
-// leaves nothing of the one before.
+// The connection is cut permanently after N bytes, for an N in every step of Ensure and Destroy. Each time the error
+// reports a lost connection, and the next run finishes the work and leaves no temporary files.
 func TestCutAnywhere(t *testing.T) {
 	t.Parallel()
 	type scene struct {
@@ -101,7 +100,7 @@ func TestCutAnywhere(t *testing.T) {
 		_ = p.Close()
 	}
 	type run func(p *Platform, told func(string)) error
-	// points does all of a run, and says where to cut it.
+	// points performs a complete run and returns the offsets at which to cut it.
 	points := func(t *testing.T, s *scene, f run) []int64 {
 		t.Helper()
 		before := s.r.Up.Load()
@@ -120,7 +119,7 @@ func TestCutAnywhere(t *testing.T) {
 		p := open(t, s.through)
 		err := f(p, nil)
 		_ = p.Close()
-		// Its end may be cut in what nobody waits for any more.
+		// A late cut may hit only traffic that the run does not wait for, so success is allowed.
 		if err != nil && (!lost(err) || !strings.Contains(err.Error(), "node a: ")) {
 			t.Errorf("cut after %d bytes: %v", n, err)
 		}
@@ -167,7 +166,7 @@ func TestCutAnywhere(t *testing.T) {
 	})
 }
 
-// A cut in the middle is told as one, with what to do.
+// The error for a lost connection names the node and its address.
 func TestCutSays(t *testing.T) {
 	t.Parallel()
 	_, r, through, _ := behind(t)
@@ -185,7 +184,7 @@ func TestCutSays(t *testing.T) {
 	}
 }
 
-// A connection that breaks while the agent is asked says nothing of the agent.
+// A connection that breaks during a status request is not reported as a failure of the agent.
 func TestCutInAnswer(t *testing.T) {
 	t.Parallel()
 	_, r, through, straight := behind(t)
@@ -204,7 +203,7 @@ func TestCutInAnswer(t *testing.T) {
 	for _, back := range []bool{false, true} {
 		for n := first + 50; n < last; n += (last - first) / 5 {
 			r.DownAfterCut.Store(!back)
-			r.Budget.Store(n) // of the connection that comes
+			r.Budget.Store(n) // applies to the next connection
 			node := open(t, through).nodes["a"]
 			if err := node.wait(within(t)); err != nil {
 				t.Fatal(err)
@@ -219,7 +218,7 @@ func TestCutInAnswer(t *testing.T) {
 	}
 }
 
-// A connection that comes back is gone on with in the same run.
+// A run reconnects and continues after a lost connection.
 func TestReconnect(t *testing.T) {
 	t.Parallel()
 	m, r, through, _ := behind(t)
@@ -251,7 +250,7 @@ func TestGoBack(t *testing.T) {
 		}
 		return st.Agent.Version
 	}
-	// The first one has nothing to go back to.
+	// The first binary has no predecessor to roll back to.
 	_, err := w.p.Ensure(within(t), c, nil)
 	wantError(t, err, err, "node a: the agent of 127.0.0.1 does not come up", "holdfast-agent.service failed", "journalctl")
 	if m.has(t, binaryPath+".previous") {
@@ -311,7 +310,7 @@ func TestGoBack(t *testing.T) {
 		if errors.Is(err, errFailed) || err == nil || !strings.Contains(err.Error(), "does not come up") {
 			t.Errorf("got %v", err)
 		}
-		c.Binary = bin // the apply of a binary that works mends it
+		c.Binary = bin // applying a working binary repairs the node
 		ensure(t, w.p, c)
 		if version() != hash {
 			t.Error("another one runs")

@@ -25,8 +25,8 @@ var (
 	two = agentapi.Cluster{Name: "two", ID: "id-2"}
 )
 
-// said is an answer: "-" without a record, "?" none, else CLUSTER/NODE, with ! where it is being destroyed
-// and with * where only the agent's spec says it.
+// said parses an inspection result: "-" is an unclaimed machine, "?" an unreachable one, and CLUSTER/NODE a claimed
+// one. The suffix ! marks a destroy in progress, and * a claim that is only in the agent's spec.
 func said(text string) answer {
 	switch text {
 	case "-":
@@ -45,8 +45,8 @@ func said(text string) answer {
 
 func all(a, b, c string) answers { return answers{"a": said(a), "b": said(b), "c": said(c)} }
 
-// Whose the machines are, by what they say. The rows with "?" are those in which an apply
-// must not make a second cluster because a machine is down.
+// TestWhose checks which cluster the machines are attributed to. In the rows with "?", an unreachable machine must not
+// cause an apply to create a second cluster.
 func TestWhose(t *testing.T) {
 	for _, tc := range []struct {
 		a, b, c string
@@ -71,7 +71,7 @@ func TestWhose(t *testing.T) {
 		{a: "one/a", b: "one/b!", c: "one/c", want: one}, // a was not reached by the destroy
 		{a: "?", b: "one/b!", c: "?", want: one},
 		{a: "one/a*", b: "-", c: "-", want: one, ok: true},     // its record was lost
-		{a: "one/a", b: "two/x!", c: "-", want: one, ok: true}, // c and b came later; b of a cluster that ends
+		{a: "one/a", b: "two/x!", c: "-", want: one, ok: true}, // b is left over from another, partially destroyed cluster
 	} {
 		t.Run(fmt.Sprint(tc.a, " ", tc.b, " ", tc.c), func(t *testing.T) {
 			got, ok, err := all(tc.a, tc.b, tc.c).whose()
@@ -119,7 +119,7 @@ func TestMayBe(t *testing.T) {
 	}
 }
 
-// Clones share a machine id and containers the boot of their host.
+// Clones share a machine ID, and containers share their host's boot ID.
 func TestTwice(t *testing.T) {
 	machine := func(id, boot string) answer { return answer{found: found{machine: id, boot: boot}} }
 	for _, tc := range []struct {
@@ -161,7 +161,7 @@ func TestDecodeRecordRefuses(t *testing.T) {
 	}
 }
 
-// TestRecordOfLocalSSD: a release that does not know of local SSDs has to refuse a record with one as newer.
+// A record with a local SSD gets a version that earlier releases reject.
 func TestRecordOfLocalSSD(t *testing.T) {
 	c := platform.Cluster{Name: "n", ID: "i", Stores: []platform.Disk{{FileSystem: "ext4"}}, SideDisk: platform.Disk{FileSystem: "ext4"}}
 	for local, version := range map[bool]int{false: recordVersion, true: localVersion} {
@@ -199,15 +199,15 @@ func TestParseLook(t *testing.T) {
 	}
 }
 
-// What a machine must be is what the units demand.
+// The required systemd version matches the one that the units need.
 func TestSystemdIsTheUnits(t *testing.T) {
 	if got := sshhost.DefaultRequirements("amd64").Systemd; got != units.MinSystemd {
 		t.Errorf("systemd %d is asked for, the units need %d", got, units.MinSystemd)
 	}
 }
 
-// TestMade: the disks of a node that was made before are never made anew by a machine that knows nothing of it, nor
-// by what follows on that machine. What a machine's own first run left undone, it may do.
+// A replacement machine never formats the disks of an existing node, in its first run or a later one. A node's first
+// machine may finish the formatting that its first run left undone.
 func TestMade(t *testing.T) {
 	c := platform.Cluster{Name: one.Name, ID: one.ID, Stores: []platform.Disk{{FileSystem: "ext4"}}}
 	first := recordFor(c, platform.Node{Name: "a"}, nil)
@@ -228,7 +228,7 @@ func TestMade(t *testing.T) {
 	}
 }
 
-// TestRecordOfClient: the machine of a client has no disks, and a provider that knows no clients refuses its record as newer.
+// A client's machine has no disks, and its record gets a version that providers without client support reject.
 func TestRecordOfClient(t *testing.T) {
 	c := platform.Cluster{Name: "orders", ID: "x", Stores: []platform.Disk{{SizeBytes: 1, FileSystem: "ext4"}}, SideDisk: platform.Disk{SizeBytes: 1, FileSystem: "ext4"}}
 	b, err := recordFor(c, platform.Node{Name: "d", Client: true}, nil).encode()

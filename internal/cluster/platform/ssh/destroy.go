@@ -20,17 +20,16 @@ const goneForGood = "If a machine is permanently lost, remove the cluster from t
 //go:embed script/forget.sh
 var forgetScript string
 
-// Destroy implements platform.Platform. A machine that does not answer is an error
-// that names it, and the others are destroyed all the same.
+// Destroy implements platform.Platform. It returns an error that names any unreachable machine, but still cleans up the
+// others.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
 	defer p.telling(progress)()
 	return p.dismantle(ctx, id)
 }
 
-// dismantle takes a cluster from the machines that hold it. First all records say that it
-// is being destroyed, then each machine is emptied, and when all are, the records go.
-// Until then those of machines that are empty keep an apply from making the rest whole again
-// with empty disks.
+// dismantle removes a cluster from its machines in three phases: it marks all records as being destroyed, cleans up
+// each machine, and removes the records once every machine is clean. Until then, the records on the clean machines
+// prevent an apply from repairing the cluster with empty disks.
 func (p *Platform) dismantle(ctx context.Context, id string) error {
 	all := p.lookAll(ctx, p.names(), (*node).wait)
 	failed := all.silent()
@@ -47,7 +46,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 			p.of(p.nodes[name])("skipped: it belongs to cluster %s (%s)", has.Cluster.Name, has.Cluster.ID)
 		}
 	}
-	// phase does f on the nodes that did not fail, and returns those that still did not.
+	// phase runs f on the named nodes and returns those on which it succeeded.
 	phase := func(names []string, f func(*node, found, say) error) (well []string) {
 		_ = p.each(names, func(n *node) error {
 			err := f(n, all[n.name].found, p.of(n))
@@ -56,7 +55,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 			if failed.add(n.name, err); err == nil {
 				well = append(well, n.name)
 			}
-			return nil // it is in failed
+			return nil // the error is in failed
 		})
 		return well
 	}
@@ -76,8 +75,8 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 	return failed.join(len(all))
 }
 
-// Remove implements platform.Platform. The record has no word of it, for one that is being destroyed ends the
-// whole cluster: what is interrupted is begun again.
+// Remove implements platform.Platform. It does not mark the record as being destroyed, because that mark applies to the
+// whole cluster. An interrupted removal simply starts over.
 func (p *Platform) Remove(ctx context.Context, id, name string, progress func(string)) error {
 	defer p.telling(progress)()
 	if p.nodes[name] == nil {
@@ -107,7 +106,7 @@ func (p *Platform) Remove(ctx context.Context, id, name string, progress func(st
 	return nil
 }
 
-// mark has the record say that the destruction was begun. One that was lost is made again.
+// mark records that a destroy has started. A lost record is recreated for this purpose.
 func (n *node) mark(ctx context.Context, f found) error {
 	if f.record == nil {
 		return n.claim(ctx, &record{Format: recordFormat, Version: recordVersion, Cluster: f.spec.Cluster, Node: f.spec.Node, Destroying: true})
@@ -120,7 +119,7 @@ func (n *node) mark(ctx context.Context, f found) error {
 	return n.write(ctx, &next, false)
 }
 
-// empty removes what the machine has of the cluster, but for the record.
+// empty removes everything of the cluster from the machine except the record.
 func (n *node) empty(ctx context.Context, id string, f found, say say) error {
 	switch {
 	case f.binary:
@@ -131,7 +130,7 @@ func (n *node) empty(ctx context.Context, id string, f found, say say) error {
 		if err != nil {
 			return err
 		}
-	case f.unit, f.spec != nil, f.pki: // the disks are as they were, too
+	case f.unit, f.spec != nil, f.pki: // the disks have not been cleaned up either
 		left := stateDir
 		if f.unit {
 			left = unitPath

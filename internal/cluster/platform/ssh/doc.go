@@ -1,42 +1,37 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package ssh makes a cluster's nodes of machines that somebody already has. It reaches them
-// over SSH (package sshhost), claims each for one node, installs the holdfast binary, and
-// has that install the agent. Disks, users, units and engines are the agent's work; the
-// platform tells it which disks, in Directory.Disk.
+// Package ssh turns existing machines into a cluster's nodes. It connects to them with package sshhost, claims each for
+// one node, installs the holdfast binary, and runs it to install the agent. The agent manages disks, users, units and
+// engines; the platform only selects the disks, in Directory.Disk.
 //
-// On each machine:
+// Each machine has:
 //
-//	/var/lib/holdfast/node.json          the record: whose the machine is; see record.go
-//	/var/lib/holdfast/node.json.*.new    one that was being written when its run was cut
-//	/usr/local/bin/holdfast, .previous   the binary, and the one before it
+//	/var/lib/holdfast/node.json          the record of its cluster and node; see record.go
+//	/var/lib/holdfast/node.json.*.new    a record whose write was interrupted
+//	/usr/local/bin/holdfast, .previous   the current and the previous binary
 //
-// and what "holdfast agent install" puts there, which "holdfast agent remove" takes away. On this machine: a
-// line of known_hosts, where first contact is to be recorded.
+// It also has the files that "holdfast agent install" creates and "holdfast agent remove" removes. The local machine
+// gets a line in known_hosts if host keys are recorded on first use.
 //
-// Nothing is put on a machine before its record is durable, and the record goes last. It is
-// made in one step that fails where there is one, so that of two runs only one
-// gets the machine. Each step can be taken again: a run whose connection was cut anywhere is
-// continued by the next.
+// The record is durable before anything else is installed, and is removed last. It is created atomically and
+// exclusively, so only one of two concurrent runs claims a machine. Every step is idempotent, so the next run resumes
+// one that lost its connection at any point.
 //
-// All machines are looked at before any is changed, and what is wrong with them is told together.
-// In a run that changes them, one that fails keeps none of the others back.
+// All machines are inspected before any is changed, and their problems are reported together. Once changes start, a
+// failure on one machine does not stop the others.
 //
-// A machine that does not answer says nothing of whose it is. The others are believed, so that a
-// cluster can be looked at while one is down; but that there is no cluster is
-// believed of all machines only, else an apply would make a second one.
+// The owner of an unreachable machine is unknown. The reachable machines are trusted, so that a cluster can be observed
+// while one is down. However, a cluster counts as absent only if all machines respond; otherwise an apply could create
+// a second cluster.
 //
-// A destruction that was begun is on record, on every machine that answers, until all are
-// empty: a cluster of which a part is gone is never made whole with empty disks, where
-// its nodes would have forgotten what they voted for.
+// A destroy is recorded on every reachable machine until all machines are cleaned up. A partially destroyed cluster is
+// therefore never repaired with empty disks, on which its nodes would have forgotten their votes.
 //
-// A binary whose agent does not come up is replaced by the last one whose agent did.
+// If the agent of a new binary does not start, the last working binary is restored.
 //
-// Connections are made when they are first needed, one per machine, and kept until Close. The agent
-// is asked through them: its socket is root's, so a user who is not root gets there by
-// sudo and "holdfast agent connect".
+// Each machine has one connection, which is opened on first use and kept until Close. It also carries requests to the
+// agent. The agent's socket belongs to root, so other users reach it through sudo and "holdfast agent connect".
 //
-// The package knows nothing of raft, specs and Terraform. It removes no single nodes, and does not look
-// at the disks.
+// The package is independent of raft, specs and Terraform, and never modifies disks itself.
 package ssh

@@ -30,7 +30,7 @@ var (
 	errFailed     = errors.New("its agent did not come up")
 )
 
-// together is several failures of one node in one; nil where there is none.
+// together combines the errors of one node. It returns nil for an empty list.
 func together(all []error) error {
 	switch len(all) {
 	case 0:
@@ -41,7 +41,7 @@ func together(all []error) error {
 	return &problem.Cause{What: fmt.Sprintf("%d problems were found", len(all)), Err: errors.Join(all...), Next: "Fix each of them and try again."}
 }
 
-// errs are the failures of single nodes.
+// errs collects errors by node.
 type errs []nodeError
 
 type nodeError struct {
@@ -58,8 +58,7 @@ func (e *errs) add(node string, err error) {
 	}
 }
 
-// join is all of them in one, by name; nil where there is none. total is how many
-// nodes there are.
+// join combines the errors, sorted by node name, or returns nil if e is empty. total is the number of nodes.
 func (e *errs) join(total int) error {
 	list := *e
 	switch len(list) {

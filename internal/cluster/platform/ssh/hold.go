@@ -10,8 +10,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// Hold implements platform.Platform: the newest of what the machines that answer have on record. Where none of
-// these is the cluster's, it waits for the others as Adopt does.
+// Hold implements platform.Platform. It returns the newest record among the reachable machines. If none of them belongs
+// to the cluster, it waits for the others, as Adopt does.
 func (p *Platform) Hold(ctx context.Context, id string) (*platform.Hold, error) {
 	all := p.lookAll(ctx, p.names(), (*node).try)
 	h, known := all.hold(id)
@@ -25,7 +25,7 @@ func (p *Platform) Hold(ctx context.Context, id string) (*platform.Hold, error) 
 	return h, nil
 }
 
-// hold is the newest hold of a cluster; known is false where no machine is known to be its.
+// hold returns the cluster's newest ownership record. known is false if no machine is known to belong to the cluster.
 func (as answers) hold(id string) (h *platform.Hold, known bool) {
 	for _, a := range as {
 		if has := a.claim(); has == nil || has.Cluster.ID != id {
@@ -43,7 +43,7 @@ func (as answers) hold(id string) (h *platform.Hold, known bool) {
 	return h, known
 }
 
-// SetHold implements platform.Platform. A machine that does not answer keeps none of the others back.
+// SetHold implements platform.Platform. An unreachable machine does not prevent writes to the others.
 func (p *Platform) SetHold(ctx context.Context, id string, h platform.Hold) error {
 	all := p.lookAll(ctx, p.names(), (*node).try)
 	failed := p.each(p.names(), func(n *node) error {

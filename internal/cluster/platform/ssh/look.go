@@ -25,36 +25,37 @@ import (
 //go:embed script/look.sh
 var lookScript string
 
-// Bounds of a look, and of what it brings along.
+// Limits on the duration and output of an inspection.
 const (
 	lookBound = 30 * time.Second
 	lookLimit = 2 * agentapi.MaxBody // a spec, in base64
 )
 
-// found is what a machine says of itself.
+// found is the result of inspecting a machine.
 type found struct {
-	address string // at which it was asked
-	// machine and boot together are of one machine: clones may share the first,
-	// containers of one host the second.
+	address string // the address that was dialled
+	// machine and boot are the machine ID and boot ID. Only the pair is unique: clones may share the first, and
+	// containers on one host share the second.
 	machine, boot string
-	record        *record // nil: there is none
-	// spec is whose the agent's spec is, nil: it has none. It outlives a record that somebody
-	// lost, and is older than none.
+	record        *record // nil if the machine has no record
+	// spec is the node named in the agent's spec, or nil if the agent has no spec. It identifies a machine whose record
+	// was lost. A spec is never written before the record.
 	spec *claim
-	// disks are whose the first stores are that a machine without record and spec has; disk is the one of them that
-	// makes it the node that it is expected to be: see Expect.
+	// disks holds the owners of the first stores found on a machine that has neither record nor spec. disk is the one
+	// among them that matches the expected node; see Expect.
 	disks []claim
 	disk  *claim
 	// unread names the data disks of such a machine whose owner is unknown.
 	unread string
-	// servers are all nodes of the spec's cluster.
+	// servers lists the servers in the agent's spec.
 	servers []string
-	// pki, binary and unit tell whether they are there.
+	// pki, binary and unit report whether those files exist.
 	pki, binary, unit bool
-	addresses         []netip.Addr // none where the machine cannot say
+	addresses         []netip.Addr // empty if the machine cannot list them
 }
 
-// claim is whose the machine is, by its record, or else by its agent's spec, or else by its disks; nil: nobody's.
+// claim returns the node that the machine belongs to, according to its record, its agent's spec or its disks, in that
+// order. It returns nil for an unclaimed machine.
 func (f found) claim() *claim {
 	switch {
 	case f.record != nil:
@@ -71,7 +72,7 @@ type claim struct {
 	Node    string           `json:"node"`
 }
 
-// look asks the machine whose it is, changing nothing.
+// look determines which node the machine belongs to. It changes nothing.
 func (n *node) look(ctx context.Context) (found, error) {
 	expected := n.expected()
 	result, err := n.host.Run(ctx, sshhost.Command{What: "inspecting " + stateDir, Script: lookScript, Root: true, Idempotent: true,
@@ -126,7 +127,7 @@ func parseLook(address string, out []byte) (found, error) {
 	return f, nil
 }
 
-// own is the store of a blank machine that makes it the node of the expected cluster.
+// own returns the owner of the store that identifies a reinstalled machine as the given node, or nil.
 func (f found) own(cluster, node string) *claim {
 	for _, d := range f.disks {
 		if cluster != "" && d.Cluster.ID == cluster && d.Node == node {
@@ -136,8 +137,8 @@ func (f found) own(cluster, node string) *claim {
 	return nil
 }
 
-// parseDisks reads the identities of stores, in base64. What is none says nothing: the agent
-// looks again, and closer, before it writes to a disk.
+// parseDisks decodes base64-encoded store identities. It skips invalid ones, which is safe because the agent checks a
+// disk more thoroughly before writing to it.
 func parseDisks(text string) []claim {
 	var all []claim
 	for _, word := range strings.Fields(text) {
@@ -152,8 +153,8 @@ func parseDisks(text string) []claim {
 	return all
 }
 
-// parseAddresses reads what ip -o addr says: after each "inet" or "inet6" there is one, with
-// the length of its prefix.
+// parseAddresses parses the output of "ip -o addr", in which each "inet" or "inet6" is followed by an address in CIDR
+// notation.
 func parseAddresses(text string) []netip.Addr {
 	var all []netip.Addr
 	words := strings.Fields(text)
@@ -169,14 +170,14 @@ func parseAddresses(text string) []netip.Addr {
 	return all
 }
 
-// has tells whether the machine has an address; yes where it cannot say.
+// has reports whether the machine has the address. It returns true if the machine's addresses are unknown.
 func (f found) has(address string) bool {
 	ip, err := netip.ParseAddr(address)
 	return err != nil || len(f.addresses) == 0 || ip.IsLoopback() || slices.Contains(f.addresses, ip)
 }
 
-// mayBe decides whether a machine may be the node of the cluster. ending are ids of clusters
-// whose destruction goes before.
+// mayBe returns an error unless the machine may be used as the given node of the cluster. ending lists the IDs of
+// clusters that will be destroyed first.
 func (f found) mayBe(cluster agentapi.Cluster, node platform.Node, ending []string) error {
 	const elsewhere = "Use another machine, or destroy that cluster first; nothing was changed."
 	refuse := func(err error, has claim, next string) error {
@@ -190,7 +191,7 @@ func (f found) mayBe(cluster agentapi.Cluster, node platform.Node, ending []stri
 	}
 	has := f.claim()
 	if has != nil && r != nil && slices.Contains(ending, r.Cluster.ID) {
-		has = nil // it will be nobody's
+		has = nil // the destroy will release the machine
 	}
 	switch {
 	case has == nil && node.Known:
@@ -208,18 +209,18 @@ func (f found) mayBe(cluster agentapi.Cluster, node platform.Node, ending []stri
 	return nil
 }
 
-// answer is what a node's machine said, or why it did not.
+// answer is the result or error of inspecting one node's machine.
 type answer struct {
 	found
 	err   error
-	known bool // the node was made before, as the caller says
+	known bool // the node was created earlier, according to the caller or its disk
 }
 
-// answers are those of all machines, by node.
+// answers holds the inspection results by node.
 type answers map[string]answer
 
-// servers are the nodes of the cluster by the specs of its agents: where one has a spec,
-// all of them had a machine.
+// servers returns the servers listed in the agents' specs for the cluster. A spec proves that every server in it had a
+// machine.
 func (as answers) servers(cluster agentapi.Cluster) []string {
 	var names []string
 	for _, a := range as {
@@ -230,7 +231,7 @@ func (as answers) servers(cluster agentapi.Cluster) []string {
 	return names
 }
 
-// ending are the ids of clusters whose destruction was begun.
+// ending returns the IDs of partially destroyed clusters.
 func (as answers) ending() []string {
 	var ids []string
 	for _, a := range as {
@@ -242,7 +243,7 @@ func (as answers) ending() []string {
 	return ids
 }
 
-// silent are the failures.
+// silent returns the errors of the machines that could not be inspected.
 func (as answers) silent() errs {
 	var all errs
 	for name, a := range as {
@@ -251,7 +252,7 @@ func (as answers) silent() errs {
 	return all
 }
 
-// waitFor are the nodes whose machines may only be starting.
+// waitFor returns the nodes whose machines are unreachable and may still be booting.
 func (as answers) waitFor() []string {
 	var names []string
 	for name, a := range as {
@@ -263,14 +264,14 @@ func (as answers) waitFor() []string {
 	return names
 }
 
-// errNobody says that no machine is anybody's, and that not all were asked.
+// errNobody means that the reachable machines are all unclaimed, but some machines are unreachable.
 var errNobody = errors.New("some machines do not respond, and none of the others belongs to a cluster")
 
-// whose decides which cluster the machines hold: the one that all records name. ok is false
-// where there is none, or one whose destruction was begun. A machine that is nobody's is one that an
-// interrupted apply did not come to. One that does not answer says nothing: the
-// others are believed, but not where they say that there is no cluster, as it may be the
-// only one that an apply came to (errNobody).
+// whose returns the cluster that all records name. ok is false if no cluster exists or if it is partially destroyed. An
+// unclaimed machine is one that an interrupted apply did not reach.
+//
+// Unreachable machines are ignored if another machine names a cluster. Otherwise whose returns errNobody, because an
+// unreachable machine may be the only one that an apply claimed.
 func (as answers) whose() (cluster agentapi.Cluster, ok bool, err error) {
 	var first, dying *claim
 	for _, name := range as.names() {
@@ -279,8 +280,7 @@ func (as answers) whose() (cluster agentapi.Cluster, ok bool, err error) {
 		case has == nil:
 			continue
 		case as[name].record != nil && as[name].record.Destroying:
-			// What an interrupted destroy left on a machine says nothing of the others, where
-			// these are of another cluster by now.
+			// The leftovers of an interrupted destroy do not conflict with machines that now belong to another cluster.
 			dying = has
 			continue
 		case first != nil && has.Cluster != first.Cluster:

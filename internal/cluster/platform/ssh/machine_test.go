@@ -23,16 +23,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 )
 
-// machine is a machine of the tests: an sshd in mount and pid namespaces of its own, where
-// everything below /var/lib, /usr/local/bin, /etc/systemd/system, /run and /srv is its alone. What
-// was started on it ends with it.
+// machine is a test machine: an sshd in its own mount and PID namespaces, with private /var/lib, /usr/local/bin,
+// /etc/systemd/system, /run and /srv. Its processes exit with it.
 type machine struct {
 	*sshdtest.Server
 	pid int // of its first process
 }
 
-// setup makes the machine's places and waits for the end of its input: the end of
-// the test, or of its process.
+// setup mounts the machine's private directories, and runs until its input is closed by the test's cleanup or the exit
+// of the test process.
 const setup = `set -e
 # Disks of others' tests, mounted by then, are let go: copies of their mounts would hold them.
 while read -r source point _; do
@@ -47,13 +46,14 @@ mount --bind "$1" /etc/machine-id
 echo ready
 exec cat`
 
-// systemctl is of a machine that systemd started.
+// systemd stubs systemctl as on a machine that was booted with systemd.
 var systemd = map[string]string{"systemctl": `echo "systemd 252 (252.39-1~deb12u1)"`}
 
-// The user that is not root, as in package sshhost's tests; sshd opens no sockets for it.
+// notRoot stubs id to report an unprivileged user, as in package sshhost's tests. sshd forwards no Unix sockets for
+// that user.
 const notRoot = `[ "$1" = -u ] && echo 1000 || exec /usr/bin/id "$@"`
 
-// programs are systemd and more.
+// programs returns the systemd stubs merged with more.
 func programs(more map[string]string) map[string]string {
 	all := map[string]string{}
 	for _, m := range []map[string]string{systemd, more} {
@@ -95,7 +95,7 @@ func startMachine(t *testing.T, o sshdtest.Options) *machine {
 	}
 	t.Cleanup(func() {
 		_ = in.Close()
-		_ = cmd.Process.Signal(syscall.SIGKILL) // --kill-child: with it all of the machine
+		_ = cmd.Process.Signal(syscall.SIGKILL) // --kill-child also kills all processes of the machine
 		_ = cmd.Wait()
 	})
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "ready\n" {
@@ -112,7 +112,7 @@ func startMachine(t *testing.T, o sshdtest.Options) *machine {
 	return &machine{Server: sshdtest.Start(t, o), pid: pid}
 }
 
-// child is the only child of a process.
+// child returns the only child of a process.
 func child(pid int) (int, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
 	if err != nil {
@@ -123,7 +123,7 @@ func child(pid int) (int, error) {
 	return first, err
 }
 
-// path is a file of the machine as seen from here.
+// path returns the path under which the test can access a file of the machine.
 func (m *machine) path(file string) string { return fmt.Sprintf("/proc/%d/root%s", m.pid, file) }
 
 func (m *machine) read(t *testing.T, file string) string {
@@ -175,8 +175,7 @@ func (m *machine) putRecord(t *testing.T, r *record) {
 	m.put(t, recordPath, string(b))
 }
 
-// files are all files of the machine in the places that are its alone, but for those of
-// the machine itself and what the stand-in writes down.
+// files lists the machine's private directories, except for the files of the test setup and the stand-in's call log.
 func (m *machine) files(t *testing.T) []string {
 	t.Helper()
 	var all []string
@@ -196,7 +195,7 @@ func (m *machine) files(t *testing.T) []string {
 	return all
 }
 
-// calls are the commands of the stand-in that were run on the machine, and forgets them.
+// calls returns and clears the log of stand-in commands that ran on the machine.
 func (m *machine) calls(t *testing.T) []string {
 	t.Helper()
 	b, err := os.ReadFile(m.path(callsPath))

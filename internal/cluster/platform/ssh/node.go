@@ -19,36 +19,35 @@ import (
 type node struct {
 	name    string
 	cfg     Node
-	address string // of the cluster
+	address string // the cluster address
 	host    *sshhost.Host
 
-	// memory is for how long a machine that did not answer is not tried again.
+	// memory is how long an unreachable machine is not dialled again.
 	memory time.Duration
 
-	wg sync.WaitGroup // the trial
+	wg sync.WaitGroup // tracks the connection attempt
 	mu struct {
 		sync.Mutex
-		expected string // the cluster's ID, as Expect was told; "": nobody knows one
-		trial    *trial // under way, or failed until then; nil: none
+		expected string // the cluster ID passed to Expect, or ""
+		trial    *trial // in progress, or failed and cached until the time below; may be nil
 		until    time.Time
 		closed   bool
 	}
 }
 
-// trialMemory is node.memory. One look at a cluster asks each machine several times, and one that
-// is switched off takes all of an attempt's time to show that.
+// trialMemory is the default of node.memory. Observing a cluster queries each machine several times, and each attempt
+// on a powered-off machine takes the full timeout.
 const trialMemory = 5 * time.Second
 
-// trial is one attempt to connect, for all who wait for it.
+// trial is one connection attempt, shared by all callers that wait for it.
 type trial struct {
 	done chan struct{} // closed by the attempt's goroutine once err is set; nothing is sent
 	err  error
 }
 
-// try connects, unless that was done, in one attempt. The attempt goes on where ctx ends
-// before it does: a machine that takes longer to log in to than somebody has time for
-// is reached by the next call. It ends by itself, at the latest with close. That no server
-// answered is remembered for a moment.
+// try makes one attempt to connect, unless already connected. The attempt continues in the background if ctx is
+// cancelled, so that the next call reaches a machine whose login is slower than the caller's deadline. It runs until
+// its own timeout or until close. An unreachable result is cached briefly.
 func (n *node) try(ctx context.Context) error {
 	n.mu.Lock()
 	t := n.mu.trial
@@ -84,20 +83,20 @@ func (n *node) try(ctx context.Context) error {
 	}
 }
 
-// wait connects, and waits for a machine that may be starting.
+// wait connects, retrying while the machine may be booting.
 func (n *node) wait(ctx context.Context) error {
 	err := n.host.Connect(ctx)
 	if err == nil {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if !n.mu.until.IsZero() {
-			n.mu.trial, n.mu.until = nil, time.Time{} // it answers by now
+			n.mu.trial, n.mu.until = nil, time.Time{} // drop the cached failure
 		}
 	}
 	return err
 }
 
-// close ends the connection, and waits for the trial.
+// close closes the connection and waits for any connection attempt.
 func (n *node) close() error {
 	n.mu.Lock()
 	n.mu.closed = true
@@ -118,7 +117,7 @@ func (n *node) Agent() *agentapi.Client {
 	return agentapi.NewClientWithDialer(n.DialAgent)
 }
 
-// DialAgent connects to the agent's socket: for platforms that find their machines otherwise.
+// DialAgent connects to the agent's socket. It is exported for platforms that are built on this one.
 func (n *node) DialAgent(ctx context.Context) (net.Conn, error) {
 	if err := n.try(ctx); err != nil {
 		return nil, err
@@ -138,7 +137,7 @@ func (n *node) DialContext(ctx context.Context, network, address string) (net.Co
 	return conn, nil
 }
 
-// nowhere is the way to a node that has no machine.
+// nowhere is the communicator of a node without a machine. All its connections fail.
 type nowhere struct{ name string }
 
 func (n nowhere) Agent() *agentapi.Client {

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 )
 
-// cutOff puts the last machine behind a relay, and returns it.
+// cutOff puts the last machine behind a relay and returns the relay.
 func (w *world) cutOff(t *testing.T) *sshdtest.Relay {
 	t.Helper()
 	last := len(w.machines) - 1
@@ -37,7 +37,7 @@ func (w *world) cutOff(t *testing.T) *sshdtest.Relay {
 	return r
 }
 
-// One machine does not answer while a cluster is looked at and destroyed.
+// One machine is unreachable while the cluster is observed and destroyed.
 func TestOneIsDown(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
@@ -53,7 +53,7 @@ func TestOneIsDown(t *testing.T) {
 
 	t.Run("a look does not wait for it", func(t *testing.T) {
 		cfg := w.cfg
-		cfg.Access.BootTimeout = 0 // two minutes, longer than the look has
+		cfg.Access.BootTimeout = 0 // the default of two minutes exceeds the context's timeout
 		p := open(t, cfg)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -115,13 +115,13 @@ func TestOneIsDown(t *testing.T) {
 			t.Errorf("got %s, want %s", got, half)
 		}
 		r.Down.Store(false)
-		if got := adopt(t, w.p); got != half { // c's record does not say so
+		if got := adopt(t, w.p); got != half { // c's record is not marked
 			t.Errorf("got %s, want %s", got, half)
 		}
 		if machines, err := w.p.Observe(within(t)); err != nil || len(machines) != 0 {
 			t.Errorf("%v, %v", machines, err)
 		}
-		// It is not made whole with a and b empty.
+		// The cluster must not be repaired with empty disks on a and b.
 		_, err := w.p.Ensure(within(t), c, nil)
 		wantError(t, err, errDestroying, "terraform destroy")
 		if err := w.p.Destroy(within(t), c.ID, nil); err != nil {
@@ -153,7 +153,7 @@ func TestOneIsDown(t *testing.T) {
 		if got, want := adopt(t, w.p), "demo "+otherID+" true"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		// The id of the first one destroys nothing of it.
+		// Destroying the first cluster's ID does not affect the new cluster.
 		was := w.state(t)
 		if err := w.p.Destroy(within(t), c.ID, nil); err != nil {
 			t.Fatal(err)
@@ -164,7 +164,7 @@ func TestOneIsDown(t *testing.T) {
 	})
 }
 
-// Where no machine that answers has a record, one that does not may have it.
+// If no reachable machine has a record, an unreachable one may still have one.
 func TestNoneIsBelievedOfAllOnly(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
@@ -179,7 +179,7 @@ func TestNoneIsBelievedOfAllOnly(t *testing.T) {
 	wantError(t, err, errNobody)
 }
 
-// A machine that starts is waited for where the others cannot tell.
+// Adopt waits for a booting machine if the others name no cluster.
 func TestAdoptWaits(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -197,7 +197,7 @@ func TestAdoptWaits(t *testing.T) {
 	}
 }
 
-// One look asks a machine that is down once.
+// An unreachable machine is dialled only once per observation.
 func TestTrialIsRemembered(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -214,7 +214,7 @@ func TestTrialIsRemembered(t *testing.T) {
 		t.Errorf("it was tried %d times", got)
 	}
 	r.Down.Store(false)
-	if err := n.wait(within(t)); err != nil { // who waits, tries
+	if err := n.wait(within(t)); err != nil { // wait ignores the cached failure
 		t.Fatal(err)
 	}
 	if err := n.try(within(t)); err != nil {
@@ -223,15 +223,15 @@ func TestTrialIsRemembered(t *testing.T) {
 	n.memory = -1
 	r.Down.Store(true)
 	r.Cut()
-	for n.try(within(t)) == nil { // until the connection's end is noticed
+	for n.try(within(t)) == nil { // until the lost connection is noticed
 	}
 	r.Down.Store(false)
-	if err := n.try(within(t)); err != nil { // it is forgotten
+	if err := n.try(within(t)); err != nil { // the cached failure has expired
 		t.Error(err)
 	}
 }
 
-// A call that has no more time leaves the attempt to log in to the next.
+// A login attempt continues after its caller is cancelled, and serves the next call.
 func TestTrialGoesOn(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -256,7 +256,7 @@ func TestTrialGoesOn(t *testing.T) {
 	}
 }
 
-// Of two clusters that want a machine at once, one gets it.
+// If several clusters claim a machine concurrently, exactly one succeeds.
 func TestClaimOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -289,7 +289,7 @@ func TestClaimOnce(t *testing.T) {
 		t.Errorf("%d got it", winners)
 	}
 	wantFiles(t, w.machines[0], "/var/lib/holdfast", recordPath)
-	// Its own claim, whose answer was lost, is no other's.
+	// Repeating a claim whose response was lost succeeds.
 	own := w.machines[0].record(t)
 	if err := n.claim(within(t), own); err != nil {
 		t.Error(err)
@@ -315,7 +315,7 @@ func TestFirstContact(t *testing.T) {
 	}
 }
 
-// The machines are behind one that is gone through.
+// The machines are reached through a jump host.
 func TestJump(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
@@ -329,7 +329,7 @@ func TestJump(t *testing.T) {
 	}
 }
 
-// A machine whose binary is gone is not said to be empty while there is anything of the cluster.
+// A machine without the binary is not reported as clean while any of the cluster's files remain.
 func TestLeftWithoutBinary(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -353,8 +353,8 @@ func TestLeftWithoutBinary(t *testing.T) {
 	}
 }
 
-// A machine that lost its record is its cluster's by its agent's spec: a destroy does not leave
-// its engine running, and an apply makes the record again.
+// A machine that lost its record is identified by its agent's spec. A destroy stops its engine, and an apply recreates
+// the record.
 func TestRecordLost(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

@@ -21,11 +21,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// portBound is how long a port is knocked at: a firewall may swallow that.
+// portBound is the timeout of a port probe, which a firewall may drop.
 const portBound = 3 * time.Second
 
-// Preflight implements platform.Platform. It waits for machines that start, and returns
-// what is to be mended on all of them.
+// Preflight implements platform.Platform. It waits for booting machines, and reports the problems of all machines
+// together.
 func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 	nodes, bin, err := p.asked(c)
 	if err != nil {
@@ -40,7 +40,7 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 	return wrong.join(len(nodes))
 }
 
-// inspect looks at the machines of c's nodes, changing nothing, and refuses with all that is wrong.
+// inspect checks the machines of c's nodes and returns all their problems in one error. It changes nothing.
 func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements sshhost.Requirements) (answers, error) {
 	all := answers{}
 	var mu sync.Mutex // guards all
@@ -65,7 +65,7 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 		a := all[name]
 		a.known = node.Known || a.disk != nil
 		all[name] = a
-		// Where machines are replaced, one that never came up may have been, though others speak of it.
+		// A replaceable machine may be blank even though other nodes' specs list it.
 		node.Known = !p.replaceable && (node.Known || slices.Contains(servers, name))
 		wrong.add(name, a.mayBe(cluster, node, ending))
 	}
@@ -73,7 +73,7 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 	return all, wrong.join(len(nodes))
 }
 
-// inspect connects to the machine, checks its facts and asks whose it is.
+// inspect connects to the machine, checks its requirements and determines its owner.
 func (n *node) inspect(ctx context.Context, requirements sshhost.Requirements) (found, error) {
 	if err := n.wait(ctx); err != nil {
 		return found{}, err
@@ -90,7 +90,7 @@ func (n *node) inspect(ctx context.Context, requirements sshhost.Requirements) (
 	return n.look(ctx)
 }
 
-// twice are the nodes whose machine is another node's, too.
+// twice returns an error for each node that shares its machine with another node.
 func (as answers) twice() errs {
 	var all errs
 	seen := map[[2]string]string{}
@@ -110,7 +110,7 @@ func (as answers) twice() errs {
 	return all
 }
 
-// checkNetwork looks whether the node can listen, and can be reached, once it is made.
+// checkNetwork checks that the node will be able to listen on its ports, and that they can be reached over SSH.
 func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f found) error {
 	var all []error
 	if !f.has(n.address) {
@@ -136,7 +136,7 @@ func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f found) 
 	return together(all)
 }
 
-// knock tells whether something listens on an address of the machine.
+// knock reports whether a process listens on the given address of the machine.
 func (n *node) knock(ctx context.Context, address string) (bool, error) {
 	bound, cancel := context.WithTimeout(ctx, portBound)
 	defer cancel()

@@ -18,14 +18,14 @@ import (
 
 const (
 	recordFormat  = "holdfast-node"
-	recordVersion = 1 // as the first release reads it
-	heldVersion   = 2 // of a record with a hold
-	localVersion  = 3 // of one with a store on a local SSD
-	clientVersion = 4 // of that of a client
+	recordVersion = 1 // readable by the first release
+	heldVersion   = 2 // adds the ownership record
+	localVersion  = 3 // adds stores on local SSDs
+	clientVersion = 4 // adds client nodes
 )
 
-// record is node.json of a machine: whose it is. It is made before anything else is
-// put there, goes last, and is replaced atomically and durably.
+// record is a machine's node.json, which names its cluster and node. It is created before anything else is installed,
+// is removed last, and is replaced atomically and durably.
 //
 //	{
 //	  "format": "holdfast-node",
@@ -44,24 +44,23 @@ type record struct {
 
 	Cluster agentapi.Cluster `json:"cluster"`
 	Node    string           `json:"node"`
-	// Client: it has no disks. It is since version 4.
+	// Client marks a node without disks. It was added in version 4.
 	Client bool `json:"client,omitempty"`
-	// Stores and SideDisk are the disks as they were asked for last.
+	// Stores and SideDisk are the most recently requested disks.
 	Stores   []agentapi.Disk `json:"stores"`
 	SideDisk agentapi.Disk   `json:"side_disk"`
-	// Binary is the SHA-256 of the last binary whose agent answered: the one to go back to.
+	// Binary is the SHA-256 of the last binary whose agent responded. It is the target of a rollback.
 	Binary string `json:"binary,omitempty"`
-	// Destroying: the destruction of the cluster was begun and can only be ended. A record
-	// that says so outlives what it was made for, until all nodes are done: a cluster of
-	// which a part is gone must not be made whole with empty disks.
+	// Destroying is set once a destroy has started, after which the cluster can only be destroyed. The record is then
+	// kept until all nodes are cleaned up, so that a partially destroyed cluster is not repaired with empty disks.
 	Destroying bool `json:"destroying,omitempty"`
-	// Hold is the cluster's, the same on all machines. It is since version 2.
+	// Hold is the cluster's ownership record, replicated on all machines. It was added in version 2.
 	Hold *platform.Hold `json:"hold,omitempty"`
 }
 
 func (r *record) equal(o *record) bool { return reflect.DeepEqual(r, o) }
 
-// encode is what is written.
+// encode serializes the record, after setting the version that its content requires.
 func (r *record) encode() ([]byte, error) {
 	if r.Hold != nil {
 		r.Version = heldVersion
@@ -79,7 +78,7 @@ func (r *record) encode() ([]byte, error) {
 	return append(b, '\n'), nil
 }
 
-// decodeRecord reads node.json and believes only what this version writes.
+// decodeRecord parses node.json and rejects unknown versions and fields.
 func decodeRecord(b []byte) (*record, error) {
 	var head struct {
 		Format  string `json:"format"`
@@ -109,7 +108,7 @@ func decodeRecord(b []byte) (*record, error) {
 	return &r, nil
 }
 
-// unreadable is a record that cannot be decoded, as a person reads it.
+// unreadable adds advice to the error of a record that cannot be decoded.
 func unreadable(address string, err error) error {
 	next := "Use the provider that wrote it; nothing was changed."
 	if errors.Is(err, errRecord) {
@@ -118,7 +117,7 @@ func unreadable(address string, err error) error {
 	return &problem.Cause{What: recordPath + " of " + address + " cannot be read", Err: err, Next: next}
 }
 
-// recordFor is the record of a node that c asks for, where was is there by now; nil: none.
+// recordFor returns the record for node n of c. was is the existing record, or nil.
 func recordFor(c platform.Cluster, n platform.Node, was *record) *record {
 	r := &record{Format: recordFormat, Version: recordVersion, Cluster: agentapi.Cluster{Name: c.Name, ID: c.ID}, Node: n.Name, Hold: c.Hold}
 	if n.Client {
@@ -132,13 +131,13 @@ func recordFor(c platform.Cluster, n platform.Node, was *record) *record {
 		return agentapi.Disk{Match: device.Match, FileSystem: d.FileSystem, Mount: mount, MinSizeBytes: d.SizeBytes, Wipe: device.Wipe, Made: made, LocalSSD: device.LocalSSD}
 	}
 	for i, d := range c.Stores {
-		var device platform.Device // a blank one
+		var device platform.Device // the zero value matches a blank device
 		if i < len(n.Stores) {
 			device = n.Stores[i]
 		}
-		made := n.Known // of a machine that knows nothing of it: the disks had another one
+		made := n.Known // without a record, a known node's disks come from an earlier machine
 		if was != nil {
-			made = i < len(was.Stores) && was.Stores[i].Made // one that is added is new
+			made = i < len(was.Stores) && was.Stores[i].Made // a newly added store is not formatted yet
 		}
 		r.Stores = append(r.Stores, disk(d, device, fmt.Sprintf("%s/data%d", mountsDir, i+1), made))
 	}
@@ -150,7 +149,7 @@ func recordFor(c platform.Cluster, n platform.Node, was *record) *record {
 	return r
 }
 
-// machine is the node that the record is about.
+// machine returns the machine that the record describes.
 func (r *record) machine(address string) platform.Machine {
 	directory := func(d agentapi.Disk) platform.Directory {
 		return platform.Directory{Path: d.Mount + "/store", SizeBytes: d.MinSizeBytes, FileSystem: d.FileSystem, Disk: &d}

@@ -23,7 +23,7 @@ import (
 
 const otherID = "99999999-2222-4333-8444-555555555555"
 
-// specOf is spec.json of an agent.
+// specOf returns an agent's spec.json.
 func specOf(c platform.Cluster, node string, servers ...string) string {
 	var all []string
 	for _, s := range servers {
@@ -32,8 +32,8 @@ func specOf(c platform.Cluster, node string, servers ...string) string {
 	return fmt.Sprintf(`{"format":1,"spec":{"version":1,"cluster":{"name":%q,"id":%q},"node":%q,"servers":[%s]}}`, c.Name, c.ID, node, strings.Join(all, ","))
 }
 
-// Each refusal comes from Preflight and from Ensure, names the node, and changes nothing on
-// any of the two machines: neither on the one that is refused, a, nor on b, which is well.
+// Preflight and Ensure both return each error, name the node, and change neither the rejected machine a nor the healthy
+// machine b.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	bin, _ := build(t, "1")
@@ -52,7 +52,7 @@ func TestRefused(t *testing.T) {
 		spoil   func(t *testing.T, w *world, c *platform.Cluster)
 		want    error
 		words   []string
-		early   bool // the network is looked at by Preflight alone
+		early   bool // only Preflight checks the network
 	}{
 		{name: "wrong host key", want: sshhost.ErrHostKey, words: []string{"console"},
 			spoil: func(t *testing.T, w *world, _ *platform.Cluster) {
@@ -199,7 +199,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// What is wrong with several nodes is told at once.
+// The problems of several nodes are reported together.
 func TestAllAreTold(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
@@ -218,7 +218,7 @@ func TestTwoNodesOneMachine(t *testing.T) {
 	w := newWorld(t, 1)
 	m := w.machines[0]
 	second := w.cfg.Nodes["a"]
-	second.Port = sshdtest.StartRelay(t, 0, m.Port).Port // another way to the same machine
+	second.Port = sshdtest.StartRelay(t, 0, m.Port).Port // a second route to the same machine
 	second.ClusterAddress = addressOf(1)
 	w.cfg.Nodes["b"] = second
 	bin, _ := build(t, "1")
@@ -229,7 +229,7 @@ func TestTwoNodesOneMachine(t *testing.T) {
 	wantError(t, err, errTwice)
 	wantFiles(t, m)
 
-	// A machine that has no id is found out by its record, which only one node can make.
+	// Without a machine ID, the conflict is detected through the record, which only one node can create.
 	if err := os.WriteFile(m.path("/etc/machine-id"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Where things are on a machine.
+// Paths on a machine.
 const (
 	stateDir   = "/var/lib/holdfast" // node.json, and the agent's records
 	recordPath = stateDir + "/node.json"
@@ -28,24 +28,23 @@ const (
 	unitPath   = "/etc/systemd/system/holdfast-agent.service"
 )
 
-// jumping is how many machines are logged in to at once through jump hosts: OpenSSH's drops
-// connections once ten are there that have not logged in. It also limits how many proxy commands start concurrently.
+// jumping limits concurrent logins through jump hosts, because OpenSSH drops connections once ten are unauthenticated.
+// It also limits how many proxy commands start concurrently.
 const jumping = 8
 
-// Platform is the platform of machines that somebody already has. Safe for
-// concurrent use.
+// Platform runs a cluster on existing machines. It is safe for concurrent use.
 type Platform struct {
 	nodes       map[string]*node
 	replaceable bool
 	mu          struct {
 		sync.Mutex
-		say say // of the Ensure or Destroy that runs; may be nil
+		say say // progress callback of the running operation; may be nil
 	}
 }
 
 var _ platform.Platform = (*Platform)(nil)
 
-// New returns the platform of the machines. It connects nowhere.
+// New returns a platform for the configured machines. It does not connect yet.
 func New(cfg Config) (*Platform, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -68,7 +67,7 @@ func New(cfg Config) (*Platform, error) {
 	return p, wrong.join(len(cfg.Nodes))
 }
 
-// Close ends all connections and every call. What runs on the machines runs on.
+// Close closes all connections and cancels all calls. Processes on the machines keep running.
 func (p *Platform) Close() error {
 	var wg sync.WaitGroup
 	all := make([]error, len(p.nodes))
@@ -96,8 +95,8 @@ func (p *Platform) Expect(id string) {
 	}
 }
 
-// Adopt implements platform.Platform. It asks every machine once; where those that answer
-// cannot tell, it waits for the others as long as one may take to start.
+// Adopt implements platform.Platform. It tries every machine once. If the reachable machines name no cluster, it waits
+// for the others for up to the boot timeout.
 func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err error) {
 	all := p.lookAll(ctx, p.names(), (*node).try)
 	cluster, ok, err := all.whose()
@@ -108,8 +107,8 @@ func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err err
 	return cluster.Name, cluster.ID, ok, err
 }
 
-// Observe implements platform.Platform. The disks of a machine are as they were asked for
-// last. One that does not answer, or has lost its record, is listed without disks.
+// Observe implements platform.Platform. It reports the most recently requested disks. A machine that is unreachable or
+// has lost its record is listed without disks.
 func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, error) {
 	all := p.lookAll(ctx, p.names(), (*node).try)
 	_, ok, err := all.whose()
@@ -128,7 +127,7 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 	return machines, nil
 }
 
-// Ensure implements platform.Platform. No machine is changed unless all may be.
+// Ensure implements platform.Platform. It changes no machine unless all of them pass inspection.
 func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
 	defer p.telling(progress)()
 	nodes, bin, err := p.asked(c)
@@ -137,7 +136,7 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	}
 	defer bin.close()
 	requirements := bin.requirements()
-	requirements.Free = 0 // the upload says so, where there is something to upload
+	requirements.Free = 0 // the upload checks free space itself, if an upload is needed
 	all, err := p.inspect(ctx, c, requirements)
 	if err != nil {
 		return nil, err
@@ -173,7 +172,7 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	return machines, nil
 }
 
-// asked are c's nodes by name, and its binary. Each node has to have a machine.
+// asked returns c's nodes by name, and its opened binary. Every node must have a machine.
 func (p *Platform) asked(c platform.Cluster) (map[string]platform.Node, *binary, error) {
 	nodes := map[string]platform.Node{}
 	var wrong errs
@@ -190,7 +189,7 @@ func (p *Platform) asked(c platform.Cluster) (map[string]platform.Node, *binary,
 	return nodes, bin, err
 }
 
-// lookAll asks machines whose they are, all at once, after connecting as connect does.
+// lookAll connects to the named machines with connect and inspects them concurrently.
 func (p *Platform) lookAll(ctx context.Context, names []string, connect func(*node, context.Context) error) answers {
 	all := answers{}
 	var mu sync.Mutex // guards all
@@ -202,13 +201,12 @@ func (p *Platform) lookAll(ctx context.Context, names []string, connect func(*no
 		mu.Lock()
 		defer mu.Unlock()
 		all[n.name] = a
-		return nil // it is in the answer
+		return nil // the error is in a.err
 	})
 	return all
 }
 
-// each runs f for nodes at once and returns the failures of all: one that fails does
-// not keep the others back.
+// each runs f for the named nodes concurrently and returns all errors. A failure does not cancel the other calls.
 func (p *Platform) each(names []string, f func(*node) error) errs {
 	results := make([]error, len(names))
 	var wg sync.WaitGroup
@@ -227,10 +225,10 @@ func (p *Platform) names() []string { return names(p.nodes) }
 
 func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
-// say tells one step.
+// say reports the progress of one step.
 type say func(format string, args ...any)
 
-// lines tells what a command on a machine said that it did.
+// lines reports each non-empty line of a command's output.
 func (s say) lines(out []byte) {
 	for line := range strings.Lines(string(out)) {
 		if line = strings.TrimSpace(line); line != "" {
@@ -239,7 +237,7 @@ func (s say) lines(out []byte) {
 	}
 }
 
-// telling has progress get the steps until the function it returns is called.
+// telling sends progress lines to progress until stop is called.
 func (p *Platform) telling(progress func(string)) (stop func()) {
 	set := func(s say) {
 		p.mu.Lock()
@@ -253,7 +251,7 @@ func (p *Platform) telling(progress func(string)) (stop func()) {
 	return func() { set(nil) }
 }
 
-// tell tells one step, one at a time.
+// tell reports one step. Calls are serialized.
 func (p *Platform) tell(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -262,7 +260,7 @@ func (p *Platform) tell(format string, args ...any) {
 	}
 }
 
-// of tells the steps of one node.
+// of returns a progress function that prefixes each line with the node's name.
 func (p *Platform) of(n *node) say {
 	return func(format string, args ...any) { p.tell("node %s: %s", n.name, fmt.Sprintf(format, args...)) }
 }

@@ -28,7 +28,7 @@ import (
 
 const gib = 1 << 30
 
-// build makes a version of the stand-in.
+// build creates a version of the stand-in binary.
 func build(t *testing.T, suffix string) (path, hash string) {
 	t.Helper()
 	self, err := os.Executable()
@@ -47,7 +47,7 @@ func build(t *testing.T, suffix string) (path, hash string) {
 	return path, fmt.Sprintf("%x", sha256.Sum256(b))
 }
 
-// cluster is one of the nodes, running binary.
+// cluster returns a cluster of the given nodes that runs binary.
 func cluster(binary string, nodes ...string) platform.Cluster {
 	c := platform.Cluster{Name: "demo", ID: "11111111-2222-4333-8444-555555555555", Binary: binary,
 		Ports:    agentapi.Ports{Server: 18300, HTTP: 18500, HTTPS: 18501},
@@ -61,7 +61,7 @@ func cluster(binary string, nodes ...string) platform.Cluster {
 
 func addressOf(i int) string { return fmt.Sprintf("127.0.77.%d", i+1) }
 
-// configOf reaches machines as the nodes a, b, c …, waiting for none.
+// configOf configures the machines as nodes a, b, c and so on, without waiting for them to boot.
 func configOf(machines ...*machine) Config {
 	cfg := Config{Nodes: map[string]Node{}, Access: Access{BootTimeout: -1}}
 	for i, m := range machines {
@@ -70,7 +70,7 @@ func configOf(machines ...*machine) Config {
 	return cfg
 }
 
-// give lets the key of the configuration into all machines.
+// give generates a key, sets it in cfg, and authorizes it on all machines.
 func give(t *testing.T, cfg *Config, machines ...*machine) {
 	t.Helper()
 	key := sshdtest.NewKey(t)
@@ -94,7 +94,7 @@ func open(t *testing.T, cfg Config) *Platform {
 	return p
 }
 
-// world is three machines and the platform of them.
+// world is a set of machines and their platform.
 type world struct {
 	machines []*machine
 	cfg      Config
@@ -117,7 +117,7 @@ func newWorld(t *testing.T, n int, options ...sshdtest.Options) *world {
 	return w
 }
 
-// steps gathers progress.
+// steps collects progress lines.
 type steps struct {
 	sync.Mutex
 	lines []string
@@ -298,7 +298,7 @@ func TestStory(t *testing.T) {
 		}
 	})
 	t.Run("destroyed", func(t *testing.T) {
-		for i := range 2 { // the second time there is nothing
+		for i := range 2 { // the second destroy has nothing to do
 			var s steps
 			if err := w.p.Destroy(within(t), c.ID, s.add); err != nil {
 				t.Fatal(err)
@@ -316,7 +316,7 @@ func TestStory(t *testing.T) {
 	})
 }
 
-// state is what of the machines must not change by itself: files by time of change, and agents.
+// state returns what a no-op must preserve: the files' modification times and modes, and the agents' PIDs.
 func (w *world) state(t *testing.T) []string {
 	t.Helper()
 	var all []string
@@ -333,7 +333,7 @@ func (w *world) state(t *testing.T) []string {
 	return all
 }
 
-// A user that is not root gets everywhere by sudo, and to the agent by the bridge.
+// An unprivileged user works through sudo, and reaches the agent through the bridge.
 func TestSudo(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, sshdtest.Options{Lines: []string{"AllowStreamLocalForwarding no"},
@@ -344,7 +344,7 @@ func TestSudo(t *testing.T) {
 		t.Fatal(err)
 	}
 	ensure(t, w.p, c)
-	for range 12 { // more than a connection has sessions
+	for range 12 { // exceeds the session limit of a connection
 		if st, err := w.p.Node("a").Agent().Status(within(t)); err != nil || st.Node != "a" {
 			t.Fatalf("%q, %v", st.Node, err)
 		}

@@ -30,11 +30,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 )
 
-// The holdfast binary of these machines is this test binary under the name holdfast: a
-// stand-in that has the commands which the platform runs, without systemd. "agent install" writes
-// a unit file and starts a process that answers GET /v1/status; it is what
-// this package asks of the real one, whose own tests are elsewhere. What is appended
-// to the file makes another version of it, and one that contains brokenMark does not start.
+// On the test machines, this test binary runs under the name holdfast as a stand-in. It implements the commands that
+// the platform runs, without systemd. "agent install" writes a unit file and starts a process that serves GET
+// /v1/status, which is all that this package needs; the real agent is tested elsewhere. Appending bytes to the file
+// creates a new version, and a version that contains brokenMark does not start.
 
 const (
 	callsPath  = "/var/lib/calls" // a line per command
@@ -95,7 +94,7 @@ func standIn(args []string) error {
 	return fmt.Errorf("no such command: %q", args)
 }
 
-// prepare tells the names of the steps, and shows a secret as a bad step does. A step "fails" does.
+// prepare prints each step's name and leaks a secret, as a careless step would. A step named "fails" fails.
 func prepare(in io.Reader) error {
 	var recipe struct {
 		Steps   []agentapi.Step

@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// answer is what one of the scripts said, by key.
+// answer holds the values that a script printed, by key.
 type answer map[string]string
 
 const answerMark = "holdfast: "
 
-// Answer reads what a script said in lines "holdfast: key=value", by key: the scripts of
-// others may speak as those of this package do.
+// Answer parses the "holdfast: key=value" lines of a script's output. It lets other packages' scripts use the same
+// format.
 func Answer(out []byte) map[string]string { return parseAnswer(out) }
 
-// parseAnswer reads the lines "holdfast: key=value". What else is there comes from the start-up files of the
-// login shell and is skipped: other lines, and what was written without a newline, as the title of a window is.
+// parseAnswer parses lines of the form "holdfast: key=value". It skips output from the login shell's startup files,
+// both whole lines and prefixes without a newline, such as a terminal title.
 func parseAnswer(out []byte) answer {
 	a := answer{}
 	for line := range strings.Lines(string(out)) {
@@ -32,7 +32,7 @@ func parseAnswer(out []byte) answer {
 	return a
 }
 
-// number is a value that must be a number, not below zero.
+// number parses a value as a non-negative integer.
 func (a answer) number(key string) (int64, error) {
 	n, err := strconv.ParseInt(a[key], 10, 64)
 	if err != nil || n < 0 {

@@ -11,8 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// goarch is what a program must be built for to run on a machine, by what
-// uname -m says of it; empty for what Go does not build for.
+// goarch converts the output of uname -m to a GOARCH. It returns "" for unsupported architectures.
 func goarch(machine string) string {
 	switch machine {
 	case "x86_64":
@@ -31,13 +30,13 @@ func goarch(machine string) string {
 	return ""
 }
 
-// BinaryGOARCH reads what a Linux program is built for.
+// BinaryGOARCH returns the GOARCH of a Linux binary.
 func BinaryGOARCH(file string) (string, error) {
 	f, err := elf.Open(file)
 	if err != nil {
 		return "", fmt.Errorf("%s is not a Linux binary: %w", file, err)
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 	little := f.Data == elf.ELFDATA2LSB
 	switch {
 	case f.Machine == elf.EM_X86_64:
@@ -64,7 +63,7 @@ func (h *Host) checkArchitecture(want, machine string) error {
 	return architecture(h.cfg.Address, want, machine)
 }
 
-// architecture compares a program with a machine; want is empty where there is no program.
+// architecture returns an error if a binary for GOARCH want cannot run on the machine. An empty want skips the check.
 func architecture(address, want, machine string) error {
 	if want == "" || goarch(machine) == want {
 		return nil

@@ -19,13 +19,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// bridgeReady is what the machine says right before the bridge takes over.
+// bridgeReady is the line that the script prints just before it executes the bridge.
 const bridgeReady = "holdfast: bridge"
 
-// bridgeConn is a connection to a unix socket through the standard input and output of a
-// command, run as root. sshd opens a forwarded socket with the user's own
-// rights, and the agent's socket stays root's: opening it to a group for SSH's
-// sake would give the machine to everybody in that group.
+// bridgeConn connects to a Unix socket through the standard input and output of a command that runs as root. It is
+// needed because sshd opens forwarded sockets with the user's permissions, and the agent's socket is restricted to
+// root. Opening that socket to a group would give every member control of the machine.
 type bridgeConn struct {
 	socket  string
 	session *ssh.Session
@@ -73,7 +72,7 @@ func (h *Host) openBridge(ctx context.Context, c *connection, socket string, sud
 	if err != nil {
 		return nil, cmpError(ctxError(ctx, cmd), r.failed(err))
 	}
-	// Until it is open, the end of ctx ends it.
+	// Cancelling ctx kills the session only until the bridge is open.
 	stop := context.AfterFunc(ctx, func() { kill(session) })
 	defer func() {
 		stop()
@@ -107,11 +106,11 @@ func (h *Host) openBridge(ctx context.Context, c *connection, socket string, sud
 	}
 }
 
-// noBridge is why there is no bridge: its command ended with err before it began.
+// noBridge returns the error for a bridge command that exited with err before it was ready.
 func (h *Host) noBridge(socket string, r *running, said *tail, err error) error {
 	exit, ok := errors.AsType[*ssh.ExitError](err)
 	if !ok {
-		return r.failed(cmpError(err, io.ErrUnexpectedEOF)) // without a status: it was cut
+		return r.failed(cmpError(err, io.ErrUnexpectedEOF)) // no exit status: the connection broke
 	}
 	e := &problem.Cause{What: socket + " of " + h.cfg.Address + " cannot be reached"}
 	if exit.ExitStatus() == 3 {
@@ -123,7 +122,7 @@ func (h *Host) noBridge(socket string, r *running, said *tail, err error) error 
 	return e
 }
 
-// ctxError is the end of ctx as the failure of cmd; nil before.
+// ctxError returns ctx's error as a failure of cmd, or nil if ctx is not done.
 func ctxError(ctx context.Context, cmd Command) error {
 	if ctx.Err() == nil {
 		return nil
@@ -131,7 +130,7 @@ func ctxError(ctx context.Context, cmd Command) error {
 	return fmt.Errorf("%s: %w", cmd.name(), ended(ctx))
 }
 
-// cmpError is the first error that is one.
+// cmpError returns the first non-nil error.
 func cmpError(err, otherwise error) error {
 	if err == nil {
 		return otherwise
@@ -142,17 +141,17 @@ func cmpError(err, otherwise error) error {
 func (b *bridgeConn) Read(p []byte) (int, error)  { return b.out.Read(p) }
 func (b *bridgeConn) Write(p []byte) (int, error) { return b.in.Write(p) }
 
-// CloseWrite ends what the other side reads.
+// CloseWrite sends EOF to the bridge.
 func (b *bridgeConn) CloseWrite() error { return b.in.Close() }
 
-// Close ends the bridge: its input and its output end.
+// Close closes the bridge's input and its session.
 func (b *bridgeConn) Close() error {
 	err := net.ErrClosed
 	b.once.Do(func() {
 		_ = b.in.Close()
 		err = b.session.Close()
 		if errors.Is(err, io.EOF) {
-			err = nil // it had ended
+			err = nil // already closed
 		}
 		b.release()
 	})

@@ -19,40 +19,38 @@ import (
 // EnvironmentKey is the environment variable that may hold a private key in PEM form.
 const EnvironmentKey = "HOLDFAST_SSH_PRIVATE_KEY"
 
-// Config is how a machine is reached.
+// Config describes how to connect to a machine.
 type Config struct {
 	Endpoint
-	// Jump are the machines to go through, the first one first. Each has
-	// its own user, key and host key.
+	// Jump lists the jump hosts in connection order. Each has its own user, key and host key.
 	Jump []Endpoint
 	// Proxy, if set, connects to the first of Jump, or else to the machine.
 	Proxy ProxyCommand
 
-	// AttemptTimeout is for one attempt to connect and log in, through all of Jump. 15 s; 30 s with a Proxy.
+	// AttemptTimeout limits one attempt to connect and log in, including all jump hosts. The default is 15 s, or 30 s
+	// with a Proxy.
 	AttemptTimeout time.Duration
-	// BootTimeout is for how long a machine that refuses connections, or does not
-	// answer, is tried again: it may be starting. 2 min; negative: tried once.
+	// BootTimeout is how long to retry a machine that refuses connections or does not respond, since it may be booting.
+	// The default is 2 min. A negative value disables retries.
 	BootTimeout time.Duration
-	// UserComes says that the machine makes its users while it starts: one that is refused is tried
-	// again for BootTimeout, too.
+	// UserComes is set if the machine creates its users during boot. Authentication failures are then also retried for
+	// BootTimeout.
 	UserComes bool
 	Keepalive Keepalive
-	// Attempts, if set, holds a token per attempt that is under way. Hosts behind one jump
-	// host share it: sshd drops connections at random once ten have not logged in
-	// (MaxStartups). Never closed.
+	// Attempts, if set, is a semaphore for connection attempts. Hosts behind one jump host share it, because sshd
+	// randomly drops connections once ten are unauthenticated (MaxStartups). It is never closed.
 	Attempts chan struct{}
-	// Repeats is how often an idempotent operation is done again after the
-	// connection broke in it. 2; negative: never.
+	// Repeats is how many times an idempotent operation is retried after a lost connection. The default is 2. A
+	// negative value disables retries.
 	Repeats int
 
-	// Bridge gives the command that connects its standard input and output to a
-	// unix socket of the machine. It is run as root where the user may not open
-	// the socket. Nil: such a socket is ErrSocketDenied.
+	// Bridge returns a remote command that connects its standard input and output to a Unix socket. It is run as root
+	// if the user cannot open the socket. If Bridge is nil, dialling such a socket fails with ErrSocketDenied.
 	Bridge func(socket string) []string
-	// Secrets are removed from everything that goes into an error.
+	// Secrets are redacted from all errors.
 	Secrets []string
-	// Progress, which may be nil, gets a line when the machine has to be waited for,
-	// and when an upload begins. It may be called by several goroutines at once.
+	// Progress, if not nil, receives a line while waiting for the machine and when an upload starts. It may be called
+	// concurrently.
 	Progress func(string)
 }
 
@@ -61,53 +59,51 @@ type Endpoint struct {
 	User string
 	// Address is a name or an IP address, without a port.
 	Address string
-	Port    int // 22
+	Port    int // default 22
 	Key     Key
 	HostKey HostKey
 	// Instance is for the placeholders of a ProxyCommand.
 	Instance Instance
 }
 
-// Key is where the private key comes from: the first of these that is set.
-// Where none is: the environment (EnvironmentKey), then the agent of SSH_AUTH_SOCK.
+// Key selects the private key. The first field that is set is used. If all are empty, the key comes from
+// EnvironmentKey, or else from the agent at SSH_AUTH_SOCK and the default files in ~/.ssh.
 type Key struct {
 	PEM  []byte
 	File string // "~/" is the home directory
-	// AgentSocket is the socket of an ssh-agent. Every key of it is shown.
+	// AgentSocket is the socket of an ssh-agent. All its keys are offered.
 	AgentSocket string
-	// Passphrase opens PEM or File.
+	// Passphrase decrypts PEM or File.
 	Passphrase string
 }
 
-// HostKey is which key the server must show. With several, any of them will do.
+// HostKey lists the acceptable host keys. The server must present one of them.
 type HostKey struct {
-	// Given are lines of known_hosts (its host names are not looked at), lines as of a
-	// server's ssh_host_*_key.pub, or fingerprints: "SHA256:…". A fingerprint does
-	// not say of which type its key is: where a server has several keys, and
-	// it is not of the one that OpenSSH prefers, write "ssh-rsa SHA256:…".
+	// Given holds known_hosts lines (whose host names are ignored), lines from ssh_host_*_key.pub, or fingerprints
+	// ("SHA256:…"). A fingerprint does not include the key type. If the server has several keys and the pinned one is
+	// not the type that OpenSSH prefers, write "ssh-rsa SHA256:…".
 	Given []string
 	// Files are known_hosts files; "~/" is the home directory.
 	Files []string
-	// Record adds the key of a machine that Files do not know to the first of them. Whoever
-	// answers at first contact is then trusted.
+	// Record appends an unknown machine's key to the first of Files, which means trust on first use.
 	Record bool
-	// Again, where not nil, asks anew for what Given holds, of a machine that makes its keys while it
-	// starts and tells them one by one: while it shows none of Given it is asked and tried
-	// again, for keysBound and no longer than BootTimeout. One call at a time.
+	// Again, if not nil, fetches a replacement for Given. It is for machines that generate their keys during boot and
+	// publish them one by one. While the machine presents an unlisted key, Again is called and the connection is
+	// retried, for at most keysBound and BootTimeout. Calls are never concurrent.
 	Again func(context.Context) ([]string, error)
 }
 
-// Keepalive is how a machine that vanished is noticed.
+// Keepalive configures the detection of an unresponsive machine.
 type Keepalive struct {
-	// Interval is how often the machine is asked for a sign of life. 3 s.
+	// Interval is the time between keepalive requests. The default is 3 s.
 	Interval time.Duration
-	// Dead is how long it may give none. 10 s.
+	// Dead is how long the machine may send nothing before the connection is closed. The default is 10 s.
 	Dead time.Duration
 }
 
 func (c Config) withDefaults() Config {
 	if len(c.Proxy) > 0 {
-		c.AttemptTimeout = cmp.Or(c.AttemptTimeout, 30*time.Second) // it has to start, and often to authenticate
+		c.AttemptTimeout = cmp.Or(c.AttemptTimeout, 30*time.Second) // the proxy has to start, and often to authenticate
 	}
 	c.AttemptTimeout = cmp.Or(c.AttemptTimeout, 15*time.Second)
 	c.BootTimeout = cmp.Or(c.BootTimeout, 2*time.Minute)
@@ -160,7 +156,7 @@ var (
 	errRecord     = errors.New("recording the host key on first use requires a known_hosts file")
 )
 
-// validate returns the field that is wrong.
+// validate returns the name and error of the first invalid field.
 func (e Endpoint) validate() (string, error) {
 	switch {
 	case e.User == "":
@@ -186,8 +182,8 @@ func (e Endpoint) validate() (string, error) {
 	return "", nil
 }
 
-// target is what is dialled.
+// target returns the host and port to dial.
 func (e Endpoint) target() string { return net.JoinHostPort(e.Address, strconv.Itoa(e.Port)) }
 
-// name is what a person calls it.
+// name returns user@host:port, for messages.
 func (e Endpoint) name() string { return e.User + "@" + e.target() }

@@ -17,29 +17,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// step is how far an attempt to log in came.
+// step is the stage at which a login attempt failed.
 type step int
 
 const (
 	stepReach step = iota // no connection to the server's port
-	stepHello             // the server has not shown its host key
+	stepHello             // the server has not presented its host key
 	stepKey               // the host key was refused
-	stepLogin             // the host key is right; user and key were not accepted
+	stepLogin             // the host key is valid, but authentication failed
 )
 
-// attemptError is why one attempt failed, and where.
+// attemptError records the endpoint, stage and cause of a failed attempt.
 type attemptError struct {
 	at   step
 	on   Endpoint
-	keys string // where the keys came from, from stepLogin on
+	keys string // source of the client keys; set only at stepLogin
 	err  error
 }
 
 func (e *attemptError) Error() string { return e.on.name() + ": " + e.err.Error() }
 func (e *attemptError) Unwrap() error { return e.err }
 
-// mayBoot tells whether the failure is one that a machine shows while it starts.
-// Once it has shown its host key, it has started.
+// mayBoot reports whether err is typical of a booting machine. A machine that has presented its host key has finished
+// booting.
 func mayBoot(err error) bool {
 	var attempt *attemptError
 	if !errors.As(err, &attempt) {
@@ -48,7 +48,7 @@ func mayBoot(err error) bool {
 	switch attempt.at {
 	case stepReach:
 		if errors.Is(err, ErrProxy) {
-			return false // it could not be started
+			return false // the proxy command could not be started
 		}
 		var channel *ssh.OpenChannelError
 		if errors.As(err, &channel) {
@@ -79,17 +79,17 @@ func dialRefused(err error) bool {
 const (
 	firstPause   = 200 * time.Millisecond
 	longestPause = 5 * time.Second
-	// keysBound is for how long a machine that is refused for its host key is asked for its keys
-	// again: a small one takes seconds to make each of them.
+	// keysBound is how long the keys of a machine with a rejected host key are fetched again. A small machine takes
+	// seconds to generate each key.
 	keysBound = time.Minute
 )
 
-// dial connects and logs in. A machine that may be starting is tried again
-// until boot is over, everything else is final.
+// dial connects and logs in. Failures that are typical of a booting machine are retried until boot has elapsed, and all
+// others are final.
 func (h *Host) dial(ctx context.Context, boot time.Duration) (*connection, error) {
 	began, pause := time.Now(), firstPause
-	var refused time.Time // since when the machine showed no key that is known of it
-	var unasked error     // why it could not be asked for its keys again
+	var refused time.Time // time of the first of the consecutive host key rejections
+	var unasked error     // last error from fetching the host keys
 	for {
 		c, err := h.attempt(ctx)
 		if err == nil {
@@ -122,15 +122,15 @@ func (h *Host) dial(ctx context.Context, boot time.Duration) (*connection, error
 	}
 }
 
-// keysCome tells whether an attempt failed for a host key that the machine may not have told yet.
+// keysCome reports whether an attempt failed on a host key that the machine may not have published yet.
 func (h *Host) keysCome(err error) bool {
 	var attempt *attemptError
 	return h.cfg.HostKey.Again != nil && errors.Is(err, ErrHostKey) && errors.As(err, &attempt) && attempt.on.target() == h.cfg.target()
 }
 
-// askKeys asks for the host keys again. Whoever calls it dials.
+// askKeys fetches the host keys again. The caller must hold h.dialing.
 func (h *Host) askKeys(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, h.cfg.AttemptTimeout) // whoever asks may try again for minutes
+	ctx, cancel := context.WithTimeout(ctx, h.cfg.AttemptTimeout) // the callback might otherwise retry for minutes
 	defer cancel()
 	keys, err := h.cfg.HostKey.Again(ctx)
 	if err != nil {
@@ -142,7 +142,7 @@ func (h *Host) askKeys(ctx context.Context) error {
 	return nil
 }
 
-// endpoints are the jump hosts and the machine, with the keys that it told last.
+// endpoints returns the jump hosts followed by the machine, with its most recently fetched host keys.
 func (h *Host) endpoints() []Endpoint {
 	machine := h.cfg.Endpoint
 	if len(h.keys) > 0 {
@@ -151,7 +151,7 @@ func (h *Host) endpoints() []Endpoint {
 	return append(slices.Clip(h.cfg.Jump), machine)
 }
 
-// attempt goes through the jump hosts to the machine.
+// attempt makes one attempt to connect to the machine through the jump hosts.
 func (h *Host) attempt(ctx context.Context) (_ *connection, failure error) {
 	if h.cfg.Attempts != nil {
 		select {
@@ -172,7 +172,7 @@ func (h *Host) attempt(ctx context.Context) (_ *connection, failure error) {
 	}()
 	var last *watchedConn
 	for _, e := range h.endpoints() {
-		// What is wrong on this side needs no connection.
+		// Detect local problems before connecting.
 		check, err := newHostKeyCheck(e)
 		if err != nil {
 			return nil, &attemptError{at: stepKey, on: e, err: err}
@@ -197,7 +197,7 @@ func (h *Host) attempt(ctx context.Context) (_ *connection, failure error) {
 				return nil, err
 			}
 			if err != nil {
-				_ = last.Close() // nobody is logged in on it
+				_ = last.Close() // not authenticated, so nothing is lost
 			}
 		}
 		h.opened[e.target()] = offer.shown
@@ -228,7 +228,7 @@ func (h *Host) reach(ctx context.Context, chain []*ssh.Client, e Endpoint) (*wat
 	return watch(raw), nil
 }
 
-// login does the handshake over conn with the next keys of offer. Closing base ends it when ctx does.
+// login performs the handshake over conn with the next keys of offer. If ctx is cancelled, it aborts by closing base.
 func login(ctx context.Context, base net.Conn, conn *watchedConn, e Endpoint, check *hostKeyCheck, keys *credentials, offer *offer) (*ssh.Client, error) {
 	stop := context.AfterFunc(ctx, func() { _ = base.Close() })
 	defer stop()
@@ -248,7 +248,7 @@ func login(ctx context.Context, base net.Conn, conn *watchedConn, e Endpoint, ch
 	case check.seen && check.verdict != nil:
 		return nil, &attemptError{at: stepKey, on: e, err: check.verdict}
 	case check.seen && !broken(err) && ctx.Err() == nil:
-		// What remains of the handshake after the host key is the login.
+		// After the host key check, only authentication can have failed.
 		return nil, &attemptError{at: stepLogin, on: e, keys: keys.source, err: fmt.Errorf("%w: %w", ErrAuth, err)}
 	case check.seen:
 		return nil, &attemptError{at: stepLogin, on: e, keys: keys.source, err: fmt.Errorf("%w: %w", ErrConnectionLost, err)}
@@ -259,7 +259,7 @@ func login(ctx context.Context, base net.Conn, conn *watchedConn, e Endpoint, ch
 	return nil, &attemptError{at: stepHello, on: e, err: err}
 }
 
-// explain turns a failed attempt into what a person can mend.
+// explain converts a failed attempt to an error with advice for the operator.
 func (h *Host) explain(err error) error {
 	var attempt *attemptError
 	if !errors.As(err, &attempt) {

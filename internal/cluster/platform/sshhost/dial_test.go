@@ -21,7 +21,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 )
 
-// serveAgent is an ssh-agent with keys.
+// serveAgent starts an ssh-agent with the given keys and returns its socket.
 func serveAgent(t *testing.T, keys ...testKey) string {
 	t.Helper()
 	ring := agent.NewKeyring()
@@ -66,7 +66,7 @@ func TestWaysToLogIn(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	locked := protected(t, s.Key, "open sesame")
 	stranger := newKey(t)
-	var strangers []testKey // shown at once, they have sshd hang up before the right key
+	var strangers []testKey // offered on one connection, these make sshd disconnect before the right key
 	for range 7 {
 		strangers = append(strangers, newKey(t))
 	}
@@ -131,8 +131,8 @@ func TestWrongUser(t *testing.T) {
 	}
 }
 
-// A machine that starts refuses connections first. The server starts once
-// the host says that it waits, so without trying again this fails.
+// A booting machine refuses connections at first. The server starts only after the host reports that it is waiting, so
+// this test fails without retries.
 func TestMachineThatBoots(t *testing.T) {
 	sshdPath(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -152,7 +152,7 @@ func TestMachineThatBoots(t *testing.T) {
 			s = startServer(t, serverOptions{HostKeys: []testKey{host}, Port: port})
 		}
 	}
-	// The user does not exist, which only a server that runs can say.
+	// The user does not exist, so ErrAuth proves that the server was reached.
 	wantError(t, newHost(t, cfg).Connect(within(t)), ErrAuth)
 }
 
@@ -181,11 +181,11 @@ func TestUnreachable(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cfg.BootTimeout = 0
-	cfg.Progress = func(string) { cancel() } // it waits; not for the two minutes that it would
+	cfg.Progress = func(string) { cancel() } // cancel instead of waiting for two minutes
 	wantError(t, newHost(t, cfg).Connect(ctx), context.Canceled)
 }
 
-// Something listens and never says a word: the attempt ends.
+// An attempt times out if the server accepts the connection and sends nothing.
 func TestSilentServer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -226,7 +226,7 @@ func TestJump(t *testing.T) {
 	cfg := machine.config()
 	cfg.Jump = []Endpoint{first.endpoint(), second.endpoint()}
 	h := newHost(t, cfg)
-	// Each hop is entered from the one before.
+	// Each hop is reached through the previous one.
 	if got, want := output(t, h, `echo "${SSH_CONNECTION##* }"`), fmt.Sprint(machine.Port); got != want {
 		t.Errorf("it is the machine at port %s, want %s", got, want)
 	}
@@ -293,7 +293,7 @@ func TestClosed(t *testing.T) {
 	wantError(t, err, ErrClosed)
 }
 
-// Try does not wait for a machine that may be starting.
+// Try does not wait for a booting machine.
 func TestTry(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	r := startRelay(t, s.Port)
@@ -316,12 +316,12 @@ func TestTry(t *testing.T) {
 	}
 }
 
-// No attempt is made without its token, which is given back.
+// An attempt waits for a slot of Config.Attempts and releases it afterwards.
 func TestAttempts(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	cfg := s.config()
 	cfg.Attempts = make(chan struct{}, 1)
-	cfg.Attempts <- struct{}{} // of another host
+	cfg.Attempts <- struct{}{} // held by another host
 	h := newHost(t, cfg)
 	ctx, cancel := context.WithTimeout(t.Context(), 50_000_000)
 	defer cancel()

@@ -1,42 +1,40 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package sshhost reaches a machine over SSH: it runs commands there, becomes
-// root, installs files, asks for facts, and connects to addresses and unix sockets
-// as seen from the machine. The platform for machines that somebody already has,
-// internal/cluster/platform/ssh, is built on it.
+// Package sshhost operates a machine over SSH. It runs commands, optionally as root, installs files, collects facts,
+// and connects to addresses and Unix sockets from the machine. Package internal/cluster/platform/ssh is built on it.
 //
-// A Host holds one connection, made when it is first needed and again when it broke.
-// What is idempotent is then done again; what is not ends with ErrConnectionLost, as
-// nobody knows whether it was done.
+// A Host has one connection, which is opened on first use and reopened after it breaks. Idempotent operations are then
+// retried. Others fail with ErrConnectionLost, because their outcome is unknown.
 //
-// On this machine: a known_hosts file, one line more where first contact was
-// to be recorded (0600, synced), and one process per connection if there is a ProxyCommand.
-// On the other one, beside an uploaded file NAME:
+// Locally, the package appends to a known_hosts file (mode 0600, synced) when it records a key on first use, and runs
+// one process per connection if a ProxyCommand is set. On the remote machine, it creates these files next to an
+// uploaded file NAME:
 //
-//	NAME.previous                       what NAME was before
-//	.NAME.<hash>.<attempt>.part         an upload that was cut; the next one goes on from it
-//	.NAME.<attempt>.previous            for an instant, on its way to NAME.previous
+//	NAME.previous                       the previous version of NAME
+//	.NAME.<hash>.<attempt>.part         an interrupted upload, which the next one resumes
+//	.NAME.<attempt>.previous            a temporary name for NAME.previous
 //
-// Guarantees. A key is never sent to, and no command run on, a machine whose host key is not
-// the pinned one; such a machine is not tried twice. NAME is at every instant the whole
-// old or the whole new file, also when the connection or the machine goes away, and two
-// uploads at once end with one of them. A secret is in no argument list, and in
-// no error. A peer that vanished without a word is noticed within Keepalive.Dead.
+// It guarantees the following:
 //
-// Host keys are judged, and keys chosen, as OpenSSH's client does with the same files; tests run both.
+//   - A machine whose host key differs from the pinned one receives no key and no command, and is not retried unless
+//     HostKey.Again is set.
+//   - NAME is always the complete old or the complete new file, even if the connection or the machine fails. Of two
+//     concurrent uploads, one wins.
+//   - Secrets never appear in argument lists or errors.
+//   - A peer that disappears silently is detected within Keepalive.Dead.
 //
-// What it demands of the machine: an OpenSSH server, a user whose login shell takes POSIX
-// quoting (sh, bash, dash, ksh, zsh), a POSIX shell as /bin/sh and GNU coreutils. SFTP is not used: an install as root needs the shell anyhow (sudo), and the
-// hash of what is already there, the sync of a single file and the free space are no
-// part of SFTP version 3.
+// Host keys are verified, and client keys chosen, as OpenSSH's client does with the same files. Tests compare the two.
 //
-// A unix socket is forwarded by sshd (direct-streamlocal@openssh.com), with the user's rights.
-// Where these do not suffice, Config.Bridge names a program of the machine that
-// is run as root and joins its standard input and output to the socket: socat, or
-// holdfast agent connect.
+// The machine needs an OpenSSH server, a login shell with POSIX quoting (sh, bash, dash, ksh, zsh), a POSIX shell as
+// /bin/sh, and GNU coreutils. SFTP is not used: installing as root needs a shell for sudo anyway, and SFTP version 3
+// cannot hash a file, sync a file or report free space.
 //
-// It cannot end a command that runs as root on the machine, as sshd signals none of
-// those: Command.Timeout has the machine do that. It allocates no terminal, answers no password prompt, reads no ssh_config, and
-// copies no directories.
+// sshd forwards Unix sockets (direct-streamlocal@openssh.com) with the user's permissions. If those are insufficient,
+// Config.Bridge names a remote command that runs as root and connects its standard input and output to the socket, such
+// as socat or holdfast agent connect.
+//
+// The package cannot kill a command that runs as root, because sshd does not signal it; Command.Timeout has the machine
+// kill it instead. The package does not allocate terminals, respond to password prompts, read ssh_config or copy
+// directories.
 package sshhost

@@ -16,63 +16,63 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Reaching the machine.
+// Connection errors.
 var (
 	// ErrConfig is returned by New for a configuration that can never work.
 	ErrConfig = errors.New("the connection configuration is incomplete or invalid")
-	// ErrUnreachable is returned where no SSH server answered for as long as Config.BootTimeout.
+	// ErrUnreachable is returned if no SSH server responds within Config.BootTimeout.
 	ErrUnreachable = problem.NoAnswer("no SSH server responds")
 	// ErrProxy is returned, with ErrUnreachable or ErrConnectionLost, if the proxy command does not start, exits or hangs.
 	ErrProxy = errors.New("the proxy command failed")
-	// ErrHostKey is returned, in a *HostKeyError, where the machine shows another key than the pinned one.
+	// ErrHostKey is returned, in a *HostKeyError, if the machine presents a key other than the pinned one.
 	ErrHostKey = errors.New("the host key is not the expected one")
-	// ErrHostKeyUnknown is returned, in a *HostKeyError, where nothing says which key the machine must have.
+	// ErrHostKeyUnknown is returned, in a *HostKeyError, if no key is pinned for the machine.
 	ErrHostKeyUnknown = errors.New("the host key is not known")
-	// ErrKnownHosts is returned where a known_hosts file cannot be read or written.
+	// ErrKnownHosts is returned if a known_hosts file cannot be read or written.
 	ErrKnownHosts = errors.New("the known_hosts file cannot be used")
-	// ErrAuth is returned where the server refused user and key.
+	// ErrAuth is returned if the server rejects the user or the keys.
 	ErrAuth = errors.New("the server accepts neither this user nor one of these keys")
-	// ErrNoKey is returned where there is no private key to show.
+	// ErrNoKey is returned if no private key is available.
 	ErrNoKey = errors.New("there is no private key to log in with")
-	// ErrPassphrase is returned where a private key is protected by a passphrase that was not given or is wrong.
+	// ErrPassphrase is returned if the passphrase of a private key is missing or wrong.
 	ErrPassphrase = errors.New("the private key is protected by a passphrase")
-	// ErrConnectionLost is returned where the connection broke before an answer came.
+	// ErrConnectionLost is returned if the connection breaks before a response arrives.
 	ErrConnectionLost = problem.NoAnswer("the connection to the machine was lost")
-	// ErrSilent is the cause of a lost connection whose peer answered no keepalive.
+	// ErrSilent is the cause of a connection that was closed because keepalives timed out.
 	ErrSilent = errors.New("the machine no longer responds")
 	// ErrClosed is returned by every call after Close.
 	ErrClosed = errors.New("the connection was closed by its owner")
 )
 
-// On the machine.
+// Errors of operations on the machine.
 var (
-	// ErrNoSudo is returned where root is needed, the user is not root, and there is no sudo.
+	// ErrNoSudo is returned if root is required, the user is not root, and sudo is not installed.
 	ErrNoSudo = errors.New("the user is not root, and the machine has no sudo")
-	// ErrSudoRefused is returned where sudo wants a password or does not know the user.
+	// ErrSudoRefused is returned if sudo requires a password or rejects the user.
 	ErrSudoRefused = errors.New("sudo requires a password, or rejects the user")
-	// ErrTimeout is returned where a command ran for longer than it was given.
+	// ErrTimeout is returned if a command exceeds its timeout.
 	ErrTimeout = errors.New("it timed out")
-	// ErrRefused is returned where the server opens no channel: too many sessions, or forwarding is off.
+	// ErrRefused is returned if the server refuses a channel, because of too many sessions or disabled forwarding.
 	ErrRefused = errors.New("the SSH server refuses to open a channel")
-	// ErrDiskFull is returned where the file system has no room for an upload.
+	// ErrDiskFull is returned if the file system has too little free space for an upload.
 	ErrDiskFull = errors.New("not enough free space on the machine")
-	// ErrArchitecture is returned where a binary is for another kind of machine.
+	// ErrArchitecture is returned if a binary is built for another architecture.
 	ErrArchitecture = errors.New("the binary is for another architecture")
-	// ErrIncomplete is returned where an upload ended early; the next one goes on.
+	// ErrIncomplete is returned if an upload was truncated. The next upload resumes it.
 	ErrIncomplete = errors.New("the uploaded file is incomplete")
-	// ErrCorrupt is returned where the file that arrived does not have the hash of the one sent.
+	// ErrCorrupt is returned if the received file's hash differs from the original's.
 	ErrCorrupt = errors.New("the uploaded file differs from the original")
-	// ErrNoPrevious is returned by Rollback where no previous file was kept.
+	// ErrNoPrevious is returned by Rollback if no previous file was kept.
 	ErrNoPrevious = errors.New("no previous version was kept")
-	// ErrNoSocket is returned where nothing listens on a unix socket.
+	// ErrNoSocket is returned if nothing listens on a Unix socket.
 	ErrNoSocket = errors.New("nothing listens on the socket")
-	// ErrSocketDenied is returned where the user may not open a unix socket, and no Bridge was configured.
+	// ErrSocketDenied is returned if the user may not open a Unix socket and no Bridge is configured.
 	ErrSocketDenied = errors.New("the user may not open the socket")
-	// ErrAnswer is returned where a machine's answer cannot be understood.
+	// ErrAnswer is returned if a machine's response cannot be parsed.
 	ErrAnswer = errors.New("the machine's response is invalid")
 )
 
-// What Facts.Check finds.
+// Errors of Facts.Check.
 var (
 	ErrSystem  = errors.New("the operating system is not supported")
 	ErrKernel  = errors.New("the kernel is too old")
@@ -80,8 +80,7 @@ var (
 	ErrClock   = errors.New("the clock skew is too large")
 )
 
-// HostKeyError says which key a machine showed. It is ErrHostKey where Want
-// has keys, and ErrHostKeyUnknown where it has none.
+// HostKeyError reports a rejected host key. It wraps ErrHostKey, or ErrHostKeyUnknown if Want is empty.
 type HostKeyError struct {
 	Address string
 	// Got and Want are of the form "ssh-ed25519 SHA256:…".
@@ -89,7 +88,7 @@ type HostKeyError struct {
 	Want []string
 	// Source is where Want comes from: a file and line, or "the configuration".
 	Source string
-	// Unread are lines of known_hosts that nobody can read, where Want is empty: FILE:LINE.
+	// Unread lists the unparsable known_hosts lines as FILE:LINE. It is set only if Want is empty.
 	Unread []string
 }
 
@@ -105,7 +104,7 @@ func (e *HostKeyError) Error() string {
 	return fmt.Sprintf("%s: %s shows %s, expected %s (%s)", ErrHostKey, e.Address, e.Got, strings.Join(e.Want, " or "), e.Source)
 }
 
-// Unwrap returns the class.
+// Unwrap returns ErrHostKey or ErrHostKeyUnknown.
 func (e *HostKeyError) Unwrap() error {
 	if len(e.Want) == 0 {
 		return ErrHostKeyUnknown
@@ -113,15 +112,15 @@ func (e *HostKeyError) Unwrap() error {
 	return ErrHostKey
 }
 
-// ExitError is a command that ended with another status than 0.
+// ExitError reports a command that exited with a non-zero status.
 type ExitError struct {
-	// What is the command's name for a person.
+	// What names the command in messages.
 	What string
-	// Code is the exit status; 128 and more, or -1, where a signal ended it.
+	// Code is the exit status. After a signal it is -1 or at least 128.
 	Code int
-	// Signal is the name of the signal that ended it, without SIG.
+	// Signal is the name of the terminating signal, without the SIG prefix.
 	Signal string
-	// Tail is the end of what it wrote, standard error first choice, secrets removed.
+	// Tail is the end of standard error, or of standard output if that is empty, with secrets redacted.
 	Tail string
 }
 
@@ -137,9 +136,8 @@ func (e *ExitError) Error() string {
 	return s
 }
 
-// broken tells whether err means that the transport failed, as opposed to a
-// refusal by the peer. An ExitMissingError is one: sshd reports a command that
-// was killed by its signal, so a channel closed without any status was cut.
+// broken reports whether err is a transport failure rather than a refusal by the peer. An ExitMissingError counts as
+// one: sshd reports the signal of a killed command, so a channel that closes without a status was cut off.
 func broken(err error) bool {
 	var missing *ssh.ExitMissingError
 	var network net.Error
@@ -147,7 +145,7 @@ func broken(err error) bool {
 		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe)
 }
 
-// ended gives the reason of a context that ended, as a time-out where it was one.
+// ended returns the cause of a done context. An exceeded deadline is wrapped in ErrTimeout.
 func ended(ctx context.Context) error {
 	if cause := context.Cause(ctx); !errors.Is(cause, context.DeadlineExceeded) {
 		return cause

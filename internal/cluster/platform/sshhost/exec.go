@@ -14,46 +14,44 @@ import (
 	"time"
 )
 
-// Command is something to run on the machine.
+// Command is a command to run on the machine.
 type Command struct {
-	// What names it for a person: "the kernel's version". The program, where it is empty.
+	// What names the command in messages, for example "the kernel's version". It defaults to the executable's name.
 	What string
-	// Args is a program and its arguments; each arrives as it is. Anybody on the
-	// machine can list them: no secret belongs there.
+	// Args is the executable and its arguments, which are passed verbatim. Every user of the machine can list them, so
+	// they must not contain secrets.
 	Args []string
-	// Script is for /bin/sh, in place of Args. As public as these.
+	// Script is run by /bin/sh if Args is empty. It must not contain secrets either.
 	Script string
-	// Env is set for it, and as public as Args.
+	// Env holds environment variables. It must not contain secrets either.
 	Env map[string]string
-	// SecretEnv is set for it, too, and travels by standard input. Values have one line.
+	// SecretEnv holds environment variables that are sent on standard input. Each value must be a single line.
 	SecretEnv map[string]string
-	// Stdin must not block: a file, or bytes. It is not read any more once Run has returned.
+	// Stdin must not block, so use a file or bytes. It is not read after Run returns.
 	Stdin io.Reader
-	// Root runs it as root: by sudo, where the user is another.
+	// Root runs the command as root, through sudo if necessary.
 	Root bool
-	// Idempotent says that it may run twice: it does, when the connection broke
-	// in it. Stdin, if any, is then an io.Seeker.
+	// Idempotent allows the command to be retried after a lost connection. Stdin, if set, must then be an io.Seeker.
 	Idempotent bool
-	// Timeout ends it on the machine, too, also when the connection is gone. 0: none.
-	// Without one, a command of root's whose context ends may run on.
+	// Timeout is also enforced on the machine, even if the connection is lost. Zero means no timeout, in which case a
+	// root command may keep running after its context is cancelled.
 	Timeout time.Duration
-	// Line, which may be nil, is told each line of its standard output as it comes, without secrets. It must
-	// not block.
+	// Line, if not nil, receives each line of standard output as it arrives, with secrets redacted. It must not block.
 	Line func(string)
-	// OutputLimit is how many bytes of each output are kept, its end. 64 KiB.
+	// OutputLimit is how many bytes are kept from the end of each output stream. The default is 64 KiB.
 	OutputLimit int
 }
 
-// Result is what a command wrote. Secrets are not removed from it.
+// Result holds a command's output. Secrets are not redacted.
 type Result struct {
 	Stdout, Stderr []byte
-	// Cut says that an output's beginning is missing.
+	// Cut is set if the start of either stream was dropped.
 	Cut bool
 }
 
 const (
 	defaultOutput = 64 << 10
-	// errorTail is how much of an output goes into an error.
+	// errorTail is how many bytes of output an error includes.
 	errorTail = 2 << 10
 )
 
@@ -67,9 +65,8 @@ func (c Command) name() string {
 	return "a script"
 }
 
-// Run runs a command to its end. Its failures are *ExitError, ErrTimeout, ErrNoSudo,
-// ErrSudoRefused, ErrRefused, ErrConnectionLost and what Connect returns; also
-// with an error the result has what was written.
+// Run runs a command to completion. It fails with *ExitError, ErrTimeout, ErrNoSudo, ErrSudoRefused, ErrRefused,
+// ErrConnectionLost or an error of Connect. The result contains the output even after an error.
 func (h *Host) Run(ctx context.Context, cmd Command) (Result, error) {
 	ctx, cancel := h.bound(ctx)
 	defer cancel()
@@ -102,7 +99,7 @@ func (h *Host) Run(ctx context.Context, cmd Command) (Result, error) {
 	})
 }
 
-// run runs cmd over c. It must be called with a context that Close ends.
+// run runs cmd over c. ctx must be one that Close cancels.
 func (h *Host) run(ctx context.Context, c *connection, cmd Command, sudo bool) (Result, error) {
 	line, head, err := cmd.commandLine(sudo)
 	if err != nil {

@@ -49,8 +49,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// No secret is in the argument list of any process on the machine while the command runs.
-// Seen to fail with SecretEnv written as Env is.
+// No secret appears in any process's argument list while the command runs. This test fails if SecretEnv is passed like
+// Env.
 func TestSecretsAreInNoProcessList(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	h := newHost(t, s.config())
@@ -88,8 +88,8 @@ func TestExitStatus(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 
-	// Only the end is kept, and no secret is in it: not of the host, not of the command,
-	// not of a program that quotes it, and no rest of one that the cut went through.
+	// Only the tail is kept, and the error contains no secret: neither the host's nor the command's, nor an encoded
+	// form, nor the remainder of a truncated one.
 	result, err := h.Run(t.Context(), Command{Script: `i=0; while [ $i -lt 2000 ]; do echo "$A hunter2hunter2" >&2; i=$((i+1)); done; printf %s "$A" | base64 >&2; echo the end >&2; exit 1`,
 		SecretEnv: map[string]string{"A": "s3cret-of-the-command"}, OutputLimit: 1000})
 	if !errors.As(err, &exit) {
@@ -108,8 +108,8 @@ func TestExitStatus(t *testing.T) {
 	}
 }
 
-// startBound is the time-out of a command that must start before it expires, and that the test then
-// waits out. The machine rounds it up to whole seconds.
+// startBound is the timeout of a command that must start before it expires. The test then waits for it to expire. The
+// machine rounds it up to whole seconds.
 const startBound = 2990 * time.Millisecond
 
 func TestRunEnds(t *testing.T) {
@@ -131,8 +131,8 @@ func TestRunEnds(t *testing.T) {
 				return
 			}
 			cancel()
-			// The command holds the other end until it is killed: at once, or, as sshd
-			// signals nobody of a root login, by its time-out.
+			// The command holds the other end until it is killed: immediately, or by its timeout for a root login,
+			// whose processes sshd does not signal.
 			if _, err := io.Copy(io.Discard, f); err != nil {
 				t.Error(err)
 			}
@@ -146,14 +146,14 @@ func TestRunEnds(t *testing.T) {
 		_, err := h.Run(within(t), Command{What: "sleeping", Args: []string{"sleep", "1000"}, Timeout: 100 * time.Millisecond})
 		wantError(t, err, ErrTimeout, "sleeping")
 	})
-	// The connection is still good for others.
+	// The connection is still usable.
 	if got := output(t, h, "echo ok"); got != "ok" || s.Accepted.Load() != 1 {
 		t.Errorf("got %q on connection %d", got, s.Accepted.Load())
 	}
 }
 
-// The machine ends the command where the connection is gone and nobody can tell
-// it to. Seen to hang without timeout(1) in the command line.
+// The machine enforces the timeout after the connection is lost. This test hangs without timeout(1) in the command
+// line.
 func TestTimeoutWithoutConnection(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	r := startRelay(t, s.Port)
@@ -170,7 +170,7 @@ func TestTimeoutWithoutConnection(t *testing.T) {
 			return
 		}
 		r.Cut()
-		_, _ = io.Copy(io.Discard, f) // until the command has ended
+		_, _ = io.Copy(io.Discard, f) // until the command has exited
 		_ = f.Close()
 	})
 	_, err := h.Run(within(t), Command{Script: "exec sleep 1000 > " + quote(fifo), Timeout: startBound})
@@ -187,7 +187,7 @@ func TestReconnect(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "runs")
 	cut := func() { r.Cut() }
 
-	// It breaks in the command: what is not idempotent is not done twice.
+	// The connection breaks during the command, which is retried only if it is idempotent.
 	run := func(idempotent bool) error {
 		fifo := filepath.Join(t.TempDir(), "fifo")
 		if _, err := h.Run(t.Context(), Command{Args: []string{"mkfifo", fifo}}); err != nil {
@@ -219,7 +219,7 @@ func TestReconnect(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 
-	// It broke between commands.
+	// The connection breaks between commands.
 	r.Cut()
 	if _, err := h.Run(within(t), Command{Args: []string{"true"}, Idempotent: true}); err != nil {
 		t.Fatal(err)
@@ -238,8 +238,8 @@ type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
-// More commands at once than sshd allows sessions: they wait for each other, also where a hardened
-// machine allows one. Seen to fail without running.others.
+// Commands beyond sshd's session limit wait for each other, even if a hardened machine allows only one. This test fails
+// without running.others.
 func TestManyAtOnce(t *testing.T) {
 	s := startServer(t, serverOptions{Lines: []string{"MaxSessions 1"}})
 	h := newHost(t, s.config())
@@ -284,7 +284,7 @@ func TestRedact(t *testing.T) {
 	}{
 		{"nothing", false, "nothing"},
 		{"a hunter2 b", false, "a " + redacted + " b"},
-		{"hunter2x", false, redacted}, // two that overlap are gone as a whole
+		{"hunter2x", false, redacted}, // overlapping secrets are redacted together
 		{`echo 'it'\''s'`, false, "echo '" + redacted + "'"},
 		{"line 2: mnopqrstuvwx", false, "line 2: " + redacted},
 		{"aHVudGVyMg==", false, redacted},
@@ -294,7 +294,7 @@ func TestRedact(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", tc.in, got, tc.want)
 		}
 	}
-	// Wherever the cut goes through a secret, nothing of it is left.
+	// No part of a secret survives, wherever the output is truncated.
 	r = newRedactor([]string{"0123456789"})
 	text := "0123456789 and 0123456789 0123456789, words"
 	for i := range text {

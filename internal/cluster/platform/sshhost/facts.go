@@ -20,36 +20,36 @@ var factsScript string
 // RootBy is how the user becomes root.
 type RootBy string
 
-// The ways to be root, and the two ways not to be.
+// Values of RootBy. The last two mean that the user cannot become root.
 const (
 	RootItself  RootBy = "yes"     // the user is root
-	RootSudo    RootBy = "sudo"    // sudo asks for nothing
-	RootMissing RootBy = "missing" // there is no sudo
-	RootRefused RootBy = "refused" // sudo wants a password, or refuses the user
+	RootSudo    RootBy = "sudo"    // passwordless sudo works
+	RootMissing RootBy = "missing" // sudo is not installed
+	RootRefused RootBy = "refused" // sudo requires a password, or rejects the user
 )
 
-// Facts is what a machine is.
+// Facts describes a machine.
 type Facts struct {
 	System  string // "Linux"
-	Kernel  string // as uname -r says it
-	Machine string // as uname -m says it
-	// Systemd is its version; 0 where the machine was not started by it.
+	Kernel  string // output of uname -r
+	Machine string // output of uname -m
+	// Systemd is the systemd version, or 0 if the machine was not booted with systemd.
 	Systemd int
 	UID     int
 	User    string
 	Root    RootBy
-	// Sudo is why sudo refuses, in its words.
+	// Sudo is sudo's error message if it refuses.
 	Sudo string
-	// Free is in bytes, on the file system of the path that was asked for;
-	// Where is the directory that was there.
+	// Free is the free space in bytes on the file system of the requested path. Where is the existing directory at
+	// which it was measured.
 	Free  int64
 	Where string
-	// Clock is how far the machine's clock is ahead of this one, and
-	// ClockError how wrong that can be.
+	// Clock is how far the machine's clock is ahead of the local one, and ClockError is the uncertainty of that
+	// measurement.
 	Clock, ClockError time.Duration
 }
 
-// Facts asks for all facts in one round trip. install is the path that room is needed on.
+// Facts collects all facts in one round trip. Free space is measured for the path install.
 func (h *Host) Facts(ctx context.Context, install string) (Facts, error) {
 	if !validPath(install) {
 		return Facts{}, fmt.Errorf("%w: %q: %w", ErrConfig, install, errPath)
@@ -67,7 +67,7 @@ func (h *Host) Facts(ctx context.Context, install string) (Facts, error) {
 	})
 }
 
-// parseFacts reads the script's answer to a question asked at before and answered at after.
+// parseFacts parses the script's output. before and after are the times of the request and the response.
 func parseFacts(out []byte, before, after time.Time) (Facts, error) {
 	a := parseAnswer(out)
 	f := Facts{System: a["os"], Kernel: a["kernel"], Machine: a["arch"], User: a["user"], Root: RootBy(a["root"]), Sudo: a["sudo"], Where: a["where"]}
@@ -105,27 +105,27 @@ func parseFacts(out []byte, before, after time.Time) (Facts, error) {
 	return f, nil
 }
 
-// parseTime reads seconds and nanoseconds since 1970, with a point between.
+// parseTime parses a Unix time of the form seconds.nanoseconds.
 func parseTime(s string) (time.Time, error) {
 	whole, fraction, _ := strings.Cut(s, ".")
 	seconds, err := strconv.ParseInt(whole, 10, 64)
-	// Year 9999 is the last that time can be formatted with.
+	// Times after the year 9999 cannot be formatted.
 	if err != nil || seconds < 0 || seconds > 253402300799 {
 		return time.Time{}, fmt.Errorf("%w: the time is %q", ErrAnswer, s)
 	}
 	nanos, err := strconv.ParseInt(fraction, 10, 64)
 	if err != nil || nanos < 0 || nanos > 999999999 || len(fraction) != 9 {
-		nanos = 0 // a date without %N
+		nanos = 0 // date does not support %N
 	}
 	return time.Unix(seconds, nanos), nil
 }
 
-// leadingNumber is the number that s begins with: 252 of "252.39-1", 0 of "v9".
+// leadingNumber returns the number at the start of s: 252 for "252.39-1", and 0 for "v9".
 func leadingNumber(s string) int {
 	end := 0
 	for end < len(s) && end < 9 && s[end] >= '0' && s[end] <= '9' {
 		end++
 	}
-	n, _ := strconv.Atoi(s[:end]) // an empty one is 0
+	n, _ := strconv.Atoi(s[:end]) // an empty string yields 0
 	return n
 }

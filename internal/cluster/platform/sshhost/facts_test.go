@@ -52,7 +52,8 @@ func TestFactsOfAnotherMachine(t *testing.T) {
 	}
 }
 
-// A start-up file of the login shell greets, and sets the title of a window without a newline.
+// factsText starts with output from the login shell's startup files: a greeting, and a terminal title without a
+// newline.
 const factsText = "Welcome to the machine!\n\x1b]0;m1\a" + `holdfast: time=1700000000.500000000
 holdfast: os=Linux
 holdfast: kernel=6.1.0-28-amd64
@@ -130,7 +131,7 @@ func TestCheck(t *testing.T) {
 			wantError(t, problems[0], tc.want, append(tc.words, "m1")...)
 		})
 	}
-	// Everything at once, so that a person mends it in one go.
+	// All problems are reported together.
 	bad := Facts{System: "Linux", Kernel: "4.1", Machine: "mips", Clock: time.Hour, Root: RootMissing}
 	if got := bad.Check("m1", DefaultRequirements("amd64")); len(got) != 6 {
 		t.Errorf("got %v", got)

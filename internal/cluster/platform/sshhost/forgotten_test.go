@@ -14,8 +14,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// forgetful is a connection whose end comes while a channel is asked for: it forgets the channel, and nobody is
-// told. asked is closed with the question, ended with the connection.
+// forgetful is a connection that closes during a channel request and never responds to it. asked is closed when the
+// request arrives, and ended when the connection closes.
 type forgetful struct {
 	ssh.Conn
 	asked, ended chan struct{}

@@ -14,9 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// DialContext connects to a TCP address as seen from the machine; a name is
-// looked up there. The connection knows no deadlines; closing it ends what waits.
-// It fits http.Transport.DialContext.
+// DialContext connects to a TCP address from the machine, which also resolves names. The connection does not support
+// deadlines, but closing it unblocks pending calls. The signature matches http.Transport.DialContext.
 func (h *Host) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	switch network {
 	case "tcp", "tcp4", "tcp6":
@@ -26,10 +25,9 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	return h.forward(ctx, network, address)
 }
 
-// DialUnix connects to a unix socket of the machine, as http.Transport.DialContext
-// of a client of the agent. Where the user may not open it, it is opened as root through
-// Config.Bridge. The connection knows no deadlines; closing it ends what waits. Beside
-// Run's, its failures are ErrNoSocket and ErrSocketDenied.
+// DialUnix connects to a Unix socket on the machine, such as the agent's. If the user may not open the socket, it is
+// opened as root through Config.Bridge. The connection does not support deadlines, but closing it unblocks pending
+// calls. In addition to Run's errors, it returns ErrNoSocket and ErrSocketDenied.
 func (h *Host) DialUnix(ctx context.Context, socket string) (net.Conn, error) {
 	if !validPath(socket) {
 		return nil, fmt.Errorf("%w: %q: %w", ErrConfig, socket, errPath)
@@ -38,16 +36,14 @@ func (h *Host) DialUnix(ctx context.Context, socket string) (net.Conn, error) {
 	if err == nil || !errors.Is(err, ErrRefused) {
 		return conn, err
 	}
-	// sshd says the same whether there is no socket, the user may not open
-	// it, or forwarding is off.
+	// sshd returns the same error for a missing socket, denied access and disabled forwarding.
 	if h.cfg.Bridge != nil {
 		return h.bridge(ctx, socket)
 	}
 	return nil, h.noSocket(ctx, socket, err)
 }
 
-// forward opens a channel. Connecting changes nothing, so it is done again on a
-// new connection where the old one broke.
+// forward opens a forwarding channel. Connecting is idempotent, so it is retried after a lost connection.
 func (h *Host) forward(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := h.bound(ctx)
 	defer cancel()
@@ -69,7 +65,7 @@ func (h *Host) forward(ctx context.Context, network, address string) (net.Conn, 
 	})
 }
 
-// noSocket asks the machine why a socket cannot be reached.
+// noSocket inspects the machine to determine why a socket cannot be reached.
 func (h *Host) noSocket(ctx context.Context, socket string, refusal error) error {
 	_, err := h.Run(ctx, Command{What: "inspecting " + socket, Idempotent: true, Env: map[string]string{"SOCKET": socket},
 		Script: `d=$(dirname -- "$SOCKET"); if [ -d "$d" ] && [ ! -x "$d" ]; then exit 4; fi

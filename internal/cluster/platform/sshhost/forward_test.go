@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// serveHTTP is what an agent would be: HTTP on a unix socket.
+// serveHTTP serves HTTP on a Unix socket, like an agent.
 func serveHTTP(t *testing.T) (socket string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "sock") //nolint:usetesting // t.TempDir may be too long for a socket
@@ -121,7 +121,7 @@ func TestForwardingOnANewConnection(t *testing.T) {
 	}
 }
 
-// sshd does not open the socket; the bridge does, by way of sudo.
+// If sshd does not forward the socket, the bridge opens it through sudo.
 func TestBridge(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
@@ -135,7 +135,7 @@ func TestBridge(t *testing.T) {
 	h := newHost(t, cfg)
 	socket := serveHTTP(t)
 	for _, keep := range []bool{false, true} {
-		// More requests than sessions: each connection gives its one back.
+		// The requests outnumber the sessions, so each connection must release its slot.
 		for range maxSessions {
 			if got := post(t, func(ctx context.Context) (net.Conn, error) { return h.DialUnix(ctx, socket) }, keep); got != posted {
 				t.Errorf("got %d bytes", len(got))

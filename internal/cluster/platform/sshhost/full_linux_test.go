@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// A file system without room: seen before anything is sent, and where others take the room
-// meanwhile. The old file stays, and no part.
+// A full file system is detected before sending, and also when it fills up during the upload. The old file is kept, and
+// no partial file remains.
 func TestDiskFull(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=1m"); err != nil {
@@ -40,7 +40,7 @@ func TestDiskFull(t *testing.T) {
 	wantFile(t, path, "old")
 	wantOnly(t, dir, "filler", "x")
 
-	// There is room for the whole, and none for two thirds beside it.
+	// The file fits, but not together with a partial file of two thirds its size.
 	if err := os.Remove(filepath.Join(dir, "filler")); err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestDiskFull(t *testing.T) {
 	wantFile(t, path, content)
 }
 
-// fillingContent fills a disk while it is read for the second time, which is for sending.
+// fillingContent fills the disk during its second read, which is the one for sending.
 type fillingContent struct {
 	*bytes.Reader
 	fill  string

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// maxSessions is how many commands run at once. OpenSSH's MaxSessions is 10 for
-// one connection, of which somebody may have taken some.
+// maxSessions limits concurrent commands. It is below OpenSSH's default MaxSessions of 10 per connection, in case fewer
+// are available.
 const maxSessions = 6
 
 // Host is one machine. Safe for concurrent use.
@@ -23,26 +23,26 @@ type Host struct {
 	cfg    Config
 	redact *redactor
 
-	// over ends when Close is called.
+	// over is cancelled by Close.
 	over  context.Context
 	close context.CancelCauseFunc
-	// dialing holds one token, taken by whoever makes a connection; never closed.
+	// dialing is a mutex that is held while connecting. It is never closed.
 	dialing chan struct{}
-	// keys are the host keys that the machine told later than Config's; whoever dials has them.
+	// keys holds host keys fetched by HostKey.Again. It is guarded by dialing.
 	keys []string
-	// opened are the keys that servers let in, by their address; whoever dials has them.
+	// opened maps each server's address to the client key that it accepted. It is guarded by dialing.
 	opened map[string]ssh.PublicKey
-	// sessions holds a token per command that runs; never closed.
+	// sessions is a semaphore for running commands. It is never closed.
 	sessions chan struct{}
 
 	mu struct {
 		sync.Mutex
-		conn   *connection // nil before the first
-		rights *rights     // nil until they were asked for
+		conn   *connection // nil until connected
+		rights *rights     // nil until probed
 	}
 }
 
-// New returns the way to a machine. It connects nowhere.
+// New returns a Host for a machine. It does not connect yet.
 func New(cfg Config) (*Host, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -58,10 +58,10 @@ func New(cfg Config) (*Host, error) {
 	return h, nil
 }
 
-// Close ends the connection and every call. What runs on the machine may run on.
+// Close closes the connection and cancels all calls. Remote commands may keep running.
 func (h *Host) Close() error {
 	h.close(ErrClosed)
-	h.dialing <- struct{}{} // whoever dials is told by over, and ends
+	h.dialing <- struct{}{} // a dial in progress has been cancelled and will release it
 	defer func() { <-h.dialing }()
 	h.mu.Lock()
 	c := h.mu.conn
@@ -72,21 +72,19 @@ func (h *Host) Close() error {
 	return nil
 }
 
-// Connect logs in, unless that was done and still holds.
+// Connect logs in, unless the connection is already open.
 func (h *Host) Connect(ctx context.Context) error {
 	_, err := h.connect(ctx, h.cfg.BootTimeout)
 	return err
 }
 
-// Try is Connect for who would rather know now than wait for a machine that may be
-// starting: it makes one attempt.
+// Try is like Connect, but makes a single attempt instead of waiting for a booting machine.
 func (h *Host) Try(ctx context.Context) error {
 	_, err := h.connect(ctx, -1)
 	return err
 }
 
-// connect returns the connection, a new one where the last one ended. boot is as
-// Config.BootTimeout.
+// connect returns the open connection, or dials a new one. boot has the meaning of Config.BootTimeout.
 func (h *Host) connect(ctx context.Context, boot time.Duration) (*connection, error) {
 	ctx, cancel := h.bound(ctx)
 	defer cancel()
@@ -109,7 +107,7 @@ func (h *Host) connect(ctx context.Context, boot time.Duration) (*connection, er
 		if !old.ended() {
 			return old, nil
 		}
-		old.close() // it has ended; its goroutines, too
+		old.close() // wait for its goroutines
 	}
 	c, err := h.dial(ctx, boot)
 	h.mu.Lock()
@@ -118,17 +116,17 @@ func (h *Host) connect(ctx context.Context, boot time.Duration) (*connection, er
 	return c, err
 }
 
-// bound ends ctx with Close.
+// bound returns a context that Close also cancels.
 func (h *Host) bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(h.over, func() { cancel(ErrClosed) })
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-// busy tells, for whoever has a token of sessions, whether others have one.
+// busy reports whether other sessions are open. The caller must hold a slot of h.sessions.
 func (h *Host) busy() bool { return len(h.sessions) > 1 }
 
-// repeat does an idempotent operation, again where the connection broke in it.
+// repeat runs an idempotent operation, retrying it up to times times after a lost connection.
 func repeat[T any](ctx context.Context, h *Host, times int, do func(*connection) (T, error)) (T, error) {
 	for {
 		var result T
@@ -143,8 +141,8 @@ func repeat[T any](ctx context.Context, h *Host, times int, do func(*connection)
 	}
 }
 
-// lost makes a lost connection of a failure of the transport, and ends the
-// connection: its watcher may not have noticed yet.
+// lost wraps a transport error in ErrConnectionLost. It also closes the connection, whose watcher may not have noticed
+// the failure yet.
 func (c *connection) lost(err error) error {
 	c.lose(err)
 	<-c.done

@@ -17,8 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/hostfile"
 )
 
-// keyAlgorithms are the types of host keys that can be asked for, and the
-// signatures to ask for. SHA-1 is in none.
+// keyAlgorithms maps each supported host key type to the signature algorithms to request. SHA-1 is excluded.
 var keyAlgorithms = map[string][]string{
 	ssh.KeyAlgoED25519:  {ssh.KeyAlgoED25519},
 	ssh.KeyAlgoECDSA256: {ssh.KeyAlgoECDSA256},
@@ -27,21 +26,21 @@ var keyAlgorithms = map[string][]string{
 	ssh.KeyAlgoRSA:      {ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256},
 }
 
-// preferred are all of them, in the order of OpenSSH.
+// preferred lists the supported key types in OpenSSH's order of preference.
 var preferred = []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521, ssh.KeyAlgoRSA}
 
-// certificates are the algorithms that a server with a host certificate shows it for.
+// certificates lists the algorithms that make a server present its host certificate.
 var certificates = []string{ssh.CertAlgoED25519v01, ssh.CertAlgoECDSA256v01, ssh.CertAlgoECDSA384v01, ssh.CertAlgoECDSA521v01,
 	ssh.CertAlgoRSASHA512v01, ssh.CertAlgoRSASHA256v01}
 
-// hostKeyCheck decides about the key of one server. It reads the known_hosts
-// files anew for every connection, so a key that was recorded is pinned from then on.
+// hostKeyCheck verifies one server's host key. The known_hosts files are reread for every connection, so a recorded key
+// is pinned from then on.
 type hostKeyCheck struct {
 	endpoint Endpoint
 	given    []pin
 	known    hostfile.Host
 	damaged  []hostfile.Place
-	// Invariant: verdict is nil only after the server showed an accepted key.
+	// Invariant: verdict is nil only after the server has presented an accepted key.
 	verdict error
 	seen    bool
 }
@@ -62,7 +61,7 @@ func newHostKeyCheck(e Endpoint) (*hostKeyCheck, error) {
 			return nil, fmt.Errorf("%w: %w", ErrKnownHosts, err)
 		}
 		if _, err := os.Stat(file); i == 0 && e.HostKey.Record && errors.Is(err, os.ErrNotExist) {
-			continue // it is made with the first key
+			continue // created when the first key is recorded
 		}
 		files = append(files, file)
 	}
@@ -74,8 +73,9 @@ func newHostKeyCheck(e Endpoint) (*hostKeyCheck, error) {
 	return c, nil
 }
 
-// algorithms are what to ask the server for: keys of the types that are known of it first, so that it does
-// not show another one that it has as well. A certificate is a key, too, where no authority counts.
+// algorithms returns the host key algorithms to request. Known key types precede the others, so that a server with
+// several keys presents a known one. Certificates come first of all; without a trusted authority, a certificate is
+// verified as a plain key.
 func (c *hostKeyCheck) algorithms() []string {
 	var first, last []string
 	expected := c.expected()

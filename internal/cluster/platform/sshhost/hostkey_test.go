@@ -32,7 +32,7 @@ func TestHostKeyPinned(t *testing.T) {
 		words []string
 	}{
 		{name: "public key", keys: HostKey{Given: []string{ed.Line()}}},
-		// A server that has several keys would show another one, were it not asked for this.
+		// A server with several keys would present another one unless this type is requested.
 		{name: "public key of the type not preferred", keys: HostKey{Given: []string{rsa.Line()}}},
 		{name: "line of known_hosts, with whatever name", keys: HostKey{Given: []string{"elsewhere.example " + rsa.Line()}}},
 		{name: "fingerprint", keys: HostKey{Given: []string{ed.Fingerprint()}}},
@@ -56,7 +56,7 @@ func TestHostKeyPinned(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			cfg := s.config()
-			cfg.BootTimeout = 0 // a wrong key is not tried again for two minutes, but once
+			cfg.BootTimeout = 0 // despite the default of two minutes, a wrong key is tried only once
 			cfg.HostKey = tc.keys
 			before := s.Accepted.Load()
 			err := newHost(t, cfg).Connect(within(t))
@@ -74,8 +74,7 @@ func TestHostKeyPinned(t *testing.T) {
 	}
 }
 
-// The server has no key of the type that is known of it: it shows none, so
-// the error says which types it has.
+// If the server has no key of the pinned type, the error names the type that it presented.
 func TestHostKeyOfAnotherType(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	cfg := s.config()
@@ -84,14 +83,13 @@ func TestHostKeyOfAnotherType(t *testing.T) {
 	wantError(t, newHost(t, cfg).Connect(t.Context()), ErrHostKey, old.Fingerprint(), "ssh-ed25519")
 }
 
-// TestHostKeysComeOneByOne: a machine that makes its keys while it starts tells them one by one.
-// It is asked again while it shows none that it told.
+// A booting machine publishes its host keys one by one. They are fetched again while it presents an unpublished one.
 func TestHostKeysComeOneByOne(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	other, shown := newRSAKey(t).Line(), s.HostKeys[0].Line()
-	const boot = 3 * time.Second // the machine is asked again only if the first attempt ends within it
+	const boot = 3 * time.Second // the keys are fetched again only if the first attempt finishes in this time
 	for name, tc := range map[string]struct {
-		told [][]string // at each time that it is asked again; the last from then on
+		told [][]string // result of each fetch; the last one repeats
 		fail error
 		boot time.Duration
 		want error
@@ -145,7 +143,7 @@ func TestFirstContact(t *testing.T) {
 		}
 	}
 
-	// The second contact knows it, and adds nothing.
+	// The second connection finds the key and records nothing.
 	if err := newHost(t, cfg).Connect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +162,7 @@ func TestFirstContact(t *testing.T) {
 	wantError(t, newHost(t, cfg2).Connect(t.Context()), ErrHostKey, s.HostKeys[0].Fingerprint(), s2.HostKeys[0].Fingerprint(), file+":1")
 }
 
-// A host that has seen the machine notices on its next connection that another one answers.
+// A host detects a changed key when it reconnects.
 func TestHostKeyChangesLater(t *testing.T) {
 	old, other := startServer(t, serverOptions{}), startServer(t, serverOptions{})
 	r := startRelay(t, old.Port)
@@ -187,7 +185,7 @@ func TestHostKeyChangesLater(t *testing.T) {
 	}
 }
 
-// A crash left a line without its end: the next one does not become part of it.
+// A new line is not appended to one that a crash left unterminated.
 func TestRecordAfterATornLine(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "known_hosts")
 	a, b := newKey(t), newKey(t)

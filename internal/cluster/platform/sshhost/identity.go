@@ -17,14 +17,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// maxKeyFile bounds what is read of a file.
+// maxKeyFile is the maximum size of a key file in bytes.
 const maxKeyFile = 1 << 20
 
-// ownIdentities are the keys in ~/.ssh that OpenSSH shows unasked, in its order.
+// ownIdentities lists OpenSSH's default key files in ~/.ssh, in its order.
 var ownIdentities = []string{"id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk"}
 
-// identity is what a file stands for, as OpenSSH's IdentityFile: a private key; or a public one, or a private one
-// that nobody can open, whose other half an ssh-agent has. With a certificate beside it, that is shown first.
+// identity loads a key file like OpenSSH's IdentityFile. A private key is used directly. For a public key, or a private
+// key that cannot be decrypted, the matching key in the ssh-agent is used. A certificate next to the file is offered
+// first.
 func (k Key) identity(file string) (*credentials, error) {
 	text, err := textfile.ReadKeys(file, maxKeyFile)
 	if errors.Is(err, os.ErrNotExist) {
@@ -53,7 +54,7 @@ func (k Key) identity(file string) (*credentials, error) {
 	return inAgent(public, file)
 }
 
-// publicOf is the public half of a private key that is protected; nil where nothing tells it.
+// publicOf returns the public half of an encrypted private key, or nil if it cannot be determined.
 func publicOf(file string, text []byte) ssh.PublicKey {
 	_, err := ssh.ParseRawPrivateKey(text)
 	if missing := (*ssh.PassphraseMissingError)(nil); errors.As(err, &missing) && missing.PublicKey != nil {
@@ -74,13 +75,13 @@ func readPublic(file string) ssh.PublicKey {
 	return key
 }
 
-// certificateOf is the user's certificate beside a key's file; nil where there is none.
+// certificateOf returns the user certificate next to a key file, or nil.
 func certificateOf(file string) *ssh.Certificate {
 	c, _ := readPublic(strings.TrimSuffix(file, ".pub") + "-cert.pub").(*ssh.Certificate)
 	return c
 }
 
-// inAgent are the keys of the user's ssh-agent that belong to a public one.
+// inAgent returns the keys in the user's ssh-agent that match public.
 func inAgent(public ssh.PublicKey, file string) (*credentials, error) {
 	certificate, certified := public.(*ssh.Certificate)
 	if certified {
@@ -106,7 +107,7 @@ func inAgent(public ssh.PublicKey, file string) (*credentials, error) {
 	return c, nil
 }
 
-// certify has the certificate shown before the keys, if it is for one of them.
+// certify puts the certificate before the keys, if it certifies one of them.
 func (c *credentials) certify(certificate *ssh.Certificate) {
 	if certificate == nil {
 		return
@@ -119,7 +120,7 @@ func (c *credentials) certify(certificate *ssh.Certificate) {
 	}
 }
 
-// plainKey is a signer's public key in bytes, without the certificate that it may have.
+// plainKey returns a signer's marshalled public key, without any certificate.
 func plainKey(s ssh.Signer) []byte {
 	blob := s.PublicKey().Marshal()
 	if key, err := ssh.ParsePublicKey(blob); err == nil {
@@ -130,8 +131,7 @@ func plainKey(s ssh.Signer) []byte {
 	return blob
 }
 
-// own are the keys that OpenSSH shows where nobody names any: those of the ssh-agent, then those of ~/.ssh that
-// no passphrase protects.
+// own returns the keys that OpenSSH offers by default: those in the ssh-agent, then the usable ones in ~/.ssh.
 func (k Key) own() (*credentials, error) {
 	all := &credentials{}
 	var sources []string

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// watchedConn remembers when it last heard of its peer.
+// watchedConn records when it last received data.
 type watchedConn struct {
 	net.Conn
 	began time.Time
@@ -32,27 +32,26 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// silence is for how long nothing was heard.
+// silence returns the time since data was last received.
 func (c *watchedConn) silence() time.Duration {
 	return time.Since(c.began) - time.Duration(c.heard.Load())
 }
 
-// connection is one login, through all jump hosts.
+// connection is an authenticated connection, including its jump hosts.
 //
-// Its goroutines are the watcher, which waits for the end, the keepalive, and
-// at most one request of the keepalive. All end when base is closed, and
-// close waits for them.
+// It runs a watcher that waits for it to close, a keepalive loop, and at most one keepalive request. These goroutines
+// exit when base is closed, and close waits for them.
 type connection struct {
 	client *ssh.Client
-	base   *watchedConn  // from this machine; closing it ends all
+	base   *watchedConn  // the first hop; closing it closes all hops
 	last   *watchedConn  // to the machine, through the jump hosts
 	chain  []*ssh.Client // jump hosts, then client
-	// done is closed by the watcher when the connection is over. Nothing is sent.
+	// done is closed by the watcher when the connection has closed.
 	done chan struct{}
 	wg   sync.WaitGroup
 	mu   struct {
 		sync.Mutex
-		cause error // why it ended, where that is known better than by the transport
+		cause error // the first reason for closing
 	}
 }
 
@@ -67,8 +66,8 @@ func newConnection(base, last *watchedConn, chain []*ssh.Client, k Keepalive) *c
 	return c
 }
 
-// keepAlive asks for signs of life. Whatever the machine sends is one: an answer may be
-// queued behind an upload, whose progress shows that the machine lives.
+// keepAlive sends keepalive requests, and closes the connection if the machine stays silent. Any received data counts
+// as a response, because the real one may be queued behind an upload.
 func (c *connection) keepAlive(k Keepalive) {
 	tick := time.NewTicker(k.Interval)
 	defer tick.Stop()
@@ -85,7 +84,7 @@ func (c *connection) keepAlive(k Keepalive) {
 		}
 		if asking.CompareAndSwap(false, true) {
 			c.wg.Go(func() {
-				// sshd knows no such request and says so, which is an answer.
+				// sshd rejects this request, and the rejection serves as the response.
 				_, _, _ = c.client.SendRequest("keepalive@openssh.com", true, nil)
 				asking.Store(false)
 			})
@@ -93,7 +92,7 @@ func (c *connection) keepAlive(k Keepalive) {
 	}
 }
 
-// lose ends the connection for a reason; the first one stays.
+// lose closes the connection and records the cause, unless one is already recorded.
 func (c *connection) lose(cause error) {
 	c.mu.Lock()
 	if c.mu.cause == nil {
@@ -103,8 +102,8 @@ func (c *connection) lose(cause error) {
 	closeChain(c.base, c.chain)
 }
 
-// closeChain closes the connection of this machine first: that waits at most for a proxy command to be killed,
-// while a message to a peer that is gone could block.
+// closeChain closes the first hop before the clients. That waits at most for a proxy command to be killed, whereas
+// sending a message to a dead peer could block.
 func closeChain(base net.Conn, chain []*ssh.Client) {
 	_ = base.Close()
 	for _, c := range chain {
@@ -112,14 +111,14 @@ func closeChain(base net.Conn, chain []*ssh.Client) {
 	}
 }
 
-// errOver is why nothing more can be opened on a connection.
+// errOver is returned for an attempt to open a channel on a closed connection.
 var errOver = errors.New("the connection is closed")
 
-// while ends ctx with the connection. Who asks for a channel needs it: one that is asked for at the moment in
-// which the connection ends is forgotten by the ssh package, and its answer never comes.
+// while returns a context that is also cancelled when the connection closes. Channel requests need it, because the ssh
+// package never responds to one that races with the closing of the connection.
 func (c *connection) while(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	go func() { // ends with the caller, who cancels
+	go func() { // exits when the caller cancels
 		select {
 		case <-c.done:
 			cancel(errOver)
@@ -129,7 +128,7 @@ func (c *connection) while(ctx context.Context) (context.Context, context.Cancel
 	return ctx, func() { cancel(nil) }
 }
 
-// ended tells whether the connection is over.
+// ended reports whether the connection has closed.
 func (c *connection) ended() bool {
 	select {
 	case <-c.done:
@@ -139,14 +138,14 @@ func (c *connection) ended() bool {
 	}
 }
 
-// cause is why the connection ended; nil before.
+// cause returns why the connection closed, or nil while it is open.
 func (c *connection) cause() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.cause
 }
 
-// close ends the connection and waits for its goroutines.
+// close closes the connection and waits for its goroutines.
 func (c *connection) close() {
 	c.lose(ErrClosed)
 	c.wg.Wait()

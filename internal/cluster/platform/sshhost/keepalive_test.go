@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// The network swallows everything: no close, no reset. Seen to hang with the
-// keepalive's check of silence taken out.
+// The network drops all packets, without a close or reset. This test hangs without the keepalive's check for silence.
 func TestSilentPeer(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	r := startRelay(t, s.Port)
@@ -33,8 +32,8 @@ func TestSilentPeer(t *testing.T) {
 	}
 }
 
-// The machine vanishes behind a jump host that talks on. Seen to hang with
-// the silence of the connection to the jump host looked at.
+// The machine disappears behind a jump host that keeps responding. This test hangs if silence is measured on the
+// connection to the jump host.
 func TestSilentPeerBehindJump(t *testing.T) {
 	jump, machine := startServer(t, serverOptions{}), startServer(t, serverOptions{})
 	r := startRelay(t, machine.Port)
@@ -64,8 +63,8 @@ func TestSilentPeerBehindJump(t *testing.T) {
 	wantError(t, err, ErrSilent)
 }
 
-// A machine that is only quiet is not given up: the command runs for longer than Dead,
-// which in turn outlasts a pause of either process.
+// An idle machine is not considered dead. The command runs for longer than Dead, which in turn exceeds any expected
+// pause of either process.
 func TestQuietPeer(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	cfg := s.config()

@@ -20,22 +20,21 @@ import (
 // agentVariable names the socket of the user's ssh-agent.
 const agentVariable = "SSH_AUTH_SOCK"
 
-// credentials are the keys that a login shows, in this order, and where they are from.
+// credentials holds the keys that a login offers, in order, and their source.
 type credentials struct {
 	signers []ssh.Signer
 	source  string
-	agent   net.Conn // nil where no agent signs
+	agent   net.Conn // nil unless an ssh-agent is used
 }
 
-// close ends the connection to the agent. The signers are of no use afterwards.
+// close closes the connection to the ssh-agent, after which the signers are unusable.
 func (c *credentials) close() {
 	if c.agent != nil {
-		_ = c.agent.Close() // it was asked, nothing is lost
+		_ = c.agent.Close() // no data can be lost
 	}
 }
 
-// load finds the keys. It is called for every login: an agent may have been
-// given its keys in the meantime.
+// load loads the keys. It is called for every login, because keys may have been added to the ssh-agent in the meantime.
 func (k Key) load() (*credentials, error) {
 	switch env := os.Getenv(EnvironmentKey); {
 	case len(k.PEM) > 0:
@@ -54,8 +53,8 @@ func (k Key) load() (*credentials, error) {
 	return k.own()
 }
 
-// Public is the public half of the key, a line of authorized_keys without a comment; of several keys
-// the first one's. Nothing is asked but the key's file or agent.
+// Public returns the first key's public half as an authorized_keys line without a comment. It accesses only the key's
+// file or the ssh-agent.
 func (k Key) Public() (string, error) {
 	c, err := k.load()
 	if err != nil {

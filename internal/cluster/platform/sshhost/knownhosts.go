@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// OpenSSH's own files: those of the user, in ~/.ssh, and those of the machine.
+// OpenSSH's default files: the user's in ~/.ssh, and the system-wide ones.
 var (
 	ownKnownHosts    = []string{"known_hosts", "known_hosts2"}
 	systemKnownHosts = []string{"/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2"}
 )
 
-// OwnKnownHosts are the known_hosts files that OpenSSH reads where nobody names any, as far as they are there.
-// The first one is the user's if keys are to be recorded.
+// OwnKnownHosts returns those of OpenSSH's default known_hosts files that exist. If record is set, the user's file
+// comes first even if it does not exist yet.
 func OwnKnownHosts(record bool) []string {
 	var files []string
 	if home, err := os.UserHomeDir(); err == nil {
@@ -35,8 +35,8 @@ func OwnKnownHosts(record bool) []string {
 	})
 }
 
-// KnownHosts are the files that a text names: one, or as OpenSSH's UserKnownHostsFile has them, several with
-// spaces between. Without a text they are OpenSSH's own.
+// KnownHosts parses a file name, or a space-separated list as in OpenSSH's UserKnownHostsFile. Empty text selects
+// OpenSSH's defaults.
 func KnownHosts(text string, record bool) []string {
 	if strings.TrimSpace(text) == "" {
 		return OwnKnownHosts(record)
@@ -44,7 +44,7 @@ func KnownHosts(text string, record bool) []string {
 	names := strings.Fields(text)
 	if file, err := expandHome(text); err == nil && len(names) > 1 {
 		if _, err := os.Stat(file); err == nil {
-			return []string{text} // its name has a space
+			return []string{text} // one file whose name contains a space
 		}
 	}
 	if len(names) > 1 {

@@ -10,24 +10,24 @@ import (
 	"sync"
 )
 
-// longestLine bounds a line that is told while a command runs. A longer one is not: cut in two, it could
-// show the halves of a secret.
+// longestLine is the maximum length of a line passed to Command.Line. Longer lines are dropped, because splitting them
+// could expose the halves of a secret.
 const longestLine = 4 << 10
 
-// lines is a writer that tells each line that it gets, without secrets, until it is shut.
+// lines is a writer that passes each line, with secrets redacted, to a callback until it is shut.
 type lines struct {
-	io.Writer // what else gets all of it
+	io.Writer // receives all output unchanged
 
 	redact *redactor
 	mu     struct {
 		sync.Mutex
-		tell func(string) // nil: shut
-		rest []byte       // of a line that has no end yet
-		long bool         // its beginning was dropped
+		tell func(string) // nil after shut
+		rest []byte       // incomplete last line
+		long bool         // the current line is too long and is being dropped
 	}
 }
 
-// Write implements io.Writer. It never fails by itself.
+// Write implements io.Writer. It fails only if the underlying writer does.
 func (l *lines) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -52,7 +52,7 @@ func (l *lines) Write(p []byte) (int, error) {
 	return l.Writer.Write(p)
 }
 
-// shut ends the telling: nothing of a command's is told once Run has returned.
+// shut disables the callback, which must not be called after Run has returned.
 func (l *lines) shut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Lines are told whole, however they arrive, and without secrets; all of it gets into the output.
+// The callback gets whole, redacted lines however the writes are split, and the underlying writer gets everything.
 func TestLines(t *testing.T) {
 	in := "step one\n\r\n  hunter2-hunter2 is it\nbefore " + strings.Repeat("x", longestLine) + "hunter2-hunter2\nafter\nno end"
 	want := []string{"step one", redacted + " is it", "after"}
@@ -39,7 +39,7 @@ func TestLines(t *testing.T) {
 			t.Errorf("%s: told after the end: %q, %v", name, got, err)
 		}
 	}
-	l := &lines{Writer: io.Discard, redact: newRedactor(nil)} // nobody listens
+	l := &lines{Writer: io.Discard, redact: newRedactor(nil)} // no callback
 	if _, err := l.Write([]byte("a\n")); err != nil {
 		t.Error(err)
 	}

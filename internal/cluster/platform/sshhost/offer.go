@@ -11,19 +11,18 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// keysAtOnce are shown on one connection: sshd hangs up after MaxAuthTries, which is 6 where nobody
-// said otherwise.
+// keysAtOnce is how many keys are offered per connection. sshd disconnects after MaxAuthTries, which defaults to 6.
 const keysAtOnce = 5
 
-// offer shows the keys of a login one by one. A server may hang up before it has seen all: the next
-// connection goes on with those that are left.
+// offer offers a login's keys one by one. If the server disconnects early, the next connection continues with the
+// remaining keys.
 type offer struct {
 	left  []ssh.Signer
-	shown ssh.PublicKey // the last one; after a login the one that was let in
+	shown ssh.PublicKey // the last key offered; after a login, the accepted key
 }
 
-// newOffer begins with the key that was let in before, if any: each login that fails may cost a penalty
-// (sshd's PerSourcePenalties).
+// newOffer starts with the previously accepted key, if any, because each failed login may incur a penalty (sshd's
+// PerSourcePenalties).
 func newOffer(signers []ssh.Signer, before ssh.PublicKey) *offer {
 	o := &offer{left: slices.Clone(signers)}
 	if before == nil {
@@ -41,14 +40,14 @@ var errShown = errors.New("every key was shown")
 
 func (o *offer) next() ([]ssh.Signer, error) {
 	if len(o.left) == 0 {
-		return nil, errShown // not reached: method tries no more than are left
+		return nil, errShown // unreachable: method limits the attempts to the remaining keys
 	}
 	s := o.left[0]
 	o.left, o.shown = o.left[1:], s.PublicKey()
 	return []ssh.Signer{s}, nil
 }
 
-// method is how one connection shows the next keys.
+// method returns the authentication method that offers the next keys on one connection.
 func (o *offer) method() ssh.AuthMethod {
 	return ssh.RetryableAuthMethod(ssh.PublicKeysCallback(o.next), min(len(o.left), keysAtOnce))
 }

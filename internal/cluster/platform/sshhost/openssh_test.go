@@ -18,7 +18,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// certify makes a certificate of the key by an authority, as a line of a .pub file.
+// certify returns a certificate for key, signed by authority, as a line of a .pub file.
 func certify(t *testing.T, authority, key testKey, kind uint32, life time.Duration, names ...string) string {
 	t.Helper()
 	now := time.Now()
@@ -33,7 +33,7 @@ func certify(t *testing.T, authority, key testKey, kind uint32, life time.Durati
 	return string(ssh.MarshalAuthorizedKey(c))
 }
 
-// openSSH logs in with OpenSSH's client, by options of ssh_config(5) alone.
+// openSSH logs in with OpenSSH's client, configured only by the given ssh_config(5) options.
 func openSSH(t *testing.T, s *server, options ...string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -47,7 +47,7 @@ func openSSH(t *testing.T, s *server, options ...string) error {
 	return err
 }
 
-// same fails where OpenSSH's client and this one do not both log in, or are not both refused, as wanted.
+// same checks that both OpenSSH's client and this one logged in if in is true, and that both failed otherwise.
 func same(t *testing.T, in bool, theirs, ours error) {
 	t.Helper()
 	if (theirs == nil) != in {
@@ -65,7 +65,7 @@ func needOpenSSH(t *testing.T) {
 	}
 }
 
-// TestKnownHostsAsOpenSSH has both clients judge one server by the same known_hosts files.
+// TestKnownHostsAsOpenSSH checks that both clients verify a server identically, given the same known_hosts files.
 func TestKnownHostsAsOpenSSH(t *testing.T) {
 	needOpenSSH(t)
 	ed, rsa, other, otherRSA, authority := newKey(t), newRSAKey(t), newKey(t), newRSAKey(t), newKey(t)
@@ -79,7 +79,7 @@ func TestKnownHostsAsOpenSSH(t *testing.T) {
 	const authorityAll = "@cert-authority * "
 	for name, tc := range map[string]struct {
 		on     *server
-		files  []string // {at} is the server as known_hosts names it
+		files  []string // {at} is replaced by the server's name in known_hosts
 		record bool
 		in     bool
 	}{
@@ -152,7 +152,7 @@ func TestKnownHostsAsOpenSSH(t *testing.T) {
 	}
 }
 
-// write makes a file in a directory of its own.
+// write creates a file in a new temporary directory.
 func write(t *testing.T, name, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
@@ -162,7 +162,7 @@ func write(t *testing.T, name, text string) string {
 	return file
 }
 
-// TestLoginAsOpenSSH has both clients choose from the same keys.
+// TestLoginAsOpenSSH checks that both clients choose identically from the same keys.
 func TestLoginAsOpenSSH(t *testing.T) {
 	needOpenSSH(t)
 	authority, certified, expired, stranger := newKey(t), newKey(t), newKey(t), newKey(t)
@@ -176,7 +176,7 @@ func TestLoginAsOpenSSH(t *testing.T) {
 	known := write(t, "known_hosts", s.knownHosts(s.HostKeys[0]))
 	for _, tc := range []struct {
 		name  string
-		files map[string]string // beside each other; the one named id is the identity
+		files map[string]string // in one directory; the one named id is the identity
 		in    bool
 	}{
 		{"a private key", map[string]string{"id": string(s.Key.PEM)}, true},

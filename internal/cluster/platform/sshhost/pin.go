@@ -12,9 +12,9 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// pin is one key that a server may show.
+// pin is one acceptable host key.
 type pin struct {
-	// kind is a key type such as ssh-ed25519; empty for a fingerprint that does not say.
+	// kind is a key type such as ssh-ed25519. It is empty for a bare fingerprint.
 	kind        string
 	fingerprint string // SHA256:…
 }
@@ -35,7 +35,7 @@ var (
 	errPinLines  = errors.New("it has more than one line")
 )
 
-// parsePin reads what HostKey.Given may hold.
+// parsePin parses an element of HostKey.Given.
 func parsePin(s string) (pin, error) {
 	s = strings.TrimSpace(s)
 	fields := strings.Fields(s)

@@ -18,15 +18,14 @@ var (
 	errLines    = errors.New("it has more than one line: send it by standard input")
 )
 
-// quote makes one word of s for a POSIX shell.
+// quote quotes s as one word for a POSIX shell.
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 var variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// commandLine is what the user's login shell gets, and head what goes before the standard
-// input of the command. Whoever may list processes on the machine sees all of the line,
-// so secrets are in head, from where the script reads them into its environment:
-// the shell's read takes no byte beyond the line's end.
+// commandLine returns the line for the user's login shell, and a head to prepend to the command's standard input. The
+// line is visible in the machine's process list, so secrets go in head, from which the script reads them into its
+// environment. The shell's read consumes nothing past the newline, so the rest of the input is unaffected.
 func (c Command) commandLine(sudo bool) (line, head string, err error) {
 	var script strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(c.SecretEnv)) {
@@ -62,8 +61,8 @@ func (c Command) commandLine(sudo bool) (line, head string, err error) {
 		line += "sudo -n -- "
 	}
 	if c.Timeout > 0 {
-		// The machine ends the command also where this side cannot any more; a
-		// second later, so that it is this side that usually does.
+		// Enforce the timeout remotely in case the client cannot. It is a second longer, so that the client usually
+		// times out first.
 		line += fmt.Sprintf("timeout -k 5 %d ", int(c.Timeout.Seconds())+1)
 	}
 	return line + "/bin/sh -c " + quote(script.String()), head, nil

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// record adds a key to a known_hosts file. The line is written at once: others
-// may add theirs meanwhile. A line that a crash left without its end is ended first.
+// record appends a key to a known_hosts file. It uses a single write, because other processes may append concurrently.
+// If a crash left the last line unterminated, a newline is added first.
 func record(file, target string, key ssh.PublicKey) (err error) {
 	defer func() {
 		if err != nil {

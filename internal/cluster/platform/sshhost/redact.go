@@ -11,14 +11,14 @@ import (
 
 const redacted = "[secret removed]"
 
-// redactor removes secrets from text that a person will read. It knows them by value.
+// redactor removes known secret values from user-visible text.
 type redactor struct {
 	words   []string
 	longest int
 }
 
-// shortestLine is the length below which a line of a secret of several lines
-// is no secret by itself: an empty line, a closing brace.
+// shortestLine is the minimum length at which one line of a multi-line secret is redacted on its own. It excludes empty
+// lines and closing braces.
 const shortestLine = 8
 
 func newRedactor(secrets []string) *redactor {
@@ -26,7 +26,7 @@ func newRedactor(secrets []string) *redactor {
 	for _, s := range secrets {
 		r.add(s)
 		for line := range strings.Lines(s) {
-			// A program quotes the line that it does not understand.
+			// Error messages often quote a single offending line.
 			if line = strings.TrimSpace(line); len(line) >= shortestLine && !strings.HasPrefix(line, "-----") {
 				r.add(line)
 			}
@@ -47,15 +47,14 @@ func (r *redactor) add(s string) {
 	}
 }
 
-// with knows more secrets.
+// with returns a redactor that also removes the given secrets.
 func (r *redactor) with(secrets []string) *redactor {
 	more := newRedactor(secrets)
 	return &redactor{words: append(slices.Clone(r.words), more.words...), longest: max(r.longest, more.longest)}
 }
 
-// cleanTail removes the secrets from the end of an output. Where its beginning was cut, the
-// first bytes may be the rest of a secret that nobody can recognise: as many are dropped as
-// the longest secret could have left.
+// cleanTail redacts the tail of an output. If cut is set, s may start with the unrecognizable remainder of a secret, so
+// cleanTail drops as many bytes as the longest secret could have left.
 func (r *redactor) cleanTail(s string, cut bool) string {
 	secret := make([]bool, len(s))
 	for _, w := range r.words {

@@ -11,27 +11,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Requirements are what a machine must be. A zero field asks for nothing.
+// Requirements are the conditions that a machine must meet. Zero fields are not checked.
 type Requirements struct {
 	KernelMajor, KernelMinor int
 	Systemd                  int
-	// ClockOff is how far the clock may be off.
+	// ClockOff is the maximum clock skew.
 	ClockOff time.Duration
 	Free     int64
 	GOARCH   string
-	// Root asks for a user that is root, or becomes it.
+	// Root requires a user who is root or can use sudo.
 	Root bool
 }
 
-// DefaultRequirements are those of a node. Linux 5.4 is the first long-term kernel
-// whose cgroup v2 has the io controller that engines are accounted by; systemd 252 the first with
-// what its units say (hostagent/units). A clock that is a minute off makes a new certificate one of the future.
+// DefaultRequirements returns the requirements of a node. Linux 5.4 is the first long-term kernel whose cgroup v2 has
+// the io controller used for accounting engines. systemd 252 is the first version that supports all directives in
+// hostagent/units. With a clock skew above one minute, a new certificate is not yet valid.
 func DefaultRequirements(arch string) Requirements {
 	return Requirements{KernelMajor: 5, KernelMinor: 4, Systemd: 252, ClockOff: time.Minute, Free: 1 << 30, GOARCH: arch, Root: true}
 }
 
-// Check returns everything that a person has to mend on the machine at address,
-// each a *problem.Cause of one class.
+// Check returns one *problem.Cause for each requirement that the machine at address does not meet.
 func (f Facts) Check(address string, r Requirements) []error {
 	var all []error
 	problem := func(what string, err error, next string) {
@@ -39,7 +38,7 @@ func (f Facts) Check(address string, r Requirements) []error {
 	}
 	if f.System != "Linux" {
 		problem("cannot be a node", fmt.Errorf("%w: %s", ErrSystem, f.System), "Use a machine with Linux.")
-		return all // nothing else of it can be judged
+		return all // the other checks assume Linux
 	}
 	if err := architecture(address, r.GOARCH, f.Machine); err != nil {
 		all = append(all, err)
@@ -77,7 +76,7 @@ func (f Facts) Check(address string, r Requirements) []error {
 	return all
 }
 
-// kernelVersion is the 6 and the 1 of "6.1.0-28-amd64".
+// kernelVersion returns 6 and 1 for "6.1.0-28-amd64".
 func kernelVersion(s string) (major, minor int) {
 	first, rest, _ := strings.Cut(s, ".")
 	return leadingNumber(first), leadingNumber(rest)

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// running is one command while it runs.
+// running is the state of a running command.
 type running struct {
 	cmd    Command
 	conn   *connection
@@ -26,8 +26,7 @@ type running struct {
 	others func() bool // whether the host has other sessions open
 }
 
-// do runs the command to its end, or until it is killed. release is called once the
-// machine has no session for it any more.
+// do runs the command until it exits or is killed. It calls release once the command's session is closed.
 func (r *running) do(ctx context.Context, line, head string, release func()) (Result, error) {
 	session, err := r.open(ctx)
 	if err != nil {
@@ -35,7 +34,7 @@ func (r *running) do(ctx context.Context, line, head string, release func()) (Re
 		return Result{}, r.failed(err)
 	}
 	limit := cmp.Or(r.cmd.OutputLimit, defaultOutput)
-	// A secret that was cut in two is dropped from a tail, which is to have errorTail bytes all the same.
+	// Keep extra bytes, because redaction drops a possibly partial secret from the start of a tail.
 	stdout, stderr := &tail{limit: limit + r.redact.longest}, &tail{limit: limit + r.redact.longest}
 	told := &lines{Writer: stdout, redact: r.redact}
 	told.mu.tell = r.cmd.Line
@@ -46,19 +45,19 @@ func (r *running) do(ctx context.Context, line, head string, release func()) (Re
 		err = session.Start(line)
 	}
 	if err != nil {
-		_ = session.Close() // the reason is err
+		_ = session.Close() // err takes precedence
 		release()
 		return Result{}, r.failed(err)
 	}
 	gate := &gate{}
 	gate.mu.in = r.cmd.Stdin
-	// Sent by the goroutine below, one value deep, never closed.
+	// Buffered, so that the goroutine below never blocks.
 	over := make(chan error, 1)
-	// Both goroutines end with the command, at the latest with the connection.
+	// Both goroutines exit with the command, or at the latest when the connection closes.
 	go func() { r.feed(stdin, session, gate, head) }()
 	go func() {
 		err := session.Wait()
-		_ = session.Close() // ends feed, where the command did not want all
+		_ = session.Close() // unblocks feed if the command left input unread
 		release()
 		over <- err
 	}()
@@ -90,14 +89,15 @@ func (r *running) do(ctx context.Context, line, head string, release func()) (Re
 	return result, &ExitError{What: r.cmd.name(), Code: exit.ExitStatus(), Signal: exit.Signal(), Tail: r.readable(out)}
 }
 
-// errKilled says that the command was given up because its context ended.
+// errKilled means that the command was abandoned because its context was cancelled.
 var errKilled = errors.New("it was terminated")
 
-// sessionBound is for how long a session is asked for that the server refuses while others are open.
+// sessionBound is how long a refused session is retried while other sessions are open.
 const sessionBound = 30 * time.Second
 
-// open opens a session. sshd may count one still whose end it has told already, and it may be set to allow fewer
-// than are wanted at once (MaxSessions): a refusal is final only after a moment, or once no other is open.
+// open opens a session, retrying refusals. sshd may still count a session that it has reported as closed, and its
+// MaxSessions may be below maxSessions. A refusal is final after a few attempts with no other session open, or after
+// sessionBound.
 func (r *running) open(ctx context.Context) (*ssh.Session, error) {
 	began, pause := time.Now(), 10*time.Millisecond
 	for try := 1; ; try++ {
@@ -118,19 +118,19 @@ func (r *running) open(ctx context.Context) (*ssh.Session, error) {
 	}
 }
 
-// ask asks for a session once.
+// ask makes one attempt to open a session.
 func (r *running) ask(ctx context.Context) (*ssh.Session, error) {
 	type opened struct {
 		session *ssh.Session
 		err     error
 	}
-	// Sent by the goroutine below, one value deep, never closed.
+	// Buffered, so that the goroutine below never blocks.
 	done := make(chan opened, 1)
-	go func() { // ends with the answer, at the latest with the connection, but for what connection.while says
+	go func() { // exits on the response or when the connection closes, except in the race described at connection.while
 		s, err := r.conn.client.NewSession()
 		done <- opened{s, err}
 		if ctx.Err() != nil && s != nil {
-			_ = s.Close() // nobody waits for it
+			_ = s.Close() // the caller has stopped waiting
 		}
 	}()
 	select {
@@ -151,7 +151,7 @@ func last(t *tail, limit int) ([]byte, bool) {
 	return b, cut
 }
 
-// readable is the end of an output for an error.
+// readable returns the redacted tail of an output, for an error.
 func (r *running) readable(t *tail) string {
 	b, cut := t.bytes()
 	s := strings.ToValidUTF8(r.redact.cleanTail(string(b), cut), "?")
@@ -165,9 +165,9 @@ func (r *running) readable(t *tail) string {
 	return s
 }
 
-// feed writes the standard input. An input that cannot be read must not look like one that
-// ended: the session is then closed without an end of input. An input that cannot be
-// written is no failure: the command ended without wanting it, and its status says how.
+// feed writes the command's standard input. A read error must not look like EOF to the command, so the session is then
+// closed without sending EOF. Write errors are ignored: the command has exited without reading everything, and its
+// status reports the outcome.
 func (r *running) feed(stdin io.WriteCloser, session *ssh.Session, in *gate, head string) {
 	_, err := io.WriteString(stdin, head)
 	if err == nil {
@@ -180,13 +180,13 @@ func (r *running) feed(stdin io.WriteCloser, session *ssh.Session, in *gate, hea
 	_ = stdin.Close()
 }
 
-// gate reads the standard input of a command until it is shut: nothing of the caller's
-// is read once Run has returned.
+// gate reads a command's standard input until it is shut, so that the caller's reader is not used after Run has
+// returned.
 type gate struct {
 	mu struct {
 		sync.Mutex
-		in  io.Reader // nil: empty, or shut
-		err error     // of reading, not its end
+		in  io.Reader // nil if empty or shut
+		err error     // read error other than EOF
 	}
 }
 
@@ -210,7 +210,7 @@ func (g *gate) failed() bool {
 	return g.mu.err != nil
 }
 
-// shut ends the reading and returns why it failed.
+// shut stops further reads and returns any read error.
 func (g *gate) shut() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -218,24 +218,23 @@ func (g *gate) shut() error {
 	return g.mu.err
 }
 
-// failed classes an error of the transport or of the server.
+// failed classifies an error from the transport or the server.
 func (r *running) failed(err error) error {
 	if channel := (*ssh.OpenChannelError)(nil); errors.As(err, &channel) {
 		return &problem.Cause{What: "the SSH server allows no more sessions for this login", Err: fmt.Errorf("%s: %w: %w", r.cmd.name(), ErrRefused, err),
 			Next: "Set MaxSessions in its sshd_config to 10, the default, and reload it (systemctl reload ssh, or sshd)."}
 	}
 	if errors.Is(err, errKilled) {
-		return err // run says why
+		return err // run adds the cause
 	}
 	return fmt.Errorf("%s: %w", r.cmd.name(), r.conn.lost(err))
 }
 
-// kill ends a command, as far as that can be done from here: sshd signals a process
-// of the user, but none of sudo, and none at all where root is logged in. These get the end of
-// their input, and their Timeout. It does not wait: a connection that is dead,
-// without anybody having noticed yet, would hold it.
+// kill terminates a command on a best-effort basis. sshd signals the user's processes, but not those under sudo, and
+// none if the user is root. Those see EOF on their input and are subject to their Timeout. kill does not wait, because
+// a dead connection could block it.
 func kill(s *ssh.Session) {
-	go func() { // ends when both are written, at the latest with the connection
+	go func() { // exits when both messages are sent or the connection closes
 		_ = s.Signal(ssh.SIGKILL)
 		_ = s.Close()
 	}()

@@ -18,10 +18,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 )
 
-// bridgeArgument makes the test binary a bridge, as a program on the machine would be.
+// bridgeArgument makes the test binary act as a bridge command.
 const bridgeArgument = "bridge-for-test"
 
-// proxyArgument makes it a proxy command.
+// proxyArgument makes the test binary act as a proxy command.
 const proxyArgument = "proxy-for-test"
 
 func TestMain(m *testing.M) {
@@ -77,7 +77,7 @@ func startRelayOn(t *testing.T, port, target int) *relay {
 	return sshdtest.StartRelay(t, port, target)
 }
 
-// server is one sshd, in the words of this package.
+// server adds this package's configuration helpers to a test sshd.
 type server struct{ *sshdtest.Server }
 
 func startServer(t *testing.T, o serverOptions) *server {
@@ -90,7 +90,7 @@ func (s *server) endpoint() Endpoint {
 		Key: Key{PEM: s.Key.PEM}, HostKey: HostKey{Given: []string{s.HostKeys[0].Line()}}}
 }
 
-// config reaches the server, and does nothing twice.
+// config returns a configuration for the server with all retries disabled.
 func (s *server) config() Config {
 	return Config{Endpoint: s.endpoint(), BootTimeout: -1, Repeats: -1}
 }
@@ -135,7 +135,7 @@ func output(t *testing.T, h *Host, script string) string {
 	return string(bytes.TrimSpace(result.Stdout))
 }
 
-// within is a bound for what must end by itself; not a measurement.
+// within returns a context with a generous timeout, which only guards against hangs.
 func within(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

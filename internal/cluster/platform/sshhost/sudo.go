@@ -12,13 +12,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// rights are how the user is root on the machine.
+// rights records how the user becomes root on the machine.
 type rights struct {
-	root bool // else sudo gives them
+	root bool // the user is root; otherwise sudo is used
 }
 
-// needsSudo tells how to become root; an error where that is not possible. It
-// asks the machine once, and again only after a refusal.
+// needsSudo reports whether root commands need sudo, and returns an error if the user cannot become root. Only a
+// successful result is cached.
 func (h *Host) needsSudo(ctx context.Context, c *connection) (bool, error) {
 	h.mu.Lock()
 	known := h.mu.rights
@@ -26,8 +26,8 @@ func (h *Host) needsSudo(ctx context.Context, c *connection) (bool, error) {
 	if known != nil {
 		return !known.root, nil
 	}
-	// What sudo is asked for is what it will be asked for: a rule may allow single programs only.
-	// The answer is an exit status, as a login shell's start-up files may write something.
+	// Probe with /bin/sh, as the real commands do, because a sudoers rule may allow only certain executables. The
+	// result is an exit status, because the login shell's startup files may print output.
 	const isRoot, maySudo, noSudo, refused = 0, 2, 3, 4
 	_, err := h.run(ctx, c, Command{What: "sudo", Env: map[string]string{"LC_ALL": "C"}, Script: `
 [ "$(id -u)" = 0 ] && exit 0
@@ -58,7 +58,7 @@ func (h *Host) noRoot(err error, next string) error {
 	return &problem.Cause{What: h.cfg.User + " cannot become root on " + h.cfg.Address, Err: err, Next: next}
 }
 
-// sudoAdvice is the line of sudoers that a refusal asks for. said is in sudo's own English.
+// sudoAdvice suggests the sudoers line that fixes a refusal. said is sudo's untranslated error message.
 func sudoAdvice(user, said string) string {
 	line, what := user+" ALL=(ALL) NOPASSWD: ALL", "Allow passwordless sudo on the machine"
 	if strings.Contains(said, "must have a tty") {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A user that is not root is made of stubs that come first in the machine's PATH:
-// id says so, and sudo does, or refuses, what it is asked for.
+// notRoot stubs id to report an unprivileged user. Tests put it first in the machine's PATH, together with a sudo stub
+// that runs or refuses the command.
 const notRoot = `[ "$1" = -u ] && echo 1000 || exec /usr/bin/id "$@"`
 
 func TestSudo(t *testing.T) {
@@ -52,7 +52,7 @@ func TestSudo(t *testing.T) {
 	}
 }
 
-// There is no sudo: the PATH has only what the check needs.
+// sudo is missing, because PATH contains only the stub for id.
 func TestNoSudo(t *testing.T) {
 	dir := stubs(t, map[string]string{"id": "echo 1000"})
 	s := startServer(t, serverOptions{Path: dir[:len(dir)-len(":/usr/sbin:/usr/bin:/sbin:/bin")]})

@@ -5,17 +5,17 @@ package sshhost
 
 import "sync"
 
-// tail is a writer that keeps the end of what it gets.
+// tail is a writer that keeps the last limit bytes.
 type tail struct {
 	limit int
 	mu    struct {
 		sync.Mutex
 		buf []byte
-		cut bool // bytes before buf are gone
+		cut bool // earlier bytes were dropped
 	}
 }
 
-// Write implements io.Writer. It never fails: a command is not ended for talking much.
+// Write implements io.Writer. It never fails, so excessive output does not terminate a command.
 func (t *tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -33,7 +33,7 @@ func (t *tail) trimLocked() {
 	}
 }
 
-// bytes returns the end, of limit bytes at most, and whether something is missing before it.
+// bytes returns at most the last limit bytes, and whether earlier ones were dropped.
 func (t *tail) bytes() (end []byte, cut bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

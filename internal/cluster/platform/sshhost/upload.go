@@ -31,36 +31,35 @@ var receiveScript string
 //go:embed script/rollback.sh
 var rollbackScript string
 
-// File is a file to be on the machine.
+// File is a file to upload.
 type File struct {
-	// Path is absolute. Missing directories above it are made, 0755.
+	// Path is absolute. Missing parent directories are created with mode 0755.
 	Path string
 	// Content must not change while it is uploaded.
 	Content io.ReaderAt
 	Size    int64
 	Mode    fs.FileMode // permissions only
-	// Owner is "user" or "user:group"; who writes it, where it is empty.
+	// Owner is "user" or "user:group". It defaults to the user who writes the file.
 	Owner string
 	// Root writes it as root.
 	Root bool
-	// GOARCH, if set, is what the file, a program, is built for.
+	// GOARCH, if set, is the architecture of a binary, and must match the machine's.
 	GOARCH string
 }
 
-// Installed is what Upload did.
+// Installed is the result of Upload.
 type Installed struct {
 	SHA256 string
-	// Changed is false where the same file was there already.
+	// Changed is false if an identical file already existed.
 	Changed bool
-	// Sent is how many bytes went over the connection, Resumed how many were there from before.
+	// Sent is the number of bytes transferred, and Resumed the number reused from an earlier attempt.
 	Sent, Resumed int64
 }
 
-// Upload puts a file on the machine, unless it is there already, and keeps what was
-// there as Path.previous. When it returns nil the file is durable. After any other end
-// Path is either file as a whole, and the next Upload of the same content goes on
-// where this one ended. Beside Run's, its failures are ErrDiskFull, ErrArchitecture,
-// ErrIncomplete and ErrCorrupt.
+// Upload installs a file unless an identical one exists, and keeps the old file as Path.previous. On success the file
+// is durable. After a failure, Path is the complete old or the complete new file, and the next Upload of the same
+// content resumes the transfer. In addition to Run's errors, it returns ErrDiskFull, ErrArchitecture, ErrIncomplete and
+// ErrCorrupt.
 func (h *Host) Upload(ctx context.Context, f File) (Installed, error) {
 	if err := f.validate(); err != nil {
 		return Installed{}, err
@@ -120,7 +119,7 @@ type upload struct {
 	hash string
 }
 
-// environment is what the scripts are told.
+// environment returns the variables for the upload scripts.
 func (u upload) environment(more map[string]string) map[string]string {
 	env := map[string]string{"TARGET": u.Path, "DIR": path.Dir(u.Path), "NAME": path.Base(u.Path), "LC_ALL": "C",
 		"HASH": u.hash, "SHORT": u.hash[:16], "MODE": strconv.FormatUint(uint64(u.Mode), 8), "OWNER": u.Owner}
@@ -130,10 +129,10 @@ func (u upload) environment(more map[string]string) map[string]string {
 	return env
 }
 
-// errPartGone: what an upload was to go on from is not there any more.
+// errPartGone means that the partial file to resume from has disappeared.
 var errPartGone = errors.New("the partial upload to resume no longer exists")
 
-// upload looks and sends, again where what it saw had gone meanwhile.
+// upload probes and sends the file, starting over if the partial file disappears in between.
 func (h *Host) upload(ctx context.Context, c *connection, u upload, sudo bool) (done Installed, err error) {
 	const tries = 3
 	for range tries {
@@ -198,10 +197,10 @@ func (h *Host) full(u upload, err error) error {
 		Next: "Free some space on the file system of " + path.Dir(u.Path) + " on the machine. The existing file is unchanged."}
 }
 
-// resume is where an upload goes on.
+// resume is the point from which an upload continues.
 type resume struct {
-	from   string // the part of an earlier attempt, to be copied or removed; may be empty
-	offset int64  // how much of it is right
+	from   string // partial file of an earlier attempt, to copy or remove; may be empty
+	offset int64  // number of its bytes to reuse
 }
 
 // plan decides what to send, from what the probe found.
@@ -228,8 +227,7 @@ func (u upload) plan(found answer) (resume, error) {
 			r.offset = size
 		}
 	}
-	// The right part of an earlier attempt is copied; where there is no room for
-	// two, it makes room.
+	// Resuming copies the partial file. If the space is insufficient for that, the partial file is deleted instead.
 	if free < u.Size {
 		r.offset = 0
 	}
@@ -254,8 +252,8 @@ func (u upload) prefixIs(size int64, sum string) (bool, error) {
 	return bytes.Equal(hash.Sum(nil), want), nil
 }
 
-// Rollback puts Path.previous in Path's place. It is not done again when the
-// connection broke in it: there is no previous version any more after the first time.
+// Rollback replaces file with file.previous. It is not retried after a lost connection, because the first attempt
+// consumes the previous version.
 func (h *Host) Rollback(ctx context.Context, file string, root bool) error {
 	if !validPath(file) {
 		return fmt.Errorf("%w: %q: %w", ErrConfig, file, errPath)
@@ -268,7 +266,7 @@ func (h *Host) Rollback(ctx context.Context, file string, root bool) error {
 	return err
 }
 
-// exitCode is the exit status in err; 0 where it is none.
+// exitCode returns the exit status in err, or 0 if err is not an *ExitError.
 func exitCode(err error) int {
 	if exit := (*ExitError)(nil); errors.As(err, &exit) {
 		return exit.Code

@@ -30,8 +30,7 @@ func file(path, content string, changes ...func(*File)) File {
 	return f
 }
 
-// directory is a place for files on the machine: in memory where there is such a one, as every
-// upload waits for the disk several times.
+// directory returns a directory for uploads. It is in memory if possible, because every upload syncs several times.
 func directory(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "sshhost") //nolint:usetesting // t.TempDir is on a disk
@@ -46,7 +45,7 @@ func directory(t *testing.T) string {
 	return dir
 }
 
-// noise is content that nothing compresses and that differs everywhere.
+// noise returns incompressible, non-repeating content.
 func noise(size int) string {
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(b)
@@ -109,7 +108,7 @@ func TestUpload(t *testing.T) {
 	if fi, err := os.Stat(path); err != nil || fi.Mode() != 0o640 {
 		t.Errorf("%v, %v", fi.Mode(), err)
 	}
-	// Nothing is sent, but the mode is what was asked for.
+	// Nothing is sent, but the mode is updated.
 	upload(one, Installed{}, func(f *File) { f.Mode = 0o755 })
 	if fi, err := os.Stat(path); err != nil || fi.Mode() != 0o755 {
 		t.Errorf("%v, %v", fi.Mode(), err)
@@ -151,11 +150,11 @@ func TestUploadOwner(t *testing.T) {
 	wantOnly(t, filepath.Dir(path), "x", "x.previous")
 }
 
-// The connection is cut after N bytes, for N over the whole of an upload, from the
-// greeting to the answer. Each time: what is at the path is the old file or the new one, the
-// next call ends it, and less is sent by it where something had arrived. Seen
-// to fail with the check of the size taken out of receive.sh (a part is taken for a corrupt
-// file), with the resumed offset off by one, and with mv replaced by cat.
+// The connection is cut after N bytes, for values of N from the handshake to the response. Each time, the path holds
+// the old or the new file, and the next call completes the upload without resending what had arrived.
+//
+// This test fails without the size check in receive.sh (a partial file is reported as corrupt), with the resume offset
+// off by one, and with mv replaced by cat.
 func TestUploadCutAnywhere(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	r := startRelay(t, s.Port)
@@ -173,7 +172,7 @@ func TestUploadCutAnywhere(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// One that goes through says how many bytes there are to cut after.
+	// Measure the total bytes of a successful upload.
 	reset()
 	before := r.Up.Load()
 	h := newHost(t, through(r, s.config()))
@@ -191,7 +190,7 @@ func TestUploadCutAnywhere(t *testing.T) {
 		cuts = 6
 	}
 	for i := range cuts {
-		// The handshake and both commands are some 10 KB at the beginning; the rest is content.
+		// The handshake and both commands take about the first 10 KB. The rest is content.
 		n := int64(i) * total / int64(cuts)
 		if i%3 == 1 {
 			n = int64(i) * 12_000 / int64(cuts)
@@ -226,14 +225,14 @@ func TestUploadCutAnywhere(t *testing.T) {
 	if resumed < cuts/4 {
 		t.Errorf("only %d of %d went on from where they were cut", resumed, cuts)
 	}
-	// What a cut one leaves behind goes with the next that ends well.
+	// The next successful upload removes the leftovers of interrupted ones.
 	if _, err := newHost(t, s.config()).Upload(t.Context(), file(path, "another")); err != nil {
 		t.Fatal(err)
 	}
 	wantOnly(t, dir, "holdfast", "holdfast.previous")
 }
 
-// One call is enough where the host may connect again.
+// A single call resumes the upload if retries are enabled.
 func TestUploadGoesOnByItself(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	r := startRelay(t, s.Port)
@@ -253,7 +252,7 @@ func TestUploadGoesOnByItself(t *testing.T) {
 	}
 }
 
-// part is what an upload that was cut left behind.
+// part creates the partial file of an interrupted upload.
 func part(t *testing.T, path, hash, content string) string {
 	t.Helper()
 	p := filepath.Join(filepath.Dir(path), fmt.Sprintf(".%s.%s.0123456789abcdef.part", filepath.Base(path), hash[:16]))
@@ -293,9 +292,8 @@ func TestUploadFromAPart(t *testing.T) {
 	}
 }
 
-// The command of a connection that was cut still holds its part open and writes to
-// it after a new upload has gone on from there, and even after that was
-// installed. Seen to fail with the part renamed instead of copied.
+// The command of a lost connection may keep writing to its partial file after a new upload has resumed from it, and
+// even after the installation. This test fails if the partial file is renamed instead of copied.
 func TestLateWriter(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	h := newHost(t, s.config())
@@ -316,15 +314,15 @@ func TestLateWriter(t *testing.T) {
 	wantFile(t, path, content)
 }
 
-// The part that was seen is gone when it is to be gone on from, as the command of a cut connection
-// may end with it: the upload looks again, and begins anew.
+// The command of a lost connection may remove the partial file after the probe has found it. The upload then probes
+// again and starts over.
 func TestUploadPartGone(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	content := noise(50_000)
 	path := filepath.Join(directory(t), "x")
 	seen := part(t, path, sum(content), content[:20_000])
 	cfg := s.config()
-	cfg.Progress = func(string) { _ = os.Remove(seen) } // between the look and the sending
+	cfg.Progress = func(string) { _ = os.Remove(seen) } // between the probe and the transfer
 	done, err := newHost(t, cfg).Upload(t.Context(), file(path, content))
 	if err != nil || done.Resumed != 0 || done.Sent != 50_000 {
 		t.Fatalf("%+v, %v", done, err)
@@ -333,7 +331,7 @@ func TestUploadPartGone(t *testing.T) {
 	wantOnly(t, filepath.Dir(path), "x")
 }
 
-// Parts of another file whose name begins the same stay.
+// Partial uploads of another file with the same name prefix are kept.
 func TestPartsOfOthersStay(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	h := newHost(t, s.config())
@@ -353,7 +351,7 @@ func TestTwoUploadsAtOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for _, content := range []string{a, b, a, b} {
 		h := newHost(t, s.config())
-		// One may be told that its part is gone, which the other's end removed.
+		// An upload may fail because another one finished and removed its partial file.
 		wg.Go(func() { _, _ = h.Upload(within(t), file(path, content)) })
 	}
 	wg.Wait()
@@ -393,7 +391,7 @@ func TestUploadRefused(t *testing.T) {
 	wantError(t, err, ErrArchitecture, "it is for "+other, "GOARCH="+runtime.GOARCH+" go build")
 	wantOnly(t, dir, "dir", "link")
 
-	// The content is another one by the time that it is sent.
+	// The content changes between hashing and sending.
 	changing := &changingContent{noise(1000)}
 	_, err = h.Upload(t.Context(), File{Path: filepath.Join(dir, "x"), Content: changing, Size: 1000, Mode: 0o600})
 	wantError(t, err, ErrCorrupt)

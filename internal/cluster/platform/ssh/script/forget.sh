@@ -1,7 +1,7 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 
-# Removes DIR/node.json, and DIR and MOUNTS where they are empty then.
+# Removes DIR/node.json, and then DIR and MOUNTS if they are empty.
 set -u
 [ -d "$DIR" ] || exit 0
 rm -f -- "$DIR/node.json" "$DIR/node.json."????????????????.new && sync -- "$DIR" || exit 1

@@ -1,7 +1,7 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 
-# Says whose the machine is. In: DIR, BINARY, UNIT, and EXPECTED, a cluster's ID or nothing. Out: lines of "holdfast: key=value".
+# Reports which node the machine belongs to. In: DIR, BINARY, UNIT, and EXPECTED (a cluster ID, or empty). Out: lines of "holdfast: key=value".
 set -u
 say() { printf 'holdfast: %s=%s\n' "$1" "$2"; }
 say machine "$(cat /etc/machine-id 2>/dev/null)"
@@ -14,8 +14,8 @@ if [ -e "$DIR/spec.json" ]; then
   all=$(base64 -w 0 < "$DIR/spec.json") || exit 1
   say spec "$all"
 fi
-# A system that was set up anew knows nothing, and may have the disks of its node. Nothing is written to
-# them, not the time of a mount; the mount goes with its namespace.
+# A reinstalled machine has no record, but may still have the disks of its node. They are mounted without
+# any write, not even of the mount time, in a temporary mount namespace.
 if [ -n "$EXPECTED" ] && [ ! -e "$DIR/node.json" ] && [ ! -e "$DIR/spec.json" ]; then
   PATH=$PATH:/usr/sbin:/sbin
   disks= unread=

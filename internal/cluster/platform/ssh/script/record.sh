@@ -1,8 +1,8 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 
-# Writes DIR/node.json from standard input, of SIZE bytes. In: DIR, SIZE, ATTEMPT, and CLAIM: yes
-# where there must be none yet. Status 17: there is one; 75: its content ended early.
+# Writes SIZE bytes from standard input to DIR/node.json. In: DIR, SIZE, ATTEMPT, and CLAIM (yes if the
+# file must not exist yet). Status 17: the file exists; 75: the input was truncated.
 set -u
 umask 077
 record=$DIR/node.json
@@ -13,7 +13,7 @@ cat > "$new" || stop 1
 [ "$(wc -c < "$new")" -eq "$SIZE" ] || stop 75
 sync -- "$new" || stop 1
 if [ "$CLAIM" = yes ]; then
-  # A link, unlike a rename, never takes the place of what another run has put there meanwhile.
+  # Unlike a rename, a link never replaces a record that another run created in the meantime.
   if ! ln -- "$new" "$record"; then
     if [ -e "$record" ]; then stop 17; fi
     stop 1

@@ -10,27 +10,28 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Verdict is what the files say of a key that a machine shows.
+// Verdict is the result of checking a host key against the files.
 type Verdict int
 
 // The verdicts.
 const (
-	New     Verdict = iota // no line gives the machine a key
-	Known                  // the key is the machine's, or an authority of its has certified it
-	Changed                // lines give the machine other keys, whatever their type
+	New     Verdict = iota // no key is listed for the machine
+	Known                  // the key is listed, or certified by an authority for the machine
+	Changed                // only other keys, of any type, are listed for the machine
 	Revoked                // the key, or the authority that certified it, is revoked for the machine
 )
 
-// Host are the lines about one machine.
+// Host holds the lines that match one machine.
 type Host struct {
-	name  string // without a port, as certificates have it
+	name  string // without a port, as in certificates
 	lines []Line
-	// bare are the lines about its name without the port, where that is not 22. They count where no other
-	// gives it a key, and can give it none: another key in them is that of another server.
+	// bare holds the lines that match the name without its port, if the port is not 22. They apply only if no other
+	// line lists a key. They can accept or revoke a key but never report a change, because a different key may belong
+	// to another server on that host.
 	bare []Line
 }
 
-// Of returns the lines about the machine at a name or address and a port.
+// Of returns the lines that match the given host and port.
 func (l Lines) Of(host string, port int) Host {
 	h := Host{name: name(host, standardPort), lines: l.of(name(host, port))}
 	if port != standardPort {
@@ -39,12 +40,12 @@ func (l Lines) Of(host string, port int) Host {
 	return h
 }
 
-// Keys are the lines that give the machine a key of its own.
+// Keys returns the lines that list a key of the machine, excluding authorities and revocations.
 func (h Host) Keys() []Line {
 	return slices.DeleteFunc(slices.Clone(h.lines), func(l Line) bool { return l.marker != own })
 }
 
-// Judge is the verdict on a key, and the line that decides it; none where it is New or Changed.
+// Judge returns the verdict on a key and the deciding line, which is zero for New and Changed.
 func (h Host) Judge(key ssh.PublicKey) (Verdict, Line) {
 	verdict, line := judge(h.lines, h.name, key)
 	if verdict == New {
@@ -52,14 +53,14 @@ func (h Host) Judge(key ssh.PublicKey) (Verdict, Line) {
 			return again, by
 		}
 	}
-	// A certificate that no authority of the machine made, or that is not for it, is a key all the same.
+	// A certificate that is invalid or has no trusted authority is checked as a plain key.
 	if certificate, ok := key.(*ssh.Certificate); ok && verdict != Known && verdict != Revoked {
 		return h.Judge(certificate.Key)
 	}
 	return verdict, line
 }
 
-// judge is the verdict of lines that are all about the machine.
+// judge checks a key against lines that all match the machine.
 func judge(lines []Line, name string, key ssh.PublicKey) (Verdict, Line) {
 	certificate, certified := key.(*ssh.Certificate)
 	for _, l := range lines {
@@ -82,7 +83,7 @@ func judge(lines []Line, name string, key ssh.PublicKey) (Verdict, Line) {
 	return verdict, Line{}
 }
 
-// valid tells whether a certificate is one for a machine of this name, at this time. Its signature is verified.
+// valid reports whether c is a currently valid host certificate for name. It also verifies the signature.
 func valid(c *ssh.Certificate, name string) bool {
 	return c.CertType == ssh.HostCert && new(ssh.CertChecker).CheckCert(name, c) == nil
 }

@@ -13,7 +13,7 @@ import (
 
 const standardPort = 22
 
-// name is a machine as lines name it: HOST, or [HOST]:PORT where the port is another than 22.
+// name returns a machine's name in known_hosts: HOST, or [HOST]:PORT for a port other than 22.
 func name(host string, port int) string {
 	host = strings.ToLower(host)
 	if port == standardPort {
@@ -22,7 +22,7 @@ func name(host string, port int) string {
 	return "[" + host + "]:" + strconv.Itoa(port)
 }
 
-// of returns the lines about a machine, by its name as function name has it.
+// of returns the lines that match a name in known_hosts form.
 func (l Lines) of(name string) []Line {
 	var all []Line
 	for _, line := range l.Keys {
@@ -50,8 +50,8 @@ func matchHash(names, name string) bool {
 	return hmac.Equal(mac.Sum(nil), want)
 }
 
-// matchList takes patterns with commas between. One with ! before it that matches refuses the name,
-// whatever others do.
+// matchList matches a name against comma-separated patterns. A matching pattern with the prefix ! rejects the name,
+// regardless of the others.
 func matchList(patterns, name string) bool {
 	found := false
 	for pattern := range strings.SplitSeq(strings.ToLower(patterns), ",") {
@@ -67,9 +67,10 @@ func matchList(patterns, name string) bool {
 	return found
 }
 
-// matchPattern knows * and ?, as they are in ssh_config(5), "PATTERNS"; brackets are nothing special.
+// matchPattern supports * and ? as in ssh_config(5), "PATTERNS". Brackets are literal.
 func matchPattern(pattern, s string) bool {
-	// after is what follows the last *, and from is where it was tried last.
+	// For backtracking, after is the pattern index following the last *, and from is the index in s at which it was
+	// last tried.
 	after, from := -1, 0
 	p, i := 0, 0
 	for i < len(s) {

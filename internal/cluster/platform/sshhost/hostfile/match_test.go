@@ -16,7 +16,7 @@ import (
 
 const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 
-// TestNames compares what lines are about with what ssh-keygen -F finds.
+// TestNames compares host name matching with ssh-keygen -F.
 func TestNames(t *testing.T) {
 	program, err := exec.LookPath("ssh-keygen")
 	if err != nil {
@@ -61,7 +61,7 @@ func TestNames(t *testing.T) {
 			if err := os.WriteFile(file, []byte(tc.names+" "+key+"\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			// It takes the name as it is in the file: ssh itself makes it lower case.
+			// ssh-keygen takes the name literally, whereas ssh converts it to lower case first.
 			theirs := exec.Command(program, "-F", name(tc.host, tc.port), "-f", file).Run() == nil
 			lines, err := Read(file)
 			if err != nil || len(lines.Keys) != 1 {
@@ -75,7 +75,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestSaved: Windows marks the first line, and comments may be in any encoding.
+// A file may have a byte order mark, CRLF line endings and comments in any encoding.
 func TestSaved(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "known_hosts")
 	if err := os.WriteFile(file, []byte("\ufeffa "+key+" M\xfcller\r\nb "+key+"\r\n\r\n"), 0o600); err != nil {

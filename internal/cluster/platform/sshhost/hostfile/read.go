@@ -13,11 +13,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// marker is what the first word of a line makes of its key.
+// marker is the optional first word of a line, which determines the role of its key.
 type marker string
 
 const (
-	own       marker = "" // it is a machine's
+	own       marker = "" // a host's key
 	authority marker = "@cert-authority"
 	revoked   marker = "@revoked"
 )
@@ -31,23 +31,23 @@ type Line struct {
 	names  string
 }
 
-// Place is a line that nobody can read.
+// Place is the position of an unparsable line.
 type Place struct {
 	File   string
 	Number int
 }
 
-// Lines are those of one or several files, in their order.
+// Lines holds the lines of one or more files, in order.
 type Lines struct {
 	Keys []Line
-	// Damaged are passed over, as OpenSSH does.
+	// Damaged lists unparsable lines, which are skipped as in OpenSSH.
 	Damaged []Place
 }
 
-// maxFile bounds what is read of a file: a million machines.
+// maxFile is the maximum file size in bytes, enough for a million machines.
 const maxFile = 1 << 30
 
-// Read reads files. One that is not there is an error.
+// Read parses the files. A missing file is an error.
 func Read(files ...string) (Lines, error) {
 	var all Lines
 	for _, file := range files {

@@ -1,7 +1,7 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 
-# Says what the machine is. In: INSTALL, a path. Out: lines of "holdfast: key=value".
+# Reports facts about the machine. In: INSTALL, a path. Out: lines of "holdfast: key=value".
 set -u
 say() { printf 'holdfast: %s=%s\n' "$1" "$2"; }
 say time "$(date +%s.%N)"

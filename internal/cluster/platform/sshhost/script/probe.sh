@@ -1,8 +1,8 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 
-# Says what an upload finds. In: TARGET (DIR/NAME), SHORT, HASH, MODE, OWNER.
-# Out: lines of "holdfast: key=value". Status 21: TARGET is no regular file.
+# Reports the state of the target before an upload. In: TARGET (DIR/NAME), SHORT, HASH, MODE, OWNER.
+# Out: lines of "holdfast: key=value". Status 21: TARGET is not a regular file.
 set -u
 say() { printf 'holdfast: %s=%s\n' "$1" "$2"; }
 say arch "$(uname -m)"
@@ -11,7 +11,7 @@ if [ -f "$TARGET" ]; then
   sum=$(sha256sum < "$TARGET") || exit 1
   say target "${sum%% *}"
   if [ "${sum%% *}" = "$HASH" ]; then
-    # The run that installed it may have ended before all of it was durable.
+    # The run that installed the file may have been interrupted before it was durable.
     { [ -z "$OWNER" ] || chown -- "$OWNER" "$TARGET"; } && chmod -- "$MODE" "$TARGET" &&
       sync -- "$TARGET" && sync -- "$DIR" || exit 1
     exit 0
@@ -24,7 +24,7 @@ for p in "$DIR/.$NAME.$SHORT."????????????????.part; do
   if [ -z "$part" ] || [ "$n" -gt "$size" ]; then part=$p size=$n; fi
 done
 if [ -n "$part" ]; then
-  # An upload that was cut may write still: what is hashed is what is counted.
+  # An interrupted upload may still be writing, so hash only the bytes that were counted.
   sum=$(head -c "$size" -- "$part" | sha256sum) || exit 1
   say part "${part##*/}"
   say size "$size"

@@ -1,10 +1,10 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 
-# Takes the rest of a file from standard input and installs it. In: TARGET (DIR/NAME), SHORT,
-# ATTEMPT, HASH, SIZE, MODE, OWNER; FROM and OFFSET: the part to go on from, and how much of it.
-# Status 65: it is not the file that was announced; 70: no room; 75: it ended early, its part is kept;
-# 76: FROM is gone, as the command of a cut connection has ended with it meanwhile.
+# Reads the rest of a file from standard input and installs it. In: TARGET (DIR/NAME), SHORT,
+# ATTEMPT, HASH, SIZE, MODE, OWNER; FROM and OFFSET: the partial file to resume, and how many bytes to reuse.
+# Status 65: wrong hash; 70: not enough space; 75: the input was truncated, and the partial file is kept;
+# 76: FROM is missing, because the command of a lost connection removed or installed it in the meantime.
 set -u
 umask 077
 part=$DIR/.$NAME.$SHORT.$ATTEMPT.part
@@ -13,14 +13,14 @@ have() { if [ -f "$part" ]; then wc -c < "$part"; else echo 0; fi; }
 stop() {
   need=$((SIZE - $(have)))
   rm -f -- "$part" "$kept"
-  # What is free is looked at with the part still counted: freed is what it took.
+  # free was measured before the partial file was removed, so compare it with the remaining bytes only.
   [ "${free:-$SIZE}" -ge "$need" ] || { echo "${free} bytes were left, $need more were needed" >&2; exit 70; }
   exit 1
 }
 look() { free=$(df --output=avail -B1 -- "$DIR" | tail -n 1 | tr -d ' '); }
 (umask 022; mkdir -p -- "$DIR") || exit 1
-# Every attempt has a file of its own: the command of a cut connection may still
-# hold the old one open, and neither writes into nor installs this one.
+# Each attempt has its own file. The command of a lost connection may still have the old one
+# open, but can neither write to nor install this one.
 { : > "$part"; } || { look; stop; }
 if [ -n "$FROM" ]; then
   if [ "$OFFSET" -gt 0 ]; then

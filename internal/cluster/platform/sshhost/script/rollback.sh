@@ -1,7 +1,7 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 
-# Puts the previous version in the place of TARGET (DIR/NAME). Status 66: there is none.
+# Replaces TARGET (DIR/NAME) with its previous version. Status 66: no previous version exists.
 set -u
 [ -f "$TARGET.previous" ] || exit 66
 mv -f -T -- "$TARGET.previous" "$TARGET" && sync -- "$DIR"

@@ -11,17 +11,16 @@ import (
 	"testing"
 )
 
-// Relay is a TCP proxy that can do harm.
+// Relay is a TCP proxy that injects faults.
 type Relay struct {
 	Port     int
 	listener net.Listener
 	wg       sync.WaitGroup
-	// Budget is after how many bytes from the client the next connection is cut; below 0: never.
+	// Budget is the number of client bytes after which the next connection is cut. A negative value means no limit.
 	Budget atomic.Int64
-	// Down has every connection closed at once; with DownAfterCut, a budget that is used up
-	// sets it.
+	// Down closes every new connection immediately. If DownAfterCut is set, an exhausted budget sets Down.
 	Down, DownAfterCut atomic.Bool
-	// Silent swallows everything and closes nothing.
+	// Silent discards all data and keeps connections open.
 	Silent atomic.Bool
 	Up     atomic.Int64 // bytes from clients
 	mu     struct {
@@ -31,7 +30,7 @@ type Relay struct {
 	}
 }
 
-// StartRelay starts a relay to a port of 127.0.0.1. port is its own; 0 is a free one.
+// StartRelay starts a relay from port to target, both on 127.0.0.1. Port 0 selects a free port.
 func StartRelay(t *testing.T, port, target int) *Relay {
 	t.Helper()
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
@@ -79,14 +78,14 @@ func (r *Relay) serve(target int) {
 	}
 }
 
-// OnAccept has f called with every connection from now on, before anything is done with it.
+// OnAccept sets a function that is called for each new connection before it is handled.
 func (r *Relay) OnAccept(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.onAccept = f
 }
 
-// Leave takes no more connections and gives the port back; those that are there stay.
+// Leave closes the listener. Existing connections stay open.
 func (r *Relay) Leave() { _ = r.listener.Close() }
 
 // Cut closes all connections.

@@ -1,11 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package sshdtest runs OpenSSH's own server for tests, and a TCP relay that does harm to
-// connections. Everything ends with the test.
+// Package sshdtest runs OpenSSH's server for tests, and provides a TCP relay that injects faults. Both stop when the
+// test finishes.
 //
-// sshd is started once per connection, as inetd would do it: so the test holds the port,
-// nothing has to be waited for, and the number of connections is known.
+// sshd is started once per connection, as by inetd. The test therefore owns the port, need not wait for startup, and
+// can count connections.
 package sshdtest
 
 import (
@@ -34,7 +34,7 @@ type Key struct {
 	Raw    any
 }
 
-// NewKey makes an ed25519 key.
+// NewKey generates an ed25519 key.
 func NewKey(t *testing.T) Key {
 	t.Helper()
 	_, private, err := ed25519.GenerateKey(rand.Reader)
@@ -44,7 +44,7 @@ func NewKey(t *testing.T) Key {
 	return keyOf(t, private)
 }
 
-// NewRSAKey makes an RSA key.
+// NewRSAKey generates an RSA key.
 func NewRSAKey(t *testing.T) Key {
 	t.Helper()
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -67,12 +67,12 @@ func keyOf(t *testing.T, private any) Key {
 	return Key{Signer: signer, PEM: pem.EncodeToMemory(block), Raw: private}
 }
 
-// Line is the public key as authorized_keys has it.
+// Line returns the public key in authorized_keys format.
 func (k Key) Line() string {
 	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(k.Signer.PublicKey())))
 }
 
-// Fingerprint is SHA256:….
+// Fingerprint returns the key's SHA256 fingerprint.
 func (k Key) Fingerprint() string { return ssh.FingerprintSHA256(k.Signer.PublicKey()) }
 
 // Server is one sshd on a port of 127.0.0.1.
@@ -80,7 +80,7 @@ type Server struct {
 	Dir      string
 	Port     int
 	User     string
-	Key      Key // what authorized_keys has
+	Key      Key // the authorized client key
 	HostKeys []Key
 	Accepted atomic.Int32 // connections so far
 	listener net.Listener
@@ -92,25 +92,25 @@ type Server struct {
 	}
 }
 
-// Options are what differs from one server to another.
+// Options configures a Server.
 type Options struct {
-	HostKeys []Key    // an ed25519 key, where there are none
-	Path     string   // PATH of what it runs
-	Lines    []string // of sshd_config
+	HostKeys []Key    // defaults to one ed25519 key
+	Path     string   // PATH for remote commands
+	Lines    []string // extra lines for sshd_config
 	Port     int
-	// Enter is the beginning of a command that sshd is run by.
+	// Enter is a command prefix under which sshd runs, such as nsenter.
 	Enter []string
 }
 
-// Setup is for TestMain: it makes the directory that sshd wants, where no service made it.
-// It stays: another run may be using it.
+// Setup creates the directory that sshd requires, and is meant for TestMain. The directory is never removed, because
+// another run may be using it.
 func Setup() {
 	if os.Geteuid() == 0 {
 		_ = os.Mkdir("/run/sshd", 0o755)
 	}
 }
 
-// Program is the path of sshd; the test is skipped where there is none.
+// Program returns the path of sshd, or skips the test if it is not installed.
 func Program(t *testing.T) string {
 	t.Helper()
 	for _, path := range []string{"/usr/sbin/sshd", "/usr/local/sbin/sshd"} {
@@ -122,7 +122,7 @@ func Program(t *testing.T) string {
 	return ""
 }
 
-// Start starts a server that lets in the user who runs the test.
+// Start starts a server that accepts the user who runs the test.
 func Start(t *testing.T, o Options) *Server {
 	t.Helper()
 	program := Program(t)
@@ -140,10 +140,10 @@ func Start(t *testing.T, o Options) *Server {
 	for i, k := range s.HostKeys {
 		config += "HostKey " + s.Write(t, fmt.Sprintf("host_key_%d", i), string(k.PEM)) + "\n"
 	}
-	// SHLVL: bash reads the user's .bashrc for sshd's first shell alone, and what is in there is none of the test's.
+	// SHLVL=2 keeps bash from reading the user's .bashrc, which it does only in a top-level shell under sshd.
 	config += "SetEnv SHLVL=2"
 	if o.Path != "" {
-		config += " PATH=" + o.Path // of several lines the first counts
+		config += " PATH=" + o.Path // sshd uses only the first SetEnv line
 	}
 	config += "\n"
 	config += strings.Join(o.Lines, "\n") + "\n"
@@ -187,7 +187,7 @@ func (s *Server) serve(t *testing.T, command []string, log *os.File) {
 		}
 		s.Accepted.Add(1)
 		f, err := fileOf(conn)
-		_ = conn.Close() // f is another one for the same socket
+		_ = conn.Close() // f is a duplicate of the socket
 		if err != nil {
 			t.Error(err)
 			return
@@ -201,7 +201,7 @@ func (s *Server) serve(t *testing.T, command []string, log *os.File) {
 			} else {
 				s.mu.running[cmd] = true
 				s.wg.Go(func() {
-					_ = cmd.Wait() // it fails where a client goes away
+					_ = cmd.Wait() // fails when a client disconnects
 					s.mu.Lock()
 					delete(s.mu.running, cmd)
 					s.mu.Unlock()
@@ -214,16 +214,16 @@ func (s *Server) serve(t *testing.T, command []string, log *os.File) {
 }
 
 func portOf(l net.Listener) int {
-	address, _ := l.Addr().(*net.TCPAddr) // a TCP listener has no other
+	address, _ := l.Addr().(*net.TCPAddr) // always true for a TCP listener
 	return address.Port
 }
 
 func fileOf(conn net.Conn) (*os.File, error) {
-	tcp, _ := conn.(*net.TCPConn) // a TCP listener gives no other
+	tcp, _ := conn.(*net.TCPConn) // always true for a TCP listener
 	return tcp.File()
 }
 
-// Write makes a file of the server's.
+// Write creates a file in the server's directory and returns its path.
 func (s *Server) Write(t *testing.T, name, content string) string {
 	t.Helper()
 	path := filepath.Join(s.Dir, name)
@@ -233,7 +233,7 @@ func (s *Server) Write(t *testing.T, name, content string) string {
 	return path
 }
 
-// Stubs makes programs that come first in a PATH, which it returns.
+// Stubs writes shell scripts to a directory, and returns a PATH in which they come first.
 func Stubs(t *testing.T, programs map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
