@@ -65,19 +65,19 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 		nodes[name] = Node{Name: name, Status: agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, HTTPAddress: plain,
 			Stores: &api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{Name: DefaultPartition, State: state, Term: 2}}}}}}}}
 	}
-	p.engines["0"] = httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a node is asked that is no server") }))
+	p.engines["0"] = httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a client node received a request") }))
 	t.Cleanup(p.engines["0"].Close)
 	nodes["0"] = Node{Name: "0", Status: agentapi.Status{Spec: &agentapi.Spec{Node: "0", Clients: []agentapi.ClientNode{{Name: "0"}}},
 		Engine: agentapi.Engine{State: agentapi.EngineRunning, HTTPAddress: plain, Leader: "127.0.0.1:8300", Stores: &api.NodeStores{}}}}
 	for _, first := range []string{"b", "a", "c"} { // after the leader's engine stops, the others are tried
 		set, err := nodes.Settings(t.Context(), p)
 		if err != nil || set["node"] != first {
-			t.Errorf("%v answers, want %s: %v", set, first, err)
+			t.Errorf("response from %v, want %s: %v", set, first, err)
 		}
 		p.engines[first].Close()
 	}
 	if _, err := nodes.Settings(t.Context(), p); err == nil || !strings.Contains(err.Error(), api.ErrNotReached.Error()) {
-		t.Errorf("where no engine runs: %v", err)
+		t.Errorf("with no engine running: got %v, want ErrNotReached", err)
 	}
 }
 

@@ -44,7 +44,7 @@ func TestSettled(t *testing.T) {
 		asked      int32
 	}{
 		{"slow", nil, agentapi.EngineRunning, 3},
-		{"at work", &agentapi.Converging{}, agentapi.EngineStarting, 1},
+		{"converging", &agentapi.Converging{}, agentapi.EngineStarting, 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var asked atomic.Int32
@@ -58,7 +58,7 @@ func TestSettled(t *testing.T) {
 			t.Cleanup(p.server.Close)
 			n := Settled(t.Context(), p, []string{"a"})["a"]
 			if n.Err != nil || n.Status.Engine.State != tc.want || asked.Load() != tc.asked {
-				t.Errorf("%+v after %d answers", n, asked.Load())
+				t.Errorf("got %+v after %d requests", n, asked.Load())
 			}
 		})
 	}

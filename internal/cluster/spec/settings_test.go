@@ -44,7 +44,7 @@ func FuzzCheckSetting(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name, value string) {
 		_, err := kv.ParseSetting(name, value)
 		if p := CheckSetting(name, value); (p == nil) != (err == nil) {
-			t.Errorf("%s = %q: the provider says %v, the engine %v", name, value, p, err)
+			t.Errorf("%s = %q: the provider returns %v, the engine %v", name, value, p, err)
 		}
 	})
 }
@@ -56,12 +56,12 @@ func TestSettingsOfRights(t *testing.T) {
 		t.Error(diff)
 	}
 	if Observed(nil, have) != nil {
-		t.Error("what was not observed is something")
+		t.Error("unobserved settings: got a map, want nil")
 	}
 	if p := ForgottenRights(have, map[string]string{SettingACL: "false"}); p == nil || !strings.Contains(p.Error(), SettingACLPolicy) {
-		t.Errorf("one was left out: %v", p)
+		t.Errorf("with an ACL setting omitted: got %v, want an error that names it", p)
 	}
 	if p := ForgottenRights(have, map[string]string{SettingACL: "false", SettingACLPolicy: "deny"}); p != nil {
-		t.Errorf("none was left out: %v", p)
+		t.Errorf("with no ACL setting omitted: got %v, want nil", p)
 	}
 }

@@ -28,7 +28,7 @@ func TestProblems(t *testing.T) {
 		want  []string // "attribute: part of the message"
 	}{
 		"nothing wrong": {steps: []agentapi.Step{shell(same), file(func(f *agentapi.FileStep) { f.SecretVars = map[string]string{"token": "t"} })}},
-		"a node that is none": {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Only = []string{"a", "z"} })},
+		"unknown node": {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Only = []string{"a", "z"} })},
 			want: []string{`provision.0.only.1: "z", which is not one of a, b`}},
 		"a secret that is not given": {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Shell.SecretEnv = map[string]string{"TOKEN": "u"} })},
 			want: []string{`provision.0.shell.secret_env.TOKEN: provision_secrets has no such entry`}},
@@ -36,7 +36,7 @@ func TestProblems(t *testing.T) {
 			f.Vars, f.SecretVars = map[string]string{"token": "x"}, map[string]string{"token": "t"}
 		})}, want: []string{`provision.1.file.secret_vars.token: that is not a secret also exists`}},
 		"two of one name": {steps: []agentapi.Step{shell(same), shell(same)}, want: []string{"provision.1.name: "}},
-		"told by the schema": {steps: []agentapi.Step{
+		"reported by the schema": {steps: []agentapi.Step{
 			shell(func(s *agentapi.Step) { s.Timeout = "soon" }),
 			file(func(f *agentapi.FileStep) { f.Mode, f.Vars = "rw", map[string]string{"token": "x"} }),
 		}},

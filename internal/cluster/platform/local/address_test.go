@@ -49,14 +49,14 @@ func TestAssign(t *testing.T) {
 			want: nodes("a", "127.0.9.1", "b", "127.0.9.2", "c", "127.0.9.3"), network: 9},
 		{name: "the first network is busy", rec: record{Nodes: nodes("a", "", "b", "")}, candidates: []int{9, 10}, busy: []string{"127.0.9.2"},
 			want: nodes("a", "127.0.10.1", "b", "127.0.10.2"), network: 10},
-		{name: "it keeps what it has", rec: record{Network: 5, Nodes: nodes("b", "127.0.5.1", "a", "")}, candidates: []int{9},
+		{name: "existing addresses are kept", rec: record{Network: 5, Nodes: nodes("b", "127.0.5.1", "a", "")}, candidates: []int{9},
 			want: nodes("b", "127.0.5.1", "a", "127.0.5.2"), network: 5},
-		{name: "it fills a gap", rec: record{Network: 5, Nodes: nodes("b", "127.0.5.2", "a", "", "c", "")},
+		{name: "a gap is filled", rec: record{Network: 5, Nodes: nodes("b", "127.0.5.2", "a", "", "c", "")},
 			want: nodes("a", "127.0.5.1", "b", "127.0.5.2", "c", "127.0.5.3"), network: 5},
 		{name: "its own network is busy", rec: record{Network: 5, Nodes: nodes("a", "127.0.5.1")}, busy: []string{"127.0.5.1"}, err: errPort},
-		{name: "the one network that was asked for is busy", rec: record{Nodes: nodes("a", "")}, candidates: []int{9}, busy: []string{"127.0.9.1"}, err: errPort},
+		{name: "the requested network is busy", rec: record{Nodes: nodes("a", "")}, candidates: []int{9}, busy: []string{"127.0.9.1"}, err: errPort},
 		{name: "all are busy", rec: record{Nodes: nodes("a", "")}, candidates: []int{9, 10}, busy: []string{"127.0.9.1", "127.0.10.1"}, err: errNetworks, words: []string{"127.0.9.1"}},
-		{name: "there is none", rec: record{Nodes: nodes("a", "")}, err: errNetworks},
+		{name: "no candidates", rec: record{Nodes: nodes("a", "")}, err: errNetworks},
 		{name: "too many nodes", rec: record{Nodes: many}, candidates: []int{9, 10}, err: errTooMany},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -88,7 +88,7 @@ func TestAssign(t *testing.T) {
 func TestNetworks(t *testing.T) {
 	a, b := (&Local{dir: "/a"}).networks(), (&Local{dir: "/b"}).networks()
 	if a[0] == b[0] {
-		t.Errorf("both begin with %d", a[0])
+		t.Errorf("both lists start with network %d", a[0])
 	}
 	slices.Sort(a)
 	if len(a) > maxNetwork || a[0] < 1 || a[len(a)-1] > maxNetwork || len(slices.Compact(slices.Clone(a))) != len(a) {
@@ -265,7 +265,7 @@ func TestError(t *testing.T) {
 			t.Errorf("%q, want %q", e.Error(), want)
 		}
 		if e.Err != nil && !errors.Is(e, inner) {
-			t.Errorf("%q hides its reason", want)
+			t.Errorf("%q does not wrap its cause", want)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestAgentInheritsNothing(t *testing.T) {
 	}
 	for _, e := range open {
 		if to, _ := os.Readlink(filepath.Join(dir, e.Name())); to == lock {
-			t.Errorf("the agent has %s", to)
+			t.Errorf("the agent inherited %s", to)
 		}
 	}
 	f.destroy(t)

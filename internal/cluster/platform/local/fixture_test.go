@@ -127,7 +127,7 @@ func (f *fixture) ensure(t *testing.T) map[string]platform.Machine {
 	defer cancel()
 	machines, err := f.Ensure(ctx, f.cluster, f.said.say)
 	if err != nil {
-		t.Fatalf("ensure: %v\nit said:\n%s", err, strings.Join(f.said.take(), "\n"))
+		t.Fatalf("ensure: %v\nprogress:\n%s", err, strings.Join(f.said.take(), "\n"))
 	}
 	return machines
 }
@@ -138,7 +138,7 @@ func (f *fixture) destroy(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), bound)
 	defer cancel()
 	if err := f.Destroy(ctx, f.cluster.ID, f.said.say); err != nil {
-		t.Fatalf("destroy: %v\nit said:\n%s", err, strings.Join(f.said.take(), "\n"))
+		t.Fatalf("destroy: %v\nprogress:\n%s", err, strings.Join(f.said.take(), "\n"))
 	}
 	f.nothingLeft(t)
 }
@@ -214,7 +214,7 @@ func (f *fixture) runDoomed(t *testing.T, destroy bool, killAt int) (said string
 		return string(out), false
 	}
 	if ws, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || ws.Signal() != syscall.SIGKILL {
-		t.Fatalf("the run that was to be killed: %v\n%s", err, out)
+		t.Fatalf("the child failed instead of being killed: %v\n%s", err, out)
 	}
 	return string(out), true
 }
@@ -267,11 +267,11 @@ func failure(t *testing.T, err, want error, words ...string) {
 		t.Errorf("%v, want %v", err, want)
 	}
 	if e.What == "" || e.Err == nil || e.Next == "" {
-		t.Errorf("what %q, why %v, next %q: each has to be said", e.What, e.Err, e.Next)
+		t.Errorf("what %q, why %v, next %q: want all three set", e.What, e.Err, e.Next)
 	}
 	for _, w := range words {
 		if !strings.Contains(err.Error(), w) {
-			t.Errorf("%q does not say %q", err, w)
+			t.Errorf("%q does not contain %q", err, w)
 		}
 	}
 }

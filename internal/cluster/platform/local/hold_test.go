@@ -29,7 +29,7 @@ func TestHold(t *testing.T) {
 	}
 	want := platform.Hold{Word: "w", Protected: true, Revision: 1}
 	if err := l.SetHold(t.Context(), "another id", want); err == nil {
-		t.Error("that of another cluster was set")
+		t.Error("setting the owner with another cluster's ID succeeded")
 	}
 	if err := l.SetHold(t.Context(), old.ID, want); err != nil {
 		t.Fatal(err)

@@ -174,7 +174,7 @@ func TestLeftovers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{"a spare device beside the mounted one", func(t *testing.T, f *fixture) {
+		{"a spare device in addition to the mounted one", func(t *testing.T, f *fixture) {
 			f.disk(t, "data1").attach()
 		}},
 		{"images that were being formatted", func(t *testing.T, f *fixture) {
@@ -228,10 +228,10 @@ func TestForeignMount(t *testing.T) {
 		root     bool
 		leave    bool // Ensure tolerates the mount
 	}{
-		{"over a disk's place", "nodes/a/data1", true, false},
+		{"over a disk's mount point", "nodes/a/data1", true, false},
 		{"over a plain directory", "nodes/a/data1", false, true},
 		{"inside a disk", "nodes/a/side/x", true, true},
-		{"beside the disks", "nodes/a/x", true, true},
+		{"next to the disks", "nodes/a/x", true, true},
 		{"over the nodes", "nodes", false, true},
 		{"over the binaries", "bin", false, true},
 	} {
@@ -369,7 +369,7 @@ func TestFrozen(t *testing.T) {
 	}
 	f.ensure(t)
 	if !alive(identityOf(t, st.Engine.PID)) {
-		t.Error("the engine was not held: this test shows nothing")
+		t.Error("test precondition failed: the engine was not blocked")
 	}
 	f.said.take()
 	f.destroy(t)
@@ -448,7 +448,7 @@ func TestStalePID(t *testing.T) {
 	}
 	f.destroy(t)
 	if !alive(theirs) {
-		t.Error("the bystander was ended")
+		t.Error("an unrelated process was killed")
 	}
 }
 
@@ -468,11 +468,11 @@ func TestStrangers(t *testing.T) {
 	g := newFixture(t, false, "a")
 	g.start(t, g.ensure(t), "a")
 	if role, node, ok := f.parseCommand(append([]string{"x"}, args...)); role != roleEngine || node != "a" || !ok {
-		t.Fatal("it does not look like ours: this test shows nothing")
+		t.Fatal("test precondition failed: the command line does not match the cluster")
 	}
 	f.destroy(t)
 	if !alive(identityOf(t, stranger.Process.Pid)) {
-		t.Error("a process with our command line and another binary was ended")
+		t.Error("a process with a matching command line and another binary was killed")
 	}
 	g.running(t, "a")
 	g.destroy(t)
@@ -500,7 +500,7 @@ func TestLostDisk(t *testing.T) {
 		_, err = f.Pending(t.Context(), f.cluster)
 		failure(t, err, errLost, lost, "Restore it")
 		if _, err := os.Lstat(lost); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("it was made again: %v", err)
+			t.Errorf("the lost disk was recreated: %v", err)
 		}
 		if err := os.Rename(lost+".away", lost); err != nil {
 			t.Fatal(err)
@@ -547,7 +547,7 @@ func TestLostDiskIsMadeAnew(t *testing.T) {
 	said := f.said.take()
 	for _, line := range lines {
 		if !slices.Contains(said, "node a: "+line) {
-			t.Errorf("it did not say %q, but\n%s", line, strings.Join(said, "\n"))
+			t.Errorf("progress does not contain %q:\n%s", line, strings.Join(said, "\n"))
 		}
 	}
 	pending(platform.Pending{})
@@ -678,7 +678,7 @@ func TestDirectoryRemoved(t *testing.T) {
 		f := newFixture(t, root, "a")
 		f.wipe(t, f.start(t, f.ensure(t), "a"))
 		if len(leftovers(f.dir)) == 0 {
-			t.Fatal("nothing is left: this test shows nothing")
+			t.Fatal("test precondition failed: no leftovers")
 		}
 		f.Expect(f.cluster.ID)
 		if _, id, ok, err := f.Adopt(t.Context()); id != f.cluster.ID || ok || err != nil {

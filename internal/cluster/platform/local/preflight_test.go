@@ -29,7 +29,7 @@ func TestBadCluster(t *testing.T) {
 		change func(*platform.Cluster)
 		words  string
 	}{
-		{"name that leads out", func(c *platform.Cluster) { c.Nodes[0].Name = "../x" }, `"../x"`},
+		{"name with path traversal", func(c *platform.Cluster) { c.Nodes[0].Name = "../x" }, `"../x"`},
 		{"empty name", func(c *platform.Cluster) { c.Nodes[0].Name = "" }, `""`},
 		{"name with a space", func(c *platform.Cluster) { c.Nodes[0].Name = "a b" }, `"a b"`},
 		{"no port", func(c *platform.Cluster) { c.Ports.Server = 0 }, "0 is not a port"},
@@ -209,7 +209,7 @@ func TestLockedOut(t *testing.T) {
 			t.Errorf("after %v", d)
 		}
 		if said := f.said.take(); len(said) != 1 {
-			t.Errorf("it said %q, want one line", said)
+			t.Errorf("got progress %q, want one line", said)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -99,13 +99,13 @@ func TestDecodeRecordRefuses(t *testing.T) {
 		{"address of another machine", "127.0.7.2", "10.0.7.2", errRecord},
 		{"no address", "127.0.7.2", "", errRecord},
 		{"IPv6", "127.0.7.2", "::1", errRecord},
-		{"a name that leads out", `"a": {`, `"../../etc": {`, errRecord},
+		{"a name with path traversal", `"a": {`, `"../../etc": {`, errRecord},
 		{"a name that is a directory", `"a": {`, `"..": {`, errRecord},
 		{"empty node name", `"a": {`, `"": {`, errRecord},
 		{"unknown file system", `"xfs"`, `"../evil"`, errRecord},
 		{"no size", "26843545600", "0", errRecord},
 		{"negative size", "26843545600", "-1", errRecord},
-		{"something behind it", `"destroying": true
+		{"trailing data", `"destroying": true
 }`, `"destroying": true
 } {}`, errRecord},
 	} {
@@ -233,8 +233,8 @@ func TestLook(t *testing.T) {
 	}{
 		{name: "missing", free: true},
 		{name: "empty", files: map[string]string{}, free: true},
-		{name: "a run that was killed at its beginning", files: map[string]string{"lock": "123\n", "cluster.json.new": "{"}, free: true},
-		{name: "somebody's files", files: map[string]string{"a.txt": "1", "b.txt": "2", "c": "3", "d": "4"}, want: errForeign, words: []string{"a.txt, b.txt, c (4 entries)", "empty or a new directory"}},
+		{name: "a run that was killed at its start", files: map[string]string{"lock": "123\n", "cluster.json.new": "{"}, free: true},
+		{name: "foreign files", files: map[string]string{"a.txt": "1", "b.txt": "2", "c": "3", "d": "4"}, want: errForeign, words: []string{"a.txt, b.txt, c (4 entries)", "empty or a new directory"}},
 		{name: "parts of a cluster without its record", files: map[string]string{"disks/a-data1.img": "", "lock": ""}, want: errForeign, words: []string{"disks"}},
 		{name: "half a record", files: map[string]string{"cluster.json": goldenRecord[:100]}, want: errRecord, words: []string{"unexpected end", "from a copy", "remove it"}},
 		{name: "an empty record", files: map[string]string{"cluster.json": ""}, want: errRecord},

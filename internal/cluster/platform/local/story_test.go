@@ -34,7 +34,7 @@ func TestLife(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := os.Lstat(f.dir); !errors.Is(err, os.ErrNotExist) {
-			t.Fatalf("the preflight made something: %v", err)
+			t.Fatalf("Preflight created the directory: %v", err)
 		}
 		machines := f.ensure(t)
 		if got := slices.Sorted(maps.Keys(machines)); !slices.Equal(got, []string{"a", "b"}) {
@@ -74,7 +74,7 @@ func TestLife(t *testing.T) {
 			t.Errorf("again: %s", d)
 		}
 		if said := f.said.take(); len(said) > 0 {
-			t.Errorf("again, it did: %q", said)
+			t.Errorf("second Ensure: got progress %q, want none", said)
 		}
 		if st := f.running(t, "a"); st.Engine.PID != a.Engine.PID || st.Agent.PID != a.Agent.PID {
 			t.Errorf("agent %d and engine %d were %d and %d", st.Agent.PID, st.Engine.PID, a.Agent.PID, a.Engine.PID)
@@ -282,7 +282,7 @@ func TestSideBySide(t *testing.T) {
 	f.start(t, f.ensure(t), "a")
 	next, err := assign(&record{Ports: g.cluster.Ports, Nodes: map[string]nodeRecord{"a": {}}}, candidates, g.portsFree)
 	if err != nil || next.Network == rec {
-		t.Errorf("beside a running engine: %+v %v", next, err)
+		t.Errorf("with another cluster's engine running: %+v %v", next, err)
 	}
 	m := g.ensure(t)
 	if m["a"].Address == fmt.Sprintf("127.0.%d.1", rec) {
@@ -328,7 +328,7 @@ func TestNotRoot(t *testing.T) {
 		t.Fatalf("%+v %v", rec, err)
 	}
 	if !g.answers(t.Context(), "a", bound) {
-		t.Error("its agent does not answer")
+		t.Error("the agent does not respond")
 	}
 	g.runDoomed(t, true, 0)
 	if got := tree(t, g.dir); len(got) > 1 || len(leftovers(g.dir)) > 0 { // the directory stays, because root owns its parent

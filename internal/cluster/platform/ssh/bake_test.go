@@ -36,7 +36,7 @@ func TestBake(t *testing.T) {
 		t.Fatalf("%s, %v", sum, err)
 	}
 	if !slices.Contains(s.lines, "step one with [secret removed]") || !slices.Contains(s.lines, "step two with [secret removed]") {
-		t.Errorf("told: %q", s.lines)
+		t.Errorf("progress: %q", s.lines)
 	}
 	sealed := []string{"image seal -yes -user " + m.User}
 	if diff := cmp.Diff(sealed, m.calls(t)); diff != "" {
@@ -50,12 +50,12 @@ func TestBake(t *testing.T) {
 		t.Errorf("after a step that failed: %q", calls)
 	}
 	if all := strings.Join(s.lines, "\n"); strings.Contains(all, token) || strings.Contains(err.Error(), token) {
-		t.Errorf("the secret is told: %v\n%s", err, all)
+		t.Errorf("the secret leaked: %v\n%s", err, all)
 	}
 
 	in.Binary = "/nowhere/holdfast"
 	if _, err = Bake(within(t), cfg.Nodes["a"], cfg.Access, in, s.add); err == nil {
-		t.Error("a binary that is not there")
+		t.Error("a missing binary was accepted")
 	}
 	cfg.Nodes["a"] = Node{User: m.User, Address: "127.0.0.1", Port: m.Port, HostKeys: []string{sshdtest.NewKey(t).Line()}}
 	in.Binary = bin

@@ -157,7 +157,7 @@ func TestCutAnywhere(t *testing.T) {
 			ensured(t, s)
 			cut(t, s, n, f)
 			if len(s.m.files(t)) > 1 && s.m.record(t) == nil { // an empty directory may be left
-				t.Errorf("cut after %d bytes: the record went before %v", n, s.m.files(t))
+				t.Errorf("cut after %d bytes: the record was removed before %v", n, s.m.files(t))
 			}
 			destroyed(t, s)
 			wantFiles(t, s.m)
@@ -179,7 +179,7 @@ func TestCutSays(t *testing.T) {
 	}
 	for _, w := range []string{"node a: ", "127.0.0.1"} {
 		if !strings.Contains(err.Error(), w) {
-			t.Errorf("it does not say %q: %v", w, err)
+			t.Errorf("the error does not contain %q: %v", w, err)
 		}
 	}
 }
@@ -254,7 +254,7 @@ func TestGoBack(t *testing.T) {
 	_, err := w.p.Ensure(within(t), c, nil)
 	wantError(t, err, err, "node a: the agent of 127.0.0.1 does not come up", "holdfast-agent.service failed", "journalctl")
 	if m.has(t, binaryPath+".previous") {
-		t.Error("there is a previous one")
+		t.Error("a previous binary exists")
 	}
 	c.Binary = bin
 	ensure(t, w.p, c)
@@ -265,7 +265,7 @@ func TestGoBack(t *testing.T) {
 		_, err = w.p.Ensure(within(t), c, nil)
 		wantError(t, err, errFailed, brokenHash[:12], "holdfast-agent.service failed", "The previous one ("+hash[:12]+") was restored, and its agent responds")
 		if got := m.record(t).Binary; got != hash || version() != hash {
-			t.Errorf("on record is %.12s, %.12s runs", got, version())
+			t.Errorf("recorded binary %.12s, running binary %.12s", got, version())
 		}
 		if diff := cmp.Diff([]string{"agent install -node a", "agent install -node a"}, m.calls(t)); diff != "" {
 			t.Error(diff)
@@ -289,7 +289,7 @@ func TestGoBack(t *testing.T) {
 		_, err = w.p.Ensure(within(t), c, nil)
 		wantError(t, err, errFailed, "its agent responds")
 		if version() != hash {
-			t.Error("the broken one is still there")
+			t.Error("the broken binary was not rolled back")
 		}
 	})
 	t.Run("the previous one is not the one that ran", func(t *testing.T) {
@@ -313,7 +313,7 @@ func TestGoBack(t *testing.T) {
 		c.Binary = bin // applying a working binary repairs the node
 		ensure(t, w.p, c)
 		if version() != hash {
-			t.Error("another one runs")
+			t.Error("the wrong binary is running")
 		}
 	})
 }

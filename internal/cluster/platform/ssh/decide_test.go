@@ -100,15 +100,15 @@ func TestMayBe(t *testing.T) {
 		{name: "its own", found: said("one/a").found},
 		{name: "another node", found: said("one/b").found, want: errOtherNode},
 		{name: "another cluster", found: said("two/a").found, want: errOther},
-		{name: "another cluster that ends", found: said("two/a!").found, ending: []string{"id-2"}},
-		{name: "not marked, but its cluster ends", found: said("two/a").found, ending: []string{"id-2"}},
+		{name: "another cluster being destroyed", found: said("two/a!").found, ending: []string{"id-2"}},
+		{name: "not marked, but its cluster is being destroyed", found: said("two/a").found, ending: []string{"id-2"}},
 		{name: "half destroyed itself", found: said("one/a!").found, ending: []string{"id-1"}, want: errDestroying},
 		{name: "its own agent without a record", found: own},
 		{name: "another's agent without a record", found: found{spec: &claim{Cluster: two, Node: "a"}}, want: errOther},
 		{name: "free, but the node holds data", found: found{}, known: true, want: errBlank},
 		{name: "the node that holds data", found: said("one/a").found, known: true},
 		{name: "that node without its record", found: own, known: true},
-		{name: "a cluster that ends, but the node holds data", found: said("two/a!").found, ending: []string{"id-2"}, known: true, want: errBlank},
+		{name: "a cluster being destroyed, but the node holds data", found: said("two/a!").found, ending: []string{"id-2"}, known: true, want: errBlank},
 		{name: "same id, other name", found: found{record: &record{Cluster: agentapi.Cluster{Name: "x", ID: "id-1"}, Node: "a"}}, want: errOther},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -195,14 +195,14 @@ func TestParseLook(t *testing.T) {
 		}
 	}
 	if _, err := parseLook("m", []byte("holdfast: spec="+b64([]byte("["))+"\nholdfast: complete=yes")); err == nil {
-		t.Error("a damaged spec was taken")
+		t.Error("a corrupt spec was accepted")
 	}
 }
 
 // The required systemd version matches the one that the units need.
 func TestSystemdIsTheUnits(t *testing.T) {
 	if got := sshhost.DefaultRequirements("amd64").Systemd; got != units.MinSystemd {
-		t.Errorf("systemd %d is asked for, the units need %d", got, units.MinSystemd)
+		t.Errorf("systemd %d is required, but the units need %d", got, units.MinSystemd)
 	}
 }
 
@@ -219,8 +219,8 @@ func TestMade(t *testing.T) {
 	}{
 		{"the first machine", first, false},
 		{"the first machine again", recordFor(c, platform.Node{Name: "a", Known: true}, first), false},
-		{"a machine in its place", in, true},
-		{"that one again", recordFor(c, platform.Node{Name: "a", Known: true}, in), true},
+		{"a replacement machine", in, true},
+		{"the replacement machine again", recordFor(c, platform.Node{Name: "a", Known: true}, in), true},
 	} {
 		if data, side := tc.got.Stores[0].Made, tc.got.SideDisk.Made; data != tc.want || side != tc.want {
 			t.Errorf("%s: made %t and %t, want %t", tc.name, data, side, tc.want)

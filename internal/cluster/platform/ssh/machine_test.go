@@ -70,7 +70,7 @@ func startMachine(t *testing.T, o sshdtest.Options) *machine {
 	t.Helper()
 	sshdtest.Program(t)
 	if os.Geteuid() != 0 {
-		t.Skip("only root makes namespaces that are machines")
+		t.Skip("requires root to create namespaces")
 	}
 	if testing.Short() {
 		t.Skip("-short: no SSH machines are started")
@@ -99,7 +99,7 @@ func startMachine(t *testing.T, o sshdtest.Options) *machine {
 		_ = cmd.Wait()
 	})
 	if line, err := bufio.NewReader(out).ReadString('\n'); err != nil || line != "ready\n" {
-		t.Skipf("no namespaces can be made here: %q, %v", line, err)
+		t.Skipf("cannot create namespaces: %q, %v", line, err)
 	}
 	pid, err := child(cmd.Process.Pid)
 	if err != nil {

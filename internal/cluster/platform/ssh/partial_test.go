@@ -51,7 +51,7 @@ func TestOneIsDown(t *testing.T) {
 	}
 	cutC()
 
-	t.Run("a look does not wait for it", func(t *testing.T) {
+	t.Run("observing does not wait for it", func(t *testing.T) {
 		cfg := w.cfg
 		cfg.Access.BootTimeout = 0 // the default of two minutes exceeds the context's timeout
 		p := open(t, cfg)
@@ -131,7 +131,7 @@ func TestOneIsDown(t *testing.T) {
 			wantFiles(t, m)
 		}
 	})
-	t.Run("another cluster ends it", func(t *testing.T) {
+	t.Run("another cluster finishes the destroy", func(t *testing.T) {
 		ensure(t, w.p, c)
 		cutC()
 		destroyed(t)
@@ -172,7 +172,7 @@ func TestNoneIsBelievedOfAllOnly(t *testing.T) {
 	r.Down.Store(true)
 	_, _, ok, err := w.p.Adopt(within(t))
 	if ok {
-		t.Error("there is a cluster")
+		t.Error("Adopt found a cluster")
 	}
 	wantError(t, err, errNobody, "node b: ")
 	_, err = w.p.Observe(within(t))
@@ -193,7 +193,7 @@ func TestAdoptWaits(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if tried.Load() != 3 {
-		t.Errorf("it was tried %d times", tried.Load())
+		t.Errorf("got %d connection attempts", tried.Load())
 	}
 }
 
@@ -211,7 +211,7 @@ func TestTrialIsRemembered(t *testing.T) {
 		wantError(t, n.try(within(t)), sshhost.ErrUnreachable)
 	}
 	if got := tried.Load(); got != 1 {
-		t.Errorf("it was tried %d times", got)
+		t.Errorf("got %d connection attempts", got)
 	}
 	r.Down.Store(false)
 	if err := n.wait(within(t)); err != nil { // wait ignores the cached failure
@@ -246,7 +246,7 @@ func TestTrialGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := w.machines[0].Accepted.Load(); got != 1 {
-		t.Errorf("it was logged in %d times", got)
+		t.Errorf("got %d logins", got)
 	}
 	if err := w.p.Close(); err != nil {
 		t.Error(err)
@@ -279,14 +279,14 @@ func TestClaimOnce(t *testing.T) {
 		case err == nil:
 			winners++
 			if id := w.machines[0].record(t).Cluster.ID; !strings.Contains(id, strings.Repeat(string(rune('1'+i)), 4)) {
-				t.Errorf("%d won, and the record says %s", i, id)
+				t.Errorf("claim %d won, but the record has ID %s", i, id)
 			}
 		case !errors.Is(err, errOther):
 			t.Errorf("got %v", err)
 		}
 	}
 	if winners != 1 {
-		t.Errorf("%d got it", winners)
+		t.Errorf("%d claims succeeded, want 1", winners)
 	}
 	wantFiles(t, w.machines[0], "/var/lib/holdfast", recordPath)
 	// Repeating a claim whose response was lost succeeds.
@@ -325,7 +325,7 @@ func TestJump(t *testing.T) {
 	bin, _ := build(t, "1")
 	ensure(t, open(t, cfg), cluster(bin, "a", "b"))
 	if got := jump.Accepted.Load(); got != 2 {
-		t.Errorf("it was logged in %d times", got)
+		t.Errorf("got %d logins", got)
 	}
 }
 
@@ -340,7 +340,7 @@ func TestLeftWithoutBinary(t *testing.T) {
 			m.put(t, left, specOf(c, "a", "a"))
 			wantError(t, w.p.Destroy(within(t), c.ID, nil), errNoBinary, "node a: ", "Restore the binary")
 			if !m.record(t).Destroying || !m.has(t, left) {
-				t.Error("something went")
+				t.Error("the record is not marked, or the file was removed")
 			}
 			if err := os.Remove(m.path(left)); err != nil {
 				t.Fatal(err)

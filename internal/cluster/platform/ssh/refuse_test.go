@@ -247,7 +247,7 @@ func TestConfig(t *testing.T) {
 		want  error
 		words []string
 	}{
-		"well":                {spoil: func(*Config) {}},
+		"valid":               {spoil: func(*Config) {}},
 		"no nodes":            {func(c *Config) { c.Nodes = nil }, errNodes, nil},
 		"a bad name":          {func(c *Config) { c.Nodes["-"] = node(9) }, errName, nil},
 		"no user":             {func(c *Config) { c.Nodes["b"] = Node{Address: "192.0.2.9", HostKeys: []string{key}} }, sshhost.ErrConfig, []string{"node b: ", "user"}},

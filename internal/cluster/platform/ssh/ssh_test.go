@@ -154,7 +154,7 @@ func wantError(t *testing.T, err error, class error, words ...string) {
 	}
 	for _, w := range words {
 		if !strings.Contains(err.Error(), w) {
-			t.Errorf("it does not say %q: %v", w, err)
+			t.Errorf("the error does not contain %q: %v", w, err)
 		}
 	}
 }
@@ -247,7 +247,7 @@ func TestStory(t *testing.T) {
 			t.Errorf("something was changed: %s", diff)
 		}
 	})
-	t.Run("a look", func(t *testing.T) {
+	t.Run("observe", func(t *testing.T) {
 		p := open(t, w.cfg)
 		if got, want := adopt(t, p), "demo "+c.ID+" true"; got != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -267,7 +267,7 @@ func TestStory(t *testing.T) {
 				t.Errorf("node %s: %q, %v", name, st.Node, err)
 			}
 			if w.machines[i].Accepted.Load() != before[i] {
-				t.Error("it was connected to anew")
+				t.Error("a new connection was opened")
 			}
 		}
 		if err := p.Preflight(within(t), c); err != nil {

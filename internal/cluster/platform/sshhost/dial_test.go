@@ -80,10 +80,10 @@ func TestWaysToLogIn(t *testing.T) {
 		{name: "key in the configuration", key: Key{PEM: s.Key.PEM}},
 		{name: "key file", key: Key{File: s.Write(t, "id", string(s.Key.PEM))}},
 		{name: "key file as Windows saves it", key: Key{File: s.Write(t, "notepad", "\ufeff"+strings.ReplaceAll(string(s.Key.PEM), "\n", "\r\n"))}},
-		{name: "key in the configuration, of such a file", key: Key{PEM: []byte("\ufeff" + string(s.Key.PEM))}},
+		{name: "key in the configuration, with a byte order mark", key: Key{PEM: []byte("\ufeff" + string(s.Key.PEM))}},
 		{name: "environment", env: map[string]string{EnvironmentKey: string(s.Key.PEM)}},
 		{name: "agent", key: Key{AgentSocket: serveAgent(t, stranger, s.Key)}},
-		{name: "agent with more keys than a server looks at", key: Key{AgentSocket: serveAgent(t, append(strangers, s.Key)...)}},
+		{name: "agent with more keys than MaxAuthTries", key: Key{AgentSocket: serveAgent(t, append(strangers, s.Key)...)}},
 		{name: "agent of the environment", env: map[string]string{"SSH_AUTH_SOCK": serveAgent(t, s.Key)}},
 		{name: "protected key file", key: Key{File: s.Write(t, "locked", string(locked)), Passphrase: "open sesame"}},
 		{name: "protected, no passphrase", key: Key{File: s.Write(t, "locked", string(locked))},
@@ -127,7 +127,7 @@ func TestWrongUser(t *testing.T) {
 	cfg.User = "nobody-of-that-name"
 	wantError(t, newHost(t, cfg).Connect(t.Context()), ErrAuth, "nobody-of-that-name@127.0.0.1", "Check the user name")
 	if n := s.Accepted.Load(); n != 1 {
-		t.Errorf("it was tried %d times, want 1", n)
+		t.Errorf("got %d connection attempts, want 1", n)
 	}
 }
 
@@ -147,7 +147,7 @@ func TestMachineThatBoots(t *testing.T) {
 	cfg.Progress = func(line string) {
 		if s == nil {
 			if !strings.Contains(line, "waiting for") || !strings.Contains(line, "refused") {
-				t.Errorf("it says %q", line)
+				t.Errorf("got progress %q", line)
 			}
 			s = startServer(t, serverOptions{HostKeys: []testKey{host}, Port: port})
 		}
@@ -232,7 +232,7 @@ func TestJump(t *testing.T) {
 	}
 	for i, s := range []*server{first, second, machine} {
 		if n := s.Accepted.Load(); n != 1 {
-			t.Errorf("server %d was entered %d times", i, n)
+			t.Errorf("server %d accepted %d connections, want 1", i, n)
 		}
 	}
 
@@ -244,7 +244,7 @@ func TestJump(t *testing.T) {
 		before := machine.Accepted.Load()
 		wantError(t, newHost(t, cfg).Connect(t.Context()), ErrHostKey, first.HostKeys[0].Fingerprint())
 		if machine.Accepted.Load() != before {
-			t.Error("the machine was reached all the same")
+			t.Error("the machine was reached despite the jump host's wrong key")
 		}
 	})
 	t.Run("the machine's host key is checked behind it", func(t *testing.T) {
@@ -305,7 +305,7 @@ func TestTry(t *testing.T) {
 	h := newHost(t, cfg)
 	wantError(t, h.Try(within(t)), ErrUnreachable)
 	if n := tried.Load(); n != 1 {
-		t.Errorf("it was tried %d times", n)
+		t.Errorf("got %d connection attempts, want 1", n)
 	}
 	r.Down.Store(false)
 	if err := h.Try(within(t)); err != nil {
@@ -334,6 +334,6 @@ func TestAttempts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(cfg.Attempts) != 0 {
-		t.Error("the token was kept")
+		t.Error("the slot was not released")
 	}
 }

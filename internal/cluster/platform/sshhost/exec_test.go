@@ -31,8 +31,8 @@ func TestRun(t *testing.T) {
 		{"environment, too", Command{Script: `printf %s "$A"`, Env: map[string]string{"A": odd}}, odd},
 		{"standard input", Command{Args: []string{"cat"}, Stdin: strings.NewReader("a\x00b")}, "a\x00b"},
 		{"secrets come before standard input", Command{Script: `printf '%s/%s/' "$A" "$B"; cat`, SecretEnv: map[string]string{"A": " a'\\ ", "B": "b"}, Stdin: strings.NewReader("rest\n")}, " a'\\ /b/rest\n"},
-		{"input that nobody reads", Command{Args: []string{"true"}, Stdin: bytes.NewReader(make([]byte, 8<<20))}, ""},
-		{"a time-out that does not come", Command{Args: []string{"echo", "x"}, Timeout: time.Minute}, "x\n"},
+		{"unread input", Command{Args: []string{"true"}, Stdin: bytes.NewReader(make([]byte, 8<<20))}, ""},
+		{"a timeout that does not expire", Command{Args: []string{"echo", "x"}, Timeout: time.Minute}, "x\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			result, err := h.Run(within(t), tc.cmd)
@@ -61,7 +61,7 @@ func TestSecretsAreInNoProcessList(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := strings.Count(string(result.Stdout), secret); got != 1 {
-		t.Errorf("the secret is there %d times, want once, printed by the command", got)
+		t.Errorf("the secret appears %d times, want once, printed by the command", got)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestFacts(t *testing.T) {
 		t.Errorf("got %+v", f)
 	}
 	if off := f.Clock.Abs() - f.ClockError; off > time.Second {
-		t.Errorf("the machine's clock is this one, and %v off", off)
+		t.Errorf("got a skew of %v against the same clock", off)
 	}
 	if n := s.Accepted.Load(); n != 1 {
 		t.Errorf("%d connections", n)
@@ -99,17 +99,17 @@ func TestCheck(t *testing.T) {
 		{"good", func(*Facts) {}, nil, nil},
 		{"another system", func(f *Facts) { f.System = "FreeBSD" }, ErrSystem, []string{"FreeBSD", "Linux"}},
 		{"older kernel", func(f *Facts) { f.Kernel = "5.3.18-150300" }, ErrKernel, []string{"5.3.18", "5.4"}},
-		{"oldest that will do", func(f *Facts) { f.Kernel = "5.4" }, nil, nil},
-		{"kernel of a new age", func(f *Facts) { f.Kernel = "10.0-rc1" }, nil, nil},
-		{"kernel that says nothing", func(f *Facts) { f.Kernel = "custom" }, ErrKernel, nil},
+		{"oldest supported kernel", func(f *Facts) { f.Kernel = "5.4" }, nil, nil},
+		{"two-digit major version", func(f *Facts) { f.Kernel = "10.0-rc1" }, nil, nil},
+		{"kernel without a version", func(f *Facts) { f.Kernel = "custom" }, ErrKernel, nil},
 		{"older systemd", func(f *Facts) { f.Systemd = 251 }, ErrSystemd, []string{"251", "252"}},
 		{"no systemd", func(f *Facts) { f.Systemd = 0 }, ErrSystemd, []string{"not started by systemd"}},
 		{"clock behind", func(f *Facts) { f.Clock = -time.Hour }, ErrClock, []string{"1h0m0s behind", "set-ntp"}},
 		{"clock ahead", func(f *Facts) { f.Clock = 2 * time.Minute }, ErrClock, []string{"2m0s ahead"}},
-		{"clock off by what cannot be known", func(f *Facts) { f.Clock = 61 * time.Second; f.ClockError = 5 * time.Second }, nil, nil},
+		{"skew within the measurement error", func(f *Facts) { f.Clock = 61 * time.Second; f.ClockError = 5 * time.Second }, nil, nil},
 		{"full", func(f *Facts) { f.Free = 100 << 20 }, ErrDiskFull, []string{"100 MiB in /usr", "1024 MiB"}},
 		{"arm", func(f *Facts) { f.Machine = "aarch64" }, ErrArchitecture, []string{"GOARCH=arm64"}},
-		{"what Go does not know", func(f *Facts) { f.Machine = "sparc64" }, ErrArchitecture, []string{"sparc64"}},
+		{"architecture that Go does not support", func(f *Facts) { f.Machine = "sparc64" }, ErrArchitecture, []string{"sparc64"}},
 		{"no sudo", func(f *Facts) { f.Root = RootMissing }, ErrNoSudo, nil},
 		{"sudo with a password", func(f *Facts) { f.Root = RootRefused }, ErrSudoRefused, []string{"NOPASSWD"}},
 		{"sudo with a terminal only", func(f *Facts) { f.Root, f.Sudo = RootRefused, "sudo: sorry, you must have a tty to run sudo" }, ErrSudoRefused, []string{"!requiretty"}},

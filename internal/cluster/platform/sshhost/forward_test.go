@@ -101,7 +101,7 @@ func TestDialContext(t *testing.T) {
 	}
 	_, err = h.DialContext(t.Context(), "udp", address)
 	if err == nil {
-		t.Error("UDP went through")
+		t.Error("dialling UDP succeeded")
 	}
 }
 
@@ -154,7 +154,7 @@ func TestBridge(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := conn.Read(make([]byte, 1)); err == nil {
-			t.Error("it read something")
+			t.Error("read succeeded without a bridge command")
 		}
 		_ = conn.Close()
 	})

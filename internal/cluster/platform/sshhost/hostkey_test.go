@@ -68,7 +68,7 @@ func TestHostKeyPinned(t *testing.T) {
 			}
 			wantError(t, err, tc.want, tc.words...)
 			if n := s.Accepted.Load() - before; n > 1 {
-				t.Errorf("it was tried %d times", n)
+				t.Errorf("got %d connection attempts, want 1", n)
 			}
 		})
 	}
@@ -94,10 +94,10 @@ func TestHostKeysComeOneByOne(t *testing.T) {
 		boot time.Duration
 		want error
 	}{
-		"the one that it shows is told later": {told: [][]string{{}, {other}, {other, shown}}},
-		"never":                               {told: [][]string{{other}}, boot: boot, want: ErrHostKey},
-		"it cannot be asked":                  {fail: os.ErrDeadlineExceeded, boot: boot, want: os.ErrDeadlineExceeded},
-		"nobody waits":                        {told: [][]string{{other, shown}}, boot: -1, want: ErrHostKey},
+		"the presented key is published later": {told: [][]string{{}, {other}, {other, shown}}},
+		"never":                                {told: [][]string{{other}}, boot: boot, want: ErrHostKey},
+		"fetching fails":                       {fail: os.ErrDeadlineExceeded, boot: boot, want: os.ErrDeadlineExceeded},
+		"retries disabled":                     {told: [][]string{{other, shown}}, boot: -1, want: ErrHostKey},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -116,7 +116,7 @@ func TestHostKeysComeOneByOne(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 			if (asked == 0) != (tc.boot < 0) {
-				t.Errorf("asked %d times", asked)
+				t.Errorf("keys were fetched %d times", asked)
 			}
 		})
 	}
@@ -181,7 +181,7 @@ func TestHostKeyChangesLater(t *testing.T) {
 	_, err := h.Run(within(t), Command{Args: []string{"true"}, Idempotent: true})
 	wantError(t, err, ErrHostKey, other.HostKeys[0].Fingerprint())
 	if n := other.Accepted.Load(); n != 1 {
-		t.Errorf("it was tried %d times", n)
+		t.Errorf("got %d connection attempts, want 1", n)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 func TestLines(t *testing.T) {
 	in := "step one\n\r\n  hunter2-hunter2 is it\nbefore " + strings.Repeat("x", longestLine) + "hunter2-hunter2\nafter\nno end"
 	want := []string{"step one", redacted + " is it", "after"}
-	for name, chunk := range map[string]int{"at once": len(in), "by seven": 7, "by one": 1} {
+	for name, chunk := range map[string]int{"in one write": len(in), "by seven": 7, "by one": 1} {
 		var got []string
 		var out bytes.Buffer
 		l := &lines{Writer: &out, redact: newRedactor([]string{"hunter2-hunter2"})}
@@ -36,7 +36,7 @@ func TestLines(t *testing.T) {
 		}
 		l.shut()
 		if _, err := l.Write([]byte("\nlate\n")); err != nil || len(got) != len(want) {
-			t.Errorf("%s: told after the end: %q, %v", name, got, err)
+			t.Errorf("%s: callback called after shut: %q, %v", name, got, err)
 		}
 	}
 	l := &lines{Writer: io.Discard, redact: newRedactor(nil)} // no callback

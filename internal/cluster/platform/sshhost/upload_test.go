@@ -129,7 +129,7 @@ func TestUpload(t *testing.T) {
 
 func TestUploadOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
+		t.Skip("requires root to change the owner")
 	}
 	s := startServer(t, serverOptions{})
 	h := newHost(t, s.config())
@@ -223,7 +223,7 @@ func TestUploadCutAnywhere(t *testing.T) {
 		_ = h.Close()
 	}
 	if resumed < cuts/4 {
-		t.Errorf("only %d of %d went on from where they were cut", resumed, cuts)
+		t.Errorf("only %d of %d uploads resumed", resumed, cuts)
 	}
 	// The next successful upload removes the leftovers of interrupted ones.
 	if _, err := newHost(t, s.config()).Upload(t.Context(), file(path, "another")); err != nil {
@@ -248,7 +248,7 @@ func TestUploadGoesOnByItself(t *testing.T) {
 	}
 	wantFile(t, path, content)
 	if done.Resumed == 0 {
-		t.Errorf("it began anew: %+v", done)
+		t.Errorf("the upload restarted instead of resuming: %+v", done)
 	}
 }
 
@@ -420,9 +420,9 @@ func TestPlanOfAnUpload(t *testing.T) {
 		{"nothing there", answer{"free": "10"}, resume{}, nil},
 		{"a part", answer{"free": "10", "part": ".p", "size": "4", "sum": sum("0123")}, resume{".p", 4}, nil},
 		{"a wrong part", answer{"free": "10", "part": ".p", "size": "4", "sum": sum("x123")}, resume{".p", 0}, nil},
-		{"room for one only", answer{"free": "7", "part": ".p", "size": "4", "sum": sum("0123")}, resume{".p", 0}, nil},
-		{"no room", answer{"free": "9"}, resume{}, ErrDiskFull},
-		{"no room with the part's", answer{"free": "5", "part": ".p", "size": "4", "sum": sum("0123")}, resume{}, ErrDiskFull},
+		{"space for one copy only", answer{"free": "7", "part": ".p", "size": "4", "sum": sum("0123")}, resume{".p", 0}, nil},
+		{"not enough space", answer{"free": "9"}, resume{}, ErrDiskFull},
+		{"not enough space even without the part", answer{"free": "5", "part": ".p", "size": "4", "sum": sum("0123")}, resume{}, ErrDiskFull},
 		{"no number", answer{"free": "-"}, resume{}, ErrAnswer},
 		{"no size", answer{"free": "10", "part": ".p"}, resume{}, ErrAnswer},
 		{"no hash", answer{"free": "10", "part": ".p", "size": "4", "sum": "z"}, resume{}, ErrAnswer},
@@ -477,6 +477,6 @@ func TestBinaryGOARCH(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	if _, err := BinaryGOARCH("upload_test.go"); err == nil {
-		t.Error("a text was taken for a program")
+		t.Error("a text file was accepted as a binary")
 	}
 }

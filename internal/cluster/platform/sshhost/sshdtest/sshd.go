@@ -149,7 +149,7 @@ func Start(t *testing.T, o Options) *Server {
 	config += strings.Join(o.Lines, "\n") + "\n"
 	file := s.Write(t, "sshd_config", config)
 	if out, err := exec.Command(program, "-t", "-f", file).CombinedOutput(); err != nil {
-		t.Fatalf("sshd does not take its configuration: %v: %s", err, out)
+		t.Fatalf("sshd rejects its configuration: %v: %s", err, out)
 	}
 	if s.listener, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", o.Port)); err != nil {
 		t.Fatal(err)
@@ -173,7 +173,7 @@ func Start(t *testing.T, o Options) *Server {
 		_ = log.Close()
 		if t.Failed() {
 			b, _ := os.ReadFile(log.Name())
-			t.Logf("sshd says:\n%s", b)
+			t.Logf("sshd log:\n%s", b)
 		}
 	})
 	return s
