@@ -25,13 +25,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/operator"
 )
 
-// TestDrillScripts runs drills on real clusters: agents and engines below a
-// directory that looks like the local platform's, on loop devices.
+// TestDrillScripts runs drills on real clusters. Their agents and engines use loop devices, in a directory with the
+// layout of the local platform.
 func TestDrillScripts(t *testing.T) {
 	sweepKilled(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/drill",
-		WorkdirRoot:         t.TempDir(), // testscript's own stays behind, empty
+		WorkdirRoot:         t.TempDir(), // the default root would be left behind as an empty directory
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
@@ -71,7 +71,7 @@ func TestDrillScripts(t *testing.T) {
 	})
 }
 
-// inUse is locked in a script's directory for as long as its test lives.
+// inUse is the name of a file in a script's directory that stays locked while its test runs.
 const inUse = "in-use"
 
 func hold(work string) (*os.File, error) {
@@ -80,14 +80,13 @@ func hold(work string) (*os.File, error) {
 		return nil, err
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		_ = f.Close() // the error to tell is the lock's
+		_ = f.Close() // the lock error is the one to report
 		return nil, err
 	}
 	return f, nil
 }
 
-// sweepKilled clears what a test that was killed has left: engines, agents and
-// mounts, which outlive it.
+// sweepKilled removes the engines, agents and mounts that outlived a killed test run.
 func sweepKilled(t *testing.T) {
 	t.Helper()
 	left, err := filepath.Glob(filepath.Join(os.TempDir(), t.Name()+"*", "*", "script-*", inUse))
@@ -98,7 +97,7 @@ func sweepKilled(t *testing.T) {
 		work := filepath.Dir(path)
 		held, err := hold(work)
 		if err != nil {
-			continue // its test lives
+			continue // its test is still running
 		}
 		clearBelow(sweeper{t}, work)
 		_ = held.Close()
@@ -108,21 +107,21 @@ func sweepKilled(t *testing.T) {
 	}
 }
 
-// sweeper is a test as the helpers of a script want one; they use Fatal only.
+// sweeper adapts testing.T to testscript.T for the cleanup functions, which only call Fatal.
 type sweeper struct{ *testing.T }
 
 func (s sweeper) Run(string, func(testscript.T)) {}
 func (s sweeper) Verbose() bool                  { return testing.Verbose() }
 
-// clearBelow ends what runs in a script's directory, and takes its disks away.
+// clearBelow kills the processes of a script and unmounts the disks in its directory.
 func clearBelow(t testscript.T, work string) {
-	thawBelow(work) // what hangs there cannot be killed
+	thawBelow(work) // a process blocked on a frozen disk cannot be killed
 	killAll(t, work)
 	unmountBelow(t, work)
 }
 
 func mountsBelow(dir string) (points []string) {
-	table, _ := mountinfo.Read() // what does not parse is none of ours
+	table, _ := mountinfo.Read() // unparsable lines do not belong to these tests
 	for _, m := range table {
 		if strings.HasPrefix(m.Point, dir+"/") {
 			points = append(points, m.Point)
@@ -138,7 +137,7 @@ func thawBelow(dir string) {
 }
 
 func unmountBelow(t testscript.T, dir string) {
-	for _, p := range slices.Backward(mountsBelow(dir)) { // disks before what holds their images
+	for _, p := range slices.Backward(mountsBelow(dir)) { // disks before the file system that holds their images
 		var err error
 		for end := time.Now().Add(scriptBound); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 			if err = unix.Unmount(p, 0); err == nil {
@@ -151,7 +150,7 @@ func unmountBelow(t testscript.T, dir string) {
 	}
 }
 
-// loopdisk IMAGE POINT: makes the image with an ext4 and mounts it.
+// loopDisk implements "loopdisk IMAGE POINT". It creates an ext4 image and mounts it.
 func loopDisk(ts *testscript.TestScript, _ bool, args []string) {
 	image, point := ts.MkAbs(args[0]), ts.MkAbs(args[1])
 	for _, dir := range []string{filepath.Dir(image), point} {
@@ -163,23 +162,23 @@ func loopDisk(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(ts.Exec("mount", "-o", "loop", image, point))
 }
 
-// writable POINT: a write to the disk comes through.
+// writable implements "writable POINT". It fails unless a synced write to the disk completes.
 func writable(ts *testscript.TestScript, _ bool, args []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), scriptBound)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "dd", "if=/dev/zero", "of="+filepath.Join(ts.MkAbs(args[0]), "written"), "bs=1", "count=1", "conv=fsync", "status=none")
 	cmd.WaitDelay = time.Second
-	done := make(chan error, 1) // one result, whether somebody waits or not
+	done := make(chan error, 1) // buffered, so that the goroutine can exit after a timeout
 	go func() { done <- cmd.Run() }()
 	select {
 	case err := <-done:
 		ts.Check(err)
-	case <-time.After(scriptBound + 2*time.Second): // it is held in the kernel
+	case <-time.After(scriptBound + 2*time.Second): // dd is blocked in the kernel
 		ts.Fatalf("the disk at %s hangs on", args[0])
 	}
 }
 
-// killthawer: kill -9 of the process that a drill of this script has for thawing.
+// killThawer implements "killthawer". It sends SIGKILL to the thawer process of this script's drill.
 func killThawer(ts *testscript.TestScript, _ bool, _ []string) {
 	mark := []byte("\x00WORK=" + ts.Getenv("WORK") + "\x00")
 	entries, err := os.ReadDir("/proc")
@@ -189,7 +188,7 @@ func killThawer(ts *testscript.TestScript, _ bool, _ []string) {
 		if err != nil {
 			continue
 		}
-		line, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline")) // gone by now: none
+		line, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline")) // empty if the process has exited
 		env, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "environ"))
 		if bytes.Contains(line, []byte(operator.ThawerArgs[1])) && bytes.Contains(append([]byte{0}, env...), mark) {
 			ts.Check(syscall.Kill(pid, syscall.SIGKILL))

@@ -21,18 +21,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// examples are the command lines of a text, those that go on in the next line whole.
+// examples returns the command lines in text, with continuation lines joined.
 func examples(text string) (lines []string) {
 	text = regexp.MustCompile(`\\\n\s*`).ReplaceAllString(text, "")
 	for _, m := range regexp.MustCompile(`(?m)^ *\$ (.*)$`).FindAllStringSubmatch(text, -1) {
-		// What is said of an example stands behind it, in brackets or far off.
+		// Strip the remark that may follow an example after three or more spaces.
 		lines = append(lines, regexp.MustCompile(`\s{3,}.*$`).ReplaceAllString(m[1], ""))
 	}
 	return lines
 }
 
-// Every example of a help text and of the documents has options that its command
-// knows, where it looks for them. That of holdfast cert had them behind KEY and VALUE.
+// TestExamplesParse checks that every example in the help texts and the documentation uses only options that its
+// command defines, in positions where the parser accepts them.
 func TestExamplesParse(t *testing.T) {
 	texts := map[string]string{}
 	for name, c := range commands() {
@@ -52,7 +52,7 @@ func TestExamplesParse(t *testing.T) {
 	seen := 0
 	for where, text := range texts {
 		for _, line := range examples(text) {
-			_, call, ok := strings.Cut(strings.ReplaceAll(line, ".holdfast ", " "), "holdfast ") // the first is a directory
+			_, call, ok := strings.Cut(strings.ReplaceAll(line, ".holdfast ", " "), "holdfast ") // ".holdfast" is a directory, not the command
 			if !ok || strings.Contains(line, "install holdfast") {
 				continue
 			}
@@ -102,9 +102,9 @@ func TestEveryCommandHasAParent(t *testing.T) {
 	}
 }
 
-// runExamples is examples COMMAND: every example of the command's help is run in
-// a shell. One may be refused for what the cluster holds, and never for how it is
-// written. An engine that one starts runs until the script ends.
+// runExamples implements "examples COMMAND". It runs every example of the command's help in a shell. An example may
+// fail because of the cluster's contents, but never because of its syntax. An engine that an example starts keeps
+// running until the script finishes.
 func runExamples(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: examples COMMAND")
@@ -125,7 +125,7 @@ func runExamples(ts *testscript.TestScript, neg bool, args []string) {
 		cmd.Env = append(cmd.Env, "HOLDFAST_HTTP_TOKEN_FILE="+ts.Getenv("HOLDFAST_HTTP_TOKEN_FILE"))
 		if strings.HasPrefix(line, "holdfast start") {
 			ts.Check(cmd.Start())
-			go func() { _ = cmd.Wait() }() // the script's end kills it
+			go func() { _ = cmd.Wait() }() // killed when the script finishes
 			until(ts, false, []string{"leader", "holdfast", "status"})
 			continue
 		}
@@ -140,5 +140,5 @@ func runExamples(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// ofTheCluster are refusals for what a cluster of one node with one key holds.
+// ofTheCluster matches the errors that are expected from a cluster with only one node and one key.
 var ofTheCluster = regexp.MustCompile(`ModifyIndex is not|no such partition "p2"|node "b" not found`)

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 		os.Exit(Run(context.Background(), os.Args[1:], Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Version: "test",
 			Name: filepath.Base(os.Args[0])}))
 	}
-	if strings.HasPrefix(filepath.Base(os.Args[0]), "holdfast-") { // as a local cluster names its copy
+	if strings.HasPrefix(filepath.Base(os.Args[0]), "holdfast-") { // the name of a local cluster's copy of the binary
 		holdfast()
 	}
 	testscript.Main(m, map[string]func(){
@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// joinSocket is join SOCKET: its input and output are joined to the socket.
+// joinSocket implements "join SOCKET". It connects standard input and output to the socket.
 func joinSocket() {
 	conn, err := net.Dial("unix", os.Args[1])
 	if err != nil {
@@ -56,18 +56,18 @@ func joinSocket() {
 	}
 	go func() {
 		_, _ = io.Copy(conn, os.Stdin)
-		_ = conn.(*net.UnixConn).CloseWrite() // nothing more is asked
+		_ = conn.(*net.UnixConn).CloseWrite() // no more requests
 	}()
 	_, _ = io.Copy(os.Stdout, conn)
 }
 
-// scriptBound is how long a script waits for something to become so.
+// scriptBound is how long a script waits for a condition.
 const scriptBound = 20 * time.Second
 
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
-		WorkdirRoot:         t.TempDir(), // testscript's own stays behind, empty
+		WorkdirRoot:         t.TempDir(), // the default root would be left behind as an empty directory
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
@@ -100,7 +100,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// ageKey is agekey VARIABLE FILE: it writes a new age identity to the file, and its recipient to the variable.
+// ageKey implements "agekey VARIABLE FILE". It writes a new age identity to the file, and its recipient to the
+// variable.
 func ageKey(ts *testscript.TestScript, _ bool, args []string) {
 	id, err := age.GenerateX25519Identity()
 	ts.Check(err)
@@ -108,8 +109,8 @@ func ageKey(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[1]), []byte(id.String()+"\n"), 0o600))
 }
 
-// setFreePort gives a script a port, until it ends. No other program is given it
-// meanwhile for a connection that it makes.
+// setFreePort reserves a port until the script finishes, and stores it in the named variable. The port is not assigned
+// to another process's outgoing connection in the meantime.
 func setFreePort(env *testscript.Env, name string) error {
 	ports, err := freeport.Take(1)
 	if err != nil {
@@ -120,8 +121,8 @@ func setFreePort(env *testscript.Env, name string) error {
 	return nil
 }
 
-// killAll ends every process that a script started, whatever its session or
-// parent: all of them inherited the script's WORK.
+// killAll kills every process that a script started, regardless of its session or parent. It finds them by the WORK
+// variable, which they all inherit.
 func killAll(t testscript.T, work string) {
 	mark := []byte("\x00WORK=" + work + "\x00")
 	for range 100 {
@@ -138,18 +139,19 @@ func killAll(t testscript.T, work string) {
 			env, err := os.ReadFile(filepath.Join("/proc", e.Name(), "environ"))
 			if err == nil && bytes.Contains(append([]byte{0}, env...), mark) {
 				found = true
-				_ = syscall.Kill(pid, syscall.SIGKILL) // it may just have ended
+				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have just exited
 			}
 		}
 		if !found {
 			return
 		}
-		time.Sleep(10 * time.Millisecond) // for the kernel to take them away
+		time.Sleep(10 * time.Millisecond) // let the kernel remove the processes
 	}
 	t.Fatal("processes of the script are left")
 }
 
-// agentRequest: agent put|dry|status|devices|start|stop|restart DIR [SPEC].
+// agentRequest implements "agent put|dry|status|devices|start|stop|restart DIR [SPEC]". It sends one request to the
+// agent in DIR and prints the response.
 func agentRequest(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) < 2 {
 		ts.Fatalf("usage: agent REQUEST DIR [SPEC]")
@@ -198,8 +200,8 @@ func agentRequest(ts *testscript.TestScript, neg bool, args []string) {
 	fmt.Fprintln(ts.Stdout(), string(b))
 }
 
-// until PATTERN COMMAND ARGS: runs it until its output, both streams, matches.
-// As in the script's own commands, `agent …` is a request to an agent.
+// until implements "until PATTERN COMMAND ARGS". It repeats the command until its combined output matches. If COMMAND
+// is "agent", it polls the status of the agent in the directory that follows.
 func until(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: until PATTERN COMMAND [ARGS]")
@@ -222,7 +224,7 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 			cmd := exec.Command(path, args[2:]...)
 			cmd.Dir = ts.MkAbs(".")
 			cmd.Env = append(os.Environ(), "HOLDFAST_HTTP_ADDR="+ts.Getenv("HOLDFAST_HTTP_ADDR"))
-			out, _ = cmd.CombinedOutput() // its failure is part of what is waited for to change
+			out, _ = cmd.CombinedOutput() // the command may fail until the condition holds
 		}
 		if re.Match(out) {
 			_, _ = ts.Stdout().Write(out)
@@ -232,7 +234,8 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Fatalf("it never became so; the last output:\n%s", out)
 }
 
-// getjson NAME FILE KEY: an environment variable from a file of JSON. KEY may lead into objects: a.b.
+// getJSON implements "getjson NAME FILE KEY". It sets an environment variable to a value from a JSON file. KEY may be
+// nested one level, as in a.b.
 func getJSON(ts *testscript.TestScript, _ bool, args []string) {
 	var m map[string]any
 	ts.Check(json.Unmarshal([]byte(ts.ReadFile(args[1])), &m))
@@ -252,13 +255,13 @@ func getJSON(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Setenv(args[0], fmt.Sprint(v))
 }
 
-// put PATH sends an empty PUT to the script's node.
+// put implements "put PATH". It sends an empty PUT to the script's node.
 func put(ts *testscript.TestScript, neg bool, args []string) {
 	req, err := http.NewRequestWithContext(context.Background(), http.MethodPut, "http://"+ts.Getenv("HOLDFAST_HTTP_ADDR")+args[0], http.NoBody)
 	ts.Check(err)
 	resp, err := http.DefaultClient.Do(req)
 	ts.Check(err)
-	defer func() { _ = resp.Body.Close() }() // it was only read
+	defer func() { _ = resp.Body.Close() }() // read-only
 	text, err := io.ReadAll(resp.Body)
 	ts.Check(err)
 	if (resp.StatusCode == http.StatusOK) == neg {
@@ -268,7 +271,7 @@ func put(ts *testscript.TestScript, neg bool, args []string) {
 
 var signals = map[string]syscall.Signal{"KILL": syscall.SIGKILL, "TERM": syscall.SIGTERM, "INT": syscall.SIGINT, "HUP": syscall.SIGHUP, "QUIT": syscall.SIGQUIT}
 
-// send SIGNAL [PID]: to the script's last background command where no pid is given.
+// sendSignal implements "send SIGNAL [PID]". Without a PID, it signals the script's most recent background command.
 func sendSignal(ts *testscript.TestScript, _ bool, args []string) {
 	sig, ok := signals[args[0]]
 	if !ok {
@@ -284,7 +287,7 @@ func sendSignal(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(syscall.Kill(pid, sig))
 }
 
-// gone PID: waits until the process has ended; ! gone PID: it has not.
+// gone implements "gone PID", which waits until the process has exited. "! gone PID" checks that it is still running.
 func gone(ts *testscript.TestScript, neg bool, args []string) {
 	pid, err := strconv.Atoi(args[0])
 	ts.Check(err)
@@ -303,7 +306,8 @@ func gone(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Fatalf("pid %d is there", pid)
 }
 
-// subst FILE [OLD=NEW …]: replaces $WORK and the ports in a file, and words of it.
+// subst implements "subst FILE [OLD=>NEW …]". It expands environment variables such as $WORK and the ports in the file,
+// and then replaces each OLD with NEW.
 func subst(ts *testscript.TestScript, _ bool, args []string) {
 	text := os.Expand(ts.ReadFile(args[0]), ts.Getenv)
 	for _, a := range args[1:] {
@@ -316,14 +320,14 @@ func subst(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(text), 0o600))
 }
 
-// occupy ADDRESS: listens there until the script ends.
+// occupy implements "occupy ADDRESS". It listens on the address until the script finishes.
 func occupy(ts *testscript.TestScript, _ bool, args []string) {
 	l, err := net.Listen("tcp", args[0])
 	ts.Check(err)
 	ts.Defer(func() { _ = l.Close() })
 }
 
-// scrap DIR: destroys the cluster there, if one is left, when the script ends.
+// scrap implements "scrap DIR". When the script finishes, it destroys any cluster that remains in DIR.
 func scrap(ts *testscript.TestScript, _ bool, args []string) {
 	dir := ts.MkAbs(args[0])
 	ts.Defer(func() {
@@ -339,7 +343,8 @@ func scrap(ts *testscript.TestScript, _ bool, args []string) {
 	})
 }
 
-// saved FILE KEY=VALUE …: writes a snapshot as Consul does. A number before the = repeats the key: k*1000=v.
+// consulSnapshot implements "saved FILE KEY=VALUE …". It writes a snapshot in Consul's format. k*1000=v generates the
+// keys k0 to k999.
 func consulSnapshot(ts *testscript.TestScript, _ bool, args []string) {
 	var all []consuldata.Entry
 	for _, a := range args[1:] {
@@ -358,7 +363,7 @@ func consulSnapshot(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), consuldatatest.Snapshot(all...), 0o600))
 }
 
-// damage DIR TEXT: flips a bit wherever a file below has the text.
+// damage implements "damage DIR TEXT". It flips a bit in every occurrence of the text in the files under DIR.
 func damage(ts *testscript.TestScript, _ bool, args []string) {
 	done := false
 	ts.Check(filepath.WalkDir(ts.MkAbs(args[0]), func(path string, d os.DirEntry, err error) error {
@@ -369,7 +374,7 @@ func damage(ts *testscript.TestScript, _ bool, args []string) {
 		if err != nil {
 			return err
 		}
-		// Every copy: a page that a B+tree has left behind may hold one too.
+		// Corrupt every copy, because a freed B+tree page may hold a stale one.
 		text := []byte(args[1])
 		found := false
 		for at := bytes.Index(b, text); at >= 0; at = bytes.Index(b, text) {

@@ -30,9 +30,12 @@ func (c Command) arguments(flags *flag.FlagSet, args []string) (all []string, do
 	}
 }
 
-// arguments parses a command line whose options stand before, between and behind its arguments; what follows "--" are
-// arguments. The one of number literal, from 1 on, may begin with a dash: a value may be -5. It may even read like an
-// option of the command, where nothing else can be the value; doubtful is that option.
+// arguments parses a command line whose options may appear before, between and after its positional arguments.
+// Everything after "--" is positional.
+//
+// literal is the 1-based position of an argument that may start with a dash, such as the value -5. That argument may
+// even match one of the command's options if no other word could be the value. In that case it is also returned as
+// doubtful.
 func arguments(flags *flag.FlagSet, args []string, literal int) (all []string, doubtful string, err error) {
 	for {
 		if err := flags.Parse(args); err != nil {
@@ -47,7 +50,7 @@ func arguments(flags *flag.FlagSet, args []string, literal int) (all []string, d
 			value := len(all)+1 == literal && (args[0] != "--" || len(args) == 1)
 			option := isOption(flags, args[0])
 			if !value && len(args[0]) > 1 && args[0][0] == '-' || option && more(flags, args) {
-				break // options again
+				break // resume parsing options
 			}
 			if option {
 				doubtful = args[0]
@@ -60,13 +63,13 @@ func arguments(flags *flag.FlagSet, args []string, literal int) (all []string, d
 	}
 }
 
-// isOption tells whether a word reads like an option that the command has.
+// isOption reports whether word matches one of the command's options.
 func isOption(flags *flag.FlagSet, word string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-"), "=")
 	return strings.HasPrefix(word, "-") && flags.Lookup(name) != nil
 }
 
-// more tells whether there are arguments among options.
+// more reports whether words contains a positional argument in addition to options and their values.
 func more(flags *flag.FlagSet, words []string) bool {
 	for i := 0; i < len(words); i++ {
 		switch word := words[i]; {
@@ -77,14 +80,14 @@ func more(flags *flag.FlagSet, words []string) bool {
 		case isOption(flags, word) && !strings.Contains(word, "="):
 			own, _ := flags.Lookup(strings.TrimLeft(word, "-")).Value.(interface{ IsBoolFlag() bool })
 			if own == nil || !own.IsBoolFlag() {
-				i++ // its value
+				i++ // skip the option's value
 			}
 		}
 	}
 	return false
 }
 
-// suggested is an error of package flag, with the option that may have been meant.
+// suggested converts an error of package flag to a usage error. For an unknown option, it suggests the closest match.
 func suggested(flags *flag.FlagSet, err error) error {
 	if errors.Is(err, flag.ErrHelp) {
 		return err
@@ -101,7 +104,7 @@ func suggested(flags *flag.FlagSet, err error) error {
 	return Usage("%w", err)
 }
 
-// unknown says what may have been meant by a command that is not there.
+// unknown returns the error message for an unknown subcommand of above, with the closest match as a suggestion.
 func unknown(name, above string, all Set) string {
 	if strings.HasPrefix(name, "-") {
 		return fmt.Sprintf("Error: `holdfast %s` has no option %s: options must follow the subcommand\n", above, name)

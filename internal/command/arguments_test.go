@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// TestArguments: where options may stand, in a command whose second argument is a value.
+// TestArguments checks the positions in which options are accepted, for a command whose second argument is a value.
 func TestArguments(t *testing.T) {
 	for line, want := range map[string]string{
 		"k v":                "[k v]",

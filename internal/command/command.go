@@ -19,14 +19,15 @@ import (
 // Command is one command, or a group of subcommands if Define is nil.
 type Command struct {
 	Synopsis string
-	// Usage is what follows the command's name, "[options] KEY".
+	// Usage is the syntax after the command's name, such as "[options] KEY".
 	Usage string
-	// Help is the text below the usage, examples in it.
+	// Help is the text below the usage line, including examples.
 	Help string
-	// Literal is the number of the argument that is a value, which may read like an option; 0 for none.
+	// Literal is the 1-based position of an argument that is a value and may look like an option, or 0 if the command
+	// has no such argument.
 	Literal int
-	// Verbatim is the number of the argument from which on all are taken as they are, the words of another command; 0 for
-	// none.
+	// Verbatim is the 1-based position from which all arguments are passed through unparsed, because they form another
+	// command line. Zero disables this.
 	Verbatim int
 	// Define declares the flags and returns the function that runs after they are parsed.
 	Define func(env *Env, flags *flag.FlagSet) func(ctx context.Context, args []string) error
@@ -99,11 +100,11 @@ func (env *Env) run(ctx context.Context, args []string) int {
 // run parses the command's flags and runs it.
 func (c Command) run(ctx context.Context, env *Env, asked call) error {
 	flags := flag.NewFlagSet(asked.name, flag.ContinueOnError)
-	flags.SetOutput(io.Discard) // the error is reported, and the help is asked for by its own flag
+	flags.SetOutput(io.Discard) // the caller reports errors, and help is printed only on request
 	run := c.Define(env, flags)
 	consulFormat(env, flags)
 	args, doubtful, err := c.arguments(flags, asked.args)
-	if errors.Is(err, flag.ErrHelp) { // --h, which the flag package knows
+	if errors.Is(err, flag.ErrHelp) { // --h, which only the flag package recognizes
 		fmt.Fprintln(env.Stdout, helpOf(env, asked.name, env.commands))
 		return nil
 	}

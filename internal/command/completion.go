@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// completions are the scripts for shells. They ask the program itself what may follow, so that
-// one script fits every version.
+// completions holds the shell completion scripts. They query the binary for candidates, so one script works with every
+// version.
 //
 //go:embed completion
 var completions embed.FS

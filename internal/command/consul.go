@@ -16,11 +16,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// ConsulName is the name under which the program reads the environment variables of Consul's client: scripts that call
-// consul go on with a link of that name.
+// ConsulName is the name under which the binary reads the environment variables of Consul's client. With a symbolic
+// link of this name, scripts that call consul keep working.
 const ConsulName = "consul"
 
-// consulVariables are our variables, and those of Consul's client that mean the same.
+// consulVariables maps Holdfast's environment variables to their equivalents in Consul's client.
 var consulVariables = map[string]string{
 	"HOLDFAST_CACERT":          "CONSUL_CACERT",
 	"HOLDFAST_CLIENT_CERT":     "CONSUL_CLIENT_CERT",
@@ -28,7 +28,7 @@ var consulVariables = map[string]string{
 	"HOLDFAST_TLS_SERVER_NAME": "CONSUL_TLS_SERVER_NAME",
 }
 
-// likeConsul has the variables of Consul's client count, before ours.
+// likeConsul gives the environment variables of Consul's client precedence over Holdfast's.
 func (env *Env) likeConsul() {
 	own := env.Getenv
 	env.Getenv = func(name string) string {
@@ -49,8 +49,8 @@ func (env *Env) likeConsul() {
 	}
 }
 
-// consulToken is the token that requests have. A word of a command line can be read by everybody on the machine: only Consul's client takes the
-// secret itself there.
+// consulToken holds the flags for the ACL token of requests. Every user of the machine can read a command line, so
+// -token, which takes the secret itself, exists only when the binary runs as consul.
 type consulToken struct{ token, tokenFile string }
 
 func (c *consulToken) define(env *Env, flags *flag.FlagSet) {
@@ -62,7 +62,8 @@ func (c *consulToken) define(env *Env, flags *flag.FlagSet) {
 	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the token. CONSUL_HTTP_TOKEN_FILE")
 }
 
-// header is what Consul's client sends with every request, nil for our own.
+// header returns the authentication headers for every request. Consul's environment variables are read only when the
+// binary runs as consul. The result may be nil if no token is set.
 func (c *consulToken) header(env *Env) (http.Header, error) {
 	if env.Name != ConsulName {
 		token, err := readToken("", cmp.Or(c.tokenFile, env.Getenv("HOLDFAST_HTTP_TOKEN_FILE")), env.Getenv("HOLDFAST_HTTP_TOKEN"))
@@ -97,7 +98,7 @@ func (c *consulToken) header(env *Env) (http.Header, error) {
 	return h, nil
 }
 
-// consulFormat has a command that prints JSON take -format, too.
+// consulFormat adds -format to a command that has -json, if the binary runs as consul.
 func consulFormat(env *Env, flags *flag.FlagSet) {
 	if env.Name != ConsulName || flags.Lookup("json") == nil || flags.Lookup("format") != nil {
 		return
@@ -105,7 +106,7 @@ func consulFormat(env *Env, flags *flag.FlagSet) {
 	formatFlag(flags)
 }
 
-// formatFlag is Consul's way to ask for JSON.
+// formatFlag defines -format, Consul's flag for selecting JSON output, in terms of -json.
 func formatFlag(flags *flag.FlagSet) {
 	flags.Func("format", "output `format`: pretty or json", func(form string) error {
 		if form != "pretty" && form != "json" {
@@ -115,7 +116,7 @@ func formatFlag(flags *flag.FlagSet) {
 	})
 }
 
-// readToken is the token that is given, or else that of a file, or else that of the environment.
+// readToken returns the token from the first source that is set: given, file, or the environment variable's value.
 func readToken(given, file, variable string) (string, error) {
 	if given != "" || file == "" {
 		return cmp.Or(given, variable), nil

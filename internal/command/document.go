@@ -11,14 +11,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// Document is a file of JSON that a person wrote.
+// Document is a user-written JSON file. It keeps the positions of its fields for error messages.
 type Document struct {
 	Name string
 	tree textfile.Value
 }
 
-// ReadDocument reads into v what a file says, or standard input where its name is -. What does not fit is told as
-// what, and with next to do.
+// ReadDocument decodes a JSON file into v. The name "-" means standard input. Invalid content is reported as an
+// agentapi.Error with the summary what and the remedy next.
 func ReadDocument(env *Env, file string, v any, what, next string) (d Document, err error) {
 	d.Name = file
 	var text []byte
@@ -44,7 +44,8 @@ func ReadDocument(env *Env, file string, v any, what, next string) (d Document, 
 	return d, refused
 }
 
-// Locate is an error about one of the document's fields, with its place.
+// Locate adds the file name, line and column to an error about one of the document's fields. Other errors are returned
+// unchanged.
 func (d Document) Locate(err error) error {
 	e, ok := errors.AsType[*agentapi.Error](err)
 	if !ok || e.Field == "" {

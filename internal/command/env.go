@@ -24,7 +24,7 @@ type Env struct {
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
 	Version        string
-	// Name is what the program was called by. As consul, it reads the environment variables of Consul's client.
+	// Name is the name under which the binary was invoked. If it is "consul", Consul's environment variables apply.
 	Name string
 
 	// FlushLogs may be set by a command that logs asynchronously. It is called after the error is printed.
@@ -33,9 +33,10 @@ type Env struct {
 	commands Set
 }
 
-// Progress writes a line for each step, with the time.
+// Progress returns a function that writes a timestamped line to standard error. The function is safe for concurrent
+// use.
 func (env *Env) Progress() func(format string, args ...any) {
-	var mu sync.Mutex // one line at a time
+	var mu sync.Mutex // keeps lines from interleaving
 	return func(format string, args ...any) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -43,7 +44,8 @@ func (env *Env) Progress() func(format string, args ...any) {
 	}
 }
 
-// Confirm has a person type the answer; any other one is an error.
+// Confirm prompts the user and returns an error unless the reply equals answer. It also fails if standard input is not
+// a terminal.
 func (env *Env) Confirm(question, answer string) error {
 	if !env.Interactive() {
 		return &agentapi.Error{What: "nothing was changed", Why: "cannot prompt for confirmation: standard input is not a terminal", Next: "Review the plan, and use -auto-approve."}
@@ -56,7 +58,7 @@ func (env *Env) Confirm(question, answer string) error {
 	return nil
 }
 
-// Interactive tells whether a person is at standard input.
+// Interactive reports whether standard input is a terminal.
 func (env *Env) Interactive() bool {
 	f, ok := env.Stdin.(*os.File)
 	if !ok {

@@ -11,12 +11,12 @@ import (
 	"strings"
 )
 
-// overview is the help of the program.
+// overview returns the top-level help.
 func overview(all Set) string {
 	return "Usage: holdfast [--version] [--help] <command> [<args>]\n\nAvailable commands are:" + list(below("", all), all) + "\n"
 }
 
-// helpOf is the help of a command, with those below it.
+// helpOf returns the help of a command, followed by the list of its subcommands.
 func helpOf(env *Env, name string, all Set) string {
 	text := all[name].describe(env, name)
 	if names := below(name, all); len(names) > 0 {
@@ -25,7 +25,7 @@ func helpOf(env *Env, name string, all Set) string {
 	return text
 }
 
-// describe is the help of the command itself.
+// describe returns the command's usage, help text and options, without its subcommands.
 func (c Command) describe(env *Env, name string) string {
 	if c.Define == nil {
 		return fmt.Sprintf("Usage: holdfast %s <subcommand> [options]\n\n%s", name, strings.TrimSpace(c.Help))
@@ -41,7 +41,7 @@ func (c Command) describe(env *Env, name string) string {
 	return strings.TrimRight(text, "\n")
 }
 
-// flags are those of the command, which must have some way to run. Those without a usage text are omitted.
+// flags returns the command's flags, except those without a usage text. c.Define must not be nil.
 func (c Command) flags(env *Env, name string) *flag.FlagSet {
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
 	c.Define(env, flags)
@@ -55,7 +55,7 @@ func (c Command) flags(env *Env, name string) *flag.FlagSet {
 	return listed
 }
 
-// below are the names that have one word more than name, sorted.
+// below returns the sorted full names of the direct subcommands of name.
 func below(name string, all Set) []string {
 	prefix := ""
 	if name != "" {
@@ -67,7 +67,7 @@ func below(name string, all Set) []string {
 	})
 }
 
-// list has a line for each command: its last word and what it is for.
+// list formats one line per command, with its last word and its synopsis.
 func list(names []string, all Set) string {
 	width := 0
 	for _, n := range names {

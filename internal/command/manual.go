@@ -30,9 +30,9 @@ func manualCommand() Command {
 	}
 }
 
-// manual writes the page in the language of man(7).
+// manual writes the manual page in man(7) format.
 func manual(env *Env, w io.Writer, all Set) error {
-	plain := *env // an option's default may come from the environment, and the page is for everybody
+	plain := *env // defaults from the current environment must not appear in the page
 	plain.Getenv = func(string) string { return "" }
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH HOLDFAST 1 \"\" \"holdfast %s\" \"User Commands\"\n", roff(env.Version))
@@ -70,8 +70,8 @@ The engine configuration is invalid. Restarting without changing it fails again.
 	return err
 }
 
-// roff escapes text: no character of it is a request or an escape, and a dash stays one that
-// can be copied.
+// roff escapes text so that no character is interpreted as a roff request or escape, and dashes remain ASCII hyphens
+// that can be copied.
 func roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`).Replace(text)
 	lines := strings.Split(text, "\n")

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
 
-// output is standard output. It remembers the first error, so that no command ends well whose answer
-// is lost: half of a backup looks like a whole one.
+// output wraps standard output and records the first write error, so that a command whose output was lost cannot
+// succeed. Otherwise a truncated backup would look like a complete one.
 type output struct {
 	io.Writer
 
@@ -23,14 +23,15 @@ type output struct {
 
 func (o *output) Write(b []byte) (int, error) {
 	if o.err != nil {
-		return 0, o.err // what follows a gap is worth nothing
+		return 0, o.err // output after a gap is useless
 	}
 	n, err := o.Writer.Write(b)
 	o.err = err
 	return n, err
 }
 
-// complete is the exit code of a command that ended with code, once its output counts.
+// complete returns the final exit code of a command that returned code. It turns success into failure if a write
+// failed.
 func (o *output) complete(stderr io.Writer, code int) int {
 	if o.err == nil || code != ExitOK {
 		return code
@@ -45,7 +46,7 @@ func TerminalWidth(w io.Writer) int {
 	return width
 }
 
-// Pair returns a key and its value as standard output should get them: escaped for a terminal, and unchanged for a program.
+// Pair prepares a key and its value for standard output. They are escaped if it is a terminal, and unchanged otherwise.
 func (env *Env) Pair(key, value string) (shownKey, shownValue string) {
 	if _, ok := terminal(env.Stdout); !ok {
 		return key, value

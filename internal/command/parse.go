@@ -8,18 +8,17 @@ import (
 	"strings"
 )
 
-// call is what a command line asks for.
+// call is a parsed command line.
 type call struct {
-	// name is that of the command: the first word where no command begins with it, "" where
-	// there is no word.
+	// name is the command's full name. It is the first word if no command matches, and empty if the line has no words.
 	name string
-	args []string // what follows the name
-	// help is asked for by an option anywhere before "--", version by one before the name.
+	args []string // the words after the name
+	// help is set by a help option anywhere before "--", and version by a version option before the name.
 	help, version bool
-	early         bool // there are other options before the name
+	early         bool // other options precede the name
 }
 
-// parse finds the command in a command line: of names that others begin with, the longest.
+// parse finds the command in a command line. The longest matching name wins.
 func parse(args []string, all Set) call {
 	var c call
 	for i, arg := range args {
@@ -34,19 +33,19 @@ func parse(args []string, all Set) call {
 		case arg[0] == '-':
 			c.early = true
 		case strings.Contains(arg, " "):
-			c.name = strconv.Quote(arg) // one word that may read like two, and is no command
+			c.name = strconv.Quote(arg) // quoted, so that a word with a space cannot match a two-word command
 		default:
 			n := nameLength(args[i:], all)
 			c.name, c.args = strings.Join(args[i:i+n], " "), args[i+n:]
 			if all[c.name].Verbatim > 0 {
-				return c // -help may be another command's; package flag knows its own
+				return c // a later -help may belong to the child command; package flag handles this command's
 			}
 		}
 	}
 	return c
 }
 
-// nameLength is how many of the words are the name of a command, at least one.
+// nameLength returns how many leading words form the name of a command. The result is at least 1.
 func nameLength(words []string, all Set) int {
 	n := 1
 	for ; n < len(words) && !strings.Contains(words[n], " "); n++ { // a word with a space is always an argument

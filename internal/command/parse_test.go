@@ -10,17 +10,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestParse: what is a command, what is its argument, and which options are the program's.
+// TestParse checks how a command line is split into global options, the command name and its arguments.
 func TestParse(t *testing.T) {
 	all := Set{"kv": {}, "kv get": {}, "kv put": {}, "agent": {}, "agent install": {}, "operator": {}, "operator raft": {}, "operator raft list-peers": {}}
 	for _, tc := range []struct {
-		line string // words between bars
+		line string // words separated by "|"
 		want call
 	}{
 		{"", call{}},
 		{"kv|get|a", call{name: "kv get", args: []string{"a"}}},
 		{"kv|getx", call{name: "kv", args: []string{"getx"}}},
-		{"kv get", call{name: `"kv get"`}}, // one word that reads like two
+		{"kv get", call{name: `"kv get"`}}, // one word that contains a space
 		{"operator|raft list-peers", call{name: "operator", args: []string{"raft list-peers"}}},
 		{"operator|raft|list-peers|-json", call{name: "operator raft list-peers", args: []string{"-json"}}},
 		{"agent|-dir|install", call{name: "agent", args: []string{"-dir", "install"}}},

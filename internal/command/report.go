@@ -19,17 +19,17 @@ const (
 	ExitOK     = 0
 	ExitFailed = 1
 	exitUsage  = 2
-	// exitConfig is sysexits' EX_CONFIG: an engine whose configuration is refused. The next
-	// start would refuse it too, so systemd makes none.
+	// exitConfig is EX_CONFIG from sysexits.h, for an engine whose configuration is invalid. The next start would fail
+	// in the same way, so systemd does not restart the engine.
 	exitConfig = 78
 )
 
-// ConfigError is why a configuration is refused.
+// ConfigError marks an error as caused by an invalid configuration. It is reported with exit code 78.
 type ConfigError struct{ Err error }
 
 func (e ConfigError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the error itself, which has what to do.
+// Unwrap returns the underlying error, which includes the remedy.
 func (e ConfigError) Unwrap() error { return e.Err }
 
 // usageError is an invalid command line.

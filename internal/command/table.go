@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
 
-// gap is between columns.
+// gap is the number of spaces between columns.
 const gap = 2
 
 // A table's first row has the headings. If it is wider than the terminal, it is split into several tables that each start
@@ -24,7 +24,7 @@ const gap = 2
 type table struct {
 	text  bytes.Buffer // cells are separated by tabs, and rows by line feeds
 	out   io.Writer
-	width int // 0 for none
+	width int // terminal width, or 0 for unlimited
 }
 
 func NewTable(out io.Writer) *table { return &table{out: out, width: TerminalWidth(out)} }
@@ -50,7 +50,7 @@ func (t *table) Flush() error {
 	for i, columns := range broken(rows, t.width) {
 		w := tabwriter.NewWriter(t.out, 0, 0, gap, ' ', 0)
 		if i > 0 {
-			_, _ = io.WriteString(w, "\n") // Flush has the error
+			_, _ = io.WriteString(w, "\n") // Flush returns any error
 		}
 		for _, row := range rows {
 			var cells []string
@@ -68,7 +68,8 @@ func (t *table) Flush() error {
 	return nil
 }
 
-// broken are the columns of each table that fits the width; all in one where it is 0.
+// broken splits the columns into tables that each fit the width, and returns the column indexes of each table. A width
+// of 0 yields a single table.
 func broken(rows [][]string, width int) (tables [][]int) {
 	var widths []int
 	for _, row := range rows {
@@ -101,7 +102,7 @@ func OrDash(s string) string {
 	return s
 }
 
-// FormatBytes writes bytes as Consul does: 1024 to the next unit, one decimal, 0 for nothing.
+// FormatBytes formats a size as Consul does: in powers of 1024, with at most one decimal, and zero without a unit.
 func FormatBytes(n int64) string {
 	if n == 0 {
 		return "0"

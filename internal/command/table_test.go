@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestTable: a table is broken where a terminal is narrower, and nothing of it is lost.
+// TestTable checks that a table wider than the terminal is split without losing a column.
 func TestTable(t *testing.T) {
 	printed := func(width int) string {
 		var out strings.Builder

@@ -16,13 +16,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// DefaultHTTPAddr is where an engine listens that was told nothing.
+// DefaultHTTPAddr is the default address of an engine's HTTP API.
 const DefaultHTTPAddr = "127.0.0.1:8500"
 
-// CallTimeout is above the time that a node itself retries a request without a leader.
+// CallTimeout limits one API call. It exceeds the time for which a node retries a request while the cluster has no
+// leader.
 const CallTimeout = 30 * time.Second
 
-// Target is the flags that say which nodes to talk to.
+// Target holds the flags that select the nodes to query and the credentials to use.
 type Target struct {
 	Env       *Env
 	AddrFlags Strings
@@ -81,8 +82,8 @@ func (t *Target) addrs() (list []string, socket string) {
 	return list, socket
 }
 
-// complete adds scheme and port to an address that has none: those of a node. A URL without a port means that of its
-// scheme, as everywhere, and is that of a proxy.
+// complete adds a node's default scheme and port to an address that lacks them. A URL is returned unchanged: without a
+// port it means the standard port of its scheme, which usually belongs to a proxy.
 func (t *Target) complete(address string) string {
 	if strings.Contains(address, "://") {
 		return address
@@ -98,7 +99,7 @@ func (t *Target) complete(address string) string {
 	return scheme + address
 }
 
-// Config is how every node is asked: with the certificates and the token that are given.
+// Config returns the client configuration shared by all nodes, with the specified certificates and token.
 func (t *Target) Config() (api.Config, error) {
 	secure, err := t.certs.config()
 	if err != nil {
@@ -123,7 +124,8 @@ func (t *Target) Config() (api.Config, error) {
 	return cfg, err
 }
 
-// Client returns a client of the addresses and a context that bounds a call.
+// Client returns a client for the addresses, a context that expires after CallTimeout, and a function that releases
+// both.
 func (t *Target) Client(ctx context.Context) (*api.Client, context.Context, context.CancelFunc, error) {
 	cfg, err := t.Config()
 	if err != nil {

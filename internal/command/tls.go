@@ -11,11 +11,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
-// defaultHTTPSAddr is where an engine with certificates listens that was told
-// nothing.
+// defaultHTTPSAddr is the default address of an engine's HTTPS API.
 const defaultHTTPSAddr = "https://127.0.0.1:8501"
 
-// clientCerts are the flags of TLS that say whom to trust and who one is.
+// clientCerts holds the TLS flags: the trusted CA, the client certificate and key, and the expected server name.
 type clientCerts struct{ ca, cert, key, serverName string }
 
 func (c *clientCerts) define(env *Env, flags *flag.FlagSet) {
@@ -27,7 +26,7 @@ func (c *clientCerts) define(env *Env, flags *flag.FlagSet) {
 
 func (c *clientCerts) given() bool { return c.ca != "" || c.cert != "" || c.key != "" }
 
-// config is nil where nothing was given.
+// config returns the TLS configuration, or nil if no TLS flag is set.
 func (c *clientCerts) config() (*tls.Config, error) {
 	if !c.given() && c.serverName == "" {
 		return nil, nil

@@ -53,7 +53,7 @@ func printConsulVersion(env *Env, asJSON bool) error {
 	}{b, env.Version})
 }
 
-// build is a version with Consul's names. What is not known is empty.
+// build describes a version with Consul's field names. Unknown fields are empty.
 type build struct{ Version, Revision, Prerelease, BuildDate string }
 
 func versionOf(version string) (b build) {
@@ -73,7 +73,7 @@ func versionOf(version string) (b build) {
 	return b
 }
 
-// versionLine is the version and, where it is known, the revision.
+// versionLine returns the version, followed by the revision if it is known.
 func versionLine(version string) string {
 	if b := versionOf(version); b.Revision != "" {
 		return version + " (" + b.Revision + ")"

@@ -37,8 +37,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
 )
 
-// shutdownBound is how long an engine takes to stop by itself. The host agent
-// waits longer before it kills.
+// shutdownBound limits the engine's graceful shutdown. The host agent waits longer than this before it kills the
+// engine.
 const shutdownBound = 8 * time.Second
 
 var engineCommand = command.Command{
@@ -105,7 +105,8 @@ non-voter if three other voters remain, and votes again when it returns.
 	Define: defineEngine(config.HoldfastDefaults),
 }
 
-// runEngine runs an engine with what load returns, which is asked again on SIGHUP. owner knows the secret of the machine's owner, nil for none.
+// runEngine runs an engine with the configuration that load returns, and calls load again for every reload. owner
+// reports whether a secret is the machine's owner token, and may be nil.
 func runEngine(ctx context.Context, env *command.Env, owner func(secret string) bool, load func() (*config.Config, error)) error {
 	c, err := load()
 	if err == nil {
@@ -141,8 +142,8 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	defer endPacing()
 	memory := memoryOf(c.Spec, memlimit.Detect(os.DirFS("/")))
 	go paceCollector(pacing, env, memory.Bytes)
-	// From here on a signal is an orderly end, also while stores are opened.
-	signals := make(chan os.Signal, 4) // from the runtime; more than that in a moment are the same wish
+	// From here on, a signal causes a graceful shutdown, even while the stores are being opened.
+	signals := make(chan os.Signal, 4) // signals beyond the buffer would only repeat earlier ones
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
 
@@ -161,7 +162,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	})
 }
 
-// A process is what outlasts the restart of an engine that repairs itself.
+// A process holds the state that survives when an engine restarts in place to repair itself.
 type process struct {
 	env        *command.Env
 	owner      func(secret string) bool
@@ -212,7 +213,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 		cfg.Security = certs
 		watch, stop := context.WithCancel(ctx)
 		defer stop()
-		go certs.Watch(watch, pki.PollInterval) // not waited for: a disk may hold it
+		go certs.Watch(watch, pki.PollInterval) // not awaited, because it may block on a stalled disk
 		allowEnrollment(c, &cfg, certs)
 	}
 	if c.TLS.Enrolls() {
@@ -248,7 +249,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	reloads := startReloader(func() nextConfig { return readNext(name, p.load) })
 	defer reloads.stop()
 	cfg.Reload = reloads.ask
-	stop := make(chan struct{}, 1) // by a client who had the node leave; never closed
+	stop := make(chan struct{}, 1) // signaled when a client makes the node leave; never closed
 	cfg.Stop = func() {
 		select {
 		case stop <- struct{}{}:
@@ -313,7 +314,8 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 			log.Info("stopping", "because", "a client requested that this node leave")
 			return stopNode()
 		case err := <-p.stalled:
-			// Also in order: a thread that a disk holds would keep the sockets open.
+			// Shut down gracefully here too. After a plain exit, a thread blocked on the disk would keep the sockets
+			// open.
 			e := &agentapi.Error{What: "the engine terminated itself", Why: err.Error(), Next: "Check the disk that holds the log file, or set HOLDFAST_LOG_MAX_SYNC_DURATION=0s to continue without it."}
 			if err := stopNode(); err != nil {
 				e.Why += "; " + err.Error()
@@ -325,7 +327,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	}
 }
 
-// running is a server or a client.
+// running is a started server or client node.
 type running interface {
 	Done() <-chan struct{}
 	Wait() error
@@ -335,7 +337,7 @@ type running interface {
 	SetDefinitions(context.Context, node.Definitions) error
 }
 
-// defaultServerPort is that of a server whose address has none.
+// defaultServerPort is used for a server address without a port.
 const defaultServerPort = 8300
 
 func startNode(ctx context.Context, c *config.Config, cfg node.Config) (running, error) {
@@ -347,16 +349,17 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (running,
 		cfg.Gossip.Lookup = lookup(c.Client.Join, defaultServerPort, cfg.Logger)
 	}
 	if cfg.Security != nil {
-		cfg.ClusterID = "" // the certificates prove the cluster, and its servers tell the ID
+		cfg.ClusterID = "" // the certificates authenticate the cluster, and its servers supply the ID
 	}
 	return node.StartClient(cfg, c.Client.Dir)
 }
 
-// shutdown stops the engine within its bound; a second signal does not wait.
+// shutdown stops the engine gracefully. It returns early with an error after a timeout, or on a second SIGINT or
+// SIGTERM.
 func shutdown(n running, signals <-chan os.Signal) error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownBound)
 	defer cancel()
-	done := make(chan error, 1) // one result, whether somebody waits or not
+	done := make(chan error, 1) // buffered, so that the goroutine can exit after an early return
 	go func() { done <- n.Shutdown(ctx) }()
 	for {
 		select {
@@ -375,7 +378,8 @@ func shutdown(n running, signals <-chan os.Signal) error {
 	}
 }
 
-// reload takes over what a running engine can. The error is also in the log.
+// reload applies the settings that can change at run time, and logs those that require a restart. The returned error is
+// also logged.
 func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Logs, read nextConfig) error {
 	log, next, err := sinks.Logger(), read.config, read.err
 	if err == nil {
@@ -418,7 +422,7 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 			names = append(names, fmt.Sprintf("%s %q → %q", ch.Attribute, ch.From, ch.To))
 		}
 	}
-	if c.Access.Tokens.InitialManagement != next.Access.Tokens.InitialManagement { // the running configuration does not have its value
+	if c.Access.Tokens.InitialManagement != next.Access.Tokens.InitialManagement { // the running configuration omits this secret
 		names = append(names, "acl.tokens.initial_management")
 	}
 	if len(names) > 0 {
@@ -427,7 +431,7 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 	return errors.Join(refused...)
 }
 
-// reloadServer takes over what concerns servers alone.
+// reloadServer applies the settings that only servers have. It returns an error for each one that was refused.
 func reloadServer(n *node.Node, next *config.Config, log hclog.Logger) (refused []error) {
 	if next.Finds != nil {
 		log.Debug("reload: the servers are discovered, not listed")
@@ -449,11 +453,11 @@ func reloadServer(n *node.Node, next *config.Config, log hclog.Logger) (refused 
 // leaveBound is how long a node may take to leave, as in Consul.
 const leaveBound = 15 * time.Second
 
-// leave has the node leave its cluster before it stops; a second signal does not wait.
+// leave removes the node from its cluster before shutdown. A second SIGINT or SIGTERM abandons the wait.
 func leave(ctx context.Context, n running, log hclog.Logger, signals <-chan os.Signal) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveBound)
 	defer cancel()
-	done := make(chan error, 1) // one result, whether somebody waits or not
+	done := make(chan error, 1) // buffered, so that the goroutine can exit after an early return
 	go func() { done <- n.Leave(ctx) }()
 	for {
 		select {
@@ -470,8 +474,8 @@ func leave(ctx context.Context, n running, log hclog.Logger, signals <-chan os.S
 	}
 }
 
-// keepID has a cluster whose ID was made from the addresses of its servers keep the
-// one that its stores have: a server may have moved since they were made.
+// keepID replaces a cluster ID that was derived from the servers' addresses with the ID recorded in the stores. The two
+// differ if a server has changed its address since the stores were created.
 func keepID(c *config.Config) {
 	if !c.DerivedID {
 		return
@@ -479,7 +483,7 @@ func keepID(c *config.Config) {
 	for _, s := range c.Stores {
 		id, err := store.Read(s.Path)
 		if err != nil || id.Cluster != c.Cluster.Name || id.Node != c.Node {
-			continue // node.Start says what is wrong with it
+			continue // node.Start reports the problem
 		}
 		if c.NodeID == config.NodeID(c.Cluster.ID, c.Node) {
 			c.NodeID = config.NodeID(id.ClusterID, c.Node)
@@ -489,9 +493,8 @@ func keepID(c *config.Config) {
 	}
 }
 
-// identify makes the stores that are empty and that nobody gave an id, and their
-// side. The agent gives ids: below it, an empty directory is a disk that is not
-// mounted.
+// identify initializes each empty store that has no configured ID, and creates the side disk's directory. Stores with
+// an ID are skipped: the agent assigns IDs, and under an agent an empty directory means that the disk is not mounted.
 func identify(c *config.Config, log hclog.Logger) error {
 	if c.SideDisk != nil && len(c.StoreIDs) == 0 {
 		if err := os.MkdirAll(c.SideDisk.Path, 0o700); err != nil {
@@ -504,7 +507,7 @@ func identify(c *config.Config, log hclog.Logger) error {
 		}
 		_, err := store.Read(s.Path)
 		if !errors.Is(err, store.ErrNoIdentity) {
-			continue // node.Start checks what is there
+			continue // node.Start validates an existing store
 		}
 		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewString()}
 		if err := store.Create(s.Path, id); err != nil {
@@ -515,8 +518,8 @@ func identify(c *config.Config, log hclog.Logger) error {
 	return nil
 }
 
-// maxSyncVariable is CockroachDB's variable under our name: the default of the
-// setting storage.max_sync_duration.
+// maxSyncVariable sets the default of storage.max_sync_duration. It is CockroachDB's environment variable with
+// Holdfast's prefix.
 const maxSyncVariable = "HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT"
 
 func maxSyncDefault(env *command.Env) (time.Duration, error) {
@@ -560,7 +563,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 		Key: c.Gossip.Key, JoinEvery: c.Gossip.JoinEvery, ReconnectTimeout: c.Gossip.ReconnectTimeout, RejoinAfterLeave: c.ServerRules.RejoinAfterLeave,
 		AdvertiseReconnectTimeout: c.Gossip.AdvertiseReconnectTimeout,
 	}
-	if c.Times.Raft > 1 { // elections and the lease follow
+	if c.Times.Raft > 1 { // the election and lease timeouts are derived from it
 		n.Timing.HeartbeatTimeout = time.Duration(c.Times.Raft) * time.Second
 	}
 	if c.TLS != nil {
@@ -590,7 +593,7 @@ func serversOf(c *config.Config) (all []node.Server) {
 	return all
 }
 
-// cannotStart says what to do about an engine that does not start.
+// cannotStart wraps a startup error with the remedy for its cause.
 func cannotStart(err error) error {
 	e := &agentapi.Error{What: "the engine cannot start", Why: err.Error(), Next: "Fix the cause and restart the engine; no data was lost."}
 	addr := "the address"

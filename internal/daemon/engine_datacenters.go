@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
-// datacenters opens the certificates for other datacenters.
+// datacenters converts the configuration of other datacenters, and loads their client certificates.
 func datacenters(all []config.OtherDatacenter) (out []node.Datacenter, err error) {
 	for _, d := range all {
 		to := node.Datacenter{Name: d.Name, Addresses: d.Addresses}

@@ -34,7 +34,7 @@ func allowEnrollment(c *config.Config, cfg *node.Config, certs *pki.Certs) {
 	cfg.Issuer = issuer
 }
 
-// maxTokenFile limits what is read of auto_encrypt.token_file.
+// maxTokenFile is the maximum size of auto_encrypt.token_file, in bytes.
 const maxTokenFile = 4 << 10
 
 // enrollNode waits until a client node with auto_encrypt.tls has a certificate, and then renews it until ctx is done. It
@@ -62,7 +62,7 @@ func enrollNode(ctx context.Context, c *config.Config, cfg *node.Config) error {
 	if err != nil {
 		return err
 	}
-	go keeper.Run(ctx) // not waited for: a disk may hold it
+	go keeper.Run(ctx) // not awaited, because it may block on a stalled disk
 	cfg.Security, cfg.Gossip.KeyID = keeper, keeper.KeyID()
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
 )
 
-// lookup finds addresses by what a configuration says of other nodes.
+// lookup returns a function that resolves retry_join entries to addresses. It logs the entries that cannot be resolved.
 func lookup(entries []string, port int, log hclog.Logger) func(context.Context) []string {
 	finder := autojoin.NewFinder(entries, port)
 	return func(ctx context.Context) []string {
@@ -31,12 +31,12 @@ func lookup(entries []string, port int, log hclog.Logger) func(context.Context) 
 	}
 }
 
-// errStopped is the end of a server that was told to stop before it had a cluster.
+// errStopped is returned if a node is signaled to stop before it has joined or bootstrapped a cluster.
 var errStopped = errors.New("stopped before the cluster was bootstrapped")
 
-// findServers completes the configuration of a server that does not name all others. One that has a store knows its cluster, and
-// heeds bootstrap_expect no more. Another one waits here until it is one of a cluster's founders, or has found a cluster to join.
-// listed is the configuration before chooseName.
+// findServers completes the configuration of a server that does not list all other servers. A server with a store
+// already knows its cluster, and ignores bootstrap_expect. A new server blocks here until it takes part in a bootstrap
+// or finds a cluster to join. listed is the configuration before chooseName.
 func findServers(ctx context.Context, c, listed *config.Config, cfg *node.Config, signals <-chan os.Signal, log hclog.Logger) error {
 	cfg.FindServers, cfg.Gossip.Lookup = true, lookup(c.Finds.Join, c.Ports.Server, log)
 	path := c.Stores[0].Path
@@ -80,7 +80,7 @@ func findServers(ctx context.Context, c, listed *config.Config, cfg *node.Config
 		return errListed
 	}
 	cfg.ClusterID, cfg.Servers, cfg.Joins = founding.ClusterID, founding.Servers, founding.Joins
-	made, spec := *c, *c.Spec // what the files say stays what it is, for a reload
+	made, spec := *c, *c.Spec // copied, because a reload compares the files with the unmodified c
 	made.Spec, spec.Cluster.ID = &spec, founding.ClusterID
 	if err := identify(&made, log); err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
 
-// A server of a cluster that nobody gave an ID moves to another address and is
-// still the one that its store was made for. Seen to be refused as foreign.
+// In a cluster without a configured ID, a store must still match after a server changes its address. Without keepID,
+// the store is refused as foreign.
 func TestMovedServerKeepsItsCluster(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
 	load := func(other string) *config.Config {

@@ -32,7 +32,7 @@ func stateDir(c *config.Config) (dir, used string) {
 // mayBeUpgraded reports whether the node may have run with its misspelled keys under an earlier release.
 func mayBeUpgraded(c *config.Config) bool {
 	dir, used := stateDir(c)
-	if dir == "" { // it keeps nothing by which to know
+	if dir == "" { // without a directory, a new node cannot be distinguished from an upgraded one
 		return true
 	}
 	entries, _ := os.ReadDir(used) // an engine that cannot read it does not start either way
@@ -70,7 +70,7 @@ func recordSpelling(c *config.Config, log hclog.Logger) {
 	if dir == "" || len(c.Misspelled) > 0 {
 		return
 	}
-	go func() { // not waited for: a disk may hold it
+	go func() { // not awaited, because it may block on a stalled disk
 		if err := os.WriteFile(filepath.Join(dir, spellingFile), nil, 0o600); err != nil {
 			log.Debug("a misspelled security key will be reported instead of refused", "error", err)
 		}

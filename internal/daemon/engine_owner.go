@@ -16,7 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// An ownerToken is the secret in a file that only the machine's owner writes: the agent, which gives it to whoever may speak to it.
+// An ownerToken caches the secret that identifies the machine's owner. The agent writes it to a file, and returns it to
+// any caller that can access the agent's socket.
 type ownerToken struct {
 	path string
 	mu   struct {
@@ -28,13 +29,14 @@ type ownerToken struct {
 }
 
 const (
-	// ownerAgain is after how long the file is looked at again for a secret that is none.
+	// ownerAgain is the minimum interval between rereads of the file, which a mismatched secret triggers.
 	ownerAgain = time.Second
-	// ownerWait is how long a request waits for that: the file's disk may hang.
+	// ownerWait limits how long a request waits for a reread, because the file's disk may hang.
 	ownerWait = 200 * time.Millisecond
 )
 
-// ownerTokenBeside is that of an engine whose first configuration file is given; nil without one.
+// ownerTokenBeside returns a function that checks a secret against the token file in the directory of the first
+// configuration file. It returns nil if files is empty.
 func ownerTokenBeside(files []string) func(secret string) bool {
 	if len(files) == 0 {
 		return nil
@@ -72,7 +74,7 @@ func (t *ownerToken) refresh() <-chan struct{} {
 	}
 	t.mu.busy = true
 	done := make(chan struct{})
-	go func() { // ends when the disk responds
+	go func() { // exits when the disk responds
 		defer close(done)
 		t.load()
 		t.mu.Lock()

@@ -34,8 +34,8 @@ func readNext(name string, load func() (*config.Config, error)) nextConfig {
 
 // A reloader reads the configuration in the background, so that an engine can still stop while the boot disk is stalled.
 type reloader struct {
-	requests chan chan<- error // each has room for its answer
-	// ready delivers the reloads in order. The receiver applies each, and answers.
+	requests chan chan<- error // each channel is buffered for its result
+	// ready delivers the reloads in order. The receiver applies each one and sends back the result.
 	ready   chan pendingReload
 	stopped chan struct{} // closed by stop
 	// stop refuses all waiting and later requests. It does not wait for a blocked read.
@@ -52,7 +52,7 @@ var errStopping = errors.New("the engine is stopping, and will read its configur
 func startReloader(read func() nextConfig) *reloader {
 	r := &reloader{requests: make(chan chan<- error, 1), ready: make(chan pendingReload), stopped: make(chan struct{})}
 	r.stop = sync.OnceFunc(func() { close(r.stopped) })
-	go r.run(read) // ends after stop, once the disk responds
+	go r.run(read) // exits after stop, once the disk responds
 	return r
 }
 
@@ -71,7 +71,7 @@ func (r *reloader) run(read func() nextConfig) {
 	}
 }
 
-// hangUp requests a reload without waiting. The log has its result.
+// hangUp requests a reload without waiting. The result is only logged.
 func (r *reloader) hangUp() {
 	select {
 	case r.requests <- make(chan error, 1):

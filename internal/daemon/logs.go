@@ -21,11 +21,11 @@ import (
 
 const logMaxSyncVariable = "HOLDFAST_LOG_MAX_SYNC_DURATION"
 
-// logsBound is how long an engine that ends waits for its log. A disk that hangs is
-// left alone after that, and so is standard error.
+// logsBound is how long an exiting engine waits for its log sinks to flush. After that, it abandons a hung disk or a
+// blocked standard error.
 const logsBound = time.Second
 
-// logsHelp is for commands that run an engine.
+// logsHelp is appended to the help of the commands that run an engine.
 const logsHelp = `Logs go to standard error, or to the sinks in logs.yaml, which uses CockroachDB's keys:
 
   file-defaults:
@@ -60,10 +60,11 @@ storage.max_sync_exit is "always". Standard error is exempt.
 Environment: if HOLDFAST_LOG_MAX_SYNC_DURATION is set, it replaces that limit, and the engine always
 exits when a write exceeds it. 0 disables the limit.`
 
-// openLogs starts the log of an engine. From here on standard error is written
-// without waiting for it, also what is said when the command ends. The channel gets
-// one error, when a log file is stalled and the policy demands an exit. The receiver shuts the
-// engine down gracefully; if that does not happen in time, the process exits.
+// openLogs opens the log sinks of an engine. From here on, writes to standard error do not block, including the
+// command's final error message.
+//
+// The channel receives one error if a log file stalls and the policy requires an exit. The receiver must shut the
+// engine down gracefully. If that takes too long, the process exits.
 func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs.Logs, <-chan error, error) {
 	sinks, err := readLogs(c)
 	if err != nil {
@@ -73,7 +74,7 @@ func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs
 	if err != nil {
 		return nil, nil, err
 	}
-	stalled := make(chan error, 1) // from the log's Fatal, once
+	stalled := make(chan error, 1) // written at most once, by Fatal
 	l, err := logs.Open(sinks, logs.Options{
 		Name: "holdfast", Level: hclog.LevelFromString(c.Log.Level), Stderr: env.Stderr, Metrics: telemetry.Process(),
 		MaxSync: limit, Tolerate: policy.tolerate, Fatal: func(err error) {
@@ -89,7 +90,7 @@ func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs
 	env.FlushLogs = func() {
 		ctx, cancel := context.WithTimeout(context.Background(), logsBound)
 		defer cancel()
-		_ = l.Close(ctx) // there is nowhere left to say it
+		_ = l.Close(ctx) // no log remains to report the error
 	}
 	return l, stalled, nil
 }
@@ -106,7 +107,7 @@ func readLogs(c *config.Config) (*logs.Config, error) {
 	return sinks, err
 }
 
-// logMaxSync is how long a log file may take to take one write.
+// logMaxSync returns the time limit for one write to a log file. Zero disables the limit.
 func logMaxSync(env *command.Env, c *config.Config) (time.Duration, error) {
 	v := env.Getenv(logMaxSyncVariable)
 	switch {

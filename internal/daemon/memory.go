@@ -12,19 +12,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// An engine's live heap is its keys, and every write makes garbage beside them. While
-// they are few, memory is traded for throughput. Gigabytes of them must not grow
-// fourfold before the collector runs: the machine would end the engine first.
+// An engine's live heap consists mostly of its keys, and every write also creates garbage. While the heap is small, a
+// high GC percentage trades memory for throughput. A heap of several gigabytes must not grow fourfold between
+// collections, because the kernel would kill the engine first.
 const (
 	mostGCPercent  = 300
 	leastGCPercent = 50
-	// garbageBytes is what may pile up between those two.
+	// garbageBytes is the target amount of garbage per collection, within those two limits.
 	garbageBytes = 512 << 20
 )
 
-// gcPercent is by how much a heap with so many live bytes may grow.
+// gcPercent returns the GOGC value for a live heap of the given size in bytes.
 func gcPercent(live uint64) int {
-	const step = 25 // each change stops the program for a moment
+	const step = 25 // coarse, because each change briefly stops the world
 	return int(min(max(100*garbageBytes/max(live, 1)/step*step, leastGCPercent), mostGCPercent))
 }
 
@@ -32,7 +32,7 @@ func gcPercent(live uint64) int {
 // above the live heap: below it the collector would run continuously, and a server whose data exceeds its quota must work
 // well enough to delete some.
 func softLimit(memory, live int64) int64 {
-	const step = 16 << 20 // each change stops the program for a moment
+	const step = 16 << 20 // coarse, because each change briefly stops the world
 	// ulimit -d also counts the heap that the runtime has released, so fragmentation needs space too.
 	margin := max(memory/10, min(memory/8*3, 192<<20))
 	return max(memory-margin, (live+live/8)/step*step+step)

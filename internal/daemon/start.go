@@ -163,7 +163,7 @@ func (s *start) file() (*config.File, error) {
 	return f, nil
 }
 
-// absoluteFailover makes the paths of --wal-failover absolute, as those of --store.
+// absoluteFailover makes the paths in --wal-failover absolute, like those in --store.
 func absoluteFailover(value string) (string, error) {
 	f, side, err := config.ParseFailover(value)
 	if err != nil {
@@ -182,7 +182,7 @@ func absoluteFailover(value string) (string, error) {
 	return config.FailoverString(f, side), nil
 }
 
-// hostPort splits host[:port]; what is left out is zero.
+// hostPort splits host[:port]. An omitted part is returned as its zero value.
 func hostPort(name, value string) (host string, port int, err error) {
 	if value == "" {
 		return "", 0, nil

@@ -53,7 +53,7 @@ that allows it: distribute tokens to clients first.
 				return err
 			}
 			fmt.Fprintln(env.Stdout, "ACLs are enabled. If no token exists yet, create the first one: holdfast acl bootstrap")
-			// The change is made, so a status that is unavailable is no failure.
+			// ACLs are already enabled, so a failure to read the status does not fail the command.
 			if node, err := c.Stores(ctx); err == nil && node.Unauthenticated {
 				fmt.Fprintln(env.Stderr, unauthenticatedWarning)
 			}
@@ -159,7 +159,7 @@ func textOf(env *command.Env, given string) (string, error) {
 	return given, nil
 }
 
-// wanted is what a command is about: by its ID, or by its name.
+// wanted holds the flags that select an ACL object by ID or by name.
 type wanted struct {
 	kind     string
 	id, name string
@@ -170,7 +170,7 @@ func (w *wanted) define(flags *flag.FlagSet) {
 	flags.StringVar(&w.name, "name", "", "`name` of the "+w.kind+", instead of its ID")
 }
 
-// find reads it.
+// find reads the object that w selects. Exactly one of -id and -name must be set.
 func find[T any](ctx context.Context, w *wanted, byID, byName func(context.Context, string) (T, error)) (one T, err error) {
 	switch {
 	case (w.id == "") == (w.name == ""):
@@ -186,7 +186,7 @@ func find[T any](ctx context.Context, w *wanted, byID, byName func(context.Conte
 	return one, err
 }
 
-// links are options that name policies or roles.
+// links collects the values of flags that refer to policies or roles.
 type links []api.ACLLink
 
 func (l *links) byID() flag.Value {
@@ -204,7 +204,7 @@ type linkFlag struct {
 func (f *linkFlag) String() string     { return "" }
 func (f *linkFlag) Set(s string) error { *f.all = append(*f.all, f.of(s)); return nil }
 
-// identities are options that stand for the rules of services and nodes.
+// identities holds the -service-identity and -node-identity flags.
 type identities struct {
 	services []api.ACLServiceIdentity
 	nodes    []api.ACLNodeIdentity
@@ -227,7 +227,7 @@ func (i *identities) define(flags *flag.FlagSet) {
 	})
 }
 
-// field prints a line of what is shown of one thing; nothing for an empty value.
+// field prints one "name: value" line. It prints nothing if the value is empty.
 func field(w io.Writer, name, value string) {
 	if value != "" {
 		printable.Fprintf(w, "%-18s %s\n", name+":", value)

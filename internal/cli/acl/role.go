@@ -28,7 +28,7 @@ func printRole(env *command.Env, asJSON bool, r *api.ACLRole) error {
 	return nil
 }
 
-// aclFlags are what roles and tokens are both made of.
+// aclFlags holds the flags that roles and tokens have in common.
 type aclFlags struct {
 	description string
 	policies    links
@@ -42,7 +42,7 @@ func (r *aclFlags) define(flags *flag.FlagSet, what string) {
 	r.identities.define(flags)
 }
 
-// apply changes what is given.
+// apply overwrites only the fields whose flags were set.
 func (r *aclFlags) apply(flags *flag.FlagSet, description *string, policies *[]api.ACLLink, services *[]api.ACLServiceIdentity, nodes *[]api.ACLNodeIdentity) {
 	flags.Visit(func(f *flag.Flag) {
 		switch f.Name {

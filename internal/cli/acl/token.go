@@ -39,7 +39,7 @@ func timeOf(t *time.Time) string {
 	return t.Format(time.RFC3339)
 }
 
-// tokenFlags are what a token is made of.
+// tokenFlags holds the flags that set the fields of a token.
 type tokenFlags struct {
 	aclFlags
 	roles links
@@ -51,7 +51,7 @@ func (t *tokenFlags) define(flags *flag.FlagSet) {
 	flags.Var(t.roles.byName(), "role-name", "`name` of a role to attach; may be repeated")
 }
 
-// apply changes what is given.
+// apply overwrites only the fields whose flags were set.
 func (t *tokenFlags) apply(flags *flag.FlagSet, to *api.ACLToken) {
 	t.aclFlags.apply(flags, &to.Description, &to.Policies, &to.ServiceIdentities, &to.NodeIdentities)
 	if len(t.roles) > 0 {
@@ -124,7 +124,7 @@ var aclTokenReadCommand = command.Command{
 					return command.Usage("specify either -accessor-id or -self")
 				}
 				token, err = c.OwnACLToken(ctx)
-				token.SecretID = "" // whoever asks has it
+				token.SecretID = "" // the caller already has the secret
 			} else {
 				token, err = findToken(ctx, c, *id)
 			}

@@ -87,7 +87,7 @@ the members, see holdfast status.
 	},
 }
 
-// pairsOf are the entries of a map, in order.
+// pairsOf formats a map as comma-separated key=value pairs, sorted by key.
 func pairsOf(m map[string]string) string {
 	pairs := make([]string, 0, len(m))
 	for _, name := range slices.Sorted(maps.Keys(m)) {

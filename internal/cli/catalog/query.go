@@ -68,7 +68,8 @@ var queryListCommand = command.Command{
 	},
 }
 
-// aboutQuery is a command about the one query that an argument names, whose result it prints.
+// aboutQuery builds a command whose only argument identifies a prepared query. The command calls ask, and prints the
+// result as JSON or with person.
 func aboutQuery[T any](env *command.Env, flags *flag.FlagSet, what string, ask func(context.Context, *api.Client, *command.Target, string) (T, error), person func(io.Writer, T) error) func(context.Context, []string) error {
 	var t command.Target
 	t.Define(env, flags)
@@ -96,7 +97,7 @@ func aboutQuery[T any](env *command.Env, flags *flag.FlagSet, what string, ask f
 
 const queryOrID = "query NAME or ID"
 
-// queryOf reads the query of a name or ID, its template as it is written.
+// queryOf returns the prepared query with the given ID or name. A template is returned unrendered.
 func queryOf(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
 	all, _, err := c.Queries(ctx, api.Read{Partition: t.Partition})
 	if err != nil {
@@ -212,7 +213,7 @@ var queryUpdateCommand = command.Command{
 	},
 }
 
-// writeQuery is a command that writes the query of a file, and prints its ID.
+// writeQuery builds a command that reads a prepared query from a file, stores it with write, and prints its ID.
 func writeQuery(env *command.Env, flags *flag.FlagSet, write func(context.Context, *api.Client, *command.Target, *api.PreparedQuery) error) func(context.Context, []string) error {
 	var t command.Target
 	t.Define(env, flags)

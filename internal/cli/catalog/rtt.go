@@ -71,7 +71,7 @@ to the queried node.
 	},
 }
 
-// coordinateOf is nil where there is none.
+// coordinateOf returns the coordinate of a node, or nil if it is unknown.
 func coordinateOf(all []api.NodeCoordinate, node string) *coordinate.Coordinate {
 	for i := range all {
 		if at := &all[i].Coord; strings.EqualFold(all[i].Node, node) {

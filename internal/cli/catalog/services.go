@@ -40,7 +40,7 @@ A file contains one service, or several as services, in Consul's HCL or JSON for
     }
   }`
 
-// pairInto takes key=value into a map, which is made for the first.
+// pairInto returns a flag parser that adds key=value to *all, allocating the map on first use.
 func pairInto(all *map[string]string) func(string) error {
 	return func(pair string) error {
 		key, value, ok := strings.Cut(pair, "=")
@@ -146,7 +146,7 @@ var servicesDeregisterCommand = command.Command{
 // serviceFile is a service that a file defines.
 type serviceFile struct {
 	name, id string
-	text     json.RawMessage // for the node, which says what is wrong with it
+	text     json.RawMessage // sent to the node, which validates it
 }
 
 func readServices(env *command.Env, files []string) (all []serviceFile, err error) {
@@ -204,7 +204,7 @@ func readServiceFile(env *command.Env, file string) (all []serviceFile, err erro
 	return all, nil
 }
 
-// blocks are the objects of a value, which is one or a list.
+// blocks returns the objects in v, which is either one object or a list.
 func blocks(v any) (all []map[string]any) {
 	switch v := v.(type) {
 	case map[string]any:
@@ -221,7 +221,7 @@ func blocks(v any) (all []map[string]any) {
 	return all
 }
 
-// single is the block that HCL has as a list of one.
+// single unwraps a block that HCL decoded as a list with one element. Other values are returned unchanged.
 func single(v any) any {
 	if list, ok := v.([]map[string]any); ok && len(list) == 1 {
 		return list[0]

@@ -48,7 +48,7 @@ now contains both CAs, to every node and client. Reissue the certificates with -
 distribute them. Then run retire-ca and distribute ca.crt again. Running engines reload the files
 automatically.`
 
-// certFiles are the flags that all commands of cert have.
+// certFiles holds the flags that the cert subcommands share.
 type certFiles struct {
 	dir, caKey, hostKey string
 	overwrite           bool
@@ -99,7 +99,7 @@ func (f *certFiles) signer() (pki.Dir, *pki.CA, error) {
 	return d, ca, err
 }
 
-// refuseOverwriting keeps what is there, unless it was asked for.
+// refuseOverwriting returns an error if one of the paths exists and --overwrite is not set.
 func (f *certFiles) refuseOverwriting(paths ...string) error {
 	for _, p := range paths {
 		if pki.Exists(p) && !f.overwrite {
@@ -166,8 +166,8 @@ func createCA(env *command.Env, d pki.Dir, f *certFiles, cluster string) error {
 	if err != nil {
 		return err
 	}
-	// The certificate first: a key without its certificate would be lost, a
-	// certificate without its key is refused and made anew.
+	// Write the certificate first. After a crash between the writes, a certificate without its key is refused and can
+	// be recreated, whereas a key without its certificate would be lost.
 	if err := pki.WriteCerts(d.CA(), append([]*x509.Certificate{ca.Cert}, trusted...)...); err != nil {
 		return err
 	}
@@ -181,8 +181,8 @@ func createCA(env *command.Env, d pki.Dir, f *certFiles, cluster string) error {
 	return nil
 }
 
-// trustedCAs are the CAs that are there and have not expired, and the cluster
-// that they, or else the new one, are for.
+// trustedCAs returns the cluster ID and the unexpired CAs in the file at path. If the file does not exist, the ID is
+// cluster, or a generated one if cluster is empty.
 func trustedCAs(path, cluster string, now time.Time) (string, []*x509.Certificate, error) {
 	cas, err := pki.LoadCAs(path, cluster, now)
 	switch {
@@ -298,13 +298,14 @@ files to the client, and remove the key here.
 	},
 }
 
-// sign makes a certificate, and a key unless there is a request for another's.
+// sign issues a certificate and writes it to to.Cert. It signs the public key of the request in the file csr, or
+// generates and writes a new key if csr is empty.
 func (f *certFiles) sign(env *command.Env, ca *pki.CA, id pki.Identity, hosts []string, to pki.Paths, csr string) error {
 	if err := f.refuseOverwriting(to.Cert); err != nil {
 		return err
 	}
 	var pub crypto.PublicKey
-	var key *ecdsa.PrivateKey // nil where it stays with whoever asked
+	var key *ecdsa.PrivateKey // nil if the requester keeps the key
 	if csr != "" {
 		der, err := pki.ReadRequest(csr)
 		if err == nil {

@@ -60,7 +60,7 @@ type listedCert struct {
 	Role      string    `json:"role"`
 	Name      string    `json:"name,omitempty"`
 	Cluster   string    `json:"cluster_id"`
-	CA        string    `json:"ca,omitempty"` // of those in ca.crt
+	CA        string    `json:"ca,omitempty"` // the issuer's position in ca.crt
 	Addresses []string  `json:"addresses,omitempty"`
 	NotBefore time.Time `json:"not_before"`
 	NotAfter  time.Time `json:"not_after"`

@@ -28,13 +28,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// agentsHelp is how the commands of tls name nodes.
+// agentsHelp explains how the tls subcommands select nodes.
 const agentsHelp = `Specify how to reach the agent of each node: -agent SOCKET on this machine, -ssh [NAME=]DEST through
 ssh (requires sudo without a password), or -connect COMMAND for any program whose input and output
 are connected to the agent's socket. A node that has a spec reports its own name. The default is the
 agent of this machine.`
 
-// agentFlags are the flags that name agents.
+// agentFlags holds the flags that select agents.
 type agentFlags struct{ sockets, ssh, commands command.Strings }
 
 func (f *agentFlags) define(flags *flag.FlagSet) {
@@ -43,9 +43,9 @@ func (f *agentFlags) define(flags *flag.FlagSet) {
 	flags.Var(&f.commands, "connect", "`command` that connects to an agent's socket; may be repeated")
 }
 
-// reach is the way to one agent.
+// reach describes how to connect to one agent.
 type reach struct {
-	name   string // as the flag says; empty: as the agent says
+	name   string // from the flag; if empty, the agent's reported name is used
 	where  string // for messages
 	client *agentapi.Client
 }
@@ -83,17 +83,18 @@ func through(name, where string, command ...string) reach {
 	})}
 }
 
-// clusterNodes are the agents that were reached, as one cluster.
+// clusterNodes describes a cluster as reported by the specified agents.
 type clusterNodes struct {
 	cluster agentapi.Cluster
 	agents  map[string]rotation.Agent
 	clients map[string]rotation.ClientNode
-	silent  error    // of those that were named and do not answer
-	missing []string // servers of the specs that nobody named
+	silent  error    // errors of named agents that did not respond
+	missing []string // nodes in the specs that were not specified
 	plain   []string // nodes whose spec has no TLS
 }
 
-// meet asks the agents who they are.
+// meet queries the status of all agents concurrently, and checks that they are distinct nodes of one cluster. An agent
+// may be unreachable only if its flag includes its name.
 func meet(ctx context.Context, list []reach) (*clusterNodes, error) {
 	ctx, cancel := context.WithTimeout(ctx, command.CallTimeout)
 	defer cancel()
@@ -105,7 +106,7 @@ func meet(ctx context.Context, list []reach) (*clusterNodes, error) {
 	wg.Wait()
 	c := &clusterNodes{agents: map[string]rotation.Agent{}}
 	where := map[string]string{}
-	nodes := map[string]bool{} // of the cluster, by name
+	nodes := map[string]bool{} // names of all nodes in the specs
 	for i, r := range list {
 		st, err := answers[i], errs[i]
 		if err != nil && (r.name == "" || !errors.Is(err, agentapi.ErrUnreachable)) {
@@ -181,7 +182,7 @@ func refuseNodes(why, next string) error {
 	return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
 }
 
-// commandConn is a connection to what a program is joined to.
+// commandConn is a net.Conn over the standard input and output of a child process.
 type commandConn struct {
 	io.Reader
 	io.Writer
@@ -189,21 +190,21 @@ type commandConn struct {
 	cmd    *exec.Cmd
 	name   string
 	stderr *tail
-	got    atomic.Bool // something was read
+	got    atomic.Bool // at least one byte was read
 	wait   sync.Once
-	reaped chan struct{} // closed when it has ended: its pid may be another's
+	reaped chan struct{} // closed once the process is reaped, after which its PID may be reused
 }
 
-// lastWords is how long a program that has closed its output may take to end: what it says on
-// its standard error is known whole only then.
+// lastWords is how long a process may take to exit after closing its output. Its standard error is complete only once
+// it has exited.
 const lastWords = 2 * time.Second
 
-// joinCommand starts a program for one connection. Close ends it.
+// joinCommand starts a process that serves as one connection. Closing the connection kills the process.
 func joinCommand(command []string) (net.Conn, error) {
 	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec // it is what the user asked for
 	c := &commandConn{cmd: cmd, name: command[0], stderr: &tail{}, reaped: make(chan struct{})}
 	cmd.Stderr = c.stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // its children end with it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that its children are killed with it
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -219,8 +220,7 @@ func joinCommand(command []string) (net.Conn, error) {
 	return c, nil
 }
 
-// Read implements net.Conn. A program that ends without an answer says why on its
-// standard error.
+// Read implements net.Conn. If the process exits without a response, the error includes its standard error.
 func (c *commandConn) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	if n > 0 {
@@ -235,8 +235,8 @@ func (c *commandConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn. Whoever writes may notice the end before who reads, and tells
-// the same of it.
+// Write implements net.Conn. A writer may notice the exit of the process before the reader does, so Write waits for the
+// reader to reap the process and returns the same error as Read.
 func (c *commandConn) Write(b []byte) (int, error) {
 	n, err := c.Writer.Write(b)
 	if err != nil && !c.got.Load() {
@@ -245,7 +245,7 @@ func (c *commandConn) Write(b []byte) (int, error) {
 		select {
 		case <-c.reaped:
 			return n, c.silent(err)
-		case <-timer.C: // nobody reads
+		case <-timer.C: // no concurrent Read
 		}
 	}
 	return n, err
@@ -267,28 +267,28 @@ func (c *commandConn) kill() {
 	select {
 	case <-c.reaped:
 	default:
-		_ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) // it may have ended by itself
+		_ = syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL) // it may have already exited
 	}
 }
 
-// reap waits until the program has ended and all that it said is read. It is called where nobody
-// reads from it any more.
+// reap waits until the process has exited and its standard error is fully read. Call it only when its output is no
+// longer needed.
 func (c *commandConn) reap() {
 	c.wait.Do(func() {
-		_ = c.cmd.Wait() // how it ended is nobody's matter any more
+		_ = c.cmd.Wait() // the exit status is irrelevant
 		close(c.reaped)
 	})
 }
 
-// The rest of net.Conn: there are no addresses, and deadlines are those of requests, which
-// end with Close.
+// The remaining methods of net.Conn are stubs. A pipe has no address, and a request that times out closes the
+// connection, so deadlines are not needed.
 func (c *commandConn) LocalAddr() net.Addr              { return &net.UnixAddr{Name: c.name, Net: "unix"} }
 func (c *commandConn) RemoteAddr() net.Addr             { return c.LocalAddr() }
 func (c *commandConn) SetDeadline(time.Time) error      { return os.ErrNoDeadline }
 func (c *commandConn) SetReadDeadline(time.Time) error  { return os.ErrNoDeadline }
 func (c *commandConn) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }
 
-// tail keeps the end of what is written. Safe for concurrent use.
+// tail is a writer that keeps only the most recently written bytes. It is safe for concurrent use.
 type tail struct {
 	mu struct {
 		sync.Mutex
@@ -296,7 +296,7 @@ type tail struct {
 	}
 }
 
-// tailBound is how much of it is kept.
+// tailBound is the number of bytes that a tail keeps.
 const tailBound = 2 << 10
 
 func (t *tail) Write(p []byte) (int, error) {

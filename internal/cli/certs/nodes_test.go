@@ -10,9 +10,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// TestCommandEnds: a program that ends without an answer says why, to who writes as to who reads.
+// TestCommandEnds checks that both Read and Write report the standard error of a process that exits without a response.
 //
-// Seen to fail with a Write that tells what the pipe says.
+// It fails if Write returns the pipe's error instead.
 func TestCommandEnds(t *testing.T) {
 	c, err := joinCommand([]string{"/bin/sh", "-c", "echo no route >&2; exit 255"})
 	if err != nil {

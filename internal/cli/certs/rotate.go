@@ -72,7 +72,7 @@ then run rotate -ca. A rotation without -hold, or an apply, completes a held rot
 	},
 }
 
-// whole refuses what is not all of a cluster with certificates.
+// whole returns an error unless every node of the cluster was specified and has TLS in its spec.
 func (c *clusterNodes) whole() error {
 	switch {
 	case len(c.missing) > 0:
@@ -94,7 +94,7 @@ type rotateRun struct {
 type rotateResult struct {
 	Cluster agentapi.Cluster `json:"cluster"`
 	DryRun  bool             `json:"dry_run"`
-	Steps   []rotation.Step  `json:"steps"` // that were taken, or would be
+	Steps   []rotation.Step  `json:"steps"` // completed steps, or planned steps in a dry run
 	Error   string           `json:"error,omitempty"`
 }
 
@@ -143,7 +143,7 @@ func (r *rotateRun) run(ctx context.Context, dry bool) error {
 	return nil
 }
 
-// clients says what is left to do for clients.
+// clients returns the instructions for updating clients after a CA rotation.
 func (r *rotateRun) clients() string {
 	next := "Clients need the new ca.crt and new certificates: sudo holdfast cert create-client NAME --overwrite --certs-dir=/var/lib/holdfast/pki, on any server."
 	if r.hold {
@@ -152,8 +152,8 @@ func (r *rotateRun) clients() string {
 	return next
 }
 
-// want is what the flags come to. A rotation of the CA that is under way is gone on with,
-// and no other one is begun.
+// want converts the flags to the goal of the rotation. If a CA rotation is in progress, it is resumed and no new one is
+// started.
 func (r *rotateRun) want(said map[string]agentapi.PKI, silent []string) rotation.Want {
 	want := rotation.Want{Cluster: r.nodes.cluster, Clients: r.nodes.clients, Silent: silent, Hold: r.hold}
 	if !r.ca {
@@ -169,7 +169,7 @@ func (r *rotateRun) want(said map[string]agentapi.PKI, silent []string) rotation
 	steps, err := rotation.Plan(said, rest)
 	steps = slices.DeleteFunc(steps, func(s rotation.Step) bool { return s.Do == rotation.Await })
 	switch {
-	case err != nil, len(steps) > 0 && steps[0].Do == rotation.Make: // the first
+	case err != nil, len(steps) > 0 && steps[0].Do == rotation.Make: // Make creates the cluster's first CA
 		return want
 	case len(steps) > 0:
 		fmt.Fprintln(r.env.Stderr, "A CA rotation is in progress: resuming it.")

@@ -64,7 +64,7 @@ type tlsClusterStatus struct {
 type nodeTLS struct {
 	Name  string        `json:"name"`
 	PKI   *agentapi.PKI `json:"pki,omitempty"`
-	Error string        `json:"error,omitempty"` // why it is not known
+	Error string        `json:"error,omitempty"` // why PKI is missing
 }
 
 func (c *clusterNodes) tlsStatus(ctx context.Context) ([]nodeTLS, error) {

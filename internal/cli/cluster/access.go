@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// machineAccess are the flags that say how machines are logged in to.
+// machineAccess holds the flags for SSH access to machines.
 type machineAccess struct {
 	keyFile, knownHosts string
 	record              bool
@@ -34,7 +34,8 @@ func (a *machineAccess) define(flags *flag.FlagSet) {
 	})
 }
 
-// open returns the platforms of places. One place has one, so that its connections are made once.
+// open returns a function that opens the platform of a location. It caches one platform per location, so that
+// connections are reused.
 func (a *machineAccess) open() func(spec.Location) (platform.Platform, error) {
 	opened := map[string]platform.Platform{}
 	return func(l spec.Location) (platform.Platform, error) {
@@ -65,12 +66,12 @@ func (a *machineAccess) platform(l spec.Location) (platform.Platform, error) {
 	return ssh.New(ssh.Config{Nodes: nodes, Access: access})
 }
 
-// jumps is a flag that names machines.
+// jumps is a repeatable flag that lists SSH jump hosts.
 type jumps []spec.Machine
 
 func (j *jumps) String() string { return "" }
 
-// Set reads it as a location does.
+// Set parses a jump host with the syntax of a machine in a spec.Location.
 func (j *jumps) Set(text string) error {
 	l, err := spec.ParseLocation("ssh:jump=" + strings.TrimSpace(text))
 	if err != nil || len(l.Machines) != 1 {

@@ -34,7 +34,7 @@ created, and return it to Terraform later.
   $ holdfast cluster plan cluster.hcl
   $ holdfast cluster apply cluster.hcl`
 
-// onFile is what commands about a file's cluster have in common.
+// onFile holds the flags and environment shared by the commands that take a cluster file.
 type onFile struct {
 	env    *command.Env
 	access machineAccess
@@ -47,7 +47,8 @@ func (o *onFile) define(env *command.Env, flags *flag.FlagSet) {
 	flags.BoolVar(&o.asJSON, "json", false, "print JSON")
 }
 
-// read reads the one file that the arguments name. What is wrong with it is told, all of it.
+// read parses the cluster file, which must be the only argument, and returns the cluster and the file's warnings. If
+// the file is invalid, it prints all problems.
 func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
 	if len(args) != 1 {
 		return nil, nil, command.Usage("expected one FILE, got %d", len(args))
@@ -74,7 +75,7 @@ func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
 	return c, f.Cautions, nil
 }
 
-// planOf reads the file and plans. What the file itself warns of comes first.
+// planOf reads the cluster file and computes a plan. The file's warnings precede those of the plan.
 func (o *onFile) planOf(ctx context.Context, args []string) (*manage.Cluster, *manage.Plan, error) {
 	c, cautions, err := o.read(args)
 	if err != nil {

@@ -49,7 +49,7 @@ changes, as in Terraform.
 	},
 }
 
-// exitChanges is the status of a plan with changes, where it is asked for: Terraform's.
+// exitChanges is the exit status of a plan with changes under -detailed-exitcode, as in Terraform.
 const exitChanges = 2
 
 // plannedCluster is what -json prints.

@@ -1,12 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package consuldata reads the objects of Consul, and the files that Consul writes: the JSON of `consul kv export`, and snapshots.
+// Package consuldata reads Consul's objects and the files that Consul writes: snapshots and the JSON of `consul kv
+// export`.
 //
-// A snapshot is a tar in gzip with meta.json, state.bin and SHA256SUMS. state.bin is MessagePack:
+// A snapshot is a gzipped tar archive with meta.json, state.bin and SHA256SUMS. state.bin is MessagePack, with one type
+// byte before each record:
 //
-//	map with LastIndex │ 1 type, its record │ 1 type, its record │ …
+//	map with LastIndex │ type, record │ type, record │ …
 //
-// tables.go lists the types of records that are read. All others are
-// skipped. Files are read as a stream: nothing of the size that a damaged one claims is allocated.
+// tables.go lists the record types that are read. All others are skipped. Snapshots are read as a stream, so a corrupt
+// length never causes a large allocation.
 package consuldata

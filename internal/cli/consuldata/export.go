@@ -16,17 +16,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// MaxExport is the largest export that is read: it is in memory as a whole. Snapshots have no limit.
+// MaxExport is the size limit of an export, in bytes, because an export is held in memory. Snapshots have no limit.
 const MaxExport = 1 << 30
 
-// exported is a key as Consul exports it. A Value of nil is none.
+// exported is a key in Consul's export format. Value is nil if the field is missing or null.
 type exported struct {
 	Key   string `json:"key"`
 	Flags uint64 `json:"flags"`
 	Value []byte `json:"value"`
 }
 
-// Write writes the JSON that Consul imports.
+// Write writes entries in the JSON format that `consul kv import` reads.
 func Write(w io.Writer, entries []Entry) error {
 	all := make([]exported, len(entries))
 	for i, e := range entries {
@@ -49,7 +49,7 @@ func readExport(r io.Reader, key func(Entry) error) error {
 	if len(text) > MaxExport {
 		return fmt.Errorf("%w: an export is limited to %d bytes: export it in parts, or use a snapshot", ErrLimit, MaxExport)
 	}
-	text = textfile.Unmarked(text) // as PowerShell saves it
+	text = textfile.Unmarked(text) // PowerShell writes a byte order mark
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if first, err := dec.Token(); err != nil || first != json.Delim('[') {
 		return ErrForeign
@@ -104,10 +104,10 @@ func decodeEntry(raw []byte) (Entry, error) {
 	return entry, entry.check(uint64(len(e.Value)))
 }
 
-// knownFields are those of Consul's exports, and of its responses to GET /v1/kv.
+// knownFields are the fields of Consul's exports and of its responses to GET /v1/kv.
 var knownFields = []string{"key", "flags", "value", "namespace", "partition", "session", "lockindex", "createindex", "modifyindex"}
 
-// misplaced is an error with the line that it is about.
+// misplaced adds the line number of offset to a decoding error.
 func misplaced(text []byte, offset int64, err error) error {
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		offset = e.Offset

@@ -14,11 +14,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
-// errUnread: state.bin does not read as MessagePack.
+// errUnread means that state.bin is not valid MessagePack.
 var errUnread = fmt.Errorf("%w: state.bin is malformed", ErrDamaged)
 
-// packed reads MessagePack. It is not the library that raft links: that one allocates what a length says before it
-// reads, and builds every record that is only passed over.
+// packed is a streaming MessagePack reader. The library that raft uses is unsuitable: it allocates the declared length
+// before reading the data, and it decodes records that only need to be skipped.
 type packed struct{ byteReader }
 
 type byteReader interface {
@@ -26,18 +26,18 @@ type byteReader interface {
 	io.ByteReader
 }
 
-// kind is what a value is.
+// kind is the type of a MessagePack value.
 type kind int
 
 const (
-	number kind = iota // the value itself follows from the head
-	text               // n bytes, of text or not
+	number kind = iota // n is the value itself
+	text               // a string or binary value of n bytes
 	list               // n values
-	table              // n pairs of values
-	other              // n bytes that are of no interest
+	table              // n key-value pairs
+	other              // n bytes to skip
 )
 
-// head reads the beginning of a value. n is its length, or the number that it is.
+// head reads the header of a value. n is its length or, for a number, its value.
 func (p packed) head() (k kind, n uint64, err error) {
 	b, err := p.ReadByte()
 	if err != nil {
@@ -56,7 +56,7 @@ func (p packed) head() (k kind, n uint64, err error) {
 		return list, uint64(b & 0x0f), nil
 	case b < 0xc0:
 		return text, uint64(b & 0x1f), nil
-	case b >= 0xe0: // below 0
+	case b >= 0xe0: // negative fixint
 		return other, 0, nil
 	}
 	switch b {
@@ -64,7 +64,7 @@ func (p packed) head() (k kind, n uint64, err error) {
 		return other, 0, nil
 	case 0xc4, 0xc5, 0xc6:
 		return sized(text, 1<<(b-0xc4), 0)
-	case 0xc7, 0xc8, 0xc9: // an extension has a byte for its type
+	case 0xc7, 0xc8, 0xc9: // an extension has an extra type byte
 		return sized(other, 1<<(b-0xc7), 1)
 	case 0xca:
 		return other, 4, nil
@@ -86,14 +86,14 @@ func (p packed) head() (k kind, n uint64, err error) {
 	return 0, 0, fmt.Errorf("%w: invalid type byte %#x", errUnread, b)
 }
 
-// uint reads a number of 1, 2, 4 or 8 bytes.
+// uint reads a big-endian integer of 1, 2, 4 or 8 bytes.
 func (p packed) uint(bytes int) (uint64, error) {
 	var b [8]byte
 	_, err := io.ReadFull(p, b[8-bytes:])
 	return binary.BigEndian.Uint64(b[:]), unread(err)
 }
 
-// skip passes over one value, with all that is in it.
+// skip discards one value, including all nested values.
 func (p packed) skip() error {
 	for left := uint64(1); left > 0; left-- {
 		k, n, err := p.head()
@@ -115,7 +115,7 @@ func (p packed) skip() error {
 	return nil
 }
 
-// pass passes over bytes.
+// pass discards n bytes.
 func (p packed) pass(n uint64) error {
 	if n > math.MaxInt64 {
 		return errUnread
@@ -169,7 +169,8 @@ func (p packed) number(field []byte) (uint64, error) {
 	return n, err
 }
 
-// bytes reads a text. One that has more than limit bytes, and nil, are passed over.
+// bytes reads a string or binary value, and returns it with its length. It returns nil for a nil value, and for a value
+// longer than limit, which it skips.
 func (p packed) bytes(limit uint64) (b []byte, n uint64, err error) {
 	k, n, err := p.head()
 	switch {
@@ -194,5 +195,5 @@ func unread(err error) error {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("%w: it is truncated within a value", errUnread)
 	}
-	return damaged(err) // of the file
+	return damaged(err) // an error in the underlying file
 }

@@ -13,17 +13,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
-// Errors of reading, wrapped.
+// The read functions return these errors, usually wrapped.
 var (
-	// ErrDamaged: the file is not as Consul wrote it, or not whole.
+	// ErrDamaged means that the file is corrupt or truncated.
 	ErrDamaged = errors.New("the file is damaged")
-	// ErrForeign: the file is of another kind.
+	// ErrForeign means that the file has an unknown format.
 	ErrForeign = errors.New("this is neither a Consul export nor a Consul snapshot")
-	// ErrHoldfast: it is a snapshot of Holdfast.
+	// ErrHoldfast means that the file is a Holdfast snapshot.
 	ErrHoldfast = errors.New("this is a Holdfast snapshot, not a Consul snapshot")
-	// ErrLimit: a key cannot be stored here.
+	// ErrLimit means that a key or an export is too large.
 	ErrLimit = errors.New("a key exceeds a Holdfast limit")
-	// ErrNamespace: a key belongs to a namespace or admin partition of Consul Enterprise.
+	// ErrNamespace means that a key belongs to a namespace or admin partition of Consul Enterprise.
 	ErrNamespace = errors.New("there are no namespaces or admin partitions in Holdfast")
 )
 
@@ -34,7 +34,7 @@ type Entry struct {
 	Value []byte
 }
 
-// check refuses what no cluster would take.
+// check returns an error if no cluster could store the entry. size is the length of its value.
 func (e *Entry) check(size uint64) error {
 	switch {
 	case e.Key == "":
@@ -47,8 +47,9 @@ func (e *Entry) check(size uint64) error {
 	return nil
 }
 
-// Read reads a file to its end and calls key for each key in it. Only when it returns without an error is the file known to
-// be whole: who must not act on half of one reads it twice. An error of key ends it and is returned as it is.
+// Read reads a snapshot or export and calls key for each key in it. The file is known to be intact only once Read
+// returns nil, so a caller that must not act on a partial file has to read it twice. An error from key stops the read
+// and is returned to the caller.
 func Read(f io.Reader, key func(Entry) error) error {
 	r := bufio.NewReaderSize(f, 64<<10)
 	head, err := r.Peek(2)

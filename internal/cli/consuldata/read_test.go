@@ -122,7 +122,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-// FuzzRead: no file makes it panic, and what it accepts can be stored.
+// FuzzRead checks that no input causes a panic, and that every accepted key can be stored.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(`[{"key":"a","flags":1,"value":"YQ=="}]`), []byte("\x81\xa9LastIndex\x05\x02\x83\xa3Key\xa1k\xa5Value\xc4\x01v\xa5Flags\x07"))
 	f.Add([]byte("\xff\xfe[\x00]\x00"), []byte("\x80\x07\x92\xcb\x00\x00\x00\x00\x00\x00\x00\x00\xc7\x01\x05x"))
@@ -130,7 +130,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, export, state []byte) {
 		for _, file := range [][]byte{export, consuldatatest.Archive([]byte("{}"), state)} {
 			_, _ = consuldata.ReadSnapshot(bytes.NewReader(file), func(*migrateproto.Key) error { return nil })
-			got, _ := read(file) // refusing is as good
+			got, _ := read(file) // an error is acceptable
 			for _, e := range got {
 				if e.Key == "" || len(e.Key) > 512 || len(e.Value) > 512<<10 {
 					t.Errorf("%q cannot be stored", e.Key)

@@ -24,7 +24,7 @@ const (
 	sumsFile  = "SHA256SUMS"
 )
 
-// maxMeta is more than meta.json and SHA256SUMS ever have.
+// maxMeta limits how much of meta.json and SHA256SUMS is read. Valid files are far smaller.
 const maxMeta = 1 << 20
 
 // keyFunc receives a key of a snapshot, and the size of its value.
@@ -38,7 +38,7 @@ func readSnapshot(r io.Reader, key keyFunc, tables *Snapshot) error {
 	}
 	archive := tar.NewReader(unzipped)
 	sums, listed := map[string]string{}, ""
-	var unread error // why state.bin makes no sense, unless its checksum tells better
+	var unread error // parse error in state.bin; a checksum mismatch takes precedence
 	for {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
@@ -88,7 +88,7 @@ func readSnapshot(r io.Reader, key keyFunc, tables *Snapshot) error {
 	return unread
 }
 
-// readMeta refuses the archives of Holdfast, which have the same files.
+// readMeta reads meta.json. It rejects Holdfast's archives, which contain the same file names.
 func readMeta(r io.Reader, tables *Snapshot) error {
 	b, err := io.ReadAll(io.LimitReader(r, maxMeta))
 	if err != nil {
@@ -110,7 +110,7 @@ func readMeta(r io.Reader, tables *Snapshot) error {
 	return nil
 }
 
-// readState reads the state of Consul's servers.
+// readState reads the records of state.bin.
 func readState(r *bufio.Reader, key keyFunc, tables *Snapshot) error {
 	p := packed{r}
 	if err := p.skip(); err != nil { // the header

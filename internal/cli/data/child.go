@@ -16,16 +16,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// killAfter is how long a command that is to end has for it. It is below the time for which nobody else gets its lock.
+// killAfter is the grace period between SIGTERM and SIGKILL. It is shorter than the time before another client can
+// acquire a lost lock.
 const killAfter = 5 * time.Second
 
-// passedOn are the signals that a command gets in our place.
+// passedOn lists the signals that are forwarded to the child process.
 var passedOn = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
 
-// catchSignals has signals sent to the channel until release is called. Ctrl-Z does nothing meanwhile: nobody would renew
-// what the command relies on.
+// catchSignals delivers the forwarded signals to the channel until release is called. It also ignores Ctrl-Z, because a
+// suspended process would stop renewing the session on which the child relies.
 func catchSignals() (signals chan os.Signal, release func()) {
-	signals = make(chan os.Signal, 8) // more at once are one
+	signals = make(chan os.Signal, 8) // further signals in a burst are dropped
 	signal.Notify(signals, passedOn...)
 	signal.Ignore(syscall.SIGTSTP)
 	return signals, func() {
@@ -34,14 +35,14 @@ func catchSignals() (signals chan os.Signal, release func()) {
 	}
 }
 
-// child is a command of a user that runs.
+// child is a running command that the user specified.
 type child struct {
 	cmd   *exec.Cmd
-	group bool // it leads a process group, which gets the signals
+	group bool // it leads its own process group, to which signals are sent
 	ended chan struct{}
 }
 
-// commandLine is the program and its arguments. One word is a line for the shell.
+// commandLine returns the executable's path and its arguments. If shell is set, a single word is run by /bin/sh.
 func commandLine(words []string, shell bool) (path string, args []string, err error) {
 	if shell && len(words) == 1 {
 		words = []string{"/bin/sh", "-c", words[0]}
@@ -50,25 +51,26 @@ func commandLine(words []string, shell bool) (path string, args []string, err er
 	return path, words, err
 }
 
-// startChild runs a command line with what variables add to the environment. It ends when this program is killed.
+// startChild starts a command with the variables added to its environment. The child receives SIGTERM if this process
+// dies.
 func startChild(env *command.Env, words []string, shell bool, in io.Reader, variables ...string) (*child, error) {
 	path, args, err := commandLine(words, shell)
 	if err != nil {
 		return nil, err
 	}
 	c := &child{ended: make(chan struct{})}
-	// A command that reads from a terminal has to stay in the group that the terminal knows.
+	// A command that reads from the terminal must stay in the terminal's foreground process group.
 	c.group = in == nil || in != env.Stdin || !env.Interactive()
 	c.cmd = &exec.Cmd{Path: path, Args: args, Env: append(os.Environ(), variables...), Stdin: in, Stdout: env.RawStdout(), Stderr: env.Stderr,
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: c.group, Pdeathsig: syscall.SIGTERM}}
 	started := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // Pdeathsig watches the thread that starts a process
+		runtime.LockOSThread() // Pdeathsig fires when the thread that started the process exits
 		defer runtime.UnlockOSThread()
 		err := c.cmd.Start()
 		started <- err
 		if err == nil {
-			_ = c.cmd.Wait() // ProcessState tells
+			_ = c.cmd.Wait() // the result is in ProcessState
 			close(c.ended)
 		}
 	}()
@@ -78,7 +80,7 @@ func startChild(env *command.Env, words []string, shell bool, in io.Reader, vari
 	return c, nil
 }
 
-// signal sends a signal to the command, and to what it started where that is known.
+// signal sends a signal to the child, or to its process group if it has its own.
 func (c *child) signal(s os.Signal) {
 	sig, ok := s.(syscall.Signal)
 	if !ok {
@@ -88,12 +90,12 @@ func (c *child) signal(s os.Signal) {
 	if c.group {
 		pid = -pid
 	} else if sig == syscall.SIGINT || sig == syscall.SIGQUIT {
-		return // the terminal sends them to both
+		return // the terminal already sent it to both processes
 	}
-	_ = syscall.Kill(pid, sig) // it may just have ended
+	_ = syscall.Kill(pid, sig) // it may have just exited
 }
 
-// end ends the command, by force where it does not want to.
+// end sends SIGTERM, then SIGKILL after killAfter, and waits for the child to exit.
 func (c *child) end() {
 	c.signal(syscall.SIGTERM)
 	select {
@@ -104,7 +106,7 @@ func (c *child) end() {
 	}
 }
 
-// code is the exit status of the command that ended, as shells have it.
+// code returns the status of the exited child, by the shell's convention.
 func (c *child) code() command.ExitCode {
 	if s, ok := c.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && s.Signaled() {
 		return signalled(s.Signal())
@@ -112,7 +114,7 @@ func (c *child) code() command.ExitCode {
 	return command.ExitCode(c.cmd.ProcessState.ExitCode())
 }
 
-// signalled is the exit status of what a signal ended.
+// signalled returns the shell's exit status for a process killed by s: 128 plus the signal number.
 func signalled(s os.Signal) command.ExitCode {
 	sig, _ := s.(syscall.Signal)
 	return command.ExitCode(128 + int(sig))

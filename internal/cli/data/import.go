@@ -63,7 +63,7 @@ func (o *importFile) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 	in := importSource{file: command.Interruptible(ctx, f), isSnapshot: consuldata.IsSnapshot(f)}
 	if err := in.validate(o.skipUnsupported); err != nil {
 		return unusable(args[0], err)
@@ -95,7 +95,7 @@ func (o *importFile) run(ctx context.Context, args []string) error {
 	return o.report(keysOf(report), 0, report)
 }
 
-// importKeys imports into a cluster that stays open. tables may be nil.
+// importKeys imports into a cluster that keeps serving clients. tables may be nil.
 func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *tableImport) error {
 	c, _, done, err := o.Client(ctx)
 	if err != nil {
@@ -134,7 +134,8 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 	return o.report(len(in.keys), there, report)
 }
 
-// there counts the keys that the cluster has. growth is the size of the others.
+// there counts how many of the keys already exist in the cluster, and returns one as an example. growth is the total
+// size of the new keys.
 func (o *importFile) there(ctx context.Context, c *api.Client, keys map[string]int64) (n int, example string, growth int64, err error) {
 	for _, size := range keys {
 		growth += size
@@ -188,7 +189,7 @@ func (o *importFile) report(keys, there int, r *migrate.Report) error {
 	return nil
 }
 
-// unusable says what to do about a file that is refused.
+// unusable wraps the error for a rejected file with its remedy.
 func unusable(name string, err error) error {
 	e := &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("%s: %v", name, err), Err: err,
 		Next: "Save it again with `consul snapshot save FILE` or `consul kv export > FILE`."}

@@ -20,32 +20,33 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// How keys are written: so many in a transaction, of so many bytes, and so many transactions at once, which share
-// entries of the log.
+// Keys are written in transactions of limited count and size. Several transactions run concurrently, so that they share
+// log entries.
 const (
 	importBatch      = 64
-	importBatchBytes = 400 << 10 // below what a transaction may have
+	importBatchBytes = 400 << 10 // below the size limit of a transaction
 	importAtOnce     = 8
-	importTold       = 3 * time.Second // between two lines of progress
+	importTold       = 3 * time.Second // interval between progress lines
 )
 
-// importer writes many keys.
+// importer writes keys in concurrent batches.
 type importer struct {
 	env       *command.Env
 	c         *api.Client
 	partition string
-	// create leaves keys alone that are there already: then it is an error.
+	// create makes an existing key an error instead of overwriting it.
 	create bool
 	total  int
 
 	batch  []api.TxnOp
 	bytes  int
-	single atomic.Bool // the cluster has no transactions yet
+	single atomic.Bool // the cluster does not support transactions yet
 	done   atomic.Int64
 	told   time.Time
 }
 
-// run writes the keys that each gives. After an error some are written, and done says how many at least.
+// run writes the keys that each yields. After an error the import is partial, and i.done is a lower bound for the
+// number of keys written.
 func (i *importer) run(ctx context.Context, each func(key func(consuldata.Entry) error) error) error {
 	i.told = time.Now()
 	group, ctx := errgroup.WithContext(ctx)
@@ -60,9 +61,9 @@ func (i *importer) run(ctx context.Context, each func(key func(consuldata.Entry)
 	err := each(func(e consuldata.Entry) error {
 		op := api.TxnOp{Verb: api.VerbSet, Key: e.Key, Flags: e.Flags, Value: e.Value}
 		if i.create {
-			op.Verb = api.VerbCAS // with index 0: only if there is none
+			op.Verb = api.VerbCAS // index 0 requires that the key does not exist
 		}
-		size := base64.StdEncoding.EncodedLen(len(e.Value)) + 6*len(e.Key) + 100 // a letter may take six in JSON
+		size := base64.StdEncoding.EncodedLen(len(e.Value)) + 6*len(e.Key) + 100 // JSON may escape one byte as six
 		if len(i.batch) == importBatch || i.bytes+size > importBatchBytes {
 			flush()
 		}
@@ -91,7 +92,7 @@ func (i *importer) write(ctx context.Context, batch []api.TxnOp) error {
 			}
 			return err
 		}
-		i.single.Store(true) // its level is below that of transactions
+		i.single.Store(true) // the cluster's level predates transactions
 	}
 	for _, op := range batch {
 		w := api.Write{Flags: op.Flags, Partition: i.partition}
@@ -112,7 +113,7 @@ func (i *importer) write(ctx context.Context, batch []api.TxnOp) error {
 	return nil
 }
 
-// binary tells whether a key is none that JSON can have.
+// binary reports whether any key is invalid UTF-8, which JSON cannot represent.
 func binary(batch []api.TxnOp) bool {
 	for _, op := range batch {
 		if !utf8.ValidString(op.Key) {

@@ -19,7 +19,8 @@ const kvHelp = `Read and write keys of a cluster, as consul kv does.
   $ holdfast kv delete config/greeting
   $ holdfast kv import @config.json`
 
-// slashed says what a slash at the beginning of a key means, which many write without a thought; "" where there is none.
+// slashed returns a note that a leading slash is part of the key, which users often overlook. It returns "" if the note
+// does not apply.
 func slashed(key string) string {
 	without := strings.TrimLeft(key, "/")
 	if without == key || without == "" {
@@ -28,7 +29,7 @@ func slashed(key string) string {
 	return fmt.Sprintf("Note: %q and %q are different keys.", key, without)
 }
 
-// cas is the flags of a check-and-set.
+// cas holds the flags of a check-and-set.
 type cas struct {
 	on    bool
 	index uint64

@@ -138,5 +138,5 @@ func (o *kvGet) print(out io.Writer, p api.KVPair) {
 	w := tabwriter.NewWriter(out, 0, 0, 6, ' ', 0)
 	fmt.Fprintf(w, "CreateIndex\t%d\nFlags\t%d\nKey\t%s\nLockIndex\t%d\nModifyIndex\t%d\nSession\t%s\nValue\t%s\n",
 		p.CreateIndex, p.Flags, printable.Line(p.Key), p.LockIndex, p.ModifyIndex, command.OrDash(p.Session), value)
-	_ = w.Flush() // standard output; nobody is left to tell
+	_ = w.Flush() // Set.Run reports write errors on standard output
 }

@@ -101,7 +101,7 @@ func (o *kvPut) run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// write writes the key, and says what was done.
+// write writes the key, and returns a description of the operation for the success message.
 func (o *kvPut) write(ctx context.Context, c *api.Client, key string, value []byte) (did string, err error) {
 	w := api.Write{Flags: o.flags, Partition: o.Partition}
 	ok, did, refused := true, "Data written to", ""

@@ -59,8 +59,8 @@ base64. holdfast kv import and Consul read it. To save a whole cluster, use hold
 	},
 }
 
-// spelled refuses a key whose name JSON cannot have. There it has U+FFFD in the place of the bytes that are no text, as
-// few names have by themselves.
+// spelled returns an error if a key's name was altered by JSON encoding, which replaces invalid UTF-8 with U+FFFD. A
+// name may also contain that character legitimately, so such a key is looked up to decide.
 func spelled(ctx context.Context, c *api.Client, key string, read api.Read) error {
 	if !strings.ContainsRune(key, utf8.RuneError) {
 		return nil

@@ -74,7 +74,7 @@ func (o *lock) run(ctx context.Context, args []string) error {
 		return command.Usage("-timeout %v is negative", o.timeout)
 	}
 	key, words := strings.TrimSuffix(args[0], "/")+"/.lock", args[1:]
-	if _, _, err := commandLine(words, o.shell); err != nil { // before anybody waits
+	if _, _, err := commandLine(words, o.shell); err != nil { // fail before waiting for the lock
 		return err
 	}
 	c, _, done, err := o.Client(ctx)
@@ -116,9 +116,9 @@ func (o *lock) tell(format string, args ...any) {
 	}
 }
 
-// acquire waits for the lock. A signal ends that.
+// acquire waits for the lock. A signal cancels the wait.
 func (o *lock) acquire(ctx context.Context, c *api.Client, key string, signals <-chan os.Signal) (*api.Lock, error) {
-	host, _ := os.Hostname() // it is for people only
+	host, _ := os.Hostname() // informational only
 	me := fmt.Sprintf("%s, pid %d", host, os.Getpid())
 	options := api.LockOptions{Value: []byte(me), DeleteKey: true, Name: o.name, Partition: o.Partition, Limit: o.limit}
 	if options.Name == "" {
@@ -157,13 +157,13 @@ func (o *lock) acquire(ctx context.Context, c *api.Client, key string, signals <
 	case s := <-signals:
 		cancel()
 		if r := <-got; r.err == nil {
-			_ = r.Unlock(context.WithoutCancel(ctx)) // it ends by itself too
+			_ = r.Unlock(context.WithoutCancel(ctx)) // on failure, the session expires anyway
 		}
 		return nil, signalled(s)
 	}
 }
 
-// taken says who has the lock.
+// taken returns the error for a lock that was not acquired, naming its holder if possible.
 func (o *lock) taken(c *api.Client, key string, err error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killAfter)
 	defer cancel()
@@ -176,7 +176,7 @@ func (o *lock) taken(c *api.Client, key string, err error) error {
 	return &agentapi.Error{What: "did not acquire the lock " + strings.TrimSuffix(key, "/.lock"), Why: why, Next: "COMMAND was not run. Try again, or wait longer with -timeout.", Err: err}
 }
 
-// hold runs the command, and ends it where the lock is lost.
+// hold runs the command, and terminates it if the lock is lost.
 func (o *lock) hold(l *api.Lock, words, variables []string, signals <-chan os.Signal) (command.ExitCode, error) {
 	in := o.Env.Stdin
 	if !o.stdin {

@@ -66,7 +66,7 @@ func (o *sessionCreate) run(ctx context.Context, args []string) error {
 	}
 	options := api.SessionOptions{Name: o.name, Node: o.node, TTL: o.ttl, LockDelay: o.lockDelay, DeleteKeys: o.behavior == "delete", Partition: o.Partition}
 	if o.lockDelay == 0 {
-		options.LockDelay = -1 // none, where 0 is the default
+		options.LockDelay = -1 // no delay; 0 would select the default
 	}
 	if !o.nodeCheck {
 		options.NodeChecks = []string{}
@@ -124,7 +124,7 @@ session holds.
 	},
 }
 
-// printSessions prints a table of sessions, with the keys that they hold where those are asked for.
+// printSessions prints a table of sessions. If withKeys is set, it includes the keys that each session holds.
 func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []api.Session, withKeys bool) error {
 	w := command.NewTable(t.Env.Stdout)
 	heading, keys := []string{"ID", "NODE", "TTL", "BEHAVIOR", "LOCK DELAY", "NAME"}, map[string][]string{}
@@ -149,7 +149,7 @@ func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []
 	return w.Flush()
 }
 
-// sessionCommand is a command about the one session ID.
+// sessionCommand builds a command whose only argument is a session ID.
 func sessionCommand(synopsis, help string, do func(ctx context.Context, t *command.Target, c *api.Client, id string, asJSON bool) error) command.Command {
 	return command.Command{Synopsis: synopsis, Usage: "[options] ID", Help: help,
 		Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {

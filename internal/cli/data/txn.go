@@ -42,7 +42,7 @@ get-tree read; check-index, check-session and check-not-exists are preconditions
 	},
 }
 
-// txnAnswer is what Consul answers to a transaction.
+// txnAnswer is Consul's response to a transaction.
 type txnAnswer struct {
 	Results []txnResult
 	Errors  []api.TxnOpError

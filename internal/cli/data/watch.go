@@ -85,7 +85,7 @@ func (o *watch) run(ctx context.Context, words []string) error {
 	defer release()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	changes := make(chan watcher.Change) // taken one by one, so that a slow command gets the last
+	changes := make(chan watcher.Change) // unbuffered, so that a slow command receives the latest change
 	failed := make(chan error, 1)
 	o.query.Partition = o.Partition
 	go func() {
@@ -105,7 +105,7 @@ func (o *watch) run(ctx context.Context, words []string) error {
 	}
 }
 
-// handle prints a change, or has the command know it.
+// handle prints a change, or runs the command with the change on its standard input.
 func (o *watch) handle(now watcher.Change, words []string, signals <-chan os.Signal) error {
 	if len(words) == 0 {
 		_, err := o.Env.Stdout.Write(now.JSON)

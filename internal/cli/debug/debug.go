@@ -24,7 +24,7 @@ store: raft/default, raft/p2 and so on. Nothing on disk is changed.
   $ holdfast debug log verify /data/1/raft/default
   $ holdfast debug log dump -from 100 -to 120 /data/1/raft/default`
 
-// logPath is the one PATH of a command that looks at a log.
+// logPath returns the PATH argument of a debug log command.
 func logPath(args []string) (string, error) {
 	switch len(args) {
 	case 0:
@@ -35,7 +35,7 @@ func logPath(args []string) (string, error) {
 	return "", command.Usage("expected one PATH, got the extra argument %q", args[1])
 }
 
-// openLog opens a log for reading, or says what to do.
+// openLog opens a log read-only. Its errors include a remedy.
 func openLog(path string) (*logstore.ReadOnly, error) {
 	r, err := logstore.OpenReadOnly(path)
 	if err == nil {
@@ -65,11 +65,11 @@ func cannotRead(err error) *agentapi.Error {
 	return e
 }
 
-// logsBelow finds logs below a directory that was given in place of one.
+// logsBelow returns the log directories under path, for a user who specified a store or its raft directory by mistake.
 func logsBelow(path string) []string {
 	var found []string
 	for _, pattern := range []string{"*", "raft/*"} {
-		dirs, _ := filepath.Glob(filepath.Join(path, pattern)) // the pattern is well
+		dirs, _ := filepath.Glob(filepath.Join(path, pattern)) // fails only for a malformed pattern
 		for _, dir := range dirs {
 			if _, ok, err := logstore.Detect(dir); err == nil && ok {
 				found = append(found, dir)
@@ -79,8 +79,8 @@ func logsBelow(path string) []string {
 	return found
 }
 
-// newestSnapshot is the last index of the newest snapshot beside a log, 0 where
-// there is none. Raft's own reader would make the directory.
+// newestSnapshot returns the last index of the newest snapshot in a log's directory, or 0 if it has no snapshot. It
+// does not use raft's snapshot store, which would create the snapshots directory.
 func newestSnapshot(path string) (uint64, error) {
 	files, err := filepath.Glob(filepath.Join(path, "snapshots", "*", "meta.json"))
 	if err != nil {
@@ -89,7 +89,7 @@ func newestSnapshot(path string) (uint64, error) {
 	newest := uint64(0)
 	for _, file := range files {
 		if strings.HasSuffix(filepath.Dir(file), ".tmp") {
-			continue // a snapshot in the making
+			continue // an incomplete snapshot
 		}
 		b, err := os.ReadFile(file)
 		if err != nil {

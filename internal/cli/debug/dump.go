@@ -119,7 +119,7 @@ type shownEntry struct {
 	Error string `json:"error,omitempty"`
 }
 
-// meaning is what an entry says, decoded.
+// meaning is the decoded content of an entry.
 type meaning struct {
 	Commands      []shownCommand   `json:"commands,omitempty"`
 	Checkpoint    *shownCheckpoint `json:"checkpoint,omitempty"`
@@ -136,7 +136,7 @@ type shownCommand struct {
 	Op         string   `json:"op"`
 	Key        string   `json:"key,omitempty"`
 	ValueBytes int      `json:"value_bytes"`
-	Index      uint64   `json:"if_index,omitempty"` // of a check-and-set; the level; the keys of a load
+	Index      uint64   `json:"if_index,omitempty"` // the index of a check-and-set, the new level, or the key count of a load
 	Settings   []string `json:"settings,omitempty"`
 }
 
@@ -146,7 +146,7 @@ type shownCheckpoint struct {
 	Checksum   string `json:"checksum"`
 }
 
-// showEntry reads an entry; damaged bytes may make a decoder panic.
+// showEntry reads and decodes an entry. It recovers from panics, which corrupt bytes can cause in a decoder.
 func showEntry(r *logstore.ReadOnly, index uint64) (s shownEntry) {
 	s.Index = index
 	defer func() {
@@ -176,8 +176,7 @@ func showEntry(r *logstore.ReadOnly, index uint64) (s shownEntry) {
 	return s
 }
 
-// meaningOf decodes an entry, or says why it means nothing. Over damaged bytes it
-// may panic.
+// meaningOf decodes an entry. It may panic on corrupt bytes.
 func meaningOf(l *raft.Log) (*meaning, error) {
 	m := &meaning{}
 	switch l.Type {
@@ -210,10 +209,10 @@ func meaningOf(l *raft.Log) (*meaning, error) {
 	return m, nil
 }
 
-// maxShown is how many commands of an entry a line has room for.
+// maxShown is the maximum number of an entry's commands that are shown on its line.
 const maxShown = 3
 
-// short is an entry's meaning in a line.
+// short returns a one-line summary of the entry.
 func (s *shownEntry) short() string {
 	switch m := s.meaning; {
 	case s.Error != "":

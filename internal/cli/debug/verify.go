@@ -53,19 +53,18 @@ it is corrupt.
 	},
 }
 
-// verifiedLog is what is known of a log that was checked.
+// verifiedLog is the result of verifying a log.
 type verifiedLog struct {
 	Path    string `json:"path"`
 	Backend string `json:"backend"`
 	OK      bool   `json:"ok"`
-	// Snapshot is the last index of the newest one beside the log.
+	// Snapshot is the last index of the newest snapshot in the log's directory.
 	Snapshot uint64         `json:"snapshot"`
 	Log      verify.Summary `json:"log"`
-	// Damage is what the backend's own checksums say, TornBytes what is behind the
-	// last sound batch.
+	// Damage lists the failures of the backend's own checksums. TornBytes counts the bytes after the last valid batch.
 	Damage    []string `json:"damage"`
 	TornBytes int64    `json:"torn_bytes"`
-	// ArmedSides may hold entries that the log does not have.
+	// ArmedSides lists the side disks that may hold entries missing from the log.
 	ArmedSides []string `json:"armed_sides"`
 }
 
@@ -113,7 +112,7 @@ func armedSides(path string) ([]string, error) {
 	return append([]string{}, sides...), nil
 }
 
-// sidesNote says that a log may not be all of it.
+// sidesNote returns the warning that the log may be incomplete.
 func sidesNote(sides []string) string {
 	return "the newest entries may exist only on " + strings.Join(sides, " and ") + "; the engine replays them at its next start"
 }
@@ -164,7 +163,7 @@ func skippedText(skipped map[verify.Reason]uint64) string {
 	return ", skipped: " + strings.Join(parts, ", ")
 }
 
-// err is nil where nothing is wrong.
+// err returns an error if the log is corrupt.
 func (v *verifiedLog) err() error {
 	if v.OK {
 		return nil

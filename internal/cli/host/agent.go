@@ -66,7 +66,7 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options, logFile
 		opts.Socket = units.DefaultSocket
 	}
 	opts.LogFile = logFile
-	for _, p := range []*string{&opts.Dir, &opts.Socket, &opts.LogFile} { // the engine's command line names its files in full
+	for _, p := range []*string{&opts.Dir, &opts.Socket, &opts.LogFile} { // the engine's command line needs absolute paths
 		if *p == "" {
 			continue
 		}

@@ -44,15 +44,15 @@ lets a user without access to the socket reach the agent through sudo.
 	},
 }
 
-// join copies both ways until the connection has no more to say, or nobody hears it. The
-// copy of the input is left behind then: a read of it may never come back.
+// join copies in to the connection and the connection to out, until the agent closes the connection, a write to out
+// fails, or ctx is done. It does not wait for the goroutine that copies in, because that read may block forever.
 func join(ctx context.Context, in io.Reader, out io.Writer, conn *net.UnixConn) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	defer func() { _ = conn.Close() }() // what was to be heard has been
+	defer func() { _ = conn.Close() }() // all responses have been read
 	go func() {
 		if _, err := io.Copy(conn, in); err == nil {
-			_ = conn.CloseWrite() // the agent may have gone: the other copy ends by that
+			_ = conn.CloseWrite() // if the agent is gone, the other copy stops as well
 		}
 	}()
 	_, err := io.Copy(out, conn)

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// pair is a connection and its other end.
+// pair returns both ends of a Unix socket connection.
 func pair(t *testing.T) (near, far *net.UnixConn) {
 	t.Helper()
 	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
@@ -34,8 +34,8 @@ func pair(t *testing.T) (near, far *net.UnixConn) {
 	return a.(*net.UnixConn), b.(*net.UnixConn)
 }
 
-// The end of the input is passed on, and what is answered after it arrives. Seen to hang
-// without CloseWrite, and to lose the answer where the end of the input ends all.
+// EOF on the input is forwarded, and a later response still arrives. The test hangs without CloseWrite, and loses the
+// response if EOF closes the whole connection.
 func TestJoinHalfClosed(t *testing.T) {
 	near, far := pair(t)
 	go func() {
@@ -49,7 +49,7 @@ func TestJoinHalfClosed(t *testing.T) {
 	}
 }
 
-// Where the agent ends the connection, an input that stays open holds nobody.
+// When the agent closes the connection, join returns even though the input is still open.
 func TestJoinEnds(t *testing.T) {
 	in, keep := io.Pipe()
 	defer func() { _ = keep.Close() }()
@@ -64,7 +64,7 @@ func TestJoinEnds(t *testing.T) {
 	if err := join(ctx, in, io.Discard, near); !errors.Is(err, context.Canceled) {
 		t.Errorf("called off: %v", err)
 	}
-	// Nor does a connection that stays open, where nobody hears it.
+	// It also returns when the output is closed, even though the connection is still open.
 	near, far = pair(t)
 	if _, err := far.Write([]byte("hello")); err != nil {
 		t.Fatal(err)

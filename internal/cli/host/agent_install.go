@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// installWait is how long an agent may take to answer, on a machine that is busy.
+// installWait is how long to wait for a new agent to respond. It allows for a busy machine.
 const installWait = time.Minute
 
 var agentInstallCommand = command.Command{
@@ -53,13 +53,13 @@ spec: see holdfast provision.
 	},
 }
 
-// installation is the agent's service of this machine.
+// installation manages the agent's systemd service on this machine.
 type installation struct {
 	host units.Host
 	sys  units.Local
 }
 
-// newInstallation looks at whether this machine can be a node.
+// newInstallation checks that this machine can run the agent as a service, which requires root and a supported systemd.
 func newInstallation(ctx context.Context, node string) (*installation, error) {
 	if err := needRoot("installing the agent"); err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func newInstallation(ctx context.Context, node string) (*installation, error) {
 
 var minSystemd = strconv.Itoa(units.MinSystemd)
 
-// needRoot refuses to do for another user what only root can.
+// needRoot returns an error unless the process runs as root.
 func needRoot(what string) error {
 	if os.Geteuid() == 0 {
 		return nil
@@ -94,7 +94,7 @@ func needRoot(what string) error {
 	return &agentapi.Error{What: what + " requires root", Why: fmt.Sprintf("running as user %d", os.Geteuid()), Next: "Run it with sudo."}
 }
 
-// do brings the service to what it should be, and waits until the agent answers.
+// do installs or updates the service, restarts it if necessary, and waits until the agent responds.
 func (i *installation) do(ctx context.Context, say func(string)) error {
 	set, err := units.MakeAgent(i.host)
 	if err != nil {
@@ -132,8 +132,8 @@ func (i *installation) do(ctx context.Context, say func(string)) error {
 	return i.answers(ctx)
 }
 
-// otherBinary says why, where the agent runs from another file than the one that is on
-// disk now.
+// otherBinary returns the reason for a restart if the agent runs a binary other than the one now on disk, and ""
+// otherwise.
 func (i *installation) otherBinary(ctx context.Context) (string, error) {
 	out, err := i.sys.Run(ctx, "systemctl", "show", "--property=MainPID", "--value", "--", units.AgentUnit)
 	if err != nil {
@@ -141,11 +141,11 @@ func (i *installation) otherBinary(ctx context.Context) (string, error) {
 	}
 	pid := strings.TrimSpace(out)
 	if pid == "" || pid == "0" {
-		return "", nil // systemd starts it anew, from what is there
+		return "", nil // not running; systemd will start the current binary
 	}
-	runs, err := os.Stat("/proc/" + pid + "/exe") // the file itself, whatever has its name now
+	runs, err := os.Stat("/proc/" + pid + "/exe") // the running file, even if its path was replaced
 	if errors.Is(err, os.ErrNotExist) {
-		return "", nil // it has just ended
+		return "", nil // it has just exited
 	}
 	if err != nil {
 		return "", err
@@ -160,7 +160,7 @@ func (i *installation) otherBinary(ctx context.Context) (string, error) {
 	return "it runs a binary other than " + i.host.Binary, nil
 }
 
-// answers waits until the agent answers.
+// answers waits until the agent responds, for at most installWait.
 func (i *installation) answers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, installWait)
 	defer cancel()

@@ -26,11 +26,10 @@ holdfast_image resource does both on a temporary machine. With another image bui
   $ sudo holdfast image prepare steps.json
   $ sudo holdfast image seal -yes && sudo poweroff`
 
-// imageRecord is where it is on record which steps were done: the machine's next start
-// knows none of it.
+// imageRecord is where completed steps are recorded. It is under /run, so the record does not survive a reboot.
 const imageRecord = "/run/holdfast-image"
 
-// recipe is what image prepare reads.
+// recipe is the format of the file that image prepare reads.
 type recipe struct {
 	Steps   []agentapi.Step  `json:"steps"`
 	Secrets agentapi.Secrets `json:"secrets,omitempty"`
@@ -66,7 +65,7 @@ Example steps.json:
 			tell := func(e provision.Event) { fmt.Fprintln(env.Stdout, eventLine(e)) }
 			if *asJSON {
 				out := json.NewEncoder(env.Stdout)
-				tell = func(e provision.Event) { _ = out.Encode(eventOf(e)) } // as Fprintln: the next write fails, too
+				tell = func(e provision.Event) { _ = out.Encode(eventOf(e)) } // write errors are ignored, as with Fprintln above
 			}
 			_, err = provision.NewHost(imageRecord, "image").Run(ctx, steps, tell)
 			if errors.Is(err, provision.ErrBusy) {
@@ -77,7 +76,7 @@ Example steps.json:
 	},
 }
 
-// readSteps reads steps and their secrets from a file, or from standard input where that is -.
+// readSteps reads the steps and their secrets from a file, or from standard input if file is "-".
 func readSteps(env *command.Env, file string) ([]provision.Step, error) {
 	var r recipe
 	said, err := command.ReadDocument(env, file, &r, "the provisioning steps cannot be read", "See holdfast image prepare -help for the format.")
@@ -91,7 +90,8 @@ func readSteps(env *command.Env, file string) ([]provision.Step, error) {
 	return steps, said.Locate(ofSteps(provision.Validate(steps)))
 }
 
-// ofSteps is an error about provision, which a spec has, with the field's name in a recipe.
+// ofSteps rewrites the field path in a validation error from "provision.", as in a node spec, to "steps.", as in this
+// command's file.
 func ofSteps(err error) error {
 	e, ok := errors.AsType[*agentapi.Error](err)
 	if !ok {
@@ -105,7 +105,7 @@ func ofSteps(err error) error {
 	return &own
 }
 
-// event is an event as JSON has it.
+// event is the JSON form of a provision.Event.
 type event struct {
 	Step    string `json:"step"`
 	Event   string `json:"event"`
@@ -121,7 +121,7 @@ func eventOf(e provision.Event) event {
 	return out
 }
 
-// eventLine is an event as a person reads it.
+// eventLine formats an event as human-readable text.
 func eventLine(e provision.Event) string {
 	switch e.Kind {
 	case provision.EventRetry:

@@ -67,7 +67,7 @@ An empty match selects the only blank disk.`,
 	},
 }
 
-// provisioning makes this machine what a spec says.
+// provisioning holds the options of the provision command, which applies a spec to this machine.
 type provisioning struct {
 	env       *command.Env
 	dry, json bool
@@ -84,7 +84,7 @@ func (p *provisioning) read(file string) (*agentapi.Spec, error) {
 	return spec, said.Locate(spec.Validate())
 }
 
-// progress is where a person reads what is done.
+// progress returns the writer for human-readable progress.
 func (p *provisioning) progress() io.Writer {
 	if p.json {
 		return p.env.Stderr
@@ -98,7 +98,7 @@ func (p *provisioning) print(v any) error {
 	return out.Encode(v)
 }
 
-// preview asks the agent what it would do; where none answers, it looks itself.
+// preview prints the result of the agent's dry run. If no agent responds, it inspects the machine directly.
 func (p *provisioning) preview(ctx context.Context, spec *agentapi.Spec) error {
 	res, err := agentapi.NewClient(units.DefaultSocket).DryRun(ctx, spec, nil)
 	absent := errors.Is(err, agentapi.ErrUnreachable)
@@ -129,7 +129,7 @@ func (p *provisioning) preview(ctx context.Context, spec *agentapi.Spec) error {
 	}
 	for _, c := range res.Changes {
 		if absent {
-			break // all of the spec is new
+			break // without an agent, the entire spec is new
 		}
 		fmt.Fprintf(out, "change %s from %q to %q%s\n", c.Attribute, c.From, c.To, map[bool]string{true: " (requires an engine restart)"}[c.Restart])
 	}
@@ -150,7 +150,7 @@ func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec) error {
 	if err != nil {
 		return err
 	}
-	// What the agent would refuse, it refuses before it is installed, too.
+	// If no agent runs yet, check the spec first, so that a refused spec does not leave an agent installed.
 	client := agentapi.NewClient(units.DefaultSocket)
 	if _, err := client.Status(ctx); errors.Is(err, agentapi.ErrUnreachable) {
 		if _, err := agent.Preview(ctx, agent.Options{Dir: units.DefaultDir, Binary: i.host.Binary, Systemd: true, Logger: hclog.NewNullLogger()}, spec); err != nil {
@@ -181,11 +181,11 @@ func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec) error {
 	return nil
 }
 
-// settleBound is how long the engine may run with problems before they count: one that has
-// just started arms its sides.
+// settleBound is how long a running engine may report problems before provisioning fails. An engine that has just
+// started needs time to arm its side disks.
 const settleBound = 30 * time.Second
 
-// follow tells what the agent does until the engine runs with the spec.
+// follow reports the agent's progress until the engine runs with the spec.
 func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say func(string)) (agentapi.Status, error) {
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()
@@ -197,7 +197,7 @@ func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say 
 			if done, err := f.see(st, time.Now()); done {
 				return st, err
 			}
-		case ctx.Err() == nil && !errors.Is(err, agentapi.ErrUnreachable): // it may be starting again
+		case ctx.Err() == nil && !errors.Is(err, agentapi.ErrUnreachable): // an unreachable agent may be restarting
 			return st, err
 		}
 		select {
@@ -208,18 +208,18 @@ func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say 
 	}
 }
 
-// following is what was seen of a convergence, and told.
+// following tracks which parts of the agent's progress have been reported, so that each is printed once.
 type following struct {
 	say      func(string)
-	since    time.Time // of the convergence
-	told     int       // operations of it that were done
-	doing    string    // the one that was under way
+	since    time.Time // start of the current convergence
+	told     int       // number of its completed operations that were printed
+	doing    string    // the last in-progress operation that was printed
 	problems map[string]bool
-	running  time.Time // since when the engine runs and the agent is at rest
+	running  time.Time // since when the engine has been running with the agent idle
 	last     agentapi.Status
 }
 
-// see tells what is new, and whether it is over.
+// see prints what is new in st, and reports whether provisioning has finished or failed.
 func (f *following) see(st agentapi.Status, now time.Time) (done bool, err error) {
 	f.last = st
 	if c := st.Converging; c != nil {
@@ -262,7 +262,7 @@ func (f *following) see(st agentapi.Status, now time.Time) (done bool, err error
 	return false, nil
 }
 
-// unfinished says what is missing.
+// unfinished returns an error that describes the engine's state and the remaining problems.
 func unfinished(st agentapi.Status, what string) error {
 	e := &agentapi.Error{What: what, Why: "the engine is " + st.Engine.State, Next: "The agent continues; run this command again to follow its progress."}
 	if st.Engine.LastExit != "" && st.Engine.State != agentapi.EngineRunning {
@@ -275,7 +275,7 @@ func unfinished(st agentapi.Status, what string) error {
 	return e
 }
 
-// reached says how to go on.
+// reached prints the final status and the commands to try next.
 func (p *provisioning) reached(st agentapi.Status) {
 	out := p.env.Stdout
 	for _, c := range st.Engine.RestartRequired {

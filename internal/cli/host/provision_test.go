@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Each operation is told once, in its order; it is over when the engine runs and nothing
-// is wrong, or is wrong for long.
+// Each operation is reported once, in order. Provisioning succeeds when the engine runs without problems, and fails if
+// problems persist.
 func TestFollowing(t *testing.T) {
 	var said []string
 	f := following{say: func(s string) { said = append(said, s) }, problems: map[string]bool{}}

@@ -76,7 +76,7 @@ holdfast node status.
 	},
 }
 
-// othersServe refuses to stop a node while another voter is not live, or far behind.
+// othersServe returns an error if the node must not stop because another voter is not live or lags far behind.
 func othersServe(ctx context.Context, progress io.Writer, t *command.Target, node string) error {
 	cfg, err := t.Config()
 	if err != nil {

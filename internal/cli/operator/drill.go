@@ -21,11 +21,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// ThawerArgs is the command line of the process that freezes and thaws for a
-// drill. It is no command: nobody types it.
+// ThawerArgs is the command line of the helper process that freezes and thaws disks for a drill. It is internal, and
+// not listed as a command.
 var ThawerArgs = []string{"drill", "-thawer-of-a-drill"}
 
-// RunThawer runs that process and returns its exit code.
+// RunThawer runs the helper process of a drill, and returns its exit code.
 func RunThawer(stderr io.Writer) int {
 	if err := stall.Serve(); err != nil {
 		fmt.Fprintf(stderr, "Error: %v\n", err)
@@ -36,8 +36,8 @@ func RunThawer(stderr io.Writer) int {
 
 const drillHelp = `Inject faults to observe their effect on clients. Only clusters on the local platform are supported.`
 
-// localDirectories are where a drill looks for a cluster that nobody named:
-// beside the configuration, and where make run has its own.
+// localDirectories are the default locations of a drill's cluster: next to the Terraform configuration, and where "make
+// run" creates its cluster.
 var localDirectories = []string{".holdfast", "examples/local/.holdfast"}
 
 var drillStallCommand = command.Command{
@@ -86,7 +86,7 @@ lacks an acknowledged key; latency does not affect it.`,
 	},
 }
 
-// localDirectory is the cluster that is meant where none is named.
+// localDirectory returns the cluster directory to use if -directory is not set.
 func localDirectory(env *command.Env) string {
 	if d := env.Getenv("HOLDFAST_DIRECTORY"); d != "" {
 		return d

@@ -14,7 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// asks is a command that asks a node for one thing. args has to have so many words.
+// asks builds a command that sends one request to a node. It requires at least words arguments, and otherwise fails
+// with the message missing. If words is 0, it accepts no arguments.
 func asks(t *command.Target, words int, missing string, ask func(context.Context, *api.Client, []string) error) func(context.Context, []string) error {
 	return func(ctx context.Context, args []string) error {
 		if words == 0 {

@@ -76,7 +76,7 @@ difference is reported with a remedy.
 	},
 }
 
-// vote is what raft's list says of a node.
+// vote returns a node's role in the raft configuration, or "-" if it is not listed. A non-voter is shown as "follower".
 func vote(servers []api.RaftServer, node string) string {
 	i := slices.IndexFunc(servers, func(s api.RaftServer) bool { return s.Node == node })
 	switch {

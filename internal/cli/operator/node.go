@@ -70,7 +70,7 @@ that are shown is not live.`,
 	},
 }
 
-// choose keeps the nodes of these names, all of them where there are none.
+// choose returns the nodes with the given names, or all nodes if names is empty.
 func choose(nodes []nodeLive, names []string) ([]nodeLive, error) {
 	if len(names) == 0 {
 		return nodes, nil
@@ -113,7 +113,7 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 		if n.NodeStores == nil {
 			row = append(row, "-", "-", "-", "-", "-", n.Raft.voter(), n.Raft.behind(), "-", "-", "-")
 		} else {
-			up := max(now.Sub(n.StartedAt), 0) // clocks differ
+			up := max(now.Sub(n.StartedAt), 0) // the node's clock may be ahead
 			row = append(row, n.StartedAt.UTC().Format(time.RFC3339), up.Round(time.Second).String(), command.OrDash(n.Version),
 				command.OrDash(n.roles()), command.OrDash(n.leaders()), n.Raft.voter(), n.Raft.behind(),
 				command.OrDash(n.logs()), fmt.Sprint(n.switches()), n.lastContact())
@@ -125,7 +125,7 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 	}
 	var ours []nodeStatus
 	for _, n := range nodes {
-		if n.Raft != nil || n.Live && slices.ContainsFunc(n.Partitions(), func(p api.Partition) bool { return p.Waiting != "" }) { // of this cluster
+		if n.Raft != nil || n.Live && slices.ContainsFunc(n.Partitions(), func(p api.Partition) bool { return p.Waiting != "" }) { // a node of this cluster
 			ours = append(ours, n.nodeStatus)
 		}
 	}
@@ -143,7 +143,7 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 	return nil
 }
 
-// called is the node's name, or where it was looked for.
+// called returns the node's name, or its HTTP address if the name is unknown.
 func (n *nodeLive) called() string {
 	if n.Name != "" {
 		return n.Name
@@ -151,8 +151,7 @@ func (n *nodeLive) called() string {
 	return n.Address
 }
 
-// perPartition joins what is said of each partition: the word alone where it
-// is the same for all.
+// perPartition formats one value per partition as name=value, or as a single value if all are equal.
 func (n *nodeLive) perPartition(word func(api.Partition) string) string {
 	var names, words []string
 	for _, p := range n.Partitions() {
@@ -175,7 +174,7 @@ func (n *nodeLive) leaders() string {
 	return n.perPartition(func(p api.Partition) string { return command.OrDash(p.Leader) })
 }
 
-// logs says which directory each store's log writes to, and for how long one hangs.
+// logs returns which disk each store's log writes to, and how long it has been hung, if at all.
 func (n *nodeLive) logs() string {
 	var words []string
 	for _, s := range n.Stores {
@@ -201,7 +200,7 @@ func (n *nodeLive) switches() (sum uint64) {
 	return sum
 }
 
-// lastContact is the longest time since a leader was heard.
+// lastContact returns the longest time since contact with a leader, over all partitions.
 func (n *nodeLive) lastContact() string {
 	longest, leads := int64(0), true
 	for _, p := range n.Partitions() {

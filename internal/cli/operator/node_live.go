@@ -16,31 +16,31 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// nodeLive is a node, and whether it is live.
+// nodeLive is a node's status and liveness.
 type nodeLive struct {
 	nodeStatus
-	// Server is the address of its server RPC, by the raft configuration.
+	// Server is the node's server RPC address, from the raft configuration.
 	Server string `json:"server_address,omitempty"`
 	Live   bool   `json:"live"`
-	// Reason is why it is not live, in a word or two; Detail says it in full,
-	// with what the leader knows and what to do.
+	// Reason is a short cause for a node that is not live. Detail is the full explanation, with the leader's view and
+	// the remedy.
 	Reason string `json:"reason,omitempty"`
 	Detail string `json:"detail,omitempty"`
-	// Raft is what the partition default's raft group knows of it.
+	// Raft describes the node's server in the raft group of the default partition.
 	Raft *raftView `json:"raft,omitempty"`
 }
 
-// raftView is one server as another knows it.
+// raftView is one server's raft state, as reported by the node By.
 type raftView struct {
-	// By is the node whose view this is: the leader where one answers.
+	// By is the reporting node. It is the leader if the leader responds.
 	By       string `json:"by"`
 	ByLeader bool   `json:"by_leader"`
-	Member   bool   `json:"member"` // of the raft configuration
+	Member   bool   `json:"member"` // listed in the raft configuration
 	Voter    bool   `json:"voter"`
-	// LastIndex is how far its log is known to go, 0 where that is not known:
-	// only a leader knows it, once the server has taken an entry in its term.
+	// LastIndex is the last known index of the server's log, or 0 if unknown. Only a leader knows it, and only after
+	// the server has accepted an entry in that leader's term.
 	LastIndex uint64 `json:"last_index"`
-	// Behind is how many entries the leader has beyond it.
+	// Behind is the number of entries by which the server lags the leader.
 	Behind uint64 `json:"behind"`
 }
 
@@ -63,21 +63,21 @@ func (v *raftView) behind() string {
 	return fmt.Sprint(v.Behind)
 }
 
-// judge tells which of the nodes are live, in their order; servers that none
-// of them turned out to be come last. asked are the addresses of the command
-// line: the first that answered says which cluster is meant.
+// judge determines the liveness of each node, preserving their order. It then appends the servers of the raft
+// configuration that match no node. asked holds the addresses from the command line, and the first one that responded
+// determines the cluster.
 func judge(asked []string, nodes []nodeStatus) []nodeLive {
 	ours := reference(asked, nodes)
 	foreign := func(n nodeStatus) bool { return ours != nil && n.cluster != "" && n.cluster != ours.cluster }
 	view := newGroupView(slices.DeleteFunc(slices.Clone(nodes), foreign))
 	var out []nodeLive
-	found := map[string]bool{} // names of our servers that have a row
+	found := map[string]bool{} // names of this cluster's servers that have a row
 	for _, n := range nodes {
 		l := nodeLive{nodeStatus: n}
 		named := slices.ContainsFunc(asked, func(a string) bool { return sameAddress(a, n.Address) })
 		switch {
 		case foreign(n) && !named:
-			continue // it is another cluster that knows of it
+			continue // discovered only through another cluster's configuration
 		case n.NodeStores == nil:
 			l.Reason, l.Detail = whyNoAnswer(n.err, n.Address, !named)
 		case foreign(n):
@@ -106,7 +106,7 @@ func judge(asked []string, nodes []nodeStatus) []nodeLive {
 	return out
 }
 
-// reference is the first of the asked nodes that answered.
+// reference returns the node at the first address in asked that responded, or nil.
 func reference(asked []string, nodes []nodeStatus) *nodeStatus {
 	for _, a := range asked {
 		for i := range nodes {
@@ -118,14 +118,16 @@ func reference(asked []string, nodes []nodeStatus) *nodeStatus {
 	return nil
 }
 
-// elsewhere tells whether an address is one of another machine. Engines with certificates answer those over TLS alone.
+// elsewhere reports whether address has a non-loopback IP. Engines with certificates serve such addresses only over
+// TLS.
 func elsewhere(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
 	return err == nil && ip != nil && !ip.IsLoopback()
 }
 
-// whyNoAnswer classes the failure of asking a node.
+// whyNoAnswer classifies the error of a status request. guessed means that the address was inferred instead of
+// specified.
 func whyNoAnswer(err error, address string, guessed bool) (reason, detail string) {
 	var dns *net.DNSError
 	var answer *api.Error
@@ -160,7 +162,7 @@ func whyNoAnswer(err error, address string, guessed bool) (reason, detail string
 	return reason, detail
 }
 
-// whyFailed says what of a node that answers has failed; empty where nothing has.
+// whyFailed describes the failed partitions of a responding node. It returns empty strings if no partition has failed.
 func whyFailed(n nodeStatus) (reason, detail string) {
 	var failures []string
 	for _, p := range n.Partitions() {
@@ -174,7 +176,7 @@ func whyFailed(n nodeStatus) (reason, detail string) {
 	return "engine failed", strings.Join(failures, "; ") + ". See its log for details. Restart it once the cause is fixed."
 }
 
-// groupView is what one node knows of the raft group of the partition default.
+// groupView is one node's view of the default partition's raft group.
 type groupView struct {
 	by      string
 	leader  bool
@@ -182,8 +184,8 @@ type groupView struct {
 	servers []api.RaftServer
 }
 
-// newGroupView is the leader's view where it answers, else that of the newest
-// configuration that any node knows.
+// newGroupView returns the leader's view if the leader responded, and otherwise the view with the newest raft
+// configuration.
 func newGroupView(nodes []nodeStatus) groupView {
 	leader := leaders(nodes)["default"]
 	var v groupView
@@ -203,7 +205,7 @@ func newGroupView(nodes []nodeStatus) groupView {
 	return v
 }
 
-// describe adds to a node what the group knows of it.
+// describe adds the group's view of a node to n.
 func (v *groupView) describe(n *nodeLive) {
 	if v.by == "" || n.Name == "" {
 		return
@@ -224,7 +226,7 @@ func (v *groupView) describe(n *nodeLive) {
 	}
 }
 
-// sentence says of a node that is not live what it means to the group.
+// sentence describes the raft membership and lag of a node that is not live.
 func (v *raftView) sentence() string {
 	by := "No leader responds; " + v.By
 	if v.ByLeader {

@@ -22,7 +22,7 @@ import (
 
 var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 
-// answered is a node that answers: of cluster orders, a voter's row.
+// answered returns the status of a responding node in the cluster "orders".
 func answered(name, state, leader string, change ...func(*nodeStatus)) nodeStatus {
 	contact := int64(12)
 	if state == "Leader" {
@@ -39,36 +39,36 @@ func answered(name, state, leader string, change ...func(*nodeStatus)) nodeStatu
 	return n
 }
 
-// silent is a node that was asked and did not answer.
+// silent returns the status of a node whose query failed with err.
 func silent(name string, err error) nodeStatus {
 	n := nodeStatus{Name: name, Address: name + ":8500", cluster: "c1"}
 	n.fail(err)
 	return n
 }
 
-// knows gives a node a raft configuration of voters, "a=100 b=90"; leader is one of them.
+// knows gives a node a raft configuration. servers lists names with optional last indexes, as in "a=100 b=90". Names
+// that start with "nv" are non-voters.
 func knows(leader, servers string) func(*nodeStatus) {
 	return func(n *nodeStatus) {
 		for word := range strings.FieldsSeq(servers) {
 			name, last, _ := strings.Cut(word, "=")
 			s := api.RaftServer{ID: name, Node: name, Address: name + ":8300", Leader: name == leader, Voter: !strings.HasPrefix(name, "nv")}
-			_, _ = fmt.Sscan(last, &s.LastIndex) // absent is 0
+			_, _ = fmt.Sscan(last, &s.LastIndex) // 0 if omitted
 			n.conf.Servers = append(n.conf.Servers, s)
 		}
 	}
 }
 
-// TestNodeStatus shows what a person sees of clusters in trouble. Seen to fail
-// with the comparison of clusters, the look at failures, and the row of a
-// server that was not found, taken out one by one.
+// TestNodeStatus checks the output for degraded clusters. It fails if any one of these is removed: the comparison of
+// cluster IDs, the check for failed partitions, or the row for a server that was not found.
 func TestNodeStatus(t *testing.T) {
 	refused := fmt.Errorf("dial: %w", syscall.ECONNREFUSED)
 	for _, tc := range []struct {
 		name  string
 		asked string
 		nodes []nodeStatus
-		// want are the columns from LIVE on without STARTED and VERSION, and
-		// what stands below the table.
+		// want holds the node's name and the columns from LIVE on, except STARTED, UP and VERSION, followed by the text
+		// below the table.
 		want string
 	}{
 		{"all is well", "a:8500", []nodeStatus{
@@ -168,7 +168,7 @@ a  yes  follower  -  -  -  primary  2  never
 	}
 }
 
-// columns drops the header and the columns that are alike in all cases.
+// columns removes the header and the columns that are the same in all cases.
 func columns(table string) string {
 	head, below, _ := strings.Cut(table, "\n\n")
 	lines := strings.Split(strings.TrimSpace(head), "\n")
@@ -191,7 +191,7 @@ func columns(table string) string {
 	return squeeze(text)
 }
 
-// squeeze makes every run of blanks between columns two.
+// squeeze reduces the padding between columns to two spaces.
 func squeeze(text string) string {
 	var out []string
 	for line := range strings.SplitSeq(text, "\n") {
@@ -206,8 +206,8 @@ func squeeze(text string) string {
 	return strings.Join(out, "\n")
 }
 
-// TestWhyNoAnswer meets the failures themselves, so that a change of the
-// client or of the library that makes one another kind of error shows.
+// TestWhyNoAnswer provokes real failures, so that it notices if a change in the client or the standard library alters
+// their error types.
 func TestWhyNoAnswer(t *testing.T) {
 	serve := func(h http.HandlerFunc) string {
 		s := httptest.NewServer(h)
@@ -218,7 +218,7 @@ func TestWhyNoAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = closed.Close() // its port refuses from now on
+	_ = closed.Close() // connections to its port are now refused
 	for _, tc := range []struct{ name, address, want string }{
 		{"closed port", closed.Addr().String(), "refused"},
 		{"another program", serve(http.NotFound), "responds with 404"},

@@ -66,7 +66,7 @@ leader_placement is changed.
 	},
 }
 
-// serverCall is a request about one server that only the leader takes.
+// serverCall is a request about one server that must be sent to the leader.
 type serverCall struct {
 	command.Target
 

@@ -57,7 +57,7 @@ type recovery struct {
 	approved bool
 }
 
-// left are the servers that answer, in peers.json's form.
+// left is a surviving server, in the format of peers.json.
 type left struct {
 	ID       string `json:"id"`
 	Address  string `json:"address"`
@@ -99,7 +99,7 @@ func (r *recovery) run(ctx context.Context) error {
 	return nil
 }
 
-// partitionOf brings one partition back.
+// partitionOf recovers one partition. It writes the survivors to peers.json and restarts the engine.
 func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.NodeStores, path string, p *api.Partition) error {
 	asking, cancel := context.WithTimeout(ctx, command.CallTimeout)
 	defer cancel()
@@ -107,7 +107,7 @@ func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.Nod
 	if err != nil {
 		return err
 	}
-	known, err := c.Level(asking, p.Name) // which has the server ask all others
+	known, err := c.Level(asking, p.Name) // makes the server query all other servers
 	if err != nil {
 		return err
 	}
@@ -142,14 +142,14 @@ func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.Nod
 		return err
 	}
 	path = filepath.Join(path, "raft", p.Name, "peers.json")
-	if err := atomicfile.Write(path, append(list, '\n'), atomicfile.Mine(0o644)); err != nil { // the engine's user reads it, and it is no secret
+	if err := atomicfile.Write(path, append(list, '\n'), atomicfile.Mine(0o644)); err != nil { // not secret, and the engine's user must be able to read it
 		return &agentapi.Error{What: "nothing was changed", Why: err.Error(), Next: "Run it as root."}
 	}
 	return r.restart(ctx, c, node, p.Name)
 }
 
-// here makes sure that the node that answers is this machine's: others may have their stores in the same place, and HOLDFAST_HTTP_ADDR
-// may name them all.
+// here verifies that the responding node runs on this machine. Other nodes may use the same store path, and
+// HOLDFAST_HTTP_ADDR may list all of them.
 func (r *recovery) here(ctx context.Context, node *api.NodeStores, path string) error {
 	refuse := func(why, next string) error {
 		return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
@@ -167,7 +167,8 @@ func (r *recovery) here(ctx context.Context, node *api.NodeStores, path string) 
 	return nil
 }
 
-// survivors shows the servers, and tells them apart.
+// survivors prints the servers and splits them into those that responded (peers) and the lost ones. voters counts the
+// voters of both groups.
 func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RaftServer, answers map[string]uint64) (peers []left, lost []string, voters int) {
 	fmt.Fprintf(r.Env.Stdout, "The partition %s of the cluster %s has no leader. %s has its log up to entry %d, %d of them applied, and %d keys.\n\n",
 		p.Name, node.Cluster, node.Node, p.LastIndex, p.AppliedIndex, p.Keys)
@@ -186,17 +187,17 @@ func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []a
 			lost = append(lost, s.ID)
 		}
 	}
-	_ = w.Flush() // whoever asks sees no table and no question
+	_ = w.Flush() // Set.Run reports write errors on standard output
 	slices.SortFunc(peers, func(a, b left) int { return strings.Compare(a.ID, b.ID) })
 	return peers, lost, voters
 }
 
-// recoverTime is how long a leader may take.
+// recoverTime is how long to wait for a leader after the restart.
 const recoverTime = time.Minute
 
 var errNoLeaderYet = errors.New("the engine is running, but reports no leader")
 
-// restart has the engine read the file, and waits for a leader.
+// restart restarts the engine so that it reads peers.json, and waits for a leader.
 func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeStores, partition string) error {
 	if _, err := agentapi.NewClient(r.socket).Restart(ctx); err != nil {
 		fmt.Fprintf(r.Env.Stdout, "Restart the engine of %s now: no agent is available to restart it (%v).\n", node.Node, err)

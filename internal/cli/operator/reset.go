@@ -75,7 +75,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 	if err != nil {
 		return refuseReset(err.Error(), "Specify the directory that contains "+store.FileName+".")
 	}
-	defer func() { _ = lock.Close() }() // it goes with its directory
+	defer func() { _ = lock.Close() }() // the lock moves with the renamed directory
 	others, err := r.others(ctx, id)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 	if err := os.Rename(path, aside); err != nil {
 		return refuseReset(err.Error(), "If it is a mount point, attach a blank disk to the server, and apply the cluster or run `holdfast agent replace-store`.")
 	}
-	if _, err := os.Stat(r.dir); err != nil { // no agent keeps the node
+	if _, err := os.Stat(r.dir); err != nil { // the node has no agent
 		fmt.Fprintln(r.Env.Stdout, "Start the engine as usual: it recreates the store. holdfast status shows when the server becomes a voter.")
 		return nil
 	}
@@ -103,21 +103,22 @@ func (r *reset) run(ctx context.Context, path string) error {
 	if r.dir == units.DefaultDir {
 		socket = units.DefaultSocket
 	}
-	if _, err := agentapi.NewClient(socket).Start(ctx); err != nil { // it was stopped for this, and would stay so
+	if _, err := agentapi.NewClient(socket).Start(ctx); err != nil { // an engine stopped for the reset would otherwise stay stopped
 		return &agentapi.Error{What: "the engine has not started yet", Why: err.Error(), Next: "Start it manually or with the next apply: all other steps are complete."}
 	}
 	fmt.Fprintln(r.Env.Stdout, "The agent starts the engine with it; holdfast status shows when the server becomes a voter.")
 	return nil
 }
 
-// standing is a cluster that goes on.
+// standing is the status of a cluster that remains available without the server being reset.
 type standing struct {
 	api.NodeStores
 
 	leader string
 }
 
-// others makes sure that a majority does without the server: then it has all that was acknowledged.
+// others verifies that the cluster has a quorum without this server. In that case the other servers have every
+// acknowledged write.
 func (r *reset) others(ctx context.Context, id store.Identity) (standing, error) {
 	c, ctx, done, err := r.Client(ctx)
 	if err != nil {
@@ -131,7 +132,7 @@ func (r *reset) others(ctx context.Context, id store.Identity) (standing, error)
 	return standingOf(s, id)
 }
 
-// standingOf decides from another server's status. id is empty if it is corrupt.
+// standingOf performs that check on another server's status. id is empty if the store's identity file is corrupt.
 func standingOf(s api.NodeStores, id store.Identity) (standing, error) {
 	if id.ClusterID != "" && id.ClusterID != s.ClusterID {
 		return standing{}, refuseReset(fmt.Sprintf("the store belongs to the cluster %s (%s), but %s (%s) responds at this address", id.Cluster, id.ClusterID, s.Cluster, s.ClusterID),

@@ -90,12 +90,12 @@ shows the change as drift.
 	},
 }
 
-// failoverOff says so where the settings turn failover off.
+// failoverOff returns a note if the settings effectively disable failover, and "" otherwise.
 func failoverOff(settings map[string]string) string {
 	threshold, terr := time.ParseDuration(settings["storage.wal_failover.unhealthy_op_threshold"])
 	maxSync, merr := time.ParseDuration(settings["storage.max_sync_duration"])
 	if terr != nil || merr != nil || threshold <= maxSync {
-		return "" // what does not parse was set by another version, which knows what it means
+		return "" // an unparsable value was set by another version
 	}
 	return fmt.Sprintf("Note: the threshold (%v) exceeds storage.max_sync_duration (%v), so no log will fail over.", threshold, maxSync)
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// nodeBound is how long one node may take to answer for the status.
+// nodeBound is the timeout for one node's status response.
 const nodeBound = 2 * time.Second
 
 var statusCommand = command.Command{
@@ -63,7 +63,7 @@ The command fails if no node responds, or if any node reports that the servers' 
 			}
 			tellDenied(env.Stderr, nodes, false)
 			rates, err := askRates(ctx, *socket, nodes)
-			if err != nil && *socket != units.DefaultSocket { // without one there, there is nothing to say
+			if err != nil && *socket != units.DefaultSocket { // a missing agent at the default socket is normal
 				fmt.Fprintf(env.Stderr, "the agent at %s does not respond: %v\n", *socket, err)
 			}
 			verdict := verdictOf(t.Addrs(), nodes)
@@ -101,18 +101,17 @@ func checkReplicas(nodes []nodeStatus) error {
 
 // clusterStatus is what -json prints.
 type clusterStatus struct {
-	// Leaders maps each partition to its leader's node name, empty where none
-	// of the nodes knows one.
+	// Leaders maps each partition to its leader's node name, which is empty if no node knows a leader.
 	Leaders map[string]string `json:"leaders"`
 	Nodes   []nodeStatus      `json:"nodes"`
 	Health  health.Verdict    `json:"health"`
-	// Backup is that of the node that knows the newest one.
+	// Backup is the backup status of the node that reports the newest backup.
 	Backup *api.Backup `json:"backup,omitempty"`
-	// Rates are those of this machine's node, where its agent tells them.
+	// Rates are the disk rates of this machine's node, if its agent reports them.
 	Rates *nodeRates `json:"rates,omitempty"`
 }
 
-// nodeRates is what the disks of one node take.
+// nodeRates holds the measured write rates of one node's disks.
 type nodeRates struct {
 	Node string `json:"node"`
 	agentapi.Rates
@@ -121,15 +120,15 @@ type nodeRates struct {
 type nodeStatus struct {
 	Name    string `json:"name"`
 	Address string `json:"address"` // of the HTTP API
-	// Error says why the node is not known better.
+	// Error explains why the node's status is unavailable.
 	Error string `json:"error,omitempty"`
 	*api.NodeStores
 
-	cluster string                // its id, or that of whoever named the node
-	err     error                 // what Error is the text of
-	unasked error                 // why it did not say which servers there are
-	conf    api.RaftConfiguration // of the default partition as the node knows it
-	servers []api.RaftServer      // those of conf, or without permission to read it, those of the public status
+	cluster string                // cluster ID of the node, or of the node that listed it
+	err     error                 // the error behind Error
+	unasked error                 // the error from reading the raft configuration
+	conf    api.RaftConfiguration // the node's view of the default partition
+	servers []api.RaftServer      // from conf, or from the public status if reading conf is denied
 }
 
 func (n *nodeStatus) fail(err error) { n.err, n.Error = err, err.Error() }
@@ -161,8 +160,8 @@ func firstError(nodes []nodeStatus) string {
 	return strings.Join(errs, "; ")
 }
 
-// lookAround asks the given nodes, and then the others that their raft
-// configurations name.
+// lookAround queries the given nodes, and then the other servers in their raft configurations. The result is sorted by
+// name and has one entry per node.
 func lookAround(ctx context.Context, addresses []string, cfg api.Config) []nodeStatus {
 	var given []nodeStatus
 	for _, a := range addresses {
@@ -182,14 +181,14 @@ func lookAround(ctx context.Context, addresses []string, cfg api.Config) []nodeS
 	}
 	others, _ := askAll(ctx, more, cfg)
 	nodes = append(nodes, others...)
-	slices.SortFunc(nodes, func(a, b nodeStatus) int { // of one node, what answered first
+	slices.SortFunc(nodes, func(a, b nodeStatus) int { // among duplicates of a node, a successful response sorts first
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.cluster, b.cluster), cmp.Compare(a.Error, b.Error), cmp.Compare(a.Address, b.Address))
 	})
 	return slices.CompactFunc(nodes, func(a, b nodeStatus) bool { return a.Name != "" && a.Name == b.Name && a.cluster == b.cluster })
 }
 
-// askAll asks the nodes at once and returns what they say, and the servers
-// that they know with the address that their HTTP API is expected at.
+// askAll queries the nodes concurrently. It returns their statuses, and the servers that they list, each with the
+// inferred address of its HTTP API.
 func askAll(ctx context.Context, nodes []nodeStatus, cfg api.Config) (answers, peers []nodeStatus) {
 	answers = slices.Clone(nodes)
 	found := make([][]nodeStatus, len(nodes))
@@ -232,7 +231,7 @@ func ask(ctx context.Context, n *nodeStatus, cfg api.Config) (peers []nodeStatus
 	return peers
 }
 
-// withHost is the address with another host, its scheme and port kept.
+// withHost replaces the host of address, keeping its scheme and port.
 func withHost(address, host string) string {
 	scheme, hostPort := "", address
 	if u, err := url.Parse(address); err == nil && u.Host != "" {
@@ -250,12 +249,12 @@ func sameAddress(a, b string) bool {
 	return cut(a) == cut(b)
 }
 
-// leaders are the leaders of the partitions by the latest term that any node knows.
+// leaders returns the leader of each partition in the latest term that any node reports.
 func leaders(nodes []nodeStatus) map[string]string { return api.Leaders(told(nodes)...) }
 
 func lastBackup(nodes []nodeStatus) *api.Backup { return api.LastBackup(told(nodes)...) }
 
-// told is what the nodes say, nil of those that do not answer.
+// told returns the nodes' responses, with nil for each node that did not respond.
 func told(nodes []nodeStatus) (all []*api.NodeStores) {
 	for _, n := range nodes {
 		all = append(all, n.NodeStores)
@@ -292,7 +291,7 @@ func printStatus(out io.Writer, nodes []nodeStatus) error {
 	return w.Flush()
 }
 
-// role is what a server is in a partition.
+// role returns a server's state in a partition, for display.
 func role(p api.Partition) string {
 	if state, _ := p.Verdict(); state == api.PartitionJoining && p.State != "Waiting" {
 		return string(state)
@@ -300,7 +299,7 @@ func role(p api.Partition) string {
 	return strings.ToLower(p.State)
 }
 
-// printBackup writes a line on the newest backup, where the cluster is backed up by itself.
+// printBackup prints a line about the newest backup, if the cluster has scheduled backups.
 func printBackup(out io.Writer, b *api.Backup, now time.Time) error {
 	if b == nil {
 		return nil
@@ -317,8 +316,8 @@ func printBackup(out io.Writer, b *api.Backup, now time.Time) error {
 	return err
 }
 
-// askRates asks an agent for the rates of its disks. They are nil where its node is
-// none of these, or its disks were not measured.
+// askRates queries an agent for its disk rates. It returns nil if the agent's node is not among nodes, or if its disks
+// have not been measured.
 func askRates(ctx context.Context, socket string, nodes []nodeStatus) (*nodeRates, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBound)
 	defer cancel()
@@ -332,7 +331,7 @@ func askRates(ctx context.Context, socket string, nodes []nodeStatus) (*nodeRate
 	return &nodeRates{Node: st.Node, Rates: *st.Rates}, nil
 }
 
-// print writes a line.
+// print writes the rates as one line. It does nothing if r is nil.
 func (r *nodeRates) print(out io.Writer) error {
 	if r == nil {
 		return nil
@@ -345,8 +344,8 @@ func (r *nodeRates) print(out io.Writer) error {
 	return err
 }
 
-// failoverCell is a log's mode and where it writes, or what keeps it from failing
-// over where something does.
+// failoverCell formats a log's failover mode, followed by the disk that it writes to or the reason why it cannot fail
+// over.
 func failoverCell(f api.Failover) string {
 	if f.Mode == "" {
 		return ""

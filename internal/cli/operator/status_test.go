@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// What the disks of this machine take is said of a node that is shown, and of no other.
+// The local disk rates are printed only if the agent's node is among the nodes shown.
 func TestAskRates(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "agent.sock")
 	l, err := agentapi.Listen(socket)
@@ -27,10 +27,10 @@ func TestAskRates(t *testing.T) {
 	srv := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(st)
 	})}
-	done := make(chan error, 1) // one result
+	done := make(chan error, 1)
 	go func() { done <- srv.Serve(l) }()
 	t.Cleanup(func() {
-		_ = srv.Close() // no request is left
+		_ = srv.Close() // no request is in flight
 		if err := <-done; !errors.Is(err, http.ErrServerClosed) {
 			t.Error(err)
 		}

@@ -59,7 +59,7 @@ written and verified. An encrypted backup stays encrypted, and is verified only 
 	},
 }
 
-// backupFiles are the backups at a destination.
+// backupFiles holds the flags of the commands that access backups at a destination.
 type backupFiles struct {
 	command.Target
 	from, credentials string
@@ -74,7 +74,7 @@ func (o *backupFiles) define(env *command.Env, flags *flag.FlagSet) {
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 }
 
-// find returns where the backups are, and what is there.
+// find returns the backup destination and the backups that it contains.
 func (o *backupFiles) find(ctx context.Context) (options.Backup, []api.BackupFile, error) {
 	b, cluster, clusterID := options.Backup{Destination: o.from}, "", ""
 	if o.from == "" {
@@ -158,8 +158,8 @@ func (o *backupFiles) fetch(ctx context.Context, args []string) error {
 // recoveryInName matches the part of a backup's name that changes with a recovery.
 var recoveryInName = regexp.MustCompile(`-r[0-9a-f]{8}$`)
 
-// latest returns the name of the first, the newest, if all are of one bootstrap of one cluster. After a total loss the
-// newest backup may be that of an empty cluster.
+// latest returns the name of the newest backup, which is the first in all. It fails unless all backups come from the
+// same bootstrap of one cluster, because after a total loss the newest backup may be that of an empty cluster.
 func latest(all []api.BackupFile) (string, error) {
 	if len(all) == 0 {
 		return "", fmt.Errorf("%w: the destination has no backups", node.ErrNoBackup)

@@ -46,7 +46,7 @@ type snapshotInspect struct {
 	identity       identityFile
 }
 
-// inspected is what is printed, with the names that Consul has in its JSON.
+// inspected is the output of snapshot inspect, with the field names of Consul's JSON.
 type inspected struct {
 	Meta        *node.ArchiveMeta
 	Stats       []amount
@@ -107,7 +107,7 @@ func (o *snapshotInspect) run(ctx context.Context, args []string) error {
 	return found.print(o.env.Stdout, o.details)
 }
 
-// count adds a key to its folder.
+// count adds a key to the totals of its prefix.
 func (o *snapshotInspect) count(folders map[string]*amount, name string, size int) {
 	if !strings.HasPrefix(name, o.filter) {
 		return

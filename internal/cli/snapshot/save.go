@@ -83,7 +83,8 @@ func (o *snapshotSave) run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// untilInterrupted makes an archive. A signal ends that in order, so that no unfinished file is left.
+// untilInterrupted calls archive with a context that SIGINT and SIGTERM cancel, so that an interruption leaves no
+// partial file.
 func untilInterrupted(ctx context.Context, archive func(context.Context) (*node.ArchiveMeta, error)) (*node.ArchiveMeta, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -94,7 +95,7 @@ func untilInterrupted(ctx context.Context, archive func(context.Context) (*node.
 	return m, err
 }
 
-// ageOf says how old a stale snapshot is.
+// ageOf describes how stale a snapshot is.
 func ageOf(m *node.ArchiveMeta) string {
 	heard := time.Duration(m.LastContact) * time.Millisecond
 	switch {

@@ -57,8 +57,8 @@ corrupt or incomplete.
 	},
 }
 
-// readSnapshot reads the one FILE of a command to its end and checks it. key, where
-// it is not nil, gets each key and its size.
+// readSnapshot reads and verifies the whole file that is the command's only argument. If key is not nil, it is called
+// with each key and its size.
 func readSnapshot(ctx context.Context, args []string, identity identityFile, key func(name string, size int)) (*node.ArchiveMeta, error) {
 	if len(args) != 1 {
 		return nil, command.Usage("expected one FILE, got %d", len(args))
@@ -67,7 +67,7 @@ func readSnapshot(ctx context.Context, args []string, identity identityFile, key
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 	m, _, err := checkSnapshot(ctx, f, identity, key)
 	return m, err
 }
@@ -96,7 +96,7 @@ func checkSnapshot(ctx context.Context, f *os.File, identity identityFile, key f
 	return m, plain, nil
 }
 
-// ofConsul tells whether a file is a snapshot of Consul.
+// ofConsul reports whether a file is a Consul snapshot or export.
 func ofConsul(f io.ReadSeeker) bool {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return false

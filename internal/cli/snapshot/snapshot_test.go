@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
-// A save that is cut off at any byte, whether somebody notices or not, leaves the file that was
-// there, and nothing else.
+// A truncated download must leave the previous file intact and no other file behind, whether or not the transfer
+// reports an error.
 func TestSaveCutOff(t *testing.T) {
 	whole, err := os.ReadFile("../../../engine/internal/backup/testdata/archive.v1.snap")
 	if err != nil {

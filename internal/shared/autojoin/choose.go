@@ -9,13 +9,13 @@ import (
 	"slices"
 )
 
-// instances is what is read of the API's answer.
+// instances holds the fields that are used from the API's aggregated list of instances.
 type instances struct {
 	Items map[string]struct { // by zone, "zones/us-east4-a"
 		Instances []struct {
 			Status string
 			Tags   struct{ Items []string }
-			// The first interface is the one that a machine was made with.
+			// The first interface is the machine's primary one.
 			NetworkInterfaces []struct{ NetworkIP string }
 		}
 		Warning struct{ Code string }
@@ -37,7 +37,8 @@ func (list *instances) unreachable() (zones []string) {
 	return zones
 }
 
-// choose are the addresses of those that the query means. The API has chosen by label already, and knows no tags.
+// choose returns the addresses of the running instances that match the query's zones and tag. The API has already
+// filtered by label, but cannot filter by tag.
 func (q *query) choose(list *instances) (hosts []string, err error) {
 	zones := regexp.MustCompile("")
 	if q.zones != "" {

@@ -1,10 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package autojoin turns what a configuration says of other servers into addresses: IP addresses as they are, names by DNS, and
-// labels or tags by asking Compute Engine for the machines that have them.
+// Package discover resolves the configured entries for other servers to addresses. IP addresses are used unchanged,
+// names are resolved through DNS, and labels or tags are looked up in Compute Engine.
 //
-// hashicorp/go-discover does the same for a dozen clouds, and links the libraries of each; this is two requests.
+// hashicorp/go-discover does the same for a dozen clouds, but links the libraries of all of them. This package needs
+// only two requests.
 package autojoin
 
 import (
@@ -15,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// Check is what is wrong with an entry, nil for nothing. It asks nobody.
+// Check validates the syntax of an entry, without any network request.
 func Check(entry string) error {
 	if !strings.Contains(entry, "provider=") {
 		return nil

@@ -19,15 +19,16 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// query asks Compute Engine for machines: "provider=gce label=role:holdfast", with Consul's words for the rest.
+// query selects Compute Engine machines, as in "provider=gce label=role:holdfast". Its keys follow Consul's cloud
+// auto-join.
 type query struct {
-	project string // project_name; that of this machine
-	zones   string // zone_pattern, a regular expression of whole names; all zones
+	project string // project_name; defaults to this machine's project
+	zones   string // zone_pattern, a regular expression for the whole name; defaults to all zones
 	tag     string // tag_value
 	label   string // KEY:VALUE
-	// endpoint is of the API; Google's by default.
+	// endpoint is the base URL of the API. It defaults to Google's.
 	endpoint string
-	// credentials is credentials_file; the service account of this machine by default.
+	// credentials is credentials_file. If it is empty, this machine's service account is used.
 	credentials string
 
 	token *oauth2.Token // nil until it is needed
@@ -70,7 +71,7 @@ func parseQuery(entry string) (query, error) {
 	return q, nil
 }
 
-// filter is the query in the words of the API.
+// filter returns the query as a filter expression of the API.
 func (q *query) filter() string {
 	terms := []string{`(status = "RUNNING")`}
 	if q.label != "" {
@@ -86,7 +87,7 @@ const (
 	maxPages   = 100
 )
 
-// hosts are the internal addresses of the machines.
+// hosts returns the internal addresses of the matching machines. It may return a partial list with an error.
 func (q *query) hosts(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
@@ -177,7 +178,7 @@ func get(ctx context.Context, address string, header http.Header) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
+	defer func() { _ = resp.Body.Close() }() // read-only
 	if resp.StatusCode != http.StatusOK {
 		return nil, newStatusError(resp)
 	}

@@ -20,7 +20,7 @@ func stampOf(fi os.FileInfo) stamp {
 	return s
 }
 
-// changed is when a file got its newest name.
+// changed returns a file's ctime, which is updated when the file is linked or renamed.
 func changed(fi os.FileInfo) time.Time {
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
 		return time.Unix(st.Ctim.Unix())
@@ -34,12 +34,12 @@ func equal(a, b string) (same bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = fa.Close() }() // it was only read
+	defer func() { _ = fa.Close() }() // read-only
 	fb, err := os.Open(b)
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = fb.Close() }() // it was only read
+	defer func() { _ = fb.Close() }() // read-only
 	ba, bb := make([]byte, 128<<10), make([]byte, 128<<10)
 	for {
 		na, erra := io.ReadFull(fa, ba)

@@ -1,16 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package enginebinary keeps the file that an engine runs apart from the one that its agent runs.
+// Package program keeps the engine's binary separate from the agent's.
 //
-// An upgrade replaces the agent's file at once, and the engine's only when somebody has the engine
-// restarted. So an engine that crashes in between comes back as it was. While a new program is on trial,
-// the one before is kept beside it, and takes its place again if the new one does not come up:
+// An upgrade replaces the agent's binary immediately, but the engine's only when a restart of the engine is requested.
+// An engine that crashes in between therefore restarts with its old version. While a new binary is on trial, the
+// previous one is kept next to it, and is restored if the new one fails to start:
 //
-//	holdfast                  the agent's, and what people type
-//	holdfast-engine           the engine's: a hard link, or a copy
-//	holdfast-engine.previous  the one before, while the new one is on trial
-//	holdfast-engine.refused   one that did not come up, until somebody asks the agent for another try
+//	holdfast                  the agent's binary, and the command line
+//	holdfast-engine           the engine's binary: a hard link or a copy
+//	holdfast-engine.previous  the previous binary, while the new one is on trial
+//	holdfast-engine.refused   a binary that failed to start, until a retry is requested through the agent
 package enginebinary
 
 import (
@@ -26,7 +26,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Name is the engine's file.
+// Name is the file name of the engine's binary.
 const Name = "holdfast-engine"
 
 const (
@@ -34,36 +34,36 @@ const (
 	refused  = ".refused"
 )
 
-// Program is the file that the engine of one node runs. Safe for concurrent use.
+// Program manages the engine binary of one node. It is safe for concurrent use.
 type Program struct {
 	source, path string
 
-	mu   sync.Mutex // held while files are exchanged; guards same
+	mu   sync.Mutex // held while files are replaced; guards same
 	same compared
 }
 
-// compared is the newest comparison of two files: the status asks again and again.
+// compared caches the latest comparison of two files, because every status request repeats it.
 type compared struct {
 	a, b  stamp
 	equal bool
 }
 
-// stamp tells whether a file is what it was.
+// stamp identifies one version of a file.
 type stamp struct {
 	dev, ino    uint64
 	size, mtime int64
 }
 
-// New returns the program in dir of an agent that runs source. Where no program can be kept there, the engine
-// runs the agent's own file.
+// New returns a Program that keeps the engine's binary in dir. source is the agent's binary. If dir is not writable or
+// is mounted noexec, the engine runs source directly.
 func New(source, dir string) *Program {
 	if file, err := filepath.EvalSymlinks(source); err == nil {
-		source = file // a link to the next version would take the engine along
+		source = file // otherwise, repointing the symbolic link would also upgrade the engine
 	}
 	p := &Program{source: source, path: filepath.Join(dir, Name)}
 	var fs unix.Statfs_t
 	if fi, err := os.Stat(source); err != nil || !fi.Mode().IsRegular() {
-		p.path = source // whoever starts it says what is wrong with it
+		p.path = source // starting the engine will report the error
 	}
 	if unix.Access(dir, unix.W_OK) != nil || unix.Statfs(dir, &fs) != nil || fs.Flags&unix.ST_NOEXEC != 0 {
 		p.path = source
@@ -71,10 +71,11 @@ func New(source, dir string) *Program {
 	return p
 }
 
-// Path is what the engine is started from.
+// Path returns the binary from which the engine is started.
 func (p *Program) Path() string { return p.path }
 
-// Ensure sees to it that there is a program: that of the engine which runs as pid, or the agent's own where pid is 0.
+// Ensure creates the engine's binary if it is missing. It uses the executable of the running engine with the given pid,
+// or the agent's binary if pid is 0 or that process has exited.
 func (p *Program) Ensure(pid int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +86,7 @@ func (p *Program) Ensure(pid int) error {
 		return err
 	}
 	if pid > 0 {
-		// The file may have no name any more, and cannot be linked then.
+		// The executable may have been deleted. It cannot be linked then, so put copies it.
 		if err := put("/proc/"+strconv.Itoa(pid)+"/exe", p.path); !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -93,10 +94,10 @@ func (p *Program) Ensure(pid int) error {
 	return put(p.source, p.path)
 }
 
-// Newer reports whether the agent runs another program than the engine is started from.
+// Newer reports whether the agent's binary differs from the engine's.
 func (p *Program) Newer() (bool, error) { return p.Differs(p.path) }
 
-// Differs reports whether the file at path is another program than the agent's.
+// Differs reports whether the file at path differs from the agent's binary.
 func (p *Program) Differs(path string) (bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,7 +122,7 @@ func (p *Program) Differs(path string) (bool, error) {
 	return !p.same.equal, nil
 }
 
-// Take puts the agent's program in the engine's place, on trial. It reports whether that is another one.
+// Take installs the agent's binary as the engine's and starts a trial. It reports whether the binary changed.
 func (p *Program) Take() (bool, error) {
 	newer, err := p.Newer()
 	if err != nil || !newer {
@@ -129,7 +130,7 @@ func (p *Program) Take() (bool, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, err := os.Stat(p.path + previous); errors.Is(err, os.ErrNotExist) { // else the one on trial never proved itself
+	if _, err := os.Stat(p.path + previous); errors.Is(err, os.ErrNotExist) { // if a trial is in progress, keep the last known good binary
 		if err := put(p.path, p.path+previous); err != nil {
 			return false, err
 		}
@@ -139,7 +140,8 @@ func (p *Program) Take() (bool, error) {
 	return true, errors.Join(ignore(os.Remove(p.path+refused)), put(p.source, p.path))
 }
 
-// Offer is Take for a restart that was asked for without the agent: a program that was refused stays refused.
+// Offer is like Take, for a restart that was not requested through the agent. It does not retry a binary that was
+// refused.
 func (p *Program) Offer() error {
 	if differs, err := p.Differs(p.path + refused); err == nil && !differs {
 		return nil
@@ -147,13 +149,13 @@ func (p *Program) Offer() error {
 		return err
 	}
 	if _, err := os.Stat(p.path); err != nil {
-		return ignore(err) // the agent makes it
+		return ignore(err) // the agent creates it
 	}
 	_, err := p.Take()
 	return err
 }
 
-// Trial returns since when a new program is on trial; zero where none is.
+// Trial returns when the current trial started, or the zero time if no binary is on trial.
 func (p *Program) Trial() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,14 +166,14 @@ func (p *Program) Trial() time.Time {
 	return changed(fi)
 }
 
-// Keep ends the trial: the new program is well.
+// Keep ends the trial and accepts the new binary.
 func (p *Program) Keep() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return ignore(os.Remove(p.path + previous))
 }
 
-// Back puts the program before the one on trial in its place again.
+// Back ends the trial, marks the new binary as refused, and restores the previous one.
 func (p *Program) Back() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,7 +186,7 @@ func (p *Program) Back() error {
 	return syncDir(filepath.Dir(p.path))
 }
 
-// Remove removes what a Program keeps in dir.
+// Remove deletes all files that a Program keeps in dir.
 func Remove(dir string) error {
 	path := filepath.Join(dir, Name)
 	var all []error
@@ -201,7 +203,7 @@ func ignore(err error) error {
 	return err
 }
 
-// put makes to the same program as from, whole or not at all: a link where there can be one, else a copy.
+// put atomically and durably replaces the file to with a hard link to from, or with a copy if linking fails.
 func put(from, to string) error {
 	next := to + ".new"
 	if err := ignore(os.Remove(next)); err != nil {
@@ -215,7 +217,7 @@ func put(from, to string) error {
 	if err := os.Rename(next, to); err != nil {
 		return err
 	}
-	// Two names of one file: rename leaves both.
+	// If both names already refer to the same file, rename leaves both in place.
 	if err := ignore(os.Remove(next)); err != nil {
 		return err
 	}
@@ -227,7 +229,7 @@ func duplicate(from, to string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = in.Close() }() // it was only read
+	defer func() { _ = in.Close() }() // read-only
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o755)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// replace puts a program in another's place as an upload or a package does: by its name.
+// replace replaces a binary by renaming a new file over it, as an upload or a package manager does.
 func replace(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path+".upload", []byte(text), 0o755); err != nil {
@@ -54,26 +54,26 @@ func TestProgram(t *testing.T) {
 	do(p.Ensure(0))
 	want("1", false, false)
 	replace(t, source, "2")
-	want("1", true, false) // a crash changes nothing
+	want("1", true, false) // a crashed engine would restart with version 1
 	do(p.Ensure(0))
 	want("1", true, false)
 	take(true)
 	want("2", false, true)
-	replace(t, source, "3") // before anybody knew how 2 does
+	replace(t, source, "3") // while version 2 is still on trial
 	take(true)
 	want("3", false, true)
 	do(p.Back())
 	want("1", true, false)
-	do(p.Offer()) // it was refused
+	do(p.Offer()) // version 3 was refused
 	want("1", true, false)
 	take(true)
 	do(p.Keep())
 	want("3", false, false)
 	take(false)
 	want("3", false, false)
-	replace(t, source, "3") // the same again
+	replace(t, source, "3") // same content
 	want("3", false, false)
-	replace(t, source, "4") // another one of the same size
+	replace(t, source, "4") // different content of the same size
 	want("3", true, false)
 	do(p.Offer())
 	want("4", false, true)
@@ -83,7 +83,8 @@ func TestProgram(t *testing.T) {
 	}
 }
 
-// An agent that is newer than its engine finds the program of that in the process, which alone has it.
+// If the agent was upgraded while its engine runs, the old binary exists only as the executable of that process, and
+// Ensure copies it from there.
 func TestProgramOfProcess(t *testing.T) {
 	dir := t.TempDir()
 	source := filepath.Join(dir, "holdfast")
@@ -121,7 +122,7 @@ func TestProgramOfProcess(t *testing.T) {
 func TestNowhere(t *testing.T) {
 	source := filepath.Join(t.TempDir(), "holdfast")
 	replace(t, source, "1")
-	p := New(source, filepath.Join(t.TempDir(), "missing")) // nothing can be kept there
+	p := New(source, filepath.Join(t.TempDir(), "missing")) // the directory does not exist
 	if err := p.Ensure(0); err != nil || p.Path() != source {
 		t.Errorf("%s, %v", p.Path(), err)
 	}

@@ -19,12 +19,12 @@ import (
 
 type raftIndex struct{ CreateIndex, ModifyIndex uint64 }
 
-// Secret is that of the token in a Snapshot. It may read the keys below config/.
+// Secret is the secret ID of the token in a Snapshot. The token may read the keys under config/.
 const Secret = "5ec4e700-0000-4000-8000-000000000000"
 
 func id(n int) string { return fmt.Sprintf("1d000000-0000-4000-8000-%012d", n) }
 
-// Snapshot is one with these keys, among other things that Consul keeps.
+// Snapshot returns a Consul snapshot with the given keys and a fixed set of other records.
 func Snapshot(entries ...consuldata.Entry) []byte {
 	var state bytes.Buffer
 	enc := codec.NewEncoder(&state, &codec.MsgpackHandle{})
@@ -47,7 +47,7 @@ func Snapshot(entries ...consuldata.Entry) []byte {
 	put(17, map[string]any{"AccessorID": id(1), "SecretID": Secret, "Policies": []any{map[string]any{"ID": id(2)}}, "CreateTime": created, "ExpirationTime": nil, "Hash": []byte{0xff}})
 	put(19, map[string]any{"ID": id(2), "Name": "config", "Rules": `key_prefix "config/" { policy = "read" }`})
 	put(7, map[string]any{"ID": id(3), "Name": "db", "Service": map[string]any{"Service": "db"}})
-	put(6, []any{map[string]any{"Coord": map[string]any{"Vec": []float64{0.1, 1e9}}}}) // no map
+	put(6, []any{map[string]any{"Coord": map[string]any{"Vec": []float64{0.1, 1e9}}}}) // a record that is not a map
 	for i, e := range entries {
 		put(2, struct {
 			LockIndex uint64
@@ -63,7 +63,7 @@ func Snapshot(entries ...consuldata.Entry) []byte {
 	return Archive([]byte(`{"Version":1,"ID":"2-12426-1604593650375","Index":12426,"Term":2}`), state.Bytes())
 }
 
-// Archive has any state.bin, with the right checksums.
+// Archive returns a snapshot archive with arbitrary meta.json and state.bin, and valid checksums.
 func Archive(meta, state []byte) []byte {
 	var file bytes.Buffer
 	zipped := gzip.NewWriter(&file)
