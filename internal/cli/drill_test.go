@@ -174,7 +174,7 @@ func writable(ts *testscript.TestScript, _ bool, args []string) {
 	case err := <-done:
 		ts.Check(err)
 	case <-time.After(scriptBound + 2*time.Second): // dd is blocked in the kernel
-		ts.Fatalf("the disk at %s hangs on", args[0])
+		ts.Fatalf("the disk at %s is still frozen", args[0])
 	}
 }
 
@@ -195,5 +195,5 @@ func killThawer(ts *testscript.TestScript, _ bool, _ []string) {
 			return
 		}
 	}
-	ts.Fatalf("no thawer runs")
+	ts.Fatalf("no thawer is running")
 }

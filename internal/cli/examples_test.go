@@ -67,7 +67,7 @@ func TestExamplesParse(t *testing.T) {
 		}
 	}
 	if seen < 70 {
-		t.Errorf("%d examples were found: there are more", seen)
+		t.Errorf("found only %d examples, want at least 70", seen)
 	}
 }
 

@@ -147,7 +147,7 @@ func killAll(t testscript.T, work string) {
 		}
 		time.Sleep(10 * time.Millisecond) // let the kernel remove the processes
 	}
-	t.Fatal("processes of the script are left")
+	t.Fatal("processes of the script are still running")
 }
 
 // agentRequest implements "agent put|dry|status|devices|start|stop|restart DIR [SPEC]". It sends one request to the
@@ -183,7 +183,7 @@ func agentRequest(ts *testscript.TestScript, neg bool, args []string) {
 	case "restart":
 		answer, err = c.Restart(ctx)
 	default:
-		ts.Fatalf("no request %q", args[0])
+		ts.Fatalf("unknown request %q", args[0])
 	}
 	if err != nil {
 		fmt.Fprintln(ts.Stderr(), err)
@@ -231,7 +231,7 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 			return
 		}
 	}
-	ts.Fatalf("it never became so; the last output:\n%s", out)
+	ts.Fatalf("timed out waiting for a match; last output:\n%s", out)
 }
 
 // getJSON implements "getjson NAME FILE KEY". It sets an environment variable to a value from a JSON file. KEY may be
@@ -275,7 +275,7 @@ var signals = map[string]syscall.Signal{"KILL": syscall.SIGKILL, "TERM": syscall
 func sendSignal(ts *testscript.TestScript, _ bool, args []string) {
 	sig, ok := signals[args[0]]
 	if !ok {
-		ts.Fatalf("no signal %q", args[0])
+		ts.Fatalf("unknown signal %q", args[0])
 	}
 	if len(args) == 1 {
 		background := ts.BackgroundCmds()
@@ -298,12 +298,12 @@ func gone(ts *testscript.TestScript, neg bool, args []string) {
 		}
 		switch {
 		case err != nil && neg:
-			ts.Fatalf("pid %d has ended", pid)
+			ts.Fatalf("pid %d has exited", pid)
 		case err != nil, neg:
 			return
 		}
 	}
-	ts.Fatalf("pid %d is there", pid)
+	ts.Fatalf("pid %d is still running", pid)
 }
 
 // subst implements "subst FILE [OLD=>NEW …]". It expands environment variables such as $WORK and the ports in the file,

@@ -30,7 +30,7 @@ func TestMovedServerKeepsItsCluster(t *testing.T) {
 	}
 	moved := load("127.0.0.3:8300")
 	if moved.Cluster.ID == c.Cluster.ID {
-		t.Fatal("the ID does not depend on the addresses: this test shows nothing")
+		t.Fatal("the ID does not depend on the addresses, so this test is ineffective")
 	}
 	keepID(moved)
 	if _, err := store.Check(dir, store.Identity{Cluster: moved.Cluster.Name, ClusterID: moved.Cluster.ID, Node: moved.Node, NodeID: moved.NodeID}); err != nil {

@@ -27,7 +27,7 @@ func TestCommandEnds(t *testing.T) {
 	for wrote == nil {
 		_, wrote = c.Write([]byte("GET /v1/status HTTP/1.1\r\n"))
 	}
-	for who, err := range map[string]error{"who writes": wrote, "who reads": <-read} {
+	for who, err := range map[string]error{"Write": wrote, "Read": <-read} {
 		if err == nil || !strings.Contains(err.Error(), "exited without a response: no route") {
 			t.Errorf("%s: %v", who, err)
 		}

@@ -45,14 +45,14 @@ func TestRead(t *testing.T) {
 	} {
 		got, err := read(file)
 		if err != nil || !reflect.DeepEqual(sample(), got) {
-			t.Errorf("%s: %v, and %d keys that are not those of the sample", name, err, len(got))
+			t.Errorf("%s: got error %v and %d keys, want the sample", name, err, len(got))
 		}
 	}
 	if got, err := read([]byte("\xef\xbb\xbf[\r\n\t{\"key\": \"k\", \"flags\": 0, \"value\": \"dg==\", \"namespace\": \"default\"}\r\n]\r\n")); err != nil || len(got) != 1 || string(got[0].Value) != "v" {
 		t.Errorf("saved by Windows: %v, %v", got, err)
 	}
 	if got, err := read([]byte("[]")); err != nil || len(got) != 0 {
-		t.Errorf("an export of nothing: %v, %v", got, err)
+		t.Errorf("empty export: %v, %v", got, err)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 	stop := errors.New("enough")
 	if err := consuldata.Read(bytes.NewReader(whole), func(consuldata.Entry) error { return stop }); !errors.Is(err, stop) {
-		t.Errorf("the caller's own error became %v", err)
+		t.Errorf("got %v, want the callback's error", err)
 	}
 }
 

@@ -62,7 +62,7 @@ func TestJoinEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(10*time.Millisecond, cancel)
 	if err := join(ctx, in, io.Discard, near); !errors.Is(err, context.Canceled) {
-		t.Errorf("called off: %v", err)
+		t.Errorf("cancelled context: got %v, want context.Canceled", err)
 	}
 	// It also returns when the output is closed, even though the connection is still open.
 	near, far = pair(t)
@@ -72,6 +72,6 @@ func TestJoinEnds(t *testing.T) {
 	gone, w := io.Pipe()
 	_ = gone.Close()
 	if err := join(t.Context(), in, w, near); !errors.Is(err, io.ErrClosedPipe) {
-		t.Errorf("nobody hears it: %v", err)
+		t.Errorf("closed output: got %v, want io.ErrClosedPipe", err)
 	}
 }

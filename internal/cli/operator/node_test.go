@@ -71,14 +71,14 @@ func TestNodeStatus(t *testing.T) {
 		// below the table.
 		want string
 	}{
-		{"all is well", "a:8500", []nodeStatus{
+		{"healthy cluster", "a:8500", []nodeStatus{
 			answered("a", "Leader", "a", knows("a", "a=100 b=100 nv1=98")), answered("b", "Follower", "a"), answered("nv1", "Follower", "a"),
 		}, `
 a    yes  leader    a  yes  0  primary  2  -
 b    yes  follower  a  yes  0  primary  2  12ms
 nv1  yes  follower  a  no   2  primary  2  12ms
 `},
-		{"a voter is gone", "a:8500", []nodeStatus{
+		{"one voter is down", "a:8500", []nodeStatus{
 			answered("a", "Leader", "a", knows("a", "a=100 b=60")), silent("b", refused),
 		}, `
 a  yes          leader  a  yes  0   primary  2  -
@@ -86,7 +86,7 @@ b  no: refused  -       -  yes  40  -        -  -
 
 b is not live: nothing is listening at b:8500, so no engine is serving there. See its log for why it exited, and restart it, unless its process is still blocked on a stalled disk, which its agent's status reports. The address was inferred from its server address and the port of the queried node: specify another with -http-addr. The leader, a, lists it as a voter, 40 entries behind.
 `},
-		{"the leader is gone, and nobody leads", "a:8500,b:8500", []nodeStatus{
+		{"leader is down and has no successor", "a:8500,b:8500", []nodeStatus{
 			silent("a", context.DeadlineExceeded), answered("b", "Candidate", "", knows("", "a b=60")),
 		}, `
 a  no: no response within 2s  -          -  yes  -  -        -  -
@@ -96,7 +96,7 @@ partition default has no leader and accepts no writes: voters without a leader: 
 
 a is not live: a:8500 does not respond: its machine or the network is down, or the process is stopped or blocked in the kernel. No leader responds; b lists it as a voter.
 `},
-		{"an engine that has failed still answers", "a:8500,b:8500", []nodeStatus{
+		{"failed engine still responds", "a:8500,b:8500", []nodeStatus{
 			answered("a", "Leader", "a", knows("a", "a=100 b")),
 			answered("b", "Follower", "a", func(n *nodeStatus) { n.Stores[0].Partitions[0].Error = "write /data: no space left" }),
 		}, `
@@ -110,7 +110,7 @@ a  no: engine failed  shutdown  -  -  -  primary  2  12ms
 
 a is not live: partition default: it has shut down. See its log for details. Restart it once the cause is fixed.
 `},
-		{"two servers at one host: the port of one is not known", "a:8500", []nodeStatus{
+		{"two servers on one host, one with an unknown port", "a:8500", []nodeStatus{
 			answered("a", "Leader", "a", knows("a", "a=100 b=100")),
 		}, `
 a  yes            leader  a  yes  0  primary  2  -
@@ -118,7 +118,7 @@ b  no: not found  -       -  yes  0  -        -  -
 
 b is not live: this server is in the raft configuration, but the address of its HTTP API is unknown. Specify it with -http-addr. The leader, a, lists it as a voter, 0 entries behind.
 `},
-		{"a node that was removed, and one of another cluster with a name of ours", "a:8500,x:8500,b:8500", []nodeStatus{
+		{"removed node, and a foreign node with a duplicate name", "a:8500,x:8500,b:8500", []nodeStatus{
 			answered("a", "Leader", "a", knows("a", "a=100")),
 			answered("a", "Leader", "a", knows("a", "a=7 y=7"), func(n *nodeStatus) {
 				n.Address, n.cluster, n.ClusterID, n.Cluster = "x:8500", "c2", "c2", "other"
@@ -133,7 +133,7 @@ b  yes                  follower  -  removed  -  primary  2  12ms
 
 a is not live: x:8500 belongs to cluster other (c2), and a:8500 to orders (c1). Query each cluster separately.
 `},
-		{"on a machine whose API answers others over TLS alone", "127.0.0.1:8500", []nodeStatus{
+		{"remote API requires TLS", "127.0.0.1:8500", []nodeStatus{
 			answered("a", "Leader", "a", knows("a", "a=100"), func(n *nodeStatus) { n.Address = "127.0.0.1:8500" }),
 			{Name: "b", Address: "10.0.0.2:8500", err: syscall.ECONNREFUSED, cluster: "c1"},
 		}, `
@@ -142,7 +142,7 @@ b  no: refused  -       -  removed  -  -        -  -
 
 b is not live: nothing is listening at 10.0.0.2:8500. An engine with certificates serves other machines only over TLS: retry with a client certificate. If the engine has no certificates, it is not running: see its log. The address was inferred from its server address and the port of the queried node: specify another with -http-addr. The leader, a, has no such server in its raft configuration.
 `},
-		{"two stores: the disk of one hangs", "a:8500", []nodeStatus{
+		{"two stores, one with a hung disk", "a:8500", []nodeStatus{
 			answered("a", "Leader", "a", func(n *nodeStatus) {
 				n.Stores = append(n.Stores, api.Store{Path: "/data2", Failover: api.Failover{Active: "secondary", SwitchCount: 3, HungNS: 4.2e9},
 					Partitions: []api.Partition{{Name: "p2", State: "Follower", Leader: "b", LastContactMS: 30}}})
@@ -150,7 +150,7 @@ b is not live: nothing is listening at 10.0.0.2:8500. An engine with certificate
 		}, `
 a  yes  default=leader p2=follower  default=a p2=b  -  -  /data=primary /data2=secondary (hung 4s)  5  30ms
 `},
-		{"a follower that never heard a leader", "a:8500", []nodeStatus{
+		{"follower without any leader contact", "a:8500", []nodeStatus{
 			answered("a", "Follower", "", func(n *nodeStatus) { n.Stores[0].Partitions[0].LastContactMS = -1 }),
 		}, `
 a  yes  follower  -  -  -  primary  2  never
@@ -221,7 +221,7 @@ func TestWhyNoAnswer(t *testing.T) {
 	_ = closed.Close() // connections to its port are now refused
 	for _, tc := range []struct{ name, address, want string }{
 		{"closed port", closed.Addr().String(), "refused"},
-		{"another program", serve(http.NotFound), "responds with 404"},
+		{"another application", serve(http.NotFound), "responds with 404"},
 		{"no JSON", serve(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "hello") }), "not an engine"},
 		{"connection broken", serve(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }), "unreachable"},
 		{"no address", "http://", "unreachable"},
@@ -230,7 +230,7 @@ func TestWhyNoAnswer(t *testing.T) {
 			n := nodeStatus{Address: tc.address}
 			ask(t.Context(), &n, api.Config{})
 			if n.err == nil {
-				t.Fatal("it answered")
+				t.Fatal("the query succeeded, want an error")
 			}
 			if got, detail := whyNoAnswer(n.err, n.Address, false); got != tc.want {
 				t.Errorf("%q, want %q: %s", got, tc.want, detail)

@@ -53,13 +53,13 @@ func TestAskRates(t *testing.T) {
 		t.Error(got)
 	}
 	if got := line(nodeStatus{Name: "a", cluster: "c2"}); got != "" {
-		t.Errorf("of another cluster: %q", got)
+		t.Errorf("node of another cluster: got %q, want no output", got)
 	}
 	st.Rates = nil
 	if got := line(ours); got != "" {
-		t.Errorf("not measured: %q", got)
+		t.Errorf("unmeasured disks: got %q, want no output", got)
 	}
 	if _, err := askRates(t.Context(), socket+"2", nil); err == nil {
-		t.Error("nobody answers, and there is no error")
+		t.Error("missing agent socket: got no error")
 	}
 }

@@ -35,15 +35,15 @@ func TestSaveCutOff(t *testing.T) {
 	for n := 0; n < len(whole); n += 7 {
 		for _, end := range []error{nil, io.ErrUnexpectedEOF} {
 			if _, err := save(whole[:n], end); err == nil {
-				t.Errorf("%d bytes of %d are taken for all", n, len(whole))
+				t.Errorf("%d of %d bytes were accepted as a complete archive", n, len(whole))
 			}
 		}
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 {
-		t.Errorf("there are %v, %v", entries, err)
+		t.Errorf("directory contents: got %v, %v; want only the previous file", entries, err)
 	}
 	if b, err := os.ReadFile(name); err != nil || !bytes.Equal(b, whole) {
-		t.Errorf("the file that was there has %d bytes now, %v", len(b), err)
+		t.Errorf("the previous file was changed: %d bytes, %v", len(b), err)
 	}
 }

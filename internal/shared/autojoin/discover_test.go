@@ -16,7 +16,7 @@ func TestAddresses(t *testing.T) {
 		t.Errorf("%v %v", got, err)
 	}
 	if got, err := NewFinder([]string{"localhost", "not..valid"}, 8300).Addresses(t.Context()); err == nil || !slices.Contains(got, "127.0.0.1:8300") {
-		t.Errorf("a name that is there, and one that is not: %v %v", got, err)
+		t.Errorf("one valid and one invalid name: got %v, %v; want localhost's address and an error", got, err)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestProgram(t *testing.T) {
 		t.Helper()
 		got, err := os.ReadFile(p.Path())
 		if err != nil || string(got) != text {
-			t.Errorf("the engine's program is %q, %v; want %q", got, err, text)
+			t.Errorf("the engine's binary is %q, %v; want %q", got, err, text)
 		}
 		if is, err := p.Newer(); is != newer || err != nil {
 			t.Errorf("newer: %t, %v", is, err)
@@ -108,14 +108,14 @@ func TestProgramOfProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(p.Path()); err != nil || string(got) != string(old) {
-		t.Errorf("%d bytes, %v; want those of the process", len(got), err)
+		t.Errorf("got %d bytes, %v; want the executable of the process", len(got), err)
 	}
 	gone := New(source, t.TempDir())
 	if err := gone.Ensure(1 << 30); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(gone.Path()); err != nil || string(got) != "new" {
-		t.Errorf("%q, %v: an engine that is gone has no program to keep", got, err)
+		t.Errorf("exited engine: got %q, %v; want the agent's binary", got, err)
 	}
 }
 
