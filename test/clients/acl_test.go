@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// set changes settings of a cluster that are about ACLs, with a token that may.
+// set changes cluster settings using token, and waits until every node has applied them.
 func set(t *testing.T, c *cluster.Cluster, token string, settings map[string]string) {
 	t.Helper()
 	cfg := api.Config{Addresses: []string{c.Node(c.Leader("default")).HTTPAddr()}}
@@ -36,13 +36,14 @@ func set(t *testing.T, c *cluster.Cluster, token string, settings map[string]str
 	}
 }
 
-// withToken is Consul's client at a node, with a token.
+// withToken returns a Consul client that connects to node and authenticates with token.
 func withToken(t *testing.T, c *cluster.Cluster, node, token string) *consul.Client {
 	t.Helper()
 	return must(consul.NewClient(&consul.Config{Address: c.Node(node).HTTPAddr(), Token: token}))(t)
 }
 
-// only denies everything to everybody but the owner of a new token, who may what the rules say, and returns its secret once every node knows it.
+// only enables ACLs with a default policy of deny and creates a token with the given rules. It returns the token's
+// secret once every node can resolve it.
 func only(t *testing.T, c *cluster.Cluster, rules string) string {
 	t.Helper()
 	set(t, c, "", map[string]string{"acl.enabled": "true", "acl.default_policy": "deny"})
@@ -69,7 +70,7 @@ func only(t *testing.T, c *cluster.Cluster, rules string) string {
 	return token.SecretID
 }
 
-// refuses checks that an error has the words by which Consul's clients know a refusal.
+// refuses checks that err contains words, the text by which Consul clients recognize the error.
 func refuses(t *testing.T, what, words string, err error) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), words) {
@@ -77,11 +78,11 @@ func refuses(t *testing.T, what, words string, err error) {
 	}
 }
 
-// TestACLs switches ACLs on under a client that holds a lock, and has Consul's client make tokens, policies and roles.
+// TestACLs enables ACLs while a client holds a lock, and manages tokens, policies and roles with the Consul client.
 func TestACLs(t *testing.T) {
 	c := start(t)
 	at := c.Follower("default")
-	const early = "7d2f1c1e-52f4-4b7c-8d0c-4e1f6a3b9c55" // of a client that was given its token before anybody asks for one
+	const early = "7d2f1c1e-52f4-4b7c-8d0c-4e1f6a3b9c55" // configured in a client before ACLs are enabled
 	before := withToken(t, c, at, early)
 	_, _, err := before.ACL().TokenReadSelf(nil)
 	refuses(t, "while ACLs are off", "ACL support disabled", err)
@@ -113,13 +114,14 @@ func TestACLs(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Whoever has a token goes on when all others are denied; a lock of before is still held.
+	// A client with a token keeps working when the default policy becomes deny, and keeps a lock that it acquired
+	// earlier.
 	mine := must(before.LockOpts(&consul.LockOptions{Key: "app/mine", SessionTTL: "10s"}))(t)
 	mineLost := must(mine.Lock(nil))(t)
 	if err := lock.Unlock(); err != nil {
 		t.Errorf("the lock of before ACLs: %v", err)
 	}
-	<-lost // by its owner
+	<-lost // closed by Unlock
 	set(t, c, first.SecretID, map[string]string{"acl.default_policy": "deny"})
 	held, _, err := before.KV().Get("app/mine", nil)
 	if err != nil || held.Session == "" {
@@ -137,7 +139,7 @@ func TestACLs(t *testing.T) {
 		t.Error(err)
 	}
 
-	// What it may, and what nobody may.
+	// These operations succeed with the token and are denied without it.
 	for what, try := range map[string]func(*consul.Client) error{
 		"a key": func(c *consul.Client) error {
 			_, err := c.KV().Put(&consul.KVPair{Key: "app/k", Value: []byte("v")}, nil)
@@ -175,12 +177,12 @@ func TestACLs(t *testing.T) {
 		t.Error(err)
 	}
 
-	// Who waits for a change with a token that is deleted meanwhile does not see it.
+	// A blocking query must not return the change if its token is deleted while it waits.
 	pair, meta, err := other.KV().Get("app/k", nil)
 	if err != nil || pair == nil {
 		t.Fatal(pair, err)
 	}
-	waited := make(chan error, 1) // one result
+	waited := make(chan error, 1)
 	go func() {
 		_, _, err := other.KV().Get("app/k", &consul.QueryOptions{WaitIndex: meta.LastIndex, WaitTime: time.Minute})
 		waited <- err
@@ -192,12 +194,12 @@ func TestACLs(t *testing.T) {
 		t.Fatal(err)
 	}
 	refuses(t, "who waits with a deleted token", "ACL not found", <-waited)
-	if all, _, err := admin.TokenList(nil); err != nil || len(all) != 3 { // the first, the anonymous, and the app's
+	if all, _, err := admin.TokenList(nil); err != nil || len(all) != 3 { // the bootstrap, anonymous and app tokens
 		t.Errorf("%d tokens, %v", len(all), err)
 	}
 }
 
-// applied tells whether a node knows the settings.
+// applied returns an error unless the node has applied the settings.
 func applied(c *cluster.Cluster, name string, settings map[string]string) error {
 	is := c.Node(name).Settings().Settings
 	for key, value := range settings {
@@ -208,7 +210,7 @@ func applied(c *cluster.Cluster, name string, settings map[string]string) error 
 	return nil
 }
 
-// seen tells whether the service web is there for one client, and nothing for another.
+// seen returns an error unless the client may sees the service "web" and the client mayNot sees no services.
 func seen(may, mayNot *consul.Client) error {
 	all, _, err := may.Catalog().Service("web", "", nil)
 	if err == nil && len(all) != 1 {

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestAgent asks what clients ask when they are set up.
+// TestAgent queries the agent endpoints that clients call at startup.
 func TestAgent(t *testing.T) {
 	c := start(t)
 	at := c.Follower("default")
@@ -37,7 +37,8 @@ func TestAgent(t *testing.T) {
 	}
 }
 
-// TestCatalog has a client wait at a follower until a server is gone, and another see it come back.
+// TestCatalog uses a blocking query on a follower to observe a server's failure, and then checks that the server
+// becomes healthy after a restart.
 func TestCatalog(t *testing.T) {
 	c := start(t)
 	leader, at := c.Leader("default"), c.Follower("default")

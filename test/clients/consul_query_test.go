@@ -19,7 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestQueries has Consul's client keep queries at one node and execute them at others, by HTTP and by DNS.
+// TestQueries creates prepared queries on one node with the Consul client and executes them on the others, over HTTP
+// and DNS.
 func TestQueries(t *testing.T) {
 	ports := freeport.GetN(t, 3)
 	c := startWith(t, cluster.Options{Configure: func(cfg *node.Config) {
@@ -28,7 +29,7 @@ func TestQueries(t *testing.T) {
 	}})
 	at, leader := c.Follower("default"), c.Leader("default")
 	here, there := client(t, c, at), client(t, c, leader)
-	for i, name := range c.Names() { // one on each server of the cluster, and one elsewhere
+	for i, name := range c.Names() { // one instance per server; an external one follows
 		// Through the node's agent API: anti-entropy would remove a service that is only in the catalog.
 		if err := client(t, c, name).Agent().ServiceRegister(&consul.AgentServiceRegistration{
 			ID: "web", Name: "web", Address: fmt.Sprintf("10.0.0.%d", i+1), Port: 80, Tags: []string{"v1"}}); err != nil {
@@ -59,7 +60,7 @@ func TestQueries(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 
-	// Whoever is asked is nearest to itself, and has coordinates of the others.
+	// Each node sorts itself first and has network coordinates for the others.
 	for _, name := range c.Names() {
 		one := client(t, c, name)
 		found := must2(one.PreparedQuery().Execute("web", nil))(t)
@@ -81,7 +82,7 @@ func TestQueries(t *testing.T) {
 		if all := must2(one.Catalog().Nodes(&consul.QueryOptions{Near: "_agent"}))(t); all[0].Node != name {
 			t.Errorf("%s is not the nearest to itself", name)
 		}
-		// The node answers from what it has.
+		// DNS is served from the node's local state, which may lag.
 		cluster.Eventually(t, "DNS to have the query", func() error {
 			addresses, err := resolver(ports[name[0]-'a']).LookupHost(t.Context(), "web.query.consul.")
 			if slices.Sort(addresses); err == nil && strings.Join(addresses, " ") != "10.0.0.1 10.0.0.2 10.0.0.3" {
@@ -97,7 +98,7 @@ func TestQueries(t *testing.T) {
 		t.Errorf("%+v", all)
 	}
 
-	// One goes with its session, the other when it is deleted.
+	// One query is deleted with its session, the other explicitly.
 	if _, err := there.Session().Destroy(session, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -121,5 +122,5 @@ func resolver(port int) *net.Resolver {
 	}}
 }
 
-// must2 is must for what comes with another result.
+// must2 is like must for functions with an additional result, which it discards.
 func must2[T, M any](v T, _ M, err error) func(t *testing.T) T { return must(v, err) }

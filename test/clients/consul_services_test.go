@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestServices has a program register itself with the node beside it, and others find it elsewhere.
+// TestServices registers a service with its local node and discovers it through another node.
 func TestServices(t *testing.T) {
 	c := start(t)
 	at := c.Follower("default")
@@ -41,7 +41,7 @@ func TestServices(t *testing.T) {
 		meta = m
 		return nil
 	})
-	woken := make(chan error, 1) // one result
+	woken := make(chan error, 1)
 	go func() {
 		all, _, err := elsewhere.Health().Service("web", "", true, &consul.QueryOptions{WaitIndex: meta.LastIndex, WaitTime: time.Minute})
 		if err == nil && len(all) != 1 {
@@ -59,7 +59,7 @@ func TestServices(t *testing.T) {
 		t.Errorf("%s, %+v, %v", status, info, err)
 	}
 
-	// A session with its check ends when that fails.
+	// A session is invalidated when its service check fails.
 	id, _, err := elsewhere.Session().Create(&consul.SessionEntry{Node: at, NodeChecks: []string{}, ServiceChecks: []consul.ServiceCheck{{ID: "web-up"}}}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func TestServices(t *testing.T) {
 		return err
 	})
 
-	// One transaction has the service of another machine, with a key.
+	// One transaction registers an external node, service and check, and writes a key.
 	ok, res, _, err := elsewhere.Txn().Txn(consul.TxnOps{
 		{Node: &consul.NodeTxnOp{Verb: consul.NodeSet, Node: consul.Node{Node: "db", Address: "10.0.0.7"}}},
 		{Service: &consul.ServiceTxnOp{Verb: consul.ServiceSet, Node: "db", Service: consul.AgentService{ID: "orders", Service: "orders", Port: 5432}}},
@@ -103,7 +103,8 @@ func TestServices(t *testing.T) {
 	})
 }
 
-// BenchmarkServices has 10,000 services with checks, of which every operation changes one while a client waits for another.
+// BenchmarkServices registers 10,000 services with checks. Each operation updates one check while a blocking query
+// watches a different service.
 func BenchmarkServices(b *testing.B) {
 	const services, clients = 10_000, 16
 	c := start(b)
@@ -137,7 +138,7 @@ func BenchmarkServices(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	woken := make(chan time.Time, 1) // one result
+	woken := make(chan time.Time, 1)
 	go func() {
 		if _, _, err := health.Service("svc-00007", "", false, &consul.QueryOptions{WaitIndex: meta.LastIndex, WaitTime: 5 * time.Minute}); err != nil {
 			b.Error(err)

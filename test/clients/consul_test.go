@@ -16,7 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// start starts a cluster, and waits until it allows sessions: it looks at its servers' programs first.
+// start starts a cluster and waits until it reaches the latest level, which sessions require. The leader raises the
+// level only after it has checked the versions of all servers.
 func start(t testing.TB) *cluster.Cluster {
 	t.Helper()
 	return startWith(t, cluster.Options{})
@@ -38,7 +39,7 @@ func startWith(t testing.TB, o cluster.Options) *cluster.Cluster {
 	return c
 }
 
-// client is Consul's own, at one node.
+// client returns a Consul API client that connects to node.
 func client(t testing.TB, c *cluster.Cluster, node string) *consul.Client {
 	t.Helper()
 	client, err := consul.NewClient(&consul.Config{Address: c.Node(node).HTTPAddr()})
@@ -58,7 +59,7 @@ func must[T any](v T, err error) func(t *testing.T) T {
 	}
 }
 
-// TestLock has one client hold a lock while the leader goes, and another wait for it.
+// TestLock kills the leader while one client holds a lock and another waits for it.
 func TestLock(t *testing.T) {
 	c := start(t)
 	leader := c.Leader("default")
@@ -123,7 +124,7 @@ func TestSemaphore(t *testing.T) {
 	}
 }
 
-// TestWatch has Consul's watches see every key's last value, while its node and others lead.
+// TestWatch checks that a Consul watch sees the latest value of a key, before and after a leader change.
 func TestWatch(t *testing.T) {
 	c := start(t)
 	leader := c.Leader("default")
@@ -162,7 +163,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// TestSession lives as long as somebody renews it, whoever leads.
+// TestSession checks that a session survives a leader change and can still be renewed.
 func TestSession(t *testing.T) {
 	c := start(t)
 	leader := c.Leader("default")
@@ -188,7 +189,8 @@ func TestSession(t *testing.T) {
 	}
 }
 
-// TestLockDelay: after the end of a session nobody gets its key for a while, whichever node is asked.
+// TestLockDelay checks that after a session is destroyed, its keys cannot be acquired during the lock delay, even
+// through another node.
 func TestLockDelay(t *testing.T) {
 	c := start(t)
 	a, b := client(t, c, "a"), client(t, c, "b")
@@ -208,7 +210,8 @@ func TestLockDelay(t *testing.T) {
 		}
 		return ok
 	}
-	// The delay of "k" outlasts the checks that it holds; that of "brief" is the one whose end is awaited.
+	// The delay of "k" is long enough to outlast the assertions. The delay of "brief" is short so that the test can
+	// wait for it to expire.
 	first, brief, second := create(30*time.Second), create(time.Second), create(time.Second)
 	if !acquire(a, "k", first) || !acquire(a, "brief", brief) {
 		t.Fatal("a free key cannot be locked")

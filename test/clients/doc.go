@@ -1,6 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package clients has the clients that people have for Consul work with a cluster of Holdfast, through changes of its
-// leader. It is a module of its own: nothing of theirs is linked into Holdfast, or needed to build it.
+// Package clients tests existing Consul clients against a Holdfast cluster, including across leader changes. It is a
+// separate module so that their code is neither linked into Holdfast nor needed to build it.
 package clients

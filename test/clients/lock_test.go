@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestLocksExclude: a lock of our client keeps Consul's out, and the other way round.
+// TestLocksExclude checks that locks of the Holdfast client and the Consul client exclude each other.
 func TestLocksExclude(t *testing.T) {
 	c := start(t)
 	node := c.Leader("default")
@@ -45,7 +45,7 @@ func TestLocksExclude(t *testing.T) {
 	}
 }
 
-// TestSemaphoresShare: clients of both kinds share the places of one semaphore.
+// TestSemaphoresShare checks that the Holdfast client and the Consul client share the slots of one semaphore.
 func TestSemaphoresShare(t *testing.T) {
 	c := start(t)
 	node := c.Leader("default")

@@ -14,9 +14,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestPatroni has Patroni's own store client elect a leader of PostgreSQL, and another one after the cluster's leader is gone.
+// TestPatroni uses Patroni's Consul client to elect a PostgreSQL leader, and to elect another one after the Holdfast
+// leader is killed.
 func TestPatroni(t *testing.T) {
-	const python = "/usr/bin/python3" // Debian's, for which its packages are
+	const python = "/usr/bin/python3" // the interpreter that sees Debian's packages
 	if err := exec.CommandContext(t.Context(), python, "-c", "import patroni.dcs.consul").Run(); err != nil {
 		t.Skip("Debian's packages patroni and python3-consul are not installed")
 	}
@@ -53,7 +54,7 @@ func patroni(t *testing.T, python string, c *cluster.Cluster, token string) {
 	if line, _ := bufio.NewReader(out).ReadString('\n'); strings.TrimSpace(line) == "ready" {
 		c.Kill(leader)
 	}
-	_, _ = in.Write([]byte("go on\n")) // one that has ended says why below
+	_, _ = in.Write([]byte("go on\n")) // if the script has exited, Wait reports why
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("%v\n%s", err, errs.String())
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestConsulTemplate has consul-template write a file anew when keys change, also after its cluster has another leader.
+// TestConsulTemplate checks that consul-template renders a file again when keys change, including after a leader
+// change.
 func TestConsulTemplate(t *testing.T) {
 	c := start(t)
 	leader := c.Leader("default")
@@ -45,7 +46,7 @@ func TestConsulTemplate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() {
-		_ = cmd.Process.Kill() // it waits for changes until then
+		_ = cmd.Process.Kill() // it never exits on its own
 		if _ = cmd.Wait(); t.Failed() {
 			t.Log(log.String())
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestTerraformBackend keeps Terraform's state in a cluster, with its backend for Consul: one of several megabytes, through a
-// change of the leader, and locked against a second run.
+// TestTerraformBackend stores a Terraform state of several megabytes with Terraform's Consul backend. The state must
+// survive a leader change, and its lock must exclude a concurrent run.
 func TestTerraformBackend(t *testing.T) {
 	terraform := os.Getenv("TF_ACC_TERRAFORM_PATH")
 	if terraform == "" {
@@ -58,7 +58,7 @@ resource "terraform_data" "big" {
 		}
 		return dir
 	}
-	dir := module(3 << 10) // it is in the state twice, as input and as output
+	dir := module(3 << 10) // the state holds the data twice, as input and as output
 	if out, err := run(t.Context(), dir, "apply", "-auto-approve", "-no-color"); err != nil {
 		t.Fatalf("%v\n%.2000s", err, out)
 	}
@@ -66,7 +66,7 @@ resource "terraform_data" "big" {
 	if out, err := run(t.Context(), dir, "plan", "-detailed-exitcode", "-no-color"); err != nil {
 		t.Errorf("after the leader is gone: %v\n%.2000s", err, out)
 	}
-	// A run that waits for its user has the lock.
+	// A run holds the lock while it prompts for confirmation.
 	first := exec.CommandContext(t.Context(), terraform, "destroy", "-no-color")
 	first.Dir = dir
 	first.Env = append(os.Environ(), "CHECKPOINT_DISABLE=1", "TF_CLI_CONFIG_FILE=/dev/null")

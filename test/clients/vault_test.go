@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestVault has Vault's storage for Consul pass the tests that Vault has for storages, on two nodes, with a token that may what Vault needs.
-// What it builds is large, so that it runs when it is asked for: make testvault.
+// TestVault runs Vault's storage backend tests against two nodes, using Vault's Consul backend and a token with only
+// the permissions that Vault needs. The build is large, so the test runs only with "make testvault".
 func TestVault(t *testing.T) {
 	if os.Getenv("HOLDFAST_TEST_VAULT") == "" {
 		t.Skip("HOLDFAST_TEST_VAULT is not set: make testvault runs this")

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// as is a client of nodes with a token, empty for none.
+// as returns an API client for the given nodes that authenticates with token. An empty token is anonymous.
 func (c *Cluster) as(token string, nodes ...string) *api.Client {
 	c.tb.Helper()
 	cfg := api.Config{Header: http.Header{}}
@@ -33,7 +33,8 @@ func (c *Cluster) as(token string, nodes ...string) *api.Client {
 	return client
 }
 
-// TestSwitchACLsOn: a client that gets its token in time never notices, and a server that was away lets nobody in who has none.
+// TestSwitchACLsOn checks that enabling ACLs does not disturb a client that receives its token in time, and that a
+// server that was down during the change never accepts a request without a token.
 func TestSwitchACLsOn(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -62,7 +63,7 @@ func TestSwitchACLsOn(t *testing.T) {
 		}
 		set(c.as("", "a"), map[string]*string{"acl.enabled": new("true")})
 		var first api.ACLToken
-		Eventually(t, "a first token", func() (err error) { // the node that is asked may not have the setting yet
+		Eventually(t, "a first token", func() (err error) { // node b may not have applied the setting yet
 			first, err = c.as("", "b").BootstrapACLs(t.Context(), "")
 			return err
 		})
@@ -94,7 +95,7 @@ func TestSwitchACLsOn(t *testing.T) {
 		if err := allowed.Put(t.Context(), "k", []byte("x"), api.Write{}); err != nil {
 			t.Errorf("with a token: %v", err)
 		}
-		// A client node asks for rights too, and writes into the catalog what its programs may register.
+		// A client node also enforces ACLs, and syncs authorized service registrations to the catalog.
 		cl := c.client("x", "a")
 		by := func(token string) *api.Client {
 			client, err := c.newAPI(api.Config{Addresses: []string{cl.HTTPAddr()}, Header: http.Header{"X-Consul-Token": {token}}})

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// save has a node make an archive.
+// save returns an archive created by node n.
 func save(ctx context.Context, n *node.Node, partition string, how httpapi.Consistency) ([]byte, httpapi.Meta, error) {
 	a, meta, err := n.Archive(ctx, partition, how)
 	if err != nil {
@@ -26,7 +26,7 @@ func save(ctx context.Context, n *node.Node, partition string, how httpapi.Consi
 	return b.Bytes(), meta, errors.Join(err, a.Close())
 }
 
-// keysOf reads and checks an archive.
+// keysOf verifies an archive and returns its metadata and keys.
 func keysOf(t *testing.T, archive []byte) (*node.ArchiveMeta, map[string]bool) {
 	t.Helper()
 	keys := map[string]bool{}
@@ -37,8 +37,8 @@ func keysOf(t *testing.T, archive []byte) (*node.ArchiveMeta, map[string]bool) {
 	return m, keys
 }
 
-// An archive has what was acknowledged before it was asked for, whoever makes it. Seen to fail where a
-// follower takes what it has.
+// An archive contains every write that was acknowledged before it was requested, on any node. The test fails if a
+// follower archives its local state without catching up.
 func TestArchiveHasEveryAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
@@ -82,7 +82,7 @@ func mustSave(t *testing.T, c *Cluster, name string) []byte {
 	return b
 }
 
-// Data disks that hang do not matter to an archive.
+// Creating an archive succeeds while all data disks hang.
 func TestArchiveWhileDisksHang(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -101,8 +101,8 @@ func TestArchiveWhileDisksHang(t *testing.T) {
 	})
 }
 
-// Without a leader there is no archive, but for who asks for what a node has; and that says how old it is, and
-// after a restart that it was rebuilt from the node's log.
+// Without a leader, only a stale archive can be created. Its metadata reports its age and, after a restart, that it was
+// rebuilt from the node's log.
 func TestArchiveWithoutLeader(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// The leader backs the cluster up, all nodes say so, and its successor knows of it. Seen to fail where every node makes
-// backups, and where a new leader does not look at the destination.
+// The leader takes a backup, all nodes report it, and the next leader finds it. The test fails if every node takes
+// backups, or if a new leader does not list the destination.
 func TestBackups(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestBackups(t *testing.T) {
 
 		c.Stop(first)
 		c.LeaderOther("default", first)
-		on("file:///none") // they look anew
+		on("file:///none") // forces the destination to be listed again
 		all("a directory that is not there to be told", func(b *api.Backup) bool { return strings.Contains(b.Error, "no such file or directory") })
 		for _, name := range c.Names() {
 			if n := c.nodes[name].node; n != nil && !strings.Contains(fmt.Sprint(n.Stores().Problems), "the cluster is not backed up") {
@@ -93,7 +93,7 @@ func TestBackups(t *testing.T) {
 	})
 }
 
-// An engine does not start with a destination that it would never reach.
+// An engine refuses to start with an invalid backup destination, and the error does not reveal its credentials.
 func TestBackupRefused(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

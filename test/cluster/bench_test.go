@@ -24,13 +24,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
-// The benchmarks run three nodes and the clients in one process, over TCP, on
-// the directory that TMPDIR names. Closed loop: a client sends its next
-// request when it has the answer to the last. Profiles: -cpuprofile.
+// The benchmarks run three nodes and their clients in one process, over TCP, with data under TMPDIR. The load is
+// closed-loop: a client sends its next request after it receives the previous response. Use -cpuprofile for profiles.
 
 const valueBytes = 256
 
-// production sets the timing that a node has by default.
+// production restores a node's default timing.
 func production(c *node.Config) { c.Timing = node.Timing{EntriesInFlight: c.Timing.EntriesInFlight} }
 
 func BenchmarkPut(b *testing.B) {
@@ -87,7 +86,7 @@ func httpPut(client *http.Client, n *node.Node, key string, value []byte) error 
 	return err
 }
 
-// load runs do from many clients, b.N times in all, and reports quantiles.
+// load calls do b.N times in total from concurrent clients, and reports throughput, latency quantiles and CPU time.
 func load(b *testing.B, clients int, do func(client, n int) error) {
 	var next atomic.Int64
 	lat := make([][]time.Duration, clients)
@@ -144,8 +143,8 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// BenchmarkFdatasync is what there is to compare with: a preallocated file,
-// appended to and synced, by one writer.
+// BenchmarkFdatasync is the baseline for the other benchmarks: a single writer appends to a preallocated file and syncs
+// it.
 func BenchmarkFdatasync(b *testing.B) {
 	f, err := os.Create(filepath.Join(b.TempDir(), "raw"))
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// A program registers itself with a node that is no server, and is found through any other.
+// A service that is registered with a client node appears in the catalog, and disappears when it is deregistered.
 func TestClientServices(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// client starts a node that is no server, and knows the address of one.
+// client starts a client node that joins the cluster through one server, named by the second argument.
 func (c *Cluster) client(name, knows string) *node.Client {
 	c.tb.Helper()
 	return c.clientOn(&view{net: c.net, node: name}, name, knows)
@@ -64,7 +64,7 @@ func (c *Cluster) address(name string) string {
 	return ""
 }
 
-// health is what the catalog says of a node's check serfHealth; empty where it has no such node.
+// health returns the status of a node's serfHealth check, or "" if the node is not in the catalog.
 func (c *Cluster) health(cl *node.Client, name string) string {
 	c.tb.Helper()
 	_, text := c.ask(cl, http.MethodGet, "/v1/health/node/"+name, "")
@@ -75,7 +75,7 @@ func (c *Cluster) health(cl *node.Client, name string) string {
 	return checks[0].Status
 }
 
-// A client is a node whose API is that of the cluster, while its servers go and come.
+// A client node keeps serving the cluster's API while servers fail and restart.
 func TestClientNode(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -86,7 +86,7 @@ func TestClientNode(t *testing.T) {
 		}
 		c.sees("b", "a:alive b:alive c:alive web:alive")
 
-		// Every increment is done once, though servers go in the midst of it.
+		// Every check-and-set is applied exactly once, even if the leader is killed while it is in flight.
 		writes := 300
 		index := "0"
 		for i := range writes {
@@ -111,7 +111,7 @@ func TestClientNode(t *testing.T) {
 			index = strconv.FormatUint(entries[0].ModifyIndex, 10)
 		}
 
-		// The catalog has it, and its sessions are its own.
+		// The client node is in the catalog, and sessions created through it belong to it.
 		Eventually(t, "the client in the catalog", func() error {
 			if got := c.health(cl, "web"); got != "passing" {
 				return fmt.Errorf("serfHealth is %q", got)
@@ -132,7 +132,7 @@ func TestClientNode(t *testing.T) {
 	})
 }
 
-// A client that fails stays in the catalog, and its check says so. One that leaves is gone from it.
+// A client node that fails stays in the catalog with a critical check. A client node that leaves is removed.
 func TestClientsThatGo(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -162,7 +162,7 @@ func TestClientsThatGo(t *testing.T) {
 	})
 }
 
-// Somebody gave a client the address of another cluster.
+// A client node that is misconfigured with the address of another cluster must not join it or serve its keys.
 func TestClientOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestClientOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// probe is how often the servers look for each other.
+// probe returns the servers' gossip probe interval, or 0 if it is not configured.
 func (c *Cluster) probe() time.Duration {
 	cfg := node.Config{}
 	if c.opts.Configure != nil {

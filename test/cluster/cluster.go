@@ -25,25 +25,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// Options shape a cluster. The zero value is three servers that elect a
-// leader within a second.
+// Options configures a cluster. The zero value gives three servers that elect a leader within a second.
 type Options struct {
 	Servers int
 	Stores  int // per node
 	// Side gives each node a side disk that its log fails over to.
 	Side bool
 	ID   string
-	// Unused: the stores know that no server of the cluster has run before.
+	// Unused marks the stores as new, meaning that no server of the cluster has run before.
 	Unused bool
 	// AwaitSetup closes the cluster to clients until its setup is complete.
 	AwaitSetup bool
 	// Absent names a server that is not started with the others.
 	Absent string
-	// Configure may change each node's configuration before every start.
+	// Configure, if set, is called to modify a node's configuration before every start.
 	Configure func(*node.Config)
 }
 
-// Cluster is a set of engines. Its methods fail the test.
+// Cluster is a set of engines in one process. Its methods fail the test on error.
 type Cluster struct {
 	tb      testing.TB
 	dir     string
@@ -61,7 +60,7 @@ type member struct {
 	view *view
 	node *node.Node // nil while stopped
 
-	disks *disks // of the stores in order, then the side's
+	disks *disks // the data disks in store order, then the side disk
 }
 
 // New starts a cluster, and stops it when the test ends.
@@ -76,7 +75,7 @@ func New(tb testing.TB, opts Options) *Cluster {
 		opts.ID = "5f1d3c52-0000-4000-8000-000000000001"
 	}
 	c := &Cluster{tb: tb, dir: tb.TempDir(), id: opts.ID, net: newNetwork(tb), opts: opts, nodes: make(map[string]*member)}
-	ports := c.net.freePorts(tb, opts.Servers) // a node that starts again finds its own
+	ports := c.net.freePorts(tb, opts.Servers) // reserved, so that a restarted node can reuse its port
 	for i, port := range ports {
 		name, addr := string(rune('a'+i)), net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		c.names = append(c.names, name)
@@ -109,7 +108,7 @@ var (
 // would keep the clock from advancing.
 const virtualSyncTime = 2 * time.Millisecond
 
-// prepare makes a node's stores and configuration.
+// prepare creates a node's stores and configuration.
 func (c *Cluster) prepare(name string, port int) {
 	c.tb.Helper()
 	m := c.nodes[name]
@@ -144,16 +143,16 @@ func (c *Cluster) prepare(name string, port int) {
 	m.cfg.Failover = node.Failover{Mode: node.FailoverSideDisk, Path: side, JournalFileSize: 2 << 20}
 }
 
-// Data is the disk of a node's first store.
+// Data returns the disk of a node's first store.
 func (c *Cluster) Data(name string) *Disk { return c.nodes[name].disks.all[0] }
 
-// Side is a node's side disk.
+// Side returns a node's side disk. It requires Options.Side.
 func (c *Cluster) Side(name string) *Disk {
 	ds := c.nodes[name].disks.all
 	return ds[len(ds)-1]
 }
 
-// Thaw thaws every disk. The cluster does so when the test ends.
+// Thaw thaws every disk. It is called automatically when the test ends.
 func (c *Cluster) Thaw() {
 	for _, m := range c.nodes {
 		for _, d := range m.disks.all {
@@ -162,7 +161,7 @@ func (c *Cluster) Thaw() {
 	}
 }
 
-// logger writes into the test's log, with -v.
+// logger returns a logger that writes to the test's log. It discards the output in benchmarks and without -v.
 func (c *Cluster) logger(name string) hclog.Logger {
 	if _, bench := c.tb.(*testing.B); bench || !testing.Verbose() {
 		return hclog.NewNullLogger()
@@ -189,7 +188,7 @@ func (l *testLog) Write(b []byte) (int, error) {
 	return l.out.Write(b)
 }
 
-// Names are the nodes' names, in order.
+// Names returns the node names in order.
 func (c *Cluster) Names() []string { return c.names }
 
 // Node returns a running node.
@@ -202,10 +201,10 @@ func (c *Cluster) Node(name string) *node.Node {
 	return n
 }
 
-// Config is a node's configuration, to be changed before it is started again.
+// Config returns a node's configuration. Changes take effect at the next start.
 func (c *Cluster) Config(name string) *node.Config { return &c.nodes[name].cfg }
 
-// Start starts a node on its directories.
+// Start starts a node on its existing directories.
 func (c *Cluster) Start(name string) *node.Node {
 	c.tb.Helper()
 	n, err := c.TryStart(name)
@@ -215,7 +214,7 @@ func (c *Cluster) Start(name string) *node.Node {
 	return n
 }
 
-// TryStart is Start for a node that may refuse.
+// TryStart is like Start, but returns an error instead of failing the test.
 func (c *Cluster) TryStart(name string) (*node.Node, error) {
 	m := c.nodes[name]
 	cfg := m.cfg
@@ -232,7 +231,7 @@ func (c *Cluster) TryStart(name string) (*node.Node, error) {
 
 const patience = 20 * time.Second
 
-// Stop shuts a node down in order.
+// Stop shuts a node down gracefully. It does nothing if the node is not running.
 func (c *Cluster) Stop(name string) {
 	c.tb.Helper()
 	m := c.nodes[name]
@@ -247,7 +246,7 @@ func (c *Cluster) Stop(name string) {
 	m.node = nil
 }
 
-// Kill stops a node without its peers hearing of it: no handing over.
+// Kill isolates a node while stopping it, so that it cannot notify its peers or transfer leadership.
 func (c *Cluster) Kill(name string) {
 	c.tb.Helper()
 	c.Isolate(name, true)
@@ -258,7 +257,7 @@ func (c *Cluster) Kill(name string) {
 // Cut cuts or heals the network between two nodes.
 func (c *Cluster) Cut(a, b string, cut bool) { c.net.set(a, b, cut) }
 
-// HelloOnly has two nodes say hello to each other, and nothing else.
+// HelloOnly allows only hello connections between two nodes, or lifts that restriction.
 func (c *Cluster) HelloOnly(a, b string, only bool) { c.net.onlyHello(a, b, only) }
 
 // Isolate cuts or heals the network between a node and all others.
@@ -278,14 +277,13 @@ func (c *Cluster) close() {
 	}
 }
 
-// Leader waits until a running node leads a partition and every other that
-// is connected to it says so, and returns its name.
+// Leader waits until a running node leads the partition and all nodes connected to it agree, and returns its name.
 func (c *Cluster) Leader(partition string) string {
 	c.tb.Helper()
 	return c.LeaderOther(partition, "")
 }
 
-// LeaderOther is Leader, but waits until it is not the named node.
+// LeaderOther is like Leader, but waits for a leader other than the named node.
 func (c *Cluster) LeaderOther(partition, not string) string {
 	c.tb.Helper()
 	var leader string
@@ -323,7 +321,7 @@ func (c *Cluster) isCut(a, b string) bool {
 	return c.net.cut[pair(a, b)]
 }
 
-// Follower is a running node that does not lead.
+// Follower returns the name of a running node that does not lead the partition.
 func (c *Cluster) Follower(partition string) string {
 	c.tb.Helper()
 	leader := c.Leader(partition)
@@ -336,7 +334,7 @@ func (c *Cluster) Follower(partition string) string {
 	return ""
 }
 
-// State is the raft state of a node's partition.
+// State returns the raft state of a node's partition, or "" if the node does not have the partition.
 func State(n *node.Node, partition string) string {
 	for _, s := range n.Stores().Stores {
 		for _, p := range s.Partitions {
@@ -360,7 +358,7 @@ func (c *Cluster) Put(name, key, value string) kv.Result {
 	return res
 }
 
-// Get reads a key through a node; "" where it is not there.
+// Get reads a key through a node. It returns "" if the key does not exist.
 func (c *Cluster) Get(name, key string, consistency httpapi.Consistency) string {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -19,8 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// TestConversion takes every server to the other backend and back, one at a time, while clients write. The
-// server votes all the time: it is the same one, with all that it had acknowledged.
+// TestConversion converts every server to the other log backend and back, one at a time, with writes in between. A
+// converted server remains a voter, because it keeps its ID and every entry that it acknowledged.
 func TestConversion(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestConversion(t *testing.T) {
 				before := c.Node(name).Stores().Stores[0]
 				c.Stop(name)
 				c.Config(name).RaftLogStore.Backend = backend
-				write() // the others go on
+				write() // the other servers keep committing
 				c.Start(name)
 				if is := c.Node(name).Stores().Stores[0]; is.EffectiveBackend != before.EffectiveBackend {
 					t.Fatalf("%s: %s became %s, and nobody asked for it", name, before.EffectiveBackend, is.EffectiveBackend)
@@ -63,7 +63,8 @@ func TestConversion(t *testing.T) {
 	})
 }
 
-// TestConversionVerified: a converted log is compared with the leader's at once, however long the interval is.
+// TestConversionVerified checks that a converted log is verified against the leader's immediately, regardless of the
+// verification interval.
 func TestConversionVerified(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -88,7 +89,7 @@ func TestConversionVerified(t *testing.T) {
 	})
 }
 
-// TestConversionAfterAStall: what only the side has is in the converted log.
+// TestConversionAfterAStall checks that the converted log includes entries that existed only on the side disk.
 func TestConversionAfterAStall(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -97,7 +98,7 @@ func TestConversionAfterAStall(t *testing.T) {
 		c.Put("a", "before", "1")
 		c.Data("a").Freeze()
 		c.Put("a", "meanwhile", "2")
-		// What the disks have now is what a process leaves that is killed now.
+		// Copy the disks to capture the state that a crash would leave at this point.
 		killed := t.TempDir()
 		for _, dir := range []string{"a1", "a-side"} {
 			if err := os.CopyFS(filepath.Join(killed, dir), os.DirFS(filepath.Join(c.dir, dir))); err != nil {
@@ -126,7 +127,7 @@ func TestConversionAfterAStall(t *testing.T) {
 	})
 }
 
-// TestConversionFails: a log that cannot be converted stays in use, and the status says why.
+// TestConversionFails checks that a log that cannot be converted stays in use, and that the status reports the problem.
 func TestConversionFails(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -148,7 +149,7 @@ func TestConversionFails(t *testing.T) {
 	})
 }
 
-// fullDisks have no room for a second log.
+// fullDisks fails every conversion for lack of free space.
 type fullDisks struct{ node.Disks }
 
 func (fullDisks) ConvertLog(context.Context, string, logstore.Options) (logstore.Conversion, error) {

@@ -25,7 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// A harm changes a file in place, at or around an offset.
+// A harm corrupts a file in place, at or around an offset.
 type harm func(f *os.File, at, size int64) error
 
 func flipBit(f *os.File, at, _ int64) error {
@@ -46,13 +46,13 @@ func zeroBlock(f *os.File, at, size int64) error {
 
 func truncateAt(f *os.File, at, _ int64) error { return f.Truncate(at) }
 
-// A corruptible is a kind of file, and the place in it that is damaged.
+// A corruptible describes a kind of file and the position in it to damage.
 type corruptible struct {
 	name    string
 	backend string // empty for both
-	glob    string // below the store, or below the side disk
+	glob    string // relative to the store, or to the side disk if onSide is set
 	onSide  bool
-	oldest  bool   // of several files with the marker; otherwise the newest
+	oldest  bool   // pick the oldest file with the marker instead of the newest
 	marker  string // every occurrence is damaged, at its last byte
 }
 
@@ -185,7 +185,8 @@ func (c *Cluster) supervise(name string) error {
 	return err
 }
 
-// awaitRepair waits until nodes have kept their corrupt files, have scrubbed the rest, and all servers vote.
+// awaitRepair waits until the named nodes have preserved their corrupt files as evidence, completed a clean scrub and
+// become ready, and all servers are voters.
 func (c *Cluster) awaitRepair(names ...string) {
 	c.tb.Helper()
 	since := time.Now()
@@ -228,7 +229,7 @@ func (c *Cluster) wantIntact(repaired string) {
 	c.Put(repaired, "after", "v")
 }
 
-// wantEvidence checks that a store keeps a file with the name of path.
+// wantEvidence checks that a node has preserved a corrupt file with the same base name as path.
 func (c *Cluster) wantEvidence(name, path string) {
 	c.tb.Helper()
 	found := false
@@ -291,13 +292,13 @@ func corruptFile(t *testing.T, file corruptible, how harm, running, leads bool, 
 		c.Stop(bad)
 	}
 	path := c.corrupt(bad, file, how)
-	if !running && file == identityFile { // nothing says whose store it is
+	if !running && file == identityFile { // the store's owner cannot be determined
 		if _, err := c.TryStart(bad); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("the start returned %v, which does not name %s", err, path)
 		}
 		return
 	}
-	if !running && file == journalFile { // a clean stop has left nothing in it
+	if !running && file == journalFile { // the journal holds no needed entries after a clean stop
 		Eventually(t, "failover, or an error that names "+path, func() error {
 			if err := c.supervise(bad); err != nil {
 				return err
@@ -403,7 +404,8 @@ func TestCorruptEntryIsNotReplicated(t *testing.T) {
 	}
 }
 
-// wantPending checks that a stopped node waits for its repair, keeps its data in place, and that the others name its file.
+// wantPending checks that a stopped node refuses to start while its repair is pending, that its data stays in place,
+// and that the other nodes report the corrupt file.
 func (c *Cluster) wantPending(name, path string) {
 	c.tb.Helper()
 	if _, err := c.TryStart(name); !errors.Is(err, node.ErrRepairPending) || !errors.Is(err, vfs.ErrCorrupt) || !strings.Contains(err.Error(), path) {
@@ -483,7 +485,7 @@ func TestTwoCorruptServersOfThree(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := compactedCluster(t, Options{})
 		a, b := c.corruptBeyondRepair("a"), c.corruptBeyondRepair("b")
-		for range 2 { // first while c may still lead
+		for range 2 { // the first time, c may still be the leader
 			c.wantPending("a", a)
 			c.wantPending("b", b)
 			time.Sleep(2 * time.Second)
@@ -570,7 +572,7 @@ func TestRepairIsRefused(t *testing.T) {
 	}
 }
 
-// failingRenames are disks whose n-th rename of a directory fails, as if the server had crashed before it.
+// failingRenames makes the n-th directory rename fail, as if the server had crashed before it.
 type failingRenames struct {
 	node.Disks
 	left *int

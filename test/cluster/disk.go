@@ -18,19 +18,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// Disk is a directory whose writes can be held up, as those of a process in D
-// state are: what is under way and what comes waits for Thaw, and then
-// happens. Reads go on. Safe for concurrent use.
+// Disk is a directory whose writes can be blocked, like those of a process in D state. While it is frozen, in-flight
+// and new writes wait for Thaw and then complete. Reads are not blocked. It is safe for concurrent use.
 type Disk struct {
 	dir   string
-	stall *vfstest.Stall // of the node, which has one file system for all its disks
+	stall *vfstest.Stall // shared by all disks of the node
 
 	mu     sync.Mutex
 	change *sync.Cond
 	frozen bool
 	hang   *vfstest.Hang // nil unless frozen
 	held   int
-	fail   []error // of the next writes to the log, in order
+	fail   []error // errors for the next log writes, in order
 
 	flushTime time.Duration // see Slow
 	idleAt    time.Time     // when the last queued flush completes
@@ -61,7 +60,7 @@ func (d *Disk) queueFlush() time.Duration {
 	return took
 }
 
-// Freeze holds every write from here on.
+// Freeze blocks all writes until Thaw is called.
 func (d *Disk) Freeze() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -72,7 +71,7 @@ func (d *Disk) Freeze() {
 	d.hang = d.stall.Hang(vfstest.Match{Kind: vfstest.Disk, Under: d.dir}, vfstest.Before)
 }
 
-// Thaw lets everything go.
+// Thaw releases all blocked writes.
 func (d *Disk) Thaw() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,21 +83,21 @@ func (d *Disk) Thaw() {
 	d.hang.Release()
 }
 
-// Held is how many writes to the log wait now.
+// Held returns the number of log writes that are currently blocked.
 func (d *Disk) Held() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.held
 }
 
-// Fail makes the next writes to the log end with these errors.
+// Fail makes the next log writes fail with errs, in order.
 func (d *Disk) Fail(errs ...error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fail = append(d.fail, errs...)
 }
 
-// pass waits while the disk is frozen.
+// pass blocks while the disk is frozen, and then returns the next injected error, if any.
 func (d *Disk) pass() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -115,7 +114,7 @@ func (d *Disk) pass() error {
 	return nil
 }
 
-// disks are those of one node. It implements node.Disks.
+// disks holds the disks of one node. It implements node.Disks.
 type disks struct {
 	stall    *vfstest.Stall
 	all      []*Disk
@@ -178,7 +177,7 @@ type backendLog interface {
 	logstore.TailReporter
 }
 
-// heldLog is a log on a Disk.
+// heldLog wraps a log so that its writes are subject to the stalls, delays and errors of a Disk.
 type heldLog struct {
 	backendLog
 	disk     *Disk

@@ -13,9 +13,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestFarewell: clients that try the next node when one refuses them lose no write when a node stops,
-// though each of their connections is idle every other moment. Seen to fail with the connections closed at
-// once ("the outcome of the write is unknown: EOF").
+// TestFarewell checks that a stopping node drains its connections. Clients that fail over to the next node must not see
+// a failed write, even though their connections alternate between idle and busy. If the node closes its connections
+// immediately, the test fails with "the outcome of the write is unknown: EOF".
 func TestFarewell(t *testing.T) {
 	t.Parallel() // in real time: it depends on how the kernel closes connections
 	c := New(t, Options{})
@@ -28,7 +28,7 @@ func TestFarewell(t *testing.T) {
 				addresses = append(addresses, c.Node(name).HTTPAddr())
 			}
 		}
-		var clients, at sync.WaitGroup // at work: a connection that is not accepted yet is cut off
+		var clients, at sync.WaitGroup // at waits for each client's first write, because stopping resets connections that are not yet accepted
 		at.Add(40)
 		stop := make(chan struct{})
 		for i := range 40 {

@@ -21,10 +21,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// gossiping has every node take part in the gossip, in a fifth of the time.
+// gossiping enables gossip with a fifth of the default probe interval.
 func gossiping(cfg *node.Config) { cfg.Gossip = &node.Gossip{Probe: 200 * time.Millisecond} }
 
-// sees waits until a node has heard that the members are as wanted: "a:alive b:failed".
+// sees waits until a node's member list equals wanted, for example "a:alive b:failed".
 func (c *Cluster) sees(name, wanted string) {
 	c.tb.Helper()
 	Eventually(c.tb, fmt.Sprintf("node %s to see %s", name, wanted), func() error {
@@ -63,14 +63,14 @@ func TestGossip(t *testing.T) {
 		if status, text := c.ask(c.Node("a"), http.MethodPut, "/v1/agent/force-leave/x", ""); status != http.StatusInternalServerError || text != "agent: No node found with name 'x'" {
 			t.Errorf("a stranger left: %d %s", status, text)
 		}
-		c.Start("b") // it refutes what was said of it
+		c.Start("b") // b refutes the report that it left
 		for _, name := range c.Names() {
 			c.sees(name, "a:alive b:alive c:alive")
 		}
 	})
 }
 
-// A link that is cut one way or for a moment makes nobody fail whom others reach.
+// A cut link does not mark a node as failed while other nodes can still reach it.
 func TestGossipAroundACutLink(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -140,8 +140,8 @@ func voters(c *Cluster, name string) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// All five leave at once, as on an interrupt that a script sends to all machines. Three keep their votes, so that the
-// cluster finds a leader when they are back, and nothing is lost.
+// All five servers leave concurrently, as when a script interrupts every machine. At least three must remain voters, so
+// that the cluster elects a leader after the restart and loses no data.
 func TestAllLeaveAtOnce(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestAllLeaveAtOnce(t *testing.T) {
 	})
 }
 
-// One of five leaves: the others hear so, and survive two losses of four.
+// When the leader of five servers leaves, it is removed from the voters and gossip reports it as left.
 func TestLeave(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

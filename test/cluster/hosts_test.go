@@ -11,8 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// A client that came by the name of a proxy was told to have the name allowed, and
-// there was no way to.
+// The HTTP API accepts the host names in HTTPHosts, such as the name of a proxy, and rejects unknown names.
 func TestNamesOfTheHTTPAPI(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

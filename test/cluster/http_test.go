@@ -44,7 +44,7 @@ func (c *Cluster) http() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: c.dial, DisableKeepAlives: true}}
 }
 
-// ask sends a request to the API of a node, and returns the answer.
+// ask sends a request to a node's HTTP API and returns the response's status and body.
 func (c *Cluster) ask(cl interface{ HTTPAddr() string }, method, path, body string) (int, string) {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

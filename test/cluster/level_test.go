@@ -26,7 +26,8 @@ func (c *Cluster) atLevel(name string, want uint64) {
 	})
 }
 
-// A new cluster writes the newest formats that all know, and 1 stays free for those who wait for its first key.
+// A new cluster starts at the latest level that all servers support. The first write has index 2, so that it wakes
+// blocking queries that wait on index 1.
 func TestNewLevel(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -40,11 +41,12 @@ func TestNewLevel(t *testing.T) {
 	})
 }
 
-// While one server is silent, and may run an older program, nothing is written that it could not read.
+// The level is not raised while a server is unresponsive, because that server may run an older version that cannot read
+// newer formats.
 func TestRaiseLevel(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Unused: true, Absent: "c"}) // so the other two begin without it
+		c := New(t, Options{Unused: true, Absent: "c"}) // Unused lets a and b bootstrap without c
 		c.Put("a", "k", "v")
 		c.atLevel("a", kv.FirstLevel)
 		follower := c.Follower("default")

@@ -20,10 +20,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// register is one key: a write's input is its value, a read's is -1.
+// register is the input of an operation on one key: a write of value, or a read.
 type register struct {
 	key   string
-	value int // -1: a read
+	value int // -1 for a read
 }
 
 var registers = porcupine.Model{
@@ -49,12 +49,12 @@ var registers = porcupine.Model{
 	},
 }
 
-// TestLinearizable: clients write and read two keys through every node while
-// the leader is cut off again and again, and the history must be that of one
-// register per key. Default reads are held to the same: nobody restarts, so
-// the lease must hold. With reads answered from each node's own memory both
-// fail. The lease alone can be taken out unseen: raft's own makes the leader
-// step down as soon, unless its loop hangs with a disk.
+// TestLinearizable writes and reads two keys through every node while the leader is repeatedly isolated. The history
+// must be linearizable, with one register per key. Default reads are held to the same standard, because no node
+// restarts and so the leader lease must hold.
+//
+// Both cases fail if nodes serve reads from their local state. The test does not detect the removal of the lease alone,
+// because raft's own lease makes the leader step down just as early, unless raft's main loop is blocked on a disk.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
 	for name, how := range map[string]httpapi.Consistency{"consistent": httpapi.Consistent, "default": httpapi.Default} {
@@ -97,12 +97,12 @@ type history struct {
 
 func (h *history) now() int64 { return int64(time.Since(h.begun)) }
 
-// client writes values that nobody else writes, and reads.
+// client reads and writes through n until stop is closed. Every written value is unique.
 func (h *history) client(n *node.Node, id int, how httpapi.Consistency, stop <-chan struct{}) {
 	h.clientOf(func(in register) (int, error) { return h.do(n, in, how) }, id, stop)
 }
 
-// clientOf does operations by do.
+// clientOf is like client, but executes each operation by calling do.
 func (h *history) clientOf(do func(register) (int, error), id int, stop <-chan struct{}) {
 	rng := rand.New(rand.NewPCG(uint64(id), 1))
 	for i := 1; ; i++ {
@@ -120,7 +120,7 @@ func (h *history) clientOf(do func(register) (int, error), id int, stop <-chan s
 		op.Output, op.Return = out, h.now()
 		if err != nil {
 			if in.value < 0 {
-				continue // a read that failed says nothing
+				continue // a failed read does not constrain the history
 			}
 			// The write may be applied at any later time.
 			op.Return = int64(time.Hour)
@@ -129,7 +129,7 @@ func (h *history) clientOf(do func(register) (int, error), id int, stop <-chan s
 		h.ops = append(h.ops, op)
 		h.mu.Unlock()
 		if err != nil {
-			id += 100 // a client has one operation at a time; this one never ends
+			id += 100 // the failed write stays pending, and a client may have only one pending operation
 		}
 	}
 }

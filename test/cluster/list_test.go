@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// listed is how many values a list has that begin with a word. between is
-// called once, after the first piece; some follow it.
+// listed lists the keys under "list/" and counts the values that start with word. If between is not nil, it is called
+// once, after the first page. The list must have at least two pages.
 func listed(t *testing.T, n *node.Node, how httpapi.Consistency, word string, between func()) (int, error) {
 	t.Helper()
 	found, pieces := 0, 0
@@ -47,8 +47,8 @@ func putList(c *Cluster, name, word string) {
 	}
 }
 
-// TestListWhileASnapshotIsInstalled: a follower serves a stale list, and all
-// of its state is replaced before the list has ended.
+// TestListWhileASnapshotIsInstalled replaces a follower's entire state while it serves a stale list. The list must
+// still reflect the old state.
 func TestListWhileASnapshotIsInstalled(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -102,8 +102,8 @@ func TestListWhileASnapshotIsInstalled(t *testing.T) {
 	})
 }
 
-// TestListWhileTheLeaderChanges: a list through a follower, whose leader ends
-// before the list does. It is not taken for whole, and the next one is.
+// TestListWhileTheLeaderChanges stops the leader in the middle of a list that is read through a follower. That list
+// must be reported as truncated, and the next one must be complete.
 func TestListWhileTheLeaderChanges(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// TestLocality: every node tells that two of three servers stand in one place.
+// TestLocality checks that every node reports a problem if two of three voters are in the same zone.
 func TestLocality(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// TestLockSurvivesElection: who has a lock keeps it while the node that it asked goes, which leads too, and who waits gets
-// it after that.
+// TestLockSurvivesElection kills the leader through which a client acquired a lock. The client must keep the lock, and
+// a waiting client must acquire it after its release.
 func TestLockSurvivesElection(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -14,8 +14,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
-// BenchmarkClients has as many clients on one machine as HOLDFAST_CLIENTS says, 100 by default: how long it takes until all nodes know all, and,
-// after half of them failed, until the others know that. A link that flaps meanwhile takes nobody out.
+// BenchmarkClients starts HOLDFAST_CLIENTS client nodes (default 100) on one machine. It measures how long gossip takes
+// to converge, first after they join and then after half of them fail. In between, it checks that a flapping link does
+// not mark any node as failed.
 func BenchmarkClients(b *testing.B) {
 	many, _ := strconv.Atoi(os.Getenv("HOLDFAST_CLIENTS"))
 	if many == 0 {
@@ -28,7 +29,7 @@ func BenchmarkClients(b *testing.B) {
 		var clients []*node.Client
 		for i := range many {
 			name, knows := fmt.Sprintf("client-%03d", i), c.names[i%len(c.names)]
-			if i == 0 { // whose link flaps
+			if i == 0 { // this client's link will flap
 				clients = append(clients, c.client(name, knows))
 			} else {
 				clients = append(clients, c.clientOn(node.TCP{}, name, knows))

@@ -25,12 +25,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// soon has lost servers replaced within moments.
+// soon shortens the timeouts so that lost servers are replaced quickly.
 func soon(c *node.Config) {
 	c.Timing.ReplaceAfter, c.Timing.SettleFor = 300*time.Millisecond, 100*time.Millisecond
 }
 
-// blank gives a stopped node an empty store in the place of the one that it had.
+// blank replaces a stopped node's first store with an empty one. The old store is kept with the suffix ".lost".
 func (c *Cluster) blank(name string) {
 	c.tb.Helper()
 	cfg := c.Config(name)
@@ -44,12 +44,12 @@ func (c *Cluster) blank(name string) {
 	}
 }
 
-// partition is the status of a node's first partition.
+// partition returns the status of a node's first partition.
 func (c *Cluster) partition(name string) api.Partition {
 	return c.Node(name).Stores().Stores[0].Partitions[0]
 }
 
-// voters are the IDs of those that vote, as a node has it.
+// voters returns the space-separated IDs of the voters in a node's raft configuration.
 func (c *Cluster) voters(name string) string {
 	conf, err := c.Node(name).RaftConfiguration("default")
 	if err != nil {
@@ -64,8 +64,8 @@ func (c *Cluster) voters(name string) string {
 	return strings.Join(ids, " ")
 }
 
-// noMajority fails the test if a consistent read through a node succeeds while
-// there is time for many elections.
+// noMajority fails the test if a consistent read through a node succeeds within two seconds, which is enough for many
+// elections.
 func (c *Cluster) noMajority(name string) {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
@@ -75,8 +75,9 @@ func (c *Cluster) noMajority(name string) {
 	}
 }
 
-// Two of five servers are gone for long: the others take their votes, and survive the loss of a third.
-// Who is back votes again, and nobody did anything. Seen to fail without demotions: two of five serve nobody.
+// When two of five servers are down for a long time, they are demoted, and the cluster then survives the loss of a
+// third. Returning servers are promoted automatically. Without demotion the test fails, because two of five voters are
+// not a quorum.
 func TestDemotedWhileAway(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -112,8 +113,9 @@ func TestDemotedWhileAway(t *testing.T) {
 	})
 }
 
-// A node that is new joins a cluster that runs, once the others have it in their list: they prove who they
-// are, and refuse whoever is not in it. Seen to fail without SetServers: "node \"d\" is not in the list of servers".
+// A new node can join a running cluster only after the other servers have it in their server lists, because they reject
+// authenticated peers that are not listed. Without SetServers the test fails with "node \"d\" is not in the list of
+// servers".
 func TestNewNode(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -150,7 +152,8 @@ func TestNewNode(t *testing.T) {
 	})
 }
 
-// A server that is to have no vote asks for it while it runs, the leader too, and gets its vote again the same way.
+// A running server, even the leader, requests its own demotion when the server list makes it a non-voter, and its
+// promotion when the list makes it a voter again.
 func TestVotesChange(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -181,8 +184,8 @@ func TestVotesChange(t *testing.T) {
 	})
 }
 
-// Somebody has a server removed: by the leader alone, never the leader, and never one that the others need. Its
-// engine ends when it hears of it.
+// Only the leader removes a server on request. It never removes itself or a server that is needed for quorum. The
+// removed server's engine exits when it learns of the removal.
 func TestRemoveServer(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -203,7 +206,7 @@ func TestRemoveServer(t *testing.T) {
 				t.Errorf("%s removes %s: %v", at, id, err)
 			}
 		}
-		Eventually(t, "the server to be removed", func() error { return remove(leader, gone) }) // all have to be seen first
+		Eventually(t, "the server to be removed", func() error { return remove(leader, gone) }) // the leader must first hear from all servers
 		if err := remove(leader, gone); err != nil {
 			t.Errorf("once more: %v", err)
 		}
@@ -228,8 +231,8 @@ func TestRemoveServer(t *testing.T) {
 	})
 }
 
-// A server whose disk is lost joins as another one, without a vote at first, and
-// then counts: another server may go. Nobody does anything but start it again.
+// A server that lost its disk rejoins under a new ID, first as a non-voter and then as a voter, after which another
+// server may fail. The operator only has to restart it.
 func TestLostDisk(t *testing.T) {
 	t.Parallel()
 	for what, lose := range map[string]func(c *Cluster, name string){
@@ -285,9 +288,9 @@ func lostDisk(t *testing.T, lose func(c *Cluster, name string)) {
 		}
 	}
 	c.Kill(third)
-	c.Put(lost, "k", "w") // by the leader and the new server alone
+	c.Put(lost, "k", "w") // committed by the leader and the new server only
 
-	// It is the same server after a restart.
+	// The server keeps its new ID after a restart.
 	voters := c.voters(leader)
 	c.Stop(lost)
 	c.Start(lost)
@@ -297,8 +300,8 @@ func lostDisk(t *testing.T, lose func(c *Cluster, name string)) {
 	}
 }
 
-// A disk that was lost is found after its server was replaced: that one has no place
-// any more, and says so.
+// A lost disk reappears after its server was replaced. An engine started on that disk must exit and report the
+// replacement.
 func TestFoundDisk(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -319,7 +322,7 @@ func TestFoundDisk(t *testing.T) {
 		s.Path, s.ID = s.Path+".lost", strings.TrimSuffix(s.ID, "x")
 		c.nodes[lost].disks.add(s.Path)
 		n, err := c.TryStart(lost)
-		if err == nil { // it had started by then
+		if err == nil { // it started before learning of the replacement
 			select {
 			case <-n.Done():
 				err = n.Wait()
@@ -332,9 +335,9 @@ func TestFoundDisk(t *testing.T) {
 	})
 }
 
-// One server of a new cluster does not come up: the others begin without it, where their stores know
-// that the cluster is new. It has its place when it comes, and votes at once: nobody waits until it counts as
-// lost, which would take a minute here.
+// If one server of a new cluster does not start, the others bootstrap without it, provided that their stores are marked
+// as new. When the missing server starts, it votes immediately under its original ID. It does not wait to be replaced
+// as a lost server, which would take a minute here.
 func TestNewClusterWithoutOne(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -342,7 +345,7 @@ func TestNewClusterWithoutOne(t *testing.T) {
 		c.Put("a", "k", "v")
 		c.Start("c")
 		c.Stop("b")
-		c.Put("c", "k", "w") // by a and c alone
+		c.Put("c", "k", "w") // committed by a and c only
 		if got := c.voters("a"); got != "a b c" {
 			t.Errorf("voters are %s", got)
 		}
@@ -353,9 +356,9 @@ func TestNewClusterWithoutOne(t *testing.T) {
 	})
 }
 
-// A disk is not mounted, so that its server comes up blank, while the one other
-// that has the newest writes is away. The blank one has forgotten that it took
-// them: nothing may be decided without the one that has them.
+// A server starts with an empty store, as if its disk were not mounted, while the only other server with the latest
+// writes is down. The blank server has lost writes that it acknowledged, so the cluster must not make progress until
+// the other server returns.
 func TestBlankServerDoesNotVote(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -389,8 +392,8 @@ func TestBlankServerDoesNotVote(t *testing.T) {
 	})
 }
 
-// A store is put back from an older copy, and the leader, which remembers what it had, goes.
-// It votes for nobody who has less than it once acknowledged.
+// A store is restored from an older copy. The server learns from the leader how far its log once reached, and then the
+// leader stops. The server must not vote for a candidate that lacks entries it once acknowledged.
 func TestOlderCopy(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -420,7 +423,7 @@ func TestOlderCopy(t *testing.T) {
 		if err := os.CopyFS(path, os.DirFS(copied)); err != nil {
 			t.Fatal(err)
 		}
-		c.HelloOnly(leader, older, true) // it hears what it had, and does not get it
+		c.HelloOnly(leader, older, true) // it learns its former log position, but receives no entries
 		c.Start(older)
 		Eventually(t, "the older copy to show", func() error {
 			if w := c.partition(older).Waiting; !strings.Contains(w, "outdated copy") {
@@ -445,8 +448,8 @@ func TestOlderCopy(t *testing.T) {
 	})
 }
 
-// A server was interrupted when it began its log for the first time, with raft's term written and
-// no entry. Seen to be without a leader for good when the term was taken for a log.
+// A server crashed during its first bootstrap, after writing raft's term but before the first entry. If the term were
+// mistaken for an existing log, the cluster would never elect a leader.
 func TestInterruptedBeginning(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -472,8 +475,8 @@ func TestInterruptedBeginning(t *testing.T) {
 	})
 }
 
-// All servers get other addresses at once, so that nobody who leads could tell
-// the others: they find each other by their new lists, and the configuration follows.
+// All servers change their addresses together, so no leader can replicate the change. They find each other through
+// their new server lists, and the raft configuration is then updated.
 func TestEverybodyMoves(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -512,8 +515,8 @@ func TestEverybodyMoves(t *testing.T) {
 	})
 }
 
-// A log is begun by all servers together, or by a majority where somebody says that
-// the cluster is new. One that comes late is taken in.
+// Unless its store is marked as new, a server waits for all listed servers before it bootstraps. It can be stopped
+// while it waits, and bootstraps after the missing server is removed from the list.
 func TestBeginning(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -530,14 +533,15 @@ func TestBeginning(t *testing.T) {
 			}
 			return nil
 		})
-		c.Stop("a") // while it waits
+		c.Stop("a") // while it is waiting
 		late = false
 		c.Start("a")
 		c.Leader("default")
 	})
 }
 
-// Somebody has another server lead: the one that is named, or any. The leader does it, and refuses what is no voter.
+// Leadership can be transferred to a named server or to any server. Only the leader accepts the request, and it rejects
+// a target that is not a voter.
 func TestTransferLeader(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -558,7 +562,7 @@ func TestTransferLeader(t *testing.T) {
 				t.Errorf("%s hands over to %s: %v", at, id, err)
 			}
 		}
-		Eventually(t, "the other one to take over", func() error { return ask(leader, to) }) // it has to have all
+		Eventually(t, "the other one to take over", func() error { return ask(leader, to) }) // the target must catch up first
 		if now := c.Leader("default"); now != to {
 			t.Errorf("%s leads, not %s", now, to)
 		}

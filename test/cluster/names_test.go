@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
-// The servers are in the catalog, and so in DNS.
+// The servers are registered in the catalog, so DNS resolves them.
 func TestNames(t *testing.T) {
 	t.Parallel() // in real time: DNS needs a real socket
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
@@ -69,7 +69,8 @@ func TestNamesThroughClientNode(t *testing.T) {
 	}
 }
 
-// resolves returns an error unless the first answer has the data want, or there is none and want is the response code.
+// resolves returns an error unless want equals the data of the first answer record or, if the answer section is empty,
+// the response code.
 func resolves(address, name string, qtype uint16, want string) error {
 	m, _, err := new(dns.Client).Exchange(new(dns.Msg).SetQuestion(name, qtype), address)
 	if err != nil {

@@ -22,19 +22,19 @@ import (
 
 var errCut = errors.New("the network between the nodes is cut")
 
-// network joins the nodes of a cluster and can be cut between any two. All nodes are on 127.0.0.1.
+// network connects the nodes of a cluster and can be cut between any two of them. All nodes are on 127.0.0.1.
 type network struct {
 	base       node.Network                       // TCP, or memory in virtual time
 	listenHTTP func(string) (net.Listener, error) // nil for TCP
-	lastPort   int                                // handed out in memory
+	lastPort   int                                // last port allocated on the in-memory network
 
 	mu    sync.Mutex
 	names map[string]string // address → node
 	cut   map[[2]string]bool
 	conns map[*conn]struct{}
-	// hello is all that may pass between two nodes.
+	// hello holds the pairs of nodes between which only hello connections are allowed.
 	hello map[[2]string]bool
-	// deaf nodes lose the next answer to what they forward, with the connection.
+	// deaf holds the nodes that will lose the response to their next forwarded request, along with the connection.
 	deaf map[string]bool
 }
 
@@ -64,7 +64,7 @@ func (n *network) freePorts(tb testing.TB, count int) []int {
 	return ports
 }
 
-// pair is an unordered pair of nodes.
+// pair returns the map key for an unordered pair of nodes.
 func pair(a, b string) [2]string {
 	if a > b {
 		a, b = b, a
@@ -72,8 +72,7 @@ func pair(a, b string) [2]string {
 	return [2]string{a, b}
 }
 
-// set cuts or heals the network between two nodes. Cutting breaks the
-// connections that are there.
+// set cuts or heals the network between two nodes. Cutting closes their existing connections.
 func (n *network) set(a, b string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -83,27 +82,27 @@ func (n *network) set(a, b string, cut bool) {
 	}
 	for c := range n.conns {
 		if c.pair == pair(a, b) {
-			_ = c.Conn.Close() // both ends see it
+			_ = c.Conn.Close() // both ends observe the close
 		}
 	}
 }
 
-// onlyHello has nothing but hellos pass between two nodes, or everything again.
+// onlyHello allows only hello connections between two nodes, or lifts that restriction.
 func (n *network) onlyHello(a, b string, only bool) {
-	n.set(a, b, true) // what is open closes
+	n.set(a, b, true) // closes existing connections
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut[pair(a, b)], n.hello[pair(a, b)] = false, only
 }
 
-// loseAnswer makes a node lose the next answer to what it forwards.
+// loseAnswer makes a node lose the response to its next forwarded request.
 func (n *network) loseAnswer(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.deaf[node] = true
 }
 
-// silenceForwarding discards from now on what a node writes to its established connections for forwarding.
+// silenceForwarding discards all further writes to a node's established forwarding connections.
 func (n *network) silenceForwarding(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -114,14 +113,14 @@ func (n *network) silenceForwarding(node string) {
 	}
 }
 
-// isDeaf tells whether the answer is yet to be lost.
+// isDeaf reports whether the loss requested by loseAnswer is still pending.
 func (n *network) isDeaf(node string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.deaf[node]
 }
 
-// view is the network as one node has it.
+// view is one node's access to the network. It implements node.Network.
 type view struct {
 	net  *network
 	node string
@@ -158,12 +157,12 @@ func (v *view) Dial(ctx context.Context, address string) (net.Conn, error) {
 type conn struct {
 	net.Conn
 	net  *network
-	node string // who dialed
+	node string // the dialing node
 	pair [2]string
-	// first is what was written first: a preamble, whose sixth byte tells
-	// raft's connections from those for forwarding. Written before any read.
+	// first holds the start of the first write. It is a preamble whose sixth byte identifies the kind of connection,
+	// such as raft or forwarding. It is set before any read.
 	first []byte
-	// applying is set if the last frame was more than a probe.
+	// applying is set if the last frame written was larger than a probe.
 	applying         atomic.Bool
 	forwards, silent atomic.Bool // see silenceForwarding
 }
@@ -171,7 +170,7 @@ type conn struct {
 const (
 	kindForward = 2
 	kindHello   = 3
-	// maxProbeFrame is more than the frame of a forwarding probe, and less than that of any write.
+	// maxProbeFrame is larger than the frame of a forwarding probe and smaller than the frame of any write.
 	maxProbeFrame = 16
 )
 

@@ -19,7 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// A program beside a client of the cluster finds what is nearest to that client, whichever server answers.
+// A prepared query that is executed through a client node sorts results by distance from that node, whichever server
+// handles it.
 func TestQueryOfClientNode(t *testing.T) {
 	t.Parallel() // in real time: DNS needs a real socket
 	c := New(t, Options{Configure: gossiping})
@@ -66,7 +67,7 @@ func TestQueryOfClientNode(t *testing.T) {
 	}
 }
 
-// Before all servers know queries, whoever asks for them is told what to do.
+// Until the cluster's level supports prepared queries, requests for them fail with instructions for raising the level.
 func TestQueryBelowItsLevel(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -24,14 +24,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// The times after the start of a fault from which readiness implies that a write succeeds.
+// Once a fault has lasted this long, a server or client node that reports ready must be able to write.
 const serverBound, clientBound = 10 * time.Second, 15 * time.Second
 
 // A site is the servers a, b and c and the client node x on separate machines, with TLS, default-deny ACLs and the default
 // timing. a leads.
 type site struct {
 	*Cluster
-	cluster atomic.Pointer[Cluster] // the same, for the nodes that dial before New returns
+	cluster atomic.Pointer[Cluster] // equal to Cluster, for nodes that dial before New returns
 	links   *virtual.Network
 	x       *node.Client
 	closed  sync.Map // virtual.Way → bool: new connections time out
@@ -88,7 +88,7 @@ func (s *site) api(name string) interface{ HTTPAddr() string } {
 	return s.Node(name)
 }
 
-// verdict judges the servers and the given client nodes, as holdfast status does.
+// verdict evaluates the health of the servers and the given client nodes, as holdfast status does.
 func (c *Cluster) verdict(clients ...*node.Client) health.Verdict {
 	var nodes []health.Node
 	add := func(role health.Role, report api.NodeStores) {
@@ -158,7 +158,7 @@ func TestReadyImpliesWrite(t *testing.T) {
 		name    string
 		fault   func(*site) (end func())
 		ready   string
-		moves   bool // leadership
+		moves   bool // whether leadership moves
 		finding string
 	}{
 		{"the leader's large packets are lost", dropsLarge(1500, "ab ac"), "bcx", true, "the link from server a to server b fails: large packets"},
@@ -213,7 +213,7 @@ func TestLargeWriteTakesTunnel(t *testing.T) {
 	})
 }
 
-// Only the connection for forwarding stops delivering, as when a firewall forgets it.
+// Only the forwarding connection stops delivering, as when a firewall drops its state.
 func TestSilentForwardingConnection(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -230,7 +230,7 @@ func TestSilentForwardingConnection(t *testing.T) {
 	})
 }
 
-// Both followers acknowledge heartbeats and no entries, and neither could lead.
+// Both followers acknowledge heartbeats but no entries, and neither could take over as leader.
 func TestLeaderWithoutProgress(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -260,7 +260,7 @@ func TestLeaderWithoutProgress(t *testing.T) {
 	})
 }
 
-// The leader's entries stop arriving behind one large write, while its heartbeats are acknowledged.
+// A large write blocks all of the leader's later entries, while its heartbeats are still acknowledged.
 func TestLargeWriteDeposesLeader(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -276,7 +276,7 @@ func TestLargeWriteDeposesLeader(t *testing.T) {
 	})
 }
 
-// Slow disks commit, so they make no server unready.
+// Slow disks still commit, so all servers must stay ready.
 func TestReadyOnSlowDisks(t *testing.T) {
 	t.Parallel()
 	for _, side := range []bool{false, true} {

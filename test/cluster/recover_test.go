@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// putPeers puts peers.json beside the log of a node that does not run.
+// putPeers writes peers.json into a stopped node's raft directory and returns its path.
 func (c *Cluster) putPeers(name, text string) string {
 	c.tb.Helper()
 	path := filepath.Join(c.Config(name).Stores[0].Path, "raft", "default", "peers.json")
@@ -27,8 +27,8 @@ func (c *Cluster) putPeers(name, text string) string {
 	return path
 }
 
-// TestMajorityGone: two of three servers never come back. The third goes on alone by the word of a person, with all that
-// it had, also after another restart. One of the two does come back: it learns that it has no place.
+// TestMajorityGone loses two of three servers. The third is recovered with peers.json and keeps all its data, including
+// after another restart. When one of the lost servers returns, it must learn that the cluster was recovered without it.
 func TestMajorityGone(t *testing.T) {
 	t.Parallel()
 	for name, form := range map[string]string{"by ID": `[{"id": %q, "address": %q}]`, "by address": `[%[2]q]`} {
@@ -62,7 +62,7 @@ func TestMajorityGone(t *testing.T) {
 						t.Errorf("k%d is %q", i, got)
 					}
 				}
-				for range 2 { // the first one leaves nothing running, which would hold the store
+				for range 2 { // the first attempt must not leave the store locked
 					if err := c.startGivenUp("b"); err == nil || !strings.Contains(err.Error(), "the cluster was recovered without this server") {
 						t.Errorf("a server that was given up comes back: %v", err)
 					}
@@ -72,7 +72,8 @@ func TestMajorityGone(t *testing.T) {
 	}
 }
 
-// startGivenUp starts a server that the cluster has given up, and returns what it hears of that, now or once it runs.
+// startGivenUp starts a server that a recovery excluded, and returns the error with which it refuses to start or later
+// exits.
 func (c *Cluster) startGivenUp(name string) error {
 	old, err := c.TryStart(name)
 	if err != nil {
@@ -82,11 +83,11 @@ func (c *Cluster) startGivenUp(name string) error {
 	c.nodes[name].node = nil
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	_ = old.Shutdown(ctx) // it has failed already
+	_ = old.Shutdown(ctx) // the node has already failed
 	return err
 }
 
-// TestPeersAreRefused: nothing is changed by a file that cannot be right.
+// TestPeersAreRefused checks that an invalid peers.json is rejected and changes nothing.
 func TestPeersAreRefused(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

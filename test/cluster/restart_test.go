@@ -65,9 +65,9 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// Stores that are given in another order, or without the first, are refused: each
-// would begin an empty log beside its old one. Seen to start, and to lose what was
-// acknowledged, while only the identities were looked at.
+// A node refuses to start if its stores are reordered or the first one is missing, because each store would create an
+// empty log next to its existing one. If only the stores' identities are checked, the node starts and loses
+// acknowledged writes.
 func TestStoresInAnotherOrder(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -94,8 +94,8 @@ func TestStoresInAnotherOrder(t *testing.T) {
 	})
 }
 
-// TestSnapshotToLaggingFollower: the log that a follower misses is compacted
-// away, so that only a snapshot can bring it back.
+// TestSnapshotToLaggingFollower compacts the entries that a follower is missing, so that it can catch up only from a
+// snapshot.
 func TestSnapshotToLaggingFollower(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -133,9 +133,9 @@ func TestSnapshotToLaggingFollower(t *testing.T) {
 	})
 }
 
-// TestLostLog: a server whose log is gone must not begin another one; it
-// would have forgotten its votes. Where there are others it joins them anew
-// (TestLostDisk), also when snapshots are left of it.
+// TestLostLog checks that a server that lost its log does not create a new one, because it would have forgotten its
+// votes. This holds even if its snapshots remain. In a cluster with other servers, it rejoins under a new ID instead
+// (see TestLostDisk).
 func TestLostLog(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -199,8 +199,7 @@ func TestSecondEngineIsRefused(t *testing.T) {
 	}
 }
 
-// TestForeignCluster: a server of another cluster that has our address in its
-// configuration is refused before raft hears of it.
+// TestForeignCluster checks that a connection from a server of another cluster is rejected before it reaches raft.
 func TestForeignCluster(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -221,7 +220,7 @@ func TestForeignCluster(t *testing.T) {
 		if b := answer.String(); len(b) < 3 || b[0] != 1 || !strings.Contains(b, `"other"`) || !strings.Contains(b, c.id) {
 			t.Errorf("the answer was %q", b)
 		}
-		c.Put(leader, "k", "v") // unharmed
+		c.Put(leader, "k", "v") // the cluster is unaffected
 	})
 }
 

@@ -23,9 +23,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-const restoredKeys = 60 // of some 10 KB: a load has several parts
+const restoredKeys = 60 // about 10 KB each, so that a restore needs several parts
 
-// put writes all keys of a state, named by a word.
+// putState writes restoredKeys keys whose values all start with word, which identifies the state.
 func (c *Cluster) putState(name, word string) {
 	c.tb.Helper()
 	for i := range restoredKeys {
@@ -33,7 +33,8 @@ func (c *Cluster) putState(name, word string) {
 	}
 }
 
-// stateOf is the word that all keys of a node have; an error where they are of two states.
+// stateOf returns the word that putState wrote to a node's keys, and the index of the read. It returns an error if keys
+// are missing or belong to different states.
 func stateOf(n *node.Node) (word string, index uint64, err error) {
 	a, _, err := n.Read(context.Background(), "default", kv.Query{Kind: kv.QueryList, Key: "state/"}, httpapi.Stale)
 	if err != nil {
@@ -74,7 +75,7 @@ func (c *Cluster) restore(name string, archive []byte) {
 	}
 }
 
-// onBothBackends runs a test on each.
+// onBothBackends runs test on a new cluster for each log backend.
 func onBothBackends(t *testing.T, o Options, test func(*testing.T, *Cluster)) {
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
@@ -91,8 +92,8 @@ func onBothBackends(t *testing.T, o Options, test func(*testing.T, *Cluster)) {
 	}
 }
 
-// Whoever reads while a restore goes on, from whichever node, sees the old keys or the new ones, and an index
-// that never falls. Settings stay. Seen to fail where the parts go into the keys themselves.
+// During a restore, readers on every node see either all the old keys or all the new ones, and the index never
+// decreases. Settings are preserved. The test fails if the parts of a restore are applied directly to the live keys.
 func TestRestoreIsSeenWhole(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, Options{}, func(t *testing.T, c *Cluster) {
@@ -109,7 +110,7 @@ func TestRestoreIsSeenWhole(t *testing.T) {
 		for _, name := range c.Names() {
 			readers.Go(func() {
 				seen, last := "newer", uint64(0)
-				tick := time.NewTicker(2 * time.Millisecond) // the cluster has the processors, too
+				tick := time.NewTicker(2 * time.Millisecond) // leaves CPU time for the cluster
 				defer tick.Stop()
 				for {
 					select {
@@ -134,9 +135,9 @@ func TestRestoreIsSeenWhole(t *testing.T) {
 	})
 }
 
-// The three issues that Consul 1.15 had with restores on its WAL: a follower that never catches up, replication that
-// ends, and a leader that panics. A follower is away while keys are restored, and needs a snapshot of
-// raft afterwards, which is taken in the middle of a load too.
+// This test covers three bugs that Consul 1.15 had with restores on its WAL: a follower that never catches up,
+// replication that stops, and a leader that panics. A follower is down during the restores and then needs a raft
+// snapshot. Snapshots are frequent enough to be taken in the middle of a restore.
 func TestClusterGoesOnAfterRestore(t *testing.T) {
 	t.Parallel()
 	o := Options{Configure: func(c *node.Config) {
@@ -157,7 +158,7 @@ func TestClusterGoesOnAfterRestore(t *testing.T) {
 			word := fmt.Sprint("after", round)
 			c.putState(away, word)
 			c.awaitState(word)
-			c.Stop(c.Leader("default")) // everybody has to be able to lead, and to start again
+			c.Stop(c.Leader("default")) // other servers must be able to lead, and this one to restart
 			c.restore(c.Leader("default"), archive)
 			for _, name := range c.Names() {
 				if c.nodes[name].node == nil {
@@ -177,7 +178,7 @@ func TestClusterGoesOnAfterRestore(t *testing.T) {
 	})
 }
 
-// stepper hands out an archive, and calls between once half of it was read.
+// stepper reads an archive in small chunks and calls between once, after half of it has been read.
 type stepper struct {
 	r       *bytes.Reader
 	between func()
@@ -191,7 +192,7 @@ func (s *stepper) Read(b []byte) (int, error) {
 	return s.r.Read(b[:min(len(b), 512)])
 }
 
-// A leader that is lost in the middle of a restore does not end it.
+// A restore completes even if the leader fails in the middle of it.
 func TestRestoreAcrossElection(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, Options{}, func(t *testing.T, c *Cluster) {
@@ -208,7 +209,7 @@ func TestRestoreAcrossElection(t *testing.T) {
 	})
 }
 
-// While logs write to their side disks, which are small, a load waits, and writes do not.
+// While the logs are failed over to their small side disks, a restore waits but ordinary writes do not.
 func TestRestoreWaitsForDisks(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -236,7 +237,7 @@ func TestRestoreWaitsForDisks(t *testing.T) {
 		select {
 		case err := <-done:
 			t.Fatalf("it did not wait: %v", err)
-		case <-time.After(2 * time.Second): // several attempts
+		case <-time.After(2 * time.Second): // long enough for several attempts
 		}
 		c.Put(leader, "k", "v")
 		c.Thaw()
@@ -247,7 +248,7 @@ func TestRestoreWaitsForDisks(t *testing.T) {
 	})
 }
 
-// What is not as it was saved, or of another cluster, changes nothing and leaves nothing behind.
+// Restoring a damaged archive, or an archive of another cluster, fails and leaves the state unchanged.
 func TestRestoreRefuses(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -275,7 +276,7 @@ func TestRestoreRefuses(t *testing.T) {
 		}
 		c.awaitState("newer")
 
-		// A cluster of another size, and not the one that the archive is of.
+		// A cluster with a different ID and size accepts the archive only with OtherCluster.
 		other := New(t, Options{Servers: 1, ID: "5f1d3c52-0000-4000-8000-000000000002"})
 		n := other.Node(other.Leader("default"))
 		if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{}); !errors.Is(err, httpapi.ErrRefused) {
@@ -294,8 +295,8 @@ type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, errBroken }
 
-// To each key a restore is a write among others, also while the leader is cut off: nothing that was
-// acknowledged after it is undone, and no write that is sent again is applied on both sides of it.
+// For each key, a restore is linearizable like any other write, even while the leader is isolated. It undoes no write
+// that was acknowledged after it, and a retried write is not applied both before and after it.
 func TestRestoreIsLinearizable(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -346,11 +347,11 @@ func TestRestoreIsLinearizable(t *testing.T) {
 	})
 }
 
-// A server that may not know what a load is never meets one.
+// A restore is refused until the level guarantees that every server supports it.
 func TestRestoreNeedsTheLevel(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Unused: true, Absent: "c"}) // so the other two begin without it, at the first level
+		c := New(t, Options{Unused: true, Absent: "c"}) // Unused lets a and b bootstrap without c, at the first level
 		c.Put("a", "k", "saved")
 		archive := mustSave(t, c, "a")
 		c.Put("a", "k", "newer")

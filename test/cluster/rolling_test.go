@@ -23,8 +23,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
-// TestRollingRestarts: every server is restarted, one after the other, while clients write and read. No request fails, and the history is that
-// of one register per key. HOLDFAST_ROLLS=10 has it done ten times.
+// TestRollingRestarts restarts the servers one at a time while clients write and read. No request may fail, and the
+// history must be linearizable. HOLDFAST_ROLLS sets the number of rounds (default 1).
 func TestRollingRestarts(t *testing.T) {
 	t.Parallel() // in real time: it uses the default transport of the Go client
 	rolls, _ := strconv.Atoi(os.Getenv("HOLDFAST_ROLLS"))

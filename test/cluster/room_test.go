@@ -22,8 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// smallDisks are disks of 16 MiB, as far as a node can tell, so that its log may
-// grow by 1 MiB.
+// smallDisks reports a disk size of 16 MiB, which limits the growth of a node's log to 1 MiB.
 type smallDisks struct {
 	node.Disks
 	free *atomic.Int64
@@ -31,7 +30,7 @@ type smallDisks struct {
 
 func (d smallDisks) Size(string) (total, free int64, err error) { return 16 << 20, d.free.Load(), nil }
 
-// small gives every node such disks, and returns how much is free on each.
+// small configures every node with smallDisks. The returned counter sets the free bytes that they report.
 func small(opts Options) (Options, *atomic.Int64) {
 	free := new(atomic.Int64)
 	free.Store(1 << 30)
@@ -39,7 +38,7 @@ func small(opts Options) (Options, *atomic.Int64) {
 	return opts, free
 }
 
-// weighing are small disks whose log is weighed.
+// weighing is a smallDisks that tracks the size of its log.
 type weighing struct {
 	smallDisks
 	log *weighed
@@ -51,7 +50,7 @@ func (d weighing) OpenLog(dir string, o logstore.Options) (logstore.Store, strin
 	return d.log, warning, err
 }
 
-// weighed is a log that knows the bytes of its entries.
+// weighed is a log that tracks the size of its entries.
 type weighed struct {
 	logstore.Store
 	mu   sync.Mutex
@@ -85,8 +84,8 @@ func (w *weighed) bytes() (n int) {
 	return n
 }
 
-// A few large values that are written again and again are few entries: the log
-// grew with every one, on all servers alike, until the disks were full.
+// Repeatedly overwriting a few large values produces few entries but many bytes. If compaction counted only entries,
+// the logs of all servers would grow until the disks were full.
 func TestLogIsBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -103,7 +102,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 			c.Put("a", fmt.Sprint("k", i%3), value)
 		}
 		Eventually(t, "the log to be compacted", func() error {
-			if n := log.bytes(); n > 3<<20 { // 1 MiB behind a snapshot, as much since then, and a part of one
+			if n := log.bytes(); n > 3<<20 { // 1 MiB before the snapshot, 1 MiB after it, and some slack
 				return fmt.Errorf("it has %d bytes", n)
 			}
 			return nil
@@ -111,8 +110,8 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	})
 }
 
-// A disk that has no room for the next snapshot takes no more data. What frees room
-// is taken, and with room everything is, by itself.
+// A disk without enough free space for the next snapshot rejects new data but accepts deletions. Writes resume
+// automatically when space is available.
 func TestNearlyFullDisk(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -152,7 +151,7 @@ func TestNearlyFullDisk(t *testing.T) {
 	})
 }
 
-// A server that is killed while it writes a snapshot leaves the half of it.
+// A server that is killed while writing a snapshot leaves a partial one, which the next start removes.
 func TestHalfSnapshotsAreRemoved(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// TestMembers: every node knows what the leader does, and the next leader goes on from there, also about a server that it
-// cannot ask, so that nobody who waits for a change is woken by an election. A node that starts alone knows whom it belongs
-// to. Seen to fail with a leader that begins anew.
+// TestMembers checks that every node has the leader's member list, and that the next leader continues from that list,
+// even for an unreachable server. An election therefore does not wake blocking queries. A node that starts alone still
+// lists its peers. The test fails if a new leader rebuilds the list from scratch.
 func TestMembers(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestMembers(t *testing.T) {
 		Eventually(t, "another server leads", func() error {
 			err := c.Node(leader).TransferLeader(t.Context(), "default", "")
 			if State(c.Node(leader), "default") != "Leader" {
-				err = nil // an attempt may take longer than raft waits for it
+				err = nil // a transfer may succeed after raft has timed it out
 			}
 			return err
 		})

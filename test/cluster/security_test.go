@@ -100,7 +100,7 @@ func secured(issue issuer) func(*node.Config) {
 	}
 }
 
-// A credential is one thing that a party of the security model holds, and uses against server a.
+// A credential is a certificate or backup that a party in the security model holds. The test uses it against server a.
 type credential struct {
 	c      *Cluster
 	name   string
@@ -108,7 +108,7 @@ type credential struct {
 	backup []byte     // uncompressed; may be nil
 }
 
-// More kinds of connections on the server port, as on the wire.
+// The wire values of the remaining connection kinds on the server port.
 const (
 	kindRaft, kindHTTP, kindGossip, kindAPI, kindDiscovery, kindAppend = 1, 4, 5, 6, 7, 8
 )
@@ -134,12 +134,12 @@ func (p credential) open(kind byte, from string) net.Conn {
 		body = append(append(body, byte(len(s))), s...)
 	}
 	conn, response := p.dial(p.c.address("a")), make([]byte, 3)
-	_, _ = conn.Write(append(binary.LittleEndian.AppendUint16(append([]byte("HFRP\x01"), kind), uint16(len(body))), body...)) // the read fails too
+	_, _ = conn.Write(append(binary.LittleEndian.AppendUint16(append([]byte("HFRP\x01"), kind), uint16(len(body))), body...)) // a write error also fails the read below
 	if _, err := io.ReadFull(conn, response); err != nil {
 		return nil
 	}
 	if response[0] != 0 {
-		// The lineage is checked after the certificate, and is no secret.
+		// Other refusals count as access: the lineage is checked after the certificate, and is not a secret.
 		if why, _ := io.ReadAll(conn); bytes.HasPrefix(why, []byte("the caller was rejected")) {
 			return nil
 		}
@@ -233,7 +233,7 @@ func TestSecurityModel(t *testing.T) {
 			"Other datacenter": {holder(apiClientRole, "west"), holder(foreignServerRole, "b")},
 			"Backup reader":    {{c: c, name: "b", backup: backup}},
 		}
-		// Only its certificate keeps the client node out, as if the servers had been misled about it.
+		// List the client node as a server by mistake, so that only its certificate keeps it out.
 		check(c.Node("a").SetServers(append(slices.Clone(c.servers), node.Server{Name: "listed", Address: "127.0.0.1:1"})))
 		parties["Client node"] = append(parties["Client node"], holder(clientNodeRole, "listed"))
 
@@ -328,7 +328,7 @@ func TestGossipGrantsNoRole(t *testing.T) {
 		}
 		misled := clientNode("misled", fmt.Sprint("127.0.0.1:", ports[0]))
 		c.awaitResponse(clientNode("app", c.address("a")), "/v1/kv/k?raw", "v")
-		time.Sleep(10 * time.Second) // virtual
+		time.Sleep(10 * time.Second) // virtual time
 		if _, members := c.ask(misled, http.MethodGet, "/v1/agent/members", ""); strings.Contains(members, `"web"`) {
 			t.Errorf("a client node took web for a server: %s", members)
 		}

@@ -31,7 +31,8 @@ func (c *Cluster) apply(name string, cmd kv.Command) kv.Result {
 	return res
 }
 
-// TestSessionEnds: the leader ends a session that nobody renews, also one that an earlier leader knew.
+// TestSessionEnds checks that the leader expires a session that is not renewed, even if it was created under a previous
+// leader.
 func TestSessionEnds(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -59,7 +60,8 @@ func TestSessionEnds(t *testing.T) {
 	})
 }
 
-// Elections follow each other faster than a TTL expires or a node fails.
+// Sessions must expire even if elections occur more often than it takes a TTL to elapse or a node to be marked as
+// failed.
 func TestElectionsDoNotExtendSessions(t *testing.T) {
 	t.Parallel()
 	const ttl = 10 * time.Second
@@ -154,7 +156,8 @@ func TestSessionOutlastsOutage(t *testing.T) {
 	})
 }
 
-// No lease is valid by the time its acknowledgement arrives.
+// Round trips are so long that every lease has expired by the time its acknowledgement arrives. Renewals must still
+// succeed.
 func TestRenewalOverLongRoundTrips(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -176,8 +179,8 @@ func TestRenewalOverLongRoundTrips(t *testing.T) {
 	})
 }
 
-// TestWaitingClients: those who wait for a change are answered when their node stops, and see a change through a node that
-// does not lead.
+// TestWaitingClients checks that a blocking query on a follower is woken by a change, and receives a response when its
+// node stops.
 func TestWaitingClients(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -186,7 +189,7 @@ func TestWaitingClients(t *testing.T) {
 		follower := c.Follower("default")
 		index := c.Put(follower, "k", "1").Index
 		ask := func(index uint64) chan error {
-			done := make(chan error, 1) // one answer
+			done := make(chan error, 1)
 			go func() {
 				resp, err := c.http().Get(fmt.Sprintf("http://%s/v1/kv/k?raw&index=%d", c.Node(follower).HTTPAddr(), index)) //nolint:noctx // it is answered, or the test fails
 				if err == nil {

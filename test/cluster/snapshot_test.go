@@ -15,9 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// The power of a follower is cut after a snapshot that the leader sent has its
-// name, and before the log that it replaces is removed. The follower starts with
-// a log that ends before its snapshot, and follows again.
+// A follower loses power after a snapshot from the leader is renamed into place, but before the log that it replaces is
+// removed. The follower must start with a log that ends before its snapshot, and catch up.
 func TestPowerCutBehindSnapshot(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -49,7 +48,7 @@ func TestPowerCutBehindSnapshot(t *testing.T) {
 		caughtUp("199")
 		c.Stop(behind)
 
-		// What that power cut leaves: the old log beside the new snapshot.
+		// Recreate the state after that power cut: the old log with the new snapshot.
 		snapshots := filepath.Join(dir, "snapshots")
 		for _, err := range []error{
 			os.RemoveAll(filepath.Join(old, "snapshots")),

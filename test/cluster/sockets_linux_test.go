@@ -16,12 +16,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
-// A process with a thread in a hung disk keeps its sockets after its end: a node
-// that ends for its disk has closed every one, idle or not, plain or TLS, by the
-// time that it says so. Seen to fail with the servers of HTTP closed beside the
-// end, as they were: 52, 87 and 159 connections were open still.
+// A process with a thread blocked on a hung disk keeps its sockets open after it exits. A node that fails because of
+// its disk must therefore close every socket, idle or busy, plain or TLS, before it reports that it is done. If the
+// HTTP servers are closed concurrently with that report, the test finds dozens of connections still open.
 func TestEndsWithSocketsClosed(t *testing.T) {
-	t.Parallel() // in real time: it counts the sockets of the kernel
+	t.Parallel() // in real time: it counts kernel sockets
 	c, _, _ := secureCluster(t, func(cfg *node.Config) { cfg.MaxSyncDefault = time.Second })
 	sick := c.Leader("default")
 	c.Put(sick, "k0", "v0")
@@ -37,7 +36,7 @@ func TestEndsWithSocketsClosed(t *testing.T) {
 		}
 	}
 	c.Data(sick).Freeze()
-	go func() { // it fails with the node
+	go func() { // this write fails when the node does
 		_, _ = n.Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "k1", Value: []byte("v1")})
 	}()
 	select {
@@ -53,8 +52,7 @@ func TestEndsWithSocketsClosed(t *testing.T) {
 	c.Thaw()
 }
 
-// sockets counts those that listen or are connected at an address of this
-// machine, as the kernel has it now.
+// sockets returns the number of listening and established TCP sockets that the kernel lists for a local address.
 func sockets(t *testing.T, address string) int {
 	t.Helper()
 	table, err := os.ReadFile("/proc/self/net/tcp")
@@ -63,7 +61,7 @@ func sockets(t *testing.T, address string) int {
 	}
 	a := netip.MustParseAddrPort(address)
 	ip := a.Addr().As4()
-	slices.Reverse(ip[:]) // the kernel writes the address as a number of this machine
+	slices.Reverse(ip[:]) // the kernel prints the address in host byte order
 	local := fmt.Sprintf("%X:%04X", ip[:], a.Port())
 	const established, listening = "01", "0A"
 	count := 0

@@ -21,13 +21,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// failoverOf is what a node says of its first store's log.
+// failoverOf returns the failover status of a node's first store.
 func (c *Cluster) failoverOf(name string) api.Failover {
 	c.tb.Helper()
 	return c.Node(name).Stores().Stores[0].Failover
 }
 
-// settle waits until every node's log writes to its primary and has all there.
+// settle waits until every node's log writes to its primary and has no pending operations.
 func (c *Cluster) settle() {
 	c.tb.Helper()
 	Eventually(c.tb, "every log back on its primary", func() error {
@@ -66,10 +66,9 @@ func (c *Cluster) set(name, value string) {
 	}
 }
 
-// The leader's data disk hangs, and then a follower's: writes are acknowledged
-// all the while, and nothing is lost, also on the node whose
-// disk hung, and after a restart. With failover disabled no write returns on
-// the leader whose disk hangs, and the first Put runs into the test's patience.
+// The leader's data disk hangs, and then a follower's. Writes are acknowledged throughout, and no node loses any of
+// them, even after a restart. With failover disabled, no write returns on the leader whose disk hangs, and the first
+// Put times out.
 func TestDataDiskHangs(t *testing.T) {
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
@@ -79,8 +78,8 @@ func TestDataDiskHangs(t *testing.T) {
 				c := New(t, Options{Side: true, Configure: func(cfg *node.Config) {
 					cfg.RaftLogStore.Backend, cfg.Timing.HandOverAfter = backend, time.Hour
 				}})
-				// Data disk and side are one disk here, which others use too: only the
-				// hang is to be longer than the threshold.
+				// The data and side directories share one physical disk with other tests. Raise the threshold so that
+				// only the injected hang exceeds it.
 				c.set(kv.SettingUnhealthyOpThreshold, "1s")
 				written := 0
 				for _, sick := range []string{c.Leader("default"), c.Follower("default")} {
@@ -116,11 +115,11 @@ func TestDataDiskHangs(t *testing.T) {
 	}
 }
 
-// Both disks of the leader hang: another node leads and commits, the sick one
-// is not elected whatever happens to the others, its own clients are served
-// through the new leader, and it comes back as a follower by itself. With
-// neither the watchdog nor failover.ErrStalled nobody else is elected while the
-// followers hear heartbeats; each of the two alone passes, the watchdog sooner.
+// Both disks of the leader hang, and another node takes over. The stalled node is never elected, serves its clients
+// through the new leader, and rejoins as a follower automatically.
+//
+// Without both the watchdog and failover.ErrStalled, no other node is elected, because the followers still receive
+// heartbeats. Either mechanism alone passes the test, and the watchdog reacts sooner.
 func TestBothDisksHang(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -134,13 +133,13 @@ func TestBothDisksHang(t *testing.T) {
 			c.Put(through, fmt.Sprint("k", written), fmt.Sprint("v", written))
 			written++
 		}
-		put(sick) // its client waits for the new leader
+		put(sick) // waits for the new leader
 		next := c.LeaderOther("default", sick)
 		for range 50 {
 			put(next)
 			put(sick)
 		}
-		// The others agree on somebody else once more, and it is not the sick one.
+		// Force another election, which the stalled node must not win.
 		c.Stop(next)
 		c.Start(next)
 		if got := c.LeaderOther("default", sick); got == sick {
@@ -159,9 +158,8 @@ func TestBothDisksHang(t *testing.T) {
 	})
 }
 
-// The one disk of a leader without a side hangs: another node leads and
-// commits. With the watchdog taken out raft's heartbeats keep the leader in
-// place, and the first Put runs into the test's patience.
+// The only disk of a leader without a side disk hangs, and another node takes over. Without the watchdog, raft's
+// heartbeats keep the leader in place and the first Put times out.
 func TestOnlyDiskHangs(t *testing.T) {
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
@@ -183,14 +181,14 @@ func TestOnlyDiskHangs(t *testing.T) {
 	}
 }
 
-// The leader's one disk hangs, and nobody waits for it while both followers are well: writes are
-// acknowledged by the same leader, whose log has none of them yet. With one follower left they wait. Seen to fail
-// with answers that wait for the leader's own disk alone.
+// The leader's only disk hangs. While both followers are healthy, the same leader acknowledges writes that its own log
+// does not have yet. With only one follower, writes wait. The test fails if responses always wait for the leader's own
+// disk.
 func TestLeadersDiskIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
-		c.set(kv.SettingUnhealthyOpThreshold, "1h") // or leadership goes elsewhere
+		c.set(kv.SettingUnhealthyOpThreshold, "1h") // otherwise leadership is transferred
 		leader := c.Leader("default")
 		c.Data(leader).Freeze()
 		for i := range 20 {
@@ -201,7 +199,7 @@ func TestLeadersDiskIsNotWaitedFor(t *testing.T) {
 		}
 		stopped := c.Follower("default")
 		c.Stop(stopped)
-		done := make(chan error, 1) // one, by the write
+		done := make(chan error, 1)
 		go func() {
 			_, err := c.Node(leader).Apply(context.Background(), "default", kv.Command{Op: kv.OpPut, Key: "k20", Value: []byte("v20")})
 			done <- err
@@ -220,9 +218,9 @@ func TestLeadersDiskIsNotWaitedFor(t *testing.T) {
 	})
 }
 
-// A leader whose one disk hangs goes on with its followers until it is given up on. Whoever takes over then has all that
-// the others have, though writes never stop: the first election elects it. Seen to fail, at most attempts, with a
-// follower that is told to stand while entries go on to the others.
+// A leader whose only disk hangs keeps committing through its followers until it has to step down. Its successor must
+// be as up to date as the other follower, even though writes never stop, so that it wins the first election. The test
+// usually fails if the successor starts its election while entries are still being replicated to the others.
 func TestLeaderLeavesWhileWritesGoOn(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -241,7 +239,7 @@ func TestLeaderLeavesWhileWritesGoOn(t *testing.T) {
 			through := c.Node(c.Names()[i%3])
 			writers.Go(func() {
 				for ctx.Err() == nil {
-					_, _ = through.Apply(ctx, "default", kv.Command{Op: kv.OpPut, Key: fmt.Sprint("w", i), Value: []byte("v")}) // what counts is the election
+					_, _ = through.Apply(ctx, "default", kv.Command{Op: kv.OpPut, Key: fmt.Sprint("w", i), Value: []byte("v")}) // only the election matters
 				}
 			})
 		}
@@ -256,8 +254,8 @@ func TestLeaderLeavesWhileWritesGoOn(t *testing.T) {
 	})
 }
 
-// A leader whose log has been on its side for a while hands over to a node
-// whose disk is well. Without the hand-over it leads until the disk is back.
+// A leader whose log has been on its side disk for HandOverAfter transfers leadership to a node with a healthy disk.
+// Without the transfer, it would lead until the disk recovers.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -277,10 +275,10 @@ func TestHandOver(t *testing.T) {
 	})
 }
 
-// A follower whose log failed goes on with replication (upstream's wedge with
-// two requests in flight): over TCP, with both backends.
+// Replication to a follower resumes after its log returns an error, over TCP and with both backends. Upstream raft gets
+// stuck in this case with two requests in flight.
 func TestFollowersLogFails(t *testing.T) {
-	t.Parallel() // in real time: the fault was seen over TCP
+	t.Parallel() // in real time: the bug occurs over TCP
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
 			t.Parallel()
@@ -292,7 +290,7 @@ func TestFollowersLogFails(t *testing.T) {
 				}
 				c.Put(leader, fmt.Sprint("k", i), fmt.Sprint("v", i))
 			}
-			// A log fails back only after seconds without a call that takes half the threshold.
+			// A log fails back only after several seconds in which no call takes half the threshold.
 			c.set(kv.SettingUnhealthyOpThreshold, "4s")
 			c.settle()
 			c.everywhere(30)
@@ -300,8 +298,8 @@ func TestFollowersLogFails(t *testing.T) {
 	}
 }
 
-// The settings turn failover off and on while the cluster runs: with a
-// threshold above max_sync_duration a hang is not helped, and status says so.
+// Settings disable and enable failover at run time. With a threshold above max_sync_duration, a hang does not cause a
+// failover, and the status reports that failover is off.
 func TestFailoverOffAndOn(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -345,12 +343,12 @@ func TestFailoverOffAndOn(t *testing.T) {
 	})
 }
 
-// With a hedge of 0s every write is on both disks; any one of them may hang, and nobody waits for it.
+// With a hedge of 0s, every write goes to both disks, so either disk may hang without delaying writes.
 func TestBothDisksAtOnce(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: func(cfg *node.Config) { cfg.Timing.HandOverAfter = time.Hour }})
-		c.set(kv.SettingUnhealthyOpThreshold, "1s") // only the hang is longer
+		c.set(kv.SettingUnhealthyOpThreshold, "1s") // only the injected hang exceeds this
 		c.set(kv.SettingHedge, "0s")
 		leader := c.Leader("default")
 		Eventually(t, "every log at both disks", func() error {
@@ -377,9 +375,8 @@ func TestBothDisksAtOnce(t *testing.T) {
 	})
 }
 
-// A side disk that is dead or not there stops no node that left nothing on it:
-// its log runs without failover, says so, and fails over again once the disk is
-// there.
+// A node starts despite a dead or missing side disk, provided that it left no data on that disk. Its log runs without
+// failover and reports this, and failover is armed again when the disk returns.
 func TestSideIsGone(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -387,7 +384,7 @@ func TestSideIsGone(t *testing.T) {
 		c.Leader("default")
 		c.Put("a", "k0", "v0")
 		side := c.Config("a").Failover.Path
-		c.Stop("a") // disarms it
+		c.Stop("a") // disarms the side disk
 		if err := os.Rename(side, side+".away"); err != nil {
 			t.Fatal(err)
 		}
@@ -410,8 +407,7 @@ func TestSideIsGone(t *testing.T) {
 	})
 }
 
-// What was applied of the settings is known at the next start before the log
-// is read.
+// Applied settings are cached, so that they take effect at the next start before the log is read.
 func TestSettingsAreCached(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -429,16 +425,15 @@ func TestSettingsAreCached(t *testing.T) {
 		for _, other := range []string{"b", "c"} {
 			c.Stop(other)
 		}
-		c.Start("a") // alone: no leader, nothing is applied
+		c.Start("a") // without a leader, no entries are applied
 		if f := c.failoverOf("a"); f.Off == "" {
 			t.Errorf("failover is on: %+v", f)
 		}
 	})
 }
 
-// What a snapshot says of the settings holds for the log from the start, also
-// where the cache beside the store is older. Seen to fail while the restore came
-// before the log was known to the node.
+// Settings in a snapshot apply to the log from startup, even if the store's settings cache is older. The test fails if
+// the snapshot is restored before the node has a reference to the log.
 func TestSettingsFromSnapshot(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -463,7 +458,7 @@ func TestSettingsFromSnapshot(t *testing.T) {
 		if err := store.CacheSettings(dir, nil); err != nil {
 			t.Fatal(err)
 		}
-		c.Start("a") // alone: what it knows is in the snapshot
+		c.Start("a") // without a leader, the snapshot is the only source of settings
 		if f := c.failoverOf("a"); f.Off == "" {
 			t.Errorf("failover is on: %+v", f)
 		}

@@ -86,7 +86,7 @@ func (a *authority) open(name string, role pki.Role) *pki.Certs {
 	return certs
 }
 
-// client is what a program that starts now would use.
+// client returns an API client that loads the current certificate files, like a newly started application.
 func (a *authority) client(name string, c *Cluster) *api.Client {
 	b, err := pki.Load(a.dir(name).Node(), pki.Identity{}, time.Now())
 	a.fatal(err)
@@ -101,12 +101,12 @@ func (a *authority) client(name string, c *Cluster) *api.Client {
 	return client
 }
 
-// secureCluster is three servers with TLS between them, and their certificates.
+// secureCluster starts three servers with TLS, and returns them with their CA and certificates.
 func secureCluster(tb testing.TB, configure ...func(*node.Config)) (*Cluster, *authority, map[string]*pki.Certs) {
 	return secure(tb, Options{Servers: 3}, configure...)
 }
 
-// secure is secureCluster with options.
+// secure is like secureCluster, but takes options.
 func secure(tb testing.TB, opts Options, configure ...func(*node.Config)) (*Cluster, *authority, map[string]*pki.Certs) {
 	a := newAuthority(tb)
 	certs := make(map[string]*pki.Certs)
@@ -126,20 +126,18 @@ func secure(tb testing.TB, opts Options, configure ...func(*node.Config)) (*Clus
 	return New(tb, opts), a, certs
 }
 
-// TestTLSRotation changes the CA and every certificate of a cluster under load:
-// no request fails, and at the end nothing of the old CA is left. Each request
-// is a connection of its own, and connections between nodes are broken at each
-// step, so that every pair shakes hands with what it has then.
+// TestTLSRotation rotates the CA and every certificate of a cluster under load. No request may fail, and the old CA
+// must be untrusted at the end. Each request uses a new connection, and connections between nodes are closed at each
+// step, so that every handshake uses the current certificates.
 //
-// Without the steps in which both CAs are trusted it fails: seen with the first
-// "both" left out.
+// The test fails without the step "both", in which both CAs are trusted.
 func TestTLSRotation(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, a, certs := secureCluster(t)
 		c.Leader("default")
 		old := a.ca.Cert
-		var clients sync.RWMutex // the client's files change as a whole
+		var clients sync.RWMutex // makes updates of the client's files atomic
 		var stop atomic.Bool
 		var writes atomic.Int64
 		var wg sync.WaitGroup
@@ -213,9 +211,8 @@ func TestTLSRotation(t *testing.T) {
 	})
 }
 
-// TestTLSImpostor: a node of the cluster that says it is another one is
-// refused, with words, and so is one that the list of servers does not have.
-// Seen to be let in with recognize taken out of the handshake.
+// TestTLSImpostor checks that a server rejects, with an explanation, a node that claims another node's name or is not
+// in the server list. Both are accepted if recognize is removed from the handshake.
 func TestTLSImpostor(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -254,7 +251,7 @@ func TestTLSImpostor(t *testing.T) {
 	})
 }
 
-// TestTLSMetrics: when certificates end is among the metrics.
+// TestTLSMetrics checks that the metrics include the certificate's expiration time.
 func TestTLSMetrics(t *testing.T) {
 	// Not parallel: all nodes of a process share their metrics.
 	virtual.Test(t, func(t *testing.T) {
@@ -285,8 +282,8 @@ func TestTLSMetrics(t *testing.T) {
 	})
 }
 
-// TestTLSClients: who gets an answer of the HTTP API over TLS, and that a
-// client that was refused knows that nothing was written.
+// TestTLSClients checks which TLS clients the HTTP API accepts, and that a rejected client gets ErrNotReached and so
+// knows that nothing was written.
 func TestTLSClients(t *testing.T) {
 	t.Parallel() // in real time: it depends on how the kernel closes connections
 	c, a, _ := secureCluster(t)
@@ -314,8 +311,8 @@ func TestTLSClients(t *testing.T) {
 	}
 }
 
-// BenchmarkPutTLS is BenchmarkPut over HTTP/HTTPS, without and with TLS
-// everywhere. Connections are kept, as a program keeps them.
+// BenchmarkPutTLS is like BenchmarkPut over the HTTP API, with TLS disabled or enabled on all connections. Connections
+// are reused, as in a typical application.
 func BenchmarkPutTLS(b *testing.B) {
 	for _, secured := range []bool{false, true} {
 		for _, clients := range []int{1, 64} {

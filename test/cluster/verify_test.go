@@ -28,8 +28,7 @@ func verification(c *Cluster, name string) *api.Verification {
 	return c.Node(name).Stores().Stores[0].Verification
 }
 
-// healthy waits until a node has compared ranges that end above index, and fails
-// the test where one was not ok.
+// healthy waits until a node has verified a range that ends above index. It fails the test if any verification failed.
 func healthy(t *testing.T, c *Cluster, name string, index uint64) {
 	t.Helper()
 	Eventually(t, fmt.Sprintf("node %s to verify what is above entry %d", name, index), func() error {
@@ -48,9 +47,9 @@ func lastIndex(c *Cluster, name string) uint64 {
 	return c.Node(name).Stores().Stores[0].Partitions[0].LastIndex
 }
 
-// TestVerification: every node of a cluster compares every range, under every
-// leader, with and without log cache; the partition's index takes no step for it;
-// and after a crash, a conflict and a restart there is no false alarm.
+// TestVerification checks that every node verifies every range, across leader changes, with and without the log cache.
+// Checkpoints must not advance the partition's index, and a leader failure, a log conflict or a restart must not cause
+// a false alarm.
 func TestVerification(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -77,7 +76,7 @@ func TestVerification(t *testing.T) {
 					t.Errorf("the index went from %d to %d over checkpoints", before, got)
 				}
 
-				// The leader is cut off and writes what nobody gets.
+				// Isolate the leader, so that it appends entries that are never replicated.
 				c.Isolate(leader, true)
 				next := c.LeaderOther("default", leader)
 				c.Put(next, "under", "another leader")
@@ -90,7 +89,7 @@ func TestVerification(t *testing.T) {
 					t.Errorf("node %s lost sight of what it wrote: %+v", leader, *last)
 				}
 
-				// And everybody is restarted.
+				// Restart all servers.
 				for _, name := range c.Names() {
 					c.Stop(name)
 				}
@@ -110,8 +109,8 @@ func TestVerification(t *testing.T) {
 	}
 }
 
-// TestVerificationThroughSnapshots: logs are compacted all the time, and a
-// follower comes back through a snapshot.
+// TestVerificationThroughSnapshots verifies logs that are compacted continuously, while a follower catches up from a
+// snapshot.
 func TestVerificationThroughSnapshots(t *testing.T) {
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
@@ -140,9 +139,8 @@ func TestVerificationThroughSnapshots(t *testing.T) {
 	}
 }
 
-// TestVerificationFindsDamage: a bit flips in one follower's file, and that node
-// alone tells, with the entry and what to do. Seen to fail with the comparison of
-// what is read left out.
+// TestVerificationFindsDamage flips a bit in one follower's log file. Only that node must report it, with the entry's
+// index and the remedy. The test fails if the entries that are read back are not compared.
 func TestVerificationFindsDamage(t *testing.T) {
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
@@ -157,7 +155,7 @@ func TestVerificationFindsDamage(t *testing.T) {
 				}})
 				leader, victim := c.Leader("default"), c.Follower("default")
 				dir := filepath.Join(c.Config(victim).Stores[0].Path, "raft", "default")
-				// Some values are compared before their bit is flipped.
+				// Retry, because an entry may be verified before its bit is flipped.
 				Eventually(t, "the damage to be found", func() error {
 					for i := range 5 {
 						c.Put(leader, "k", fmt.Sprintf("value %d of %d, to be found on disk", i, time.Now().UnixNano()))
@@ -205,7 +203,7 @@ func TestVerificationFindsDamage(t *testing.T) {
 	}
 }
 
-// flip flips a bit of the first place where a file below dir has the mark.
+// flip flips one bit in the first occurrence of mark in the files under dir.
 func flip(dir, mark string) error {
 	found := errors.New("not there")
 	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
@@ -231,7 +229,7 @@ func flip(dir, mark string) error {
 	return errors.Join(err, found)
 }
 
-// reports is a log that several nodes write.
+// reports collects the log output of several nodes. It is safe for concurrent use.
 type reports struct {
 	mu sync.Mutex
 	b  bytes.Buffer

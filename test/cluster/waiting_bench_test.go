@@ -17,12 +17,12 @@ import (
 
 const (
 	waitingClients = 10_000
-	waitAt         = "HOLDFAST_TEST_WAIT_AT" // tells a process to be the clients
+	waitAt         = "HOLDFAST_TEST_WAIT_AT" // environment variable with the address for TestWaitingProcess
 )
 
-// BenchmarkWaiting has 10,000 clients of another process wait at the leader, each for a key of its own, while others
-// write. It prints the memory that each takes in the engine's process, and the writes' p99 divided by that
-// without them, in the same run.
+// BenchmarkWaiting runs 10,000 blocking queries from another process against the leader, each on its own key, while
+// other keys are written. It reports the engine's memory per blocked client, and the ratio of the p99 write latency
+// with and without those clients.
 func BenchmarkWaiting(b *testing.B) {
 	const writes = 2000
 	c := New(b, Options{Configure: production})
@@ -63,7 +63,7 @@ func BenchmarkWaiting(b *testing.B) {
 	}
 }
 
-// TestWaitingProcess is the clients of BenchmarkWaiting, until its standard input ends.
+// TestWaitingProcess is the client process of BenchmarkWaiting. It runs until its standard input is closed.
 func TestWaitingProcess(t *testing.T) {
 	at := os.Getenv(waitAt)
 	if at == "" {
@@ -74,7 +74,7 @@ func TestWaitingProcess(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = conn.Close() }() // it was only to wait
+		defer func() { _ = conn.Close() }()
 		if _, err := fmt.Fprintf(conn, "GET /v1/kv/wait/%d?index=1000000 HTTP/1.1\r\nHost: localhost\r\n\r\n", i); err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestWaitingProcess(t *testing.T) {
 	}
 }
 
-// inUse is the memory of heap and stacks.
+// inUse returns the bytes of heap and stack memory in use.
 func inUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
@@ -92,7 +92,7 @@ func inUse() int64 {
 	return int64(m.HeapInuse + m.StackInuse) //nolint:gosec // far from its end
 }
 
-// p99 is that of writes to keys that nobody waits for.
+// p99 returns the 99th percentile latency of writes to keys that no query watches.
 func p99(c *Cluster, name string, writes int) time.Duration {
 	took := make([]time.Duration, writes)
 	for i := range took {

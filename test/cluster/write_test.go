@@ -50,7 +50,7 @@ func TestLargeValue(t *testing.T) {
 		c := New(t, Options{})
 		big := strings.Repeat("x", kv.MaxValueBytes)
 		c.Put(c.Follower("default"), "big", big)
-		var wg sync.WaitGroup // several wait together: two do not fit one entry
+		var wg sync.WaitGroup // concurrent writes queue up, but two do not fit in one entry
 		for i := range 4 {
 			wg.Go(func() { c.Put(c.Names()[i%3], fmt.Sprint("big", i), big) })
 		}
@@ -63,9 +63,8 @@ func TestLargeValue(t *testing.T) {
 	})
 }
 
-// TestWritesAcrossElection: clients increment a counter by cas through every
-// node, while the leader is taken away again and again. Every acknowledged
-// increment must be there once, and none may fail.
+// TestWritesAcrossElection stops, kills or isolates the leader while clients increment counters with check-and-set
+// through the followers. No increment may fail, and each must be applied exactly once.
 func TestWritesAcrossElection(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -91,7 +90,7 @@ func TestWritesAcrossElection(t *testing.T) {
 				for i := range counts {
 					via := c.Names()[i%3]
 					if via == leader {
-						via = c.Follower("default") // its node will be gone
+						via = c.Follower("default") // the leader is about to be taken down
 					}
 					n := c.Node(via)
 					wg.Go(func() { counts[i] = increment(t, n, fmt.Sprint("counter", i), stop) })
@@ -113,8 +112,8 @@ func TestWritesAcrossElection(t *testing.T) {
 	}
 }
 
-// increment counts a key up by cas until stop, and returns how often. It is
-// the only writer of the key: a cas that fails was applied twice.
+// increment increments a key with check-and-set until stop is closed, and returns the count. It is the key's only
+// writer, so a failed check-and-set means that a write was applied twice.
 func increment(t *testing.T, n *node.Node, key string, stop <-chan struct{}) int {
 	index := uint64(0)
 	for i := 1; ; i++ {
@@ -173,16 +172,15 @@ func TestNoLeader(t *testing.T) {
 	})
 }
 
-// TestLostAnswer: the leader applies a write, and its answer is lost. The node
-// sends the write again, and the client hears what became of it the first
-// time. With the lookup of results taken out of the state machine the cas says
-// false, and the put takes two steps of the index.
+// TestLostAnswer loses the response to a write that the leader has applied. The node retries the write, and the client
+// must receive the result of the first attempt. Without the state machine's lookup of earlier results, the
+// check-and-set returns false and the put advances the index twice.
 func TestLostAnswer(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
 		via := c.Follower("default")
-		before := c.Put(via, "warm", "") // the connection is there
+		before := c.Put(via, "warm", "") // establishes the forwarding connection
 		c.net.loseAnswer(via)
 		res, err := c.Node(via).Apply(t.Context(), "default", kv.Command{Op: kv.OpCAS, Key: "once", Value: []byte("v")})
 		if err != nil || !res.OK {
@@ -202,8 +200,8 @@ func TestLostAnswer(t *testing.T) {
 	})
 }
 
-// TestSharedEntry makes puts of one key share log entries: while the first is
-// under way, the others wait, and go together.
+// TestSharedEntry checks that concurrent puts of one key share log entries: while the first is in flight, the others
+// queue up and are batched.
 func TestSharedEntry(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -250,8 +248,8 @@ func TestSharedEntry(t *testing.T) {
 	})
 }
 
-// Whoever changes a setting through a node finds it there. Seen to fail, through a
-// follower, without the wait.
+// A setting that is changed through a node is visible on that node when the call returns. The test fails if a follower
+// does not wait until it has applied the change.
 func TestSettingsAreThere(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

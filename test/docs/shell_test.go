@@ -23,10 +23,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// patience bounds a command, or the wait for a condition.
+// patience is the timeout for a command or for a condition to become true.
 const patience = 3 * time.Minute
 
-// A shell is a reader's terminal. Its variables and umask carry over from one command to the next.
+// A shell simulates the terminal of a user who follows the documentation. Its variables and umask carry over from one
+// command to the next.
 type shell struct {
 	t   *testing.T
 	dir string
@@ -48,7 +49,7 @@ func newShell(t *testing.T, programs ...string) *shell {
 	s.env = []string{
 		"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "CHECKPOINT_DISABLE=1", "HOLDFAST_BINARY=" + binary,
 		"TERRAFORM=" + os.Getenv("TF_ACC_TERRAFORM_PATH"),
-		"HOLDFAST_HTTP_ADDR=unix:///dev/null", // the default address may be somebody's real node
+		"HOLDFAST_HTTP_ADDR=unix:///dev/null", // the default address could belong to a real node
 	}
 	for _, name := range append(programs, "curl", "jq") {
 		if _, err := s.try("command -v " + name); err != nil {
@@ -58,8 +59,8 @@ func newShell(t *testing.T, programs ...string) *shell {
 	return s
 }
 
-// script runs $1, and then writes the variables to the file $2. Its sudo grants nothing, but drops the variables as the
-// real one does. NODE_HTTP_ADDR stands for the default address on a node.
+// script runs $1, and then writes the environment to the file $2. Its sudo grants no privileges, but clears the
+// environment as the real one does. NODE_HTTP_ADDR replaces the default address on a node.
 const script = `set -a -o pipefail
 sudo() { env -i PATH="$PATH" HOLDFAST_HTTP_ADDR="${NODE_HTTP_ADDR:?}" "$@"; }
 terraform() { command "${TERRAFORM:-terraform}" "$@"; }

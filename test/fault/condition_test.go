@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// condition is a fault of a server's disks, which outlives the process.
+// condition is a fault of a server's disks. It persists across restarts of the process.
 type condition struct {
 	effect effect
 	began  time.Time
@@ -15,7 +15,7 @@ type condition struct {
 	end    func()
 }
 
-// effect is what a condition does to a server.
+// effect classifies how a condition affects a server.
 type effect int
 
 const (
@@ -27,10 +27,10 @@ const (
 	stalls
 )
 
-// armTime is how long after a start or a fault a server must be able to fail over.
+// armTime is the time that a server is allowed, after a start or a fault, to become able to fail over.
 const armTime = 20 * time.Second
 
-// suffer puts the disks into a condition, and returns what ends it.
+// suffer applies a condition to the server's disks, and returns a function that removes it.
 func (s *server) suffer(e effect, begin func(*disks) (end func())) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,7 +88,8 @@ func (s *server) sick() bool {
 	return len(s.mu.conditions) > 0
 }
 
-// blames reports whether the engine may still suffer from a fault of its disks.
+// blames reports whether the disks have a fault or had one in the last minute, so that the engine may still be
+// affected.
 func (s *server) blames() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,30 +18,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// disks are what a server has between two power cuts, or two deaths of its process: one
-// file system in memory for the logs and what the failover log keeps. It implements
-// node.Disks.
+// disks is the storage of a server for one run of its process, until a crash or power cut. It is a single in-memory
+// file system for the raft logs and the failover log's files. It implements node.Disks.
 //
-// raft-wal does I/O with a mutex held, which virtual time does not pass. So where the
-// disk of a log hangs or is slow, its calls wait before they reach raft-wal, or
-// after it; files of the failover log wait where they are written.
+// raft-wal holds a mutex during I/O, and virtual time does not advance while a goroutine waits for a mutex. When a
+// log's disk hangs or is slow, its calls therefore block before entering raft-wal or after leaving it. Calls on the
+// failover log's files block in the file system.
 type disks struct {
 	mem    *vfstest.Mem
 	faults *vfstest.Faults
 	stall  *vfstest.Stall
-	gate   *vfstest.Stall // over an empty disk: waits as stall does, and does nothing
-	hangs  atomic.Int32   // in progress; without any, calls skip the gate to save CPU time
-	wal    vfs.FS         // what raft-wal writes to
+	gate   *vfstest.Stall // wraps an empty disk: blocks like stall, without other effects
+	hangs  atomic.Int32   // active hangs; if zero, calls skip the gate to save CPU time
+	wal    vfs.FS         // the file system that raft-wal uses
 
 	mu   sync.Mutex
 	slow map[*slowness]struct{}
 }
 
-// slowness is how long the flushes under a directory take.
+// slowness sets the duration of flushes under a directory.
 type slowness struct {
 	dir    string
 	flush  time.Duration
-	period time.Duration // if set, the disk is slow and healthy in turns, for this long each
+	period time.Duration // if set, the disk alternates between slow and healthy at this interval
 	began  time.Time
 }
 
@@ -49,10 +48,10 @@ func (s *slowness) applies(path string) bool {
 	return within(path, s.dir) && (s.period == 0 || time.Since(s.began)/s.period%2 == 0)
 }
 
-// syncTime is what a sync takes on a disk that is well.
+// syncTime is the duration of a sync on a healthy disk.
 const syncTime = time.Millisecond
 
-// Directories of the gate.
+// Path prefixes on the gate, which select the point at which a log call blocks.
 const (
 	before  = "/before"
 	after   = "/after"
@@ -91,13 +90,14 @@ func within(path, dir string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// hang has every write to a directory wait until release is called, before it happens or after.
+// hang blocks every write under dir until release is called. The moment at selects whether a write blocks before or
+// after it takes effect.
 func (ds *disks) hang(dir string, at vfstest.Moment) (release func()) {
 	place := map[vfstest.Moment]string{vfstest.Before: before, vfstest.After: after}[at]
 	return ds.hold(place+dir, vfstest.Match{Kind: vfstest.Disk, Under: dir}, at)
 }
 
-// hangReads has every read in a directory wait until release is called, as if nothing were cached.
+// hangReads blocks every read under dir until release is called, as if nothing were cached.
 func (ds *disks) hangReads(dir string) (release func()) {
 	return ds.hold(reading+dir, vfstest.Match{Kind: vfstest.Read, Under: dir}, vfstest.Before)
 }
@@ -113,7 +113,7 @@ func (ds *disks) hold(gate string, calls vfstest.Match, at vfstest.Moment) (rele
 	}
 }
 
-// fail has calls on a directory fail until release is called.
+// fail injects faults until release is called.
 func (ds *disks) fail(faults ...vfstest.Fault) (release func()) {
 	var added []*vfstest.Injected
 	for _, f := range faults {
@@ -153,14 +153,13 @@ func (ds *disks) RenameDir(from, to string) error {
 // FS implements node.Disks.
 func (ds *disks) FS(string) vfs.FS { return ds.stall }
 
-// Faults of a disk.
-
-// full is a disk without room: what exists can be overwritten, nothing grows.
+// full returns the faults of a full disk: existing data can be overwritten, but files cannot be created or extended.
 func full(dir string) []vfstest.Fault {
 	return []vfstest.Fault{{Match: vfstest.Match{Kind: vfstest.Create | vfstest.Allocate, Under: dir}, Err: syscall.ENOSPC}}
 }
 
-// broken is a disk that fails some writes and syncs; what a failed sync should have written may be lost.
+// broken returns faults that fail writes and syncs the given number of times each. If lost is set, a failed sync loses
+// its data.
 func broken(dir string, times int, lost bool) []vfstest.Fault {
 	kinds := []vfstest.Kind{vfstest.Write, vfstest.SyncData}
 	if lost {

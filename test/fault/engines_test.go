@@ -28,14 +28,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
-// asHoldfast has this program be holdfast: see holdfast.
+// asHoldfast, as the first argument, makes the test binary act as the holdfast command.
 const asHoldfast = "-as-holdfast"
 
-// holdfast is the command line that runs holdfast: this program is it, too.
+// holdfast returns a command line that runs the test binary as the holdfast command.
 func holdfast(args ...string) []string {
 	self, err := os.Executable()
 	if err != nil {
-		panic(err) // Linux always knows
+		panic(err) // does not fail on Linux
 	}
 	return append([]string{self, asHoldfast}, args...)
 }
@@ -44,19 +44,19 @@ func runHoldfast(args []string) int {
 	return cli.Run(context.Background(), args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Version: "test"})
 }
 
-// places are the directories of clusters of processes.
+// places manages the scratch directories of clusters that run as real processes.
 var places = scratch.Kind{Prefix: "holdfast-fault-", Release: release}
 
-// release ends the processes and mounts of a directory whose program was killed.
+// release kills the processes and removes the mounts that a killed test run left in dir.
 func release(dir string) error {
 	for bound := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
 		left := 0
 		procs, err := filepath.Glob("/proc/[0-9]*/cmdline")
 		for _, p := range procs {
-			line, _ := os.ReadFile(p) // it may have ended
+			line, _ := os.ReadFile(p) // the process may have exited
 			if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(p))); err == nil && strings.Contains(string(line), dir+"/") {
 				left++
-				_ = syscall.Kill(pid, syscall.SIGKILL) // as above
+				_ = syscall.Kill(pid, syscall.SIGKILL) // the process may have exited
 			}
 		}
 		mounts, merr := mountinfo.Read()
@@ -64,7 +64,7 @@ func release(dir string) error {
 			if strings.HasPrefix(m.Point, dir+"/") {
 				left++
 				thaw(m.Point)
-				_ = unix.Unmount(m.Point, unix.UMOUNT_NOFOLLOW) // what is busy is tried again
+				_ = unix.Unmount(m.Point, unix.UMOUNT_NOFOLLOW) // a busy mount is retried in the next round
 			}
 		}
 		if left == 0 || time.Now().After(bound) {
@@ -80,7 +80,7 @@ const fiThaw = 0xC0045878 // see package stall
 
 func thaw(point string) {
 	if d, err := os.Open(point); err == nil {
-		_ = unix.IoctlSetInt(int(d.Fd()), fiThaw, 0) // it seldom was frozen
+		_ = unix.IoctlSetInt(int(d.Fd()), fiThaw, 0) // fails if the file system is not frozen, which is usual
 		_ = d.Close()
 	}
 }
@@ -101,7 +101,7 @@ func TestProcesses(t *testing.T) {
 	t.Parallel()
 	seed := number(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))
 	if err := places.Sweep(); err != nil {
-		t.Log(err) // no reason not to go on
+		t.Log(err) // leftovers of earlier runs do not affect this one
 	}
 	binaries := []string{os.Getenv("HOLDFAST_RELEASED_BINARY"), ""}
 	if binaries[0] == "" {
@@ -143,7 +143,7 @@ func startEngines(t *testing.T, seed uint64, released string) *engines {
 		}
 	})
 	servers := 3
-	if seed%3 == 0 { // only in a larger cluster does a server that leaves give up its vote
+	if seed%3 == 0 { // a leaving server gives up its vote only in a cluster of more than three
 		servers = 5
 	}
 	if err := es.prepare(rand.New(rand.NewPCG(seed, 1)), servers); err != nil {
@@ -184,7 +184,7 @@ func (es *engines) report(t *testing.T, seed uint64) {
 	t.Fatalf("seed %d: %s\njournal and logs: %s", seed, findings, file)
 }
 
-// live is one history.
+// live runs one history.
 func (es *engines) live(seed uint64) {
 	rnd, name := rand.New(rand.NewPCG(seed, 2)), fmt.Sprint(seed)
 	if hop := time.Duration(pick(rnd, 0, 1, 10, 30, 60)) * time.Millisecond; es.network != nil {

@@ -21,9 +21,9 @@ import (
 )
 
 var (
-	// aloud has a journal printed line by line: a program that panics prints none.
+	// aloud prints each journal line as it is added. Otherwise, a panic would lose the journal.
 	aloud = os.Getenv("HOLDFAST_FAULT_TRACE") != ""
-	// verbose has it hold everything that servers log.
+	// verbose adds all log output of the servers to the journal.
 	verbose = os.Getenv("HOLDFAST_FAULT_TRACE") == "debug"
 	// onlyPhase restricts histories to one kind of phase.
 	onlyPhase = os.Getenv("HOLDFAST_FAULT_PHASE")
@@ -33,11 +33,11 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == asHoldfast {
 		os.Exit(runHoldfast(os.Args[2:]))
 	}
-	telemetry.Process() // one per process, and of no bubble
+	telemetry.Process() // initialize the process-wide metrics outside any synctest bubble
 	os.Exit(m.Run())
 }
 
-// number is a variable of the environment.
+// number returns the value of a numeric environment variable, or def if it is not set.
 func number(t *testing.T, name string, def uint64) uint64 {
 	s := os.Getenv(name)
 	if s == "" {
@@ -50,8 +50,8 @@ func number(t *testing.T, name string, def uint64) uint64 {
 	return n
 }
 
-// TestHistories runs random histories of a cluster in virtual time, five minutes each: a few,
-// or HOLDFAST_FAULT_COUNT from HOLDFAST_FAULT_SEED on.
+// TestHistories runs random five-minute histories of a cluster in virtual time. It runs HOLDFAST_FAULT_COUNT histories
+// (default 2, or 1 with -short), with consecutive seeds starting at HOLDFAST_FAULT_SEED.
 func TestHistories(t *testing.T) {
 	few := uint64(2)
 	if testing.Short() {
@@ -78,12 +78,12 @@ func TestHistories(t *testing.T) {
 	}
 }
 
-// TestLostSyncsAreFound: where disks say that they synced a log and did not, histories show it.
+// TestLostSyncsAreFound checks that the suite detects disks that acknowledge a log sync without performing it.
 func TestLostSyncsAreFound(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it is about the test, and takes longer than that")
 	}
-	for seed := uint64(1); seed <= 10; seed++ { // the first does, as a rule
+	for seed := uint64(1); seed <= 10; seed++ { // the first seed usually suffices
 		var sum Summary
 		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: virtual.LocalHop, liars: true}, &sum); found != "" {
 			t.Logf("seed %d: %s", seed, found[:strings.IndexByte(found, '\n')])
@@ -93,7 +93,8 @@ func TestLostSyncsAreFound(t *testing.T) {
 	t.Error("nobody noticed")
 }
 
-// TestStallsAreFound: the monitor reports a cluster that commits nothing, unless known faults leave it no majority.
+// TestStallsAreFound checks that the monitor reports a cluster that commits nothing, unless known faults leave it
+// without a majority.
 func TestStallsAreFound(t *testing.T) {
 	for cutOff, want := range []bool{true, true, false} {
 		dir := t.TempDir()
@@ -125,7 +126,7 @@ func TestStallsAreFound(t *testing.T) {
 	}
 }
 
-// runHistory returns what must not be, and how it came to it.
+// runHistory runs one history. It returns the findings followed by the journal, or "" if there are no findings.
 func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 	t.Helper()
 	if os.Getenv("GOMAXPROCS") == "" { // threads contend for the bubble's lock, so one is fastest
@@ -152,20 +153,20 @@ func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 }
 
 const (
-	// long is how long faults happen in one history.
+	// long is the duration of fault injection in one history.
 	long = 5 * time.Minute
 	// thinkTime is the mean pause between the requests of a busy client.
 	thinkTime = 400 * time.Millisecond
 )
 
-// stillTime is how long a second of virtual time may take, on a machine that is busy with other things.
+// stillTime is the real time that one second of virtual time may take. It allows for a heavily loaded machine.
 const stillTime = 2 * time.Minute
 
-// stands begins what watch says.
+// stands is the first line of the output of watch.
 const stands = "virtual time stands still"
 
-// watch ends the program when virtual time stands still, with what waits for what: a
-// mutex that somebody holds while time passes.
+// watch prints all goroutine stacks and exits the process if virtual time stops advancing. That happens when a
+// goroutine waits for a mutex whose holder is waiting for time to pass.
 func watch(at *atomic.Pointer[world]) (end func()) {
 	stop := make(chan struct{})
 	go func() {

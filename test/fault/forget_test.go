@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// forgetting are the faults that erase a server's log. What a majority has lost cannot be recovered, so they
-// happen only after the previous such server was replaced.
+// forgetting returns the faults that erase a server's log. Data that a majority has lost cannot be recovered, so such a
+// fault takes effect only after the previously erased server has been replaced.
 func (w *world) forgetting() []kind {
 	forget := func(lose func(*server)) func(*rand.Rand, string, string) func() func() {
 		return func(_ *rand.Rand, a, _ string) func() func() {
@@ -33,7 +33,7 @@ func (w *world) forgetting() []kind {
 	}
 }
 
-// mayForget returns nil if every member votes, in a configuration that is committed.
+// mayForget returns nil if every member is a voter in a committed configuration.
 func (w *world) mayForget(s *server) error {
 	if err := w.sameMembers(w.members()); err != nil {
 		return err

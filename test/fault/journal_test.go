@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// journal is what happened, in order, and what must not have.
+// journal records the events of a history in order, and its findings, which are violations of a guarantee.
 type journal struct {
 	began time.Time
 
 	mu       sync.Mutex
-	taken    time.Time // when a summary took the counts last
+	taken    time.Time // when a summary last collected the counts
 	lines    []string
 	findings []string
 	counts   map[string]int
@@ -40,10 +40,10 @@ func (j *journal) note(format string, args ...any) {
 	}
 }
 
-// mustNot begins what must not be.
+// mustNot is the prefix of a finding in the journal.
 const mustNot = "MUST NOT BE"
 
-// fail notes what must not be.
+// fail records a finding.
 func (j *journal) fail(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	first, _, _ := strings.Cut(text, "\n")
@@ -59,7 +59,8 @@ func (j *journal) count(what string) {
 	j.counts[what]++
 }
 
-// until asks until the answer is no error.
+// until polls check until it succeeds, and records a finding if that takes longer than bound. The parameter ask is the
+// timeout of each attempt.
 func (j *journal) until(what string, bound, ask time.Duration, check func(context.Context) error) {
 	for began := time.Now(); ; time.Sleep(250 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), ask)
@@ -76,7 +77,8 @@ func (j *journal) until(what string, bound, ask time.Duration, check func(contex
 	}
 }
 
-// found is what must not be, and how it came to it since it was asked last; empty where all is well.
+// found returns the findings since the previous call, followed by the journal lines, or "" if there are no findings. It
+// clears both.
 func (j *journal) found() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -88,14 +90,14 @@ func (j *journal) found() string {
 	return strings.Join(findings, "\n") + "\n\n" + strings.Join(lines, "\n")
 }
 
-// Summary is what histories covered.
+// Summary describes the coverage of a set of histories.
 type Summary struct {
 	Histories int
 	Time      time.Duration
 	Counts    map[string]int
 }
 
-// take adds a history, and has the journal begin anew.
+// take adds the journal's history to the summary and resets the journal's counts.
 func (s *Summary) take(j *journal) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -114,7 +116,7 @@ func (s *Summary) merge(o *Summary) {
 	}
 }
 
-// String is for a person.
+// String formats the summary for humans.
 func (s *Summary) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d histories of %v in all", s.Histories, s.Time.Round(time.Second))

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// onDisk is a condition of a server's disks.
+// onDisk returns a fault that applies a disabling condition to a server's disks.
 func (w *world) onDisk(server string, begin func(s *server, ds *disks) func()) func() func() {
 	return func() func() {
 		s := w.byName[server]
@@ -25,9 +25,9 @@ func (w *world) onDisk(server string, begin func(s *server, ds *disks) func()) f
 	}
 }
 
-// loseAhead leaves two servers with each other, one of which no disk serves: what it appends as the leader, only the
-// other one has. Then it loses that, and the other one is away while it comes back: a write that was acknowledged
-// would be gone.
+// loseAhead isolates all servers except leader and follower, and hangs both of the leader's disks, so that new entries
+// reach only the follower's disk. When the fault ends, the leader loses power and its unsynced entries, and restarts
+// while the follower is isolated. Any of those entries that was acknowledged would then be lost.
 func (w *world) loseAhead(leader, follower string) (end func()) {
 	var back []func()
 	for _, s := range w.members() {
@@ -46,7 +46,7 @@ func (w *world) loseAhead(leader, follower string) (end func()) {
 			f()
 		}
 		start()
-		time.Sleep(10 * time.Second) // for the others to agree on a leader, and to take writes
+		time.Sleep(10 * time.Second) // lets the others elect a leader and accept writes
 		away()
 	}
 }
@@ -89,7 +89,7 @@ func down(servers []*server, kill func(*server)) func() {
 	}
 }
 
-// kinds are those of virtual time.
+// kinds returns the kinds of faults that are available in virtual time.
 func (w *world) kinds() []kind {
 	return slices.Concat(w.slowKinds(), w.stallKinds(), w.lossKinds(), w.leaderKinds(), []kind{
 		{"side disk hangs", 3, func(rnd *rand.Rand, a, _ string) func() func() {
@@ -128,7 +128,7 @@ func (w *world) kinds() []kind {
 			return func() func() { return w.net.Slow(a, by, 0) }
 		}},
 		{"bandwidth is low", 2, func(rnd *rand.Rand, a, _ string) func() func() {
-			perByte := 8 * time.Microsecond / pick[time.Duration](rnd, 1, 10) // Mbit/s
+			perByte := 8 * time.Microsecond / pick[time.Duration](rnd, 1, 10) // 1 or 10 Mbit/s
 			return func() func() { return w.net.Slow(a, 0, perByte) }
 		}},
 		{"process killed", 5, func(_ *rand.Rand, a, _ string) func() func() {
@@ -198,7 +198,7 @@ func (w *world) kinds() []kind {
 	})
 }
 
-// clientKinds are the faults of client nodes.
+// clientKinds returns the faults of client nodes.
 func (w *world) clientKinds() []kind {
 	var kinds []kind
 	for _, c := range w.clients() {
@@ -251,8 +251,8 @@ func (w *world) interruptSnapshot(s *server, left vfstest.Policy, written float6
 	}
 }
 
-// tearSnapshot reverts the snapshot that was created last to what it was while being written. Writing one takes
-// no virtual time, so it cannot be interrupted directly.
+// tearSnapshot reverts the newest snapshot to a partially written state. Writing a snapshot takes no virtual time, so
+// it cannot be interrupted directly.
 func tearSnapshot(raftDir string, written float64) error {
 	all, err := filepath.Glob(filepath.Join(raftDir, "snapshots", "*[0-9]")) // TERM-INDEX-MILLISECONDS
 	if err != nil || len(all) == 0 {
@@ -268,7 +268,8 @@ func tearSnapshot(raftDir string, written float64) error {
 	return errors.Join(os.Truncate(state, int64(written*float64(info.Size()))), os.Rename(dir, dir+".tmp"))
 }
 
-// cut cuts ways; connections break at once, or hear nothing.
+// cut returns a fault that cuts the network in the given directions. Existing connections are either reset immediately
+// or silently stop delivering, chosen at random.
 func (w *world) cut(rnd *rand.Rand, ways ...virtual.Way) func() func() {
 	reset := rnd.IntN(2) == 0
 	return func() func() {

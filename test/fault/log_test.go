@@ -49,8 +49,8 @@ type heldLog struct {
 	dir   string
 
 	mu      sync.Mutex
-	prepaid bool      // the running write has waited for its first flush
-	busy    time.Time // when the flushes so far are complete
+	prepaid bool      // the current write has already waited for its first flush
+	busy    time.Time // when the flushes charged so far complete
 }
 
 // Backend implements logstore.Store.
@@ -60,8 +60,9 @@ func (l *heldLog) flushTime() time.Duration {
 	return l.disks.latency(vfstest.Op{Kind: vfstest.SyncData, Path: l.dir})
 }
 
-// charge accounts for a call of the log, without delaying it. A new name stands for the flush of the directory that
-// follows it. Spare segments are prepared in the background, and delay no write.
+// charge accounts for the flush time of a file system call by the log, without delaying the call. Creating or renaming
+// a file is charged for the directory flush that follows it. Spare segments are prepared in the background and are not
+// charged.
 func (l *heldLog) charge(op vfstest.Op) time.Duration {
 	name := filepath.Base(cmp.Or(op.To, op.Path))
 	segment, meta := strings.HasSuffix(name, ".wal"), strings.HasPrefix(name, "wal-meta")
@@ -90,14 +91,14 @@ func (l *heldLog) setPrepaid(prepaid bool) {
 	l.prepaid = prepaid
 }
 
-// pass waits while the disk hangs at a directory of the gate.
+// pass blocks while the disk hangs at the given gate prefix.
 func (l *heldLog) pass(gate string) {
 	if l.disks.hangs.Load() > 0 {
-		_ = l.disks.gate.MkdirAll(gate + l.dir) // always possible
+		_ = l.disks.gate.MkdirAll(gate + l.dir) // cannot fail
 	}
 }
 
-// write calls f after one flush, and returns after the others.
+// write waits for one flush, calls f, and then waits for any further flushes that f caused.
 func (l *heldLog) write(f func() error) error {
 	time.Sleep(l.backlog() + l.flushTime())
 	l.pass(before)

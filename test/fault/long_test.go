@@ -54,10 +54,10 @@ func TestForLong(t *testing.T) {
 	}
 }
 
-// reportInterval is between two lines.
+// reportInterval is the time between progress reports.
 const reportInterval = 30 * time.Second
 
-// duration is how long a long test takes; others are skipped.
+// duration returns HOLDFAST_FAULT_TIME, or skips the test if it is not set.
 func duration(t *testing.T) time.Duration {
 	if os.Getenv("HOLDFAST_FAULT_TIME") == "" {
 		t.Skip("HOLDFAST_FAULT_TIME says for how long: make fault")
@@ -106,7 +106,7 @@ func (r *runner) run() {
 	}
 }
 
-// child runs one history in a process of its own. Its error says what was found, and where the journal is.
+// child runs one history in a separate process. Its error lists the findings and the path of the journal.
 func child(dir string, seed uint64) (sum Summary, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	self, err := os.Executable()
@@ -119,7 +119,7 @@ func child(dir string, seed uint64) (sum Summary, err error) {
 		"HOLDFAST_FAULT_TRACE=1", "HOLDFAST_FAULT_SUMMARY="+file)
 	out, err := cmd.CombinedOutput()
 	if b, rerr := os.ReadFile(file); rerr == nil {
-		_ = json.Unmarshal(b, &sum) // a number less in a summary
+		_ = json.Unmarshal(b, &sum) // an error only makes the summary incomplete
 	}
 	if err == nil {
 		return sum, nil

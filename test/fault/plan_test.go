@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// A plan is the faults of one history. It follows from the seed alone.
+// A plan lists the faults of one history. It depends only on the seed.
 type plan []event
 
-// event is a fault that begins and ends.
+// event is a fault with a start time and a duration.
 type event struct {
-	at    time.Duration // since the history began
+	at    time.Duration // relative to the start of the plan
 	lasts time.Duration
 	name  string
 	on    []string // servers; for a cut, from the first to the second
@@ -28,19 +28,20 @@ func (e event) String() string {
 	return fmt.Sprintf("%s %v for %v", e.name, e.on, e.lasts)
 }
 
-// kind is a kind of fault. draw draws what happens to a server; other is another one.
+// kind is a kind of fault. Its draw function picks random parameters for a fault on server. Faults that involve a
+// second server use other.
 type kind struct {
 	name   string
-	weight int // how often it is drawn, against others
+	weight int // relative probability of being drawn
 	draw   func(rnd *rand.Rand, server, other string) (begin func() (end func()))
 }
 
-// draw makes the plan of a history.
+// draw generates the random plan of a history.
 func draw(rnd *rand.Rand, kinds []kind, names []string, long time.Duration) plan {
 	var p plan
-	pause := []time.Duration{2 * time.Second, 8 * time.Second, 30 * time.Second}[rnd.IntN(3)] // crowded or not
+	pause := []time.Duration{2 * time.Second, 8 * time.Second, 30 * time.Second}[rnd.IntN(3)] // mean time between faults
 	for at := calm; at < long; at += time.Duration(rnd.ExpFloat64() * float64(pause)) {
-		// From 30 ms to 60 s, each order of magnitude as often.
+		// Durations are log-uniform between 30 ms and 60 s.
 		lasts := time.Duration(30 * math.Pow(2000, rnd.Float64()) * float64(time.Millisecond))
 		p = append(p, drawEvent(rnd, kinds, names, at, min(lasts, long-at)))
 	}
@@ -57,10 +58,10 @@ func drawEvent(rnd *rand.Rand, kinds []kind, names []string, at, lasts time.Dura
 	return event{at: at.Round(time.Millisecond), lasts: lasts.Round(time.Millisecond), name: k.name, on: on, begin: k.draw(rnd, on[0], on[1])}
 }
 
-// calm is how long nothing happens at first.
+// calm is the fault-free period at the start of a plan.
 const calm = 5 * time.Second
 
-// follow makes a plan happen. When it returns every fault has ended.
+// follow executes a plan. It returns after every fault has ended.
 func (j *journal) follow(p plan) {
 	type step struct {
 		at time.Duration

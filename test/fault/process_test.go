@@ -28,8 +28,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
-// engines are a cluster of processes with TLS, default-deny ACLs and a client node. As root, each
-// has its own file systems and network namespace. Otherwise they use directories and loopback addresses.
+// engines is a cluster of processes with TLS, default-deny ACLs and a client node. As root, each node has its own file
+// systems and network namespace. Otherwise the nodes use directories and loopback addresses.
 type engines struct {
 	*journal
 	partitions []string
@@ -44,16 +44,16 @@ type engines struct {
 
 	load       atomic.Pointer[workload.Run] // nil between histories
 	stuck      atomic.Bool                  // a wait has timed out
-	background sync.WaitGroup               // of faults
+	background sync.WaitGroup               // background work of faults
 }
 
-// engine is one node: a process that is kept running, as an agent does.
+// engine is one node. Its process is restarted when it exits, as a host agent would do.
 type engine struct {
 	in         *engines
 	name, host string
-	data, side string      // where its disks are
+	data, side string      // directories of its disks
 	config     string      // its configuration file
-	log        string      // what it says
+	log        string      // its log file
 	namespace  *netns.Host // nil without root
 	upgraded   atomic.Bool // it will not run the release again
 
@@ -62,20 +62,20 @@ type engine struct {
 	mu struct {
 		sync.Mutex
 		options engineOptions
-		process *os.Process // nil while there is none
+		process *os.Process // nil while not running
 		killed  bool        // by a fault
-		down    int         // how many faults want it down
+		down    int         // number of faults that keep it down
 		paused  int
 		damaged damages   // until the server has recovered
-		sick    int       // how many faults its disks have
-		well    time.Time // since when they have none
+		sick    int       // number of active disk faults
+		well    time.Time // when a disk fault last started or ended
 		changed chan struct{}
 	}
 }
 
 const (
 	diskMB = 512
-	// hangTime is when a disk is thawed that nobody thawed.
+	// hangTime is the time after which a frozen disk is thawed automatically.
 	hangTime = 3 * time.Minute
 )
 
@@ -175,7 +175,7 @@ func (es *engines) named(name string) *engine {
 	panic("no engine " + name)
 }
 
-// endpoints are the nodes that the workload uses. It avoids those that run the release, which are known to return
+// endpoints returns the nodes that the workload uses. It omits nodes that run the release, which are known to return
 // wrong results after a restart.
 func (es *engines) endpoints() (nodes []workload.Node) {
 	for _, e := range es.all {
@@ -186,7 +186,7 @@ func (es *engines) endpoints() (nodes []workload.Node) {
 	return nodes
 }
 
-// keep keeps the engine running until ctx ends.
+// keep runs the engine and restarts it after every exit, until ctx is done.
 func (e *engine) keep(ctx context.Context) {
 	runtime.LockOSThread() // Pdeathsig watches the thread that starts a process
 	delay := minDelay
@@ -241,13 +241,13 @@ func (e *engine) wanted(ctx context.Context) bool {
 	return false
 }
 
-// run runs one process until it ends. It dies with this program.
+// run runs one engine process until it exits. The process is killed if the test binary exits.
 func (e *engine) run(ctx context.Context) error {
 	out, err := os.OpenFile(e.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = out.Close() }() // the process has its own
+	defer func() { _ = out.Close() }() // the child has its own descriptor
 	if load := e.in.load.Load(); load != nil {
 		if e.isDamaged() { // it may set its data aside
 			load.Wiped(e.name)
@@ -321,7 +321,7 @@ func (e *engine) judgeLog() {
 	}
 }
 
-// last is the end of what the engine said.
+// last returns the tail of the engine's log.
 func (e *engine) last() string {
 	b, err := os.ReadFile(e.log)
 	if err != nil {
@@ -340,10 +340,10 @@ func (e *engine) signal(s syscall.Signal) {
 	if s == syscall.SIGKILL || s == syscall.SIGTERM || s == syscall.SIGINT {
 		e.mu.killed = true
 	}
-	_ = e.mu.process.Signal(s) // it may have ended
+	_ = e.mu.process.Signal(s) // it may have exited
 }
 
-// want says whether a fault wants the engine down.
+// want adds down to the number of faults that keep the engine down.
 func (e *engine) want(down int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -352,7 +352,7 @@ func (e *engine) want(down int) {
 	e.mu.changed = make(chan struct{})
 }
 
-// suffer notes that a disk has a fault, or has it no more.
+// suffer adjusts the number of active disk faults: 1 when a fault starts, and -1 when it ends.
 func (e *engine) suffer(by int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -360,7 +360,8 @@ func (e *engine) suffer(by int) {
 	e.mu.well = time.Now()
 }
 
-// pause stops the process, and any that comes meanwhile. Only the release may blame its disks for the time.
+// pause suspends the process, and any process that starts before end is called. Only the released binary is allowed to
+// mistake the pause for a disk stall.
 func (e *engine) pause() (end func()) {
 	change := func(by int, when int, s syscall.Signal) {
 		e.mu.Lock()
@@ -383,7 +384,8 @@ func (e *engine) pause() (end func()) {
 	}
 }
 
-// hang freezes file systems. One that hangs already is left to who froze it.
+// hang freezes the file systems at points. One that is already frozen is skipped, and is thawed by the fault that froze
+// it.
 func (e *engine) hang(points ...string) (end func()) {
 	var hangs []*stall.Hang
 	for _, p := range points {
@@ -393,7 +395,7 @@ func (e *engine) hang(points ...string) (end func()) {
 			continue
 		}
 		h, err := e.in.thawer.Hang(context.Background(), dir, hangTime)
-		_ = dir.Close() // it may be
+		_ = dir.Close() // opened read-only
 		if err == nil {
 			hangs = append(hangs, h)
 		} else if !errors.Is(err, stall.ErrFrozen) {
@@ -411,7 +413,8 @@ func (e *engine) hang(points ...string) (end func()) {
 	}
 }
 
-// fill takes all room of a file system. Where it hangs, so does this, and whoever ends it does not wait.
+// fill consumes all free space of a file system. It works in the background because the file system may be frozen, and
+// end does not wait for the space to be released.
 func (e *engine) fill(point string) (end func()) {
 	e.suffer(1)
 	name := filepath.Join(point, "filler")

@@ -38,7 +38,7 @@ type server struct {
 	api      *api.Client   // the operator's
 	security node.Security // nil without TLS
 
-	removed    atomic.Bool  // the operator has asked for its removal, so it may exit
+	removed    atomic.Bool  // the operator has requested its removal, so it may exit
 	abandoned  atomic.Bool  // a recovery has excluded it, so it must exit
 	rejected   atomic.Bool  // it has exited for one of these reasons
 	recoveries atomic.Int64 // how many recoveries its log descends from
@@ -46,15 +46,15 @@ type server struct {
 	onSnapshot atomic.Pointer[func(partition string)]
 
 	mu struct {
-		sync.Mutex // never held while time passes
+		sync.Mutex // never held while waiting for virtual time
 		now        *process
 		list       []node.Server  // in its configuration file
-		stores     int            // how often stores were created
+		stores     int            // number of times the stores were created
 		prepare    []func() error // changes to its directory before the next start
-		down       int            // how many faults want it down
+		down       int            // number of faults that keep it down
 		conditions map[*condition]struct{}
 		well       time.Time     // when the last condition ended
-		impaired   time.Time     // when the last one ended that was more than slowness
+		impaired   time.Time     // when the last condition other than slowness ended
 		damaged    damages       // files that were damaged, until the server has recovered
 		changed    chan struct{} // closed and replaced when down changes
 	}
@@ -73,8 +73,8 @@ type process struct {
 	server *server
 	disks  *disks
 	port   *virtual.Port
-	asked  chan bool     // depth 1: stop gracefully; true to leave first
-	dead   chan struct{} // closed when it was killed, or the power cut
+	asked  chan bool     // capacity 1: requests a graceful stop; true means leave first
+	dead   chan struct{} // closed when the process is killed or loses power
 	rafts  sync.Map      // partition → *raft.Raft
 
 	// Guarded by server.mu.
@@ -112,7 +112,7 @@ func (s *server) raftDir(partition string) string {
 // nodeNames has a letter for each server and client node.
 const nodeNames = "abcdexy"
 
-// host is the IP address of a machine: gossip would look up a name in the real DNS.
+// host returns the IP address of a machine. Host names are avoided because gossip would resolve them in the real DNS.
 func host(name string) string { return "127.0.1." + strconv.Itoa(strings.Index(nodeNames, name)+1) }
 
 // address is a server's address on the network.
@@ -317,9 +317,9 @@ func (s *server) keep(stop <-chan struct{}) {
 	}
 }
 
-// stop stops an engine in order, and kills what is left of it, as an agent does. One
-// whose disks are sick may not stop in time: it is killed then. Half stopped it could not be ended here: raft panics when
-// the log that it waits for is closed.
+// stop shuts an engine down gracefully and then kills it, as a host agent does. An engine with a disk fault may not
+// stop in time, so it is just killed after stopTime. A partial shutdown cannot be simulated in this process, because
+// raft panics if the log that it is waiting for is closed.
 func (s *server) stop(n program, leave bool) {
 	if leave {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
@@ -338,10 +338,10 @@ func (s *server) stop(n program, leave bool) {
 	s.crash()
 }
 
-// leaveTime is what /v1/agent/leave allows.
+// leaveTime is the timeout of /v1/agent/leave.
 const leaveTime = 15 * time.Second
 
-// The agent's, in hostagent/supervise.
+// These values match those of the host agent in hostagent/supervise.
 const (
 	minDelay = 200 * time.Millisecond
 	maxDelay = 10 * time.Second
@@ -349,7 +349,7 @@ const (
 	stopTime = 8 * time.Second
 )
 
-// wanted waits until no fault wants the server down; false when the world ends.
+// wanted waits until no fault keeps the server down. It returns false if stop is closed.
 func (s *server) wanted(stop <-chan struct{}) bool {
 	for {
 		s.mu.Lock()
@@ -371,12 +371,13 @@ func (s *server) wanted(stop <-chan struct{}) bool {
 	}
 }
 
-// bury ends what a process of this program cannot be killed for, on disks that nobody sees any more.
+// bury shuts down the goroutines of a dead simulated process, which cannot be killed like a real one. They can write
+// only to disks that are no longer in use.
 func (s *server) bury(n program) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	if err := n.Shutdown(ctx); err != nil {
-		s.w.count("dead engines that were left behind") // a real one is gone
+		s.w.count("dead engines that were left behind") // not a finding: a real process would be gone
 	}
 }
 
@@ -392,7 +393,7 @@ func powerCut(policy vfstest.Policy) func(*server) {
 func (s *server) end(keep func(*vfstest.Mem) *vfstest.Mem, power bool) {
 	s.w.still <- struct{}{}
 	defer func() { <-s.w.still }()
-	synctest.Wait() // nobody is in the middle of a file
+	synctest.Wait() // ensures that no goroutine is in the middle of a file operation
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.mu.now
@@ -408,15 +409,15 @@ func (s *server) end(keep func(*vfstest.Mem) *vfstest.Mem, power bool) {
 	p.port.Die(power)
 	s.mu.now = s.newProcess(mem)
 	for c := range s.mu.conditions {
-		c.end() // what the process hangs in has to end
+		c.end() // unblocks the calls of the dead process
 		c.end = c.begin(s.mu.now.disks)
 	}
 }
 
-// terminate has the process stop gracefully.
+// terminate requests a graceful stop of the process.
 func (s *server) terminate() { s.ask(false) }
 
-// leave has the node leave the cluster and then stop gracefully.
+// leave requests that the node leave the cluster and then stop gracefully.
 func (s *server) leave() { s.ask(true) }
 
 func (s *server) ask(leave bool) {
@@ -434,7 +435,7 @@ func (s *server) stopped() bool {
 	return !s.mu.now.launched
 }
 
-// want says whether a fault wants the server down.
+// want adds down to the number of faults that keep the server down.
 func (s *server) want(down int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -95,7 +95,7 @@ func (w *world) set(name, value string, through []*server) {
 	})
 }
 
-// token is the secret that may do everything, or empty without ACLs.
+// token returns the management token's secret, or "" without ACLs.
 func (w *world) token() string {
 	if w.acls {
 		return managementToken
@@ -103,7 +103,7 @@ func (w *world) token() string {
 	return ""
 }
 
-// endpoint is how applications reach the HTTP API of a node.
+// endpoint returns the configuration with which applications reach a node's HTTP API.
 func (w *world) endpoint(name string) api.Config {
 	from := w.net.Attach(people)
 	return api.Config{

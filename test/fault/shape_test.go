@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// shape is how the cluster of a history is configured. The zero value of a field turns its feature off.
+// shape is the cluster configuration of a history. The zero value of a field disables its feature.
 type shape struct {
 	servers     int // at bootstrap
 	clientNodes int
@@ -25,7 +25,7 @@ type shape struct {
 	tls         bool
 	acls        bool // default deny
 	backups     bool
-	scrubs      bool            // often, so that the scrubber meets every other fault
+	scrubs      bool            // scrub often, so that scrubs overlap with all other faults
 	hop         time.Duration   // one-way delay between nodes
 	multipliers [maxServers]int // raft_multiplier of each server; 0 means 1
 
@@ -80,10 +80,10 @@ func drawShape(rnd *rand.Rand) shape {
 	return s
 }
 
-// locality is that of the i-th server.
+// locality returns the locality of the i-th server.
 func locality(i int) string { return fmt.Sprint("zone=", i%minServers) }
 
-// features names what is turned on, for the journal and the summary.
+// features lists the enabled features, for the journal and the summary.
 func (s *shape) features() []string {
 	all := []string{fmt.Sprint(s.servers, " servers"), fmt.Sprint("hops of ", s.hop)}
 	for name, on := range map[string]bool{
@@ -100,7 +100,8 @@ func (s *shape) features() []string {
 	return all
 }
 
-// timing is that of the i-th server. Replacement and promotion are quick enough to happen several times in a history.
+// timing returns the timing of the i-th server. Replacement and promotion are quick enough to happen several times in a
+// history.
 func (s *shape) timing(i int) node.Timing {
 	return node.Timing{
 		HeartbeatTimeout: time.Duration(s.multipliers[i]) * time.Second,

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// slowRead is disks, and their log, of which the first read takes its time.
+// slowRead wraps disks and their log so that the first log read is delayed.
 type slowRead struct {
 	*disks
 	logstore.Store
@@ -40,7 +40,7 @@ func (s *slowRead) GetLog(index uint64, e *raft.Log) error {
 	return s.Store.GetLog(index, e)
 }
 
-// TestLongStart: a node with much to read has more than 40 s for it, and still notices a disk that hangs.
+// TestLongStart checks that a node with a large store may take more than 40 s to start, and still detects a hung disk.
 func TestLongStart(t *testing.T) {
 	for name, tc := range map[string]struct {
 		size  int64
@@ -63,7 +63,7 @@ func TestLongStart(t *testing.T) {
 	}
 }
 
-// slowConversion is disks on which a log takes two minutes to convert.
+// slowConversion wraps disks so that converting a log takes two minutes.
 type slowConversion struct {
 	*disks
 	ended bool
@@ -78,7 +78,8 @@ func (s *slowConversion) ConvertLog(ctx context.Context, _ string, _ logstore.Op
 	return logstore.Conversion{}, ctx.Err()
 }
 
-// TestLongConversion: a large log has the time to be converted, and a node starts whether it was or not.
+// TestLongConversion checks that the conversion timeout grows with the size of the log, and that a node starts whether
+// or not the conversion finishes.
 func TestLongConversion(t *testing.T) {
 	for size, want := range map[int64]bool{5 << 30: true, 0: false} {
 		dir := t.TempDir()
@@ -95,7 +96,7 @@ func TestLongConversion(t *testing.T) {
 	}
 }
 
-// startWith starts and stops a single server whose store seems to hold so many bytes.
+// startWith starts and stops a single server whose store appears to hold size bytes.
 func startWith(t *testing.T, dir string, size int64, change func(*node.Config, *disks)) error {
 	t.Helper()
 	w, err := newWorld(dir, shape{servers: 1, partitions: 1, side: true, hop: virtual.LocalHop})

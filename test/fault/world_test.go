@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// world is a cluster, its clients and what happens to both, in one synctest bubble.
+// world is a cluster, its clients and their faults, in one synctest bubble.
 type world struct {
 	*journal
 	shape
@@ -26,11 +26,11 @@ type world struct {
 	byName    map[string]*server
 	load      atomic.Pointer[workload.Run] // nil during setup
 	ballots   ballots
-	unplanned atomic.Int64   // elections, less the moves of leader placement for locality or latency
-	still     chan struct{}  // depth 1: held around synctest.Wait
+	unplanned atomic.Int64   // elections, excluding leader placement's moves for locality or latency
+	still     chan struct{}  // capacity 1: a lock held around synctest.Wait
 	seconds   atomic.Int64   // of virtual time, for the watchdog outside the bubble
 	copies    atomic.Int64   // numbers the copies of directories
-	tasks     sync.WaitGroup // what faults do in the background
+	tasks     sync.WaitGroup // background work of faults
 
 	state struct {
 		sync.Mutex
@@ -70,7 +70,7 @@ func newWorld(dir string, sh shape) (*world, error) {
 
 func (w *world) backupDir() string { return filepath.Join(w.dir, "backups") }
 
-// members are the servers that the cluster is configured to have.
+// members returns the servers that the cluster is configured to have.
 func (w *world) members() []*server {
 	w.state.Lock()
 	defer w.state.Unlock()
@@ -79,7 +79,7 @@ func (w *world) members() []*server {
 
 func (w *world) clients() []*server { return w.all[maxServers:] }
 
-// nodes are the members and the client nodes.
+// nodes returns the members and the client nodes.
 func (w *world) nodes() []*server { return append(w.members(), w.clients()...) }
 
 func namesOf(servers []*server) []string {
@@ -156,7 +156,7 @@ func (w *world) exercise(seed uint64, length time.Duration) {
 	w.judgeBackups()
 }
 
-// endpoints are the nodes that applications use.
+// endpoints returns the nodes that applications use.
 func (w *world) endpoints() []workload.Node {
 	var all []workload.Node
 	for _, s := range w.nodes() {

@@ -24,10 +24,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// request is one that clients make; in its path and body, names in capitals are replaced.
+// request is an HTTP request to send. Upper-case placeholders in its body are replaced first.
 type request struct{ method, path, body string }
 
-// engineRequests name every route of an engine, and what a client may ask of each.
+// engineRequests covers the engine's routes in the first release, with their query options.
 var engineRequests = []request{
 	{"GET", "/", ""},
 	{"GET", "/ui/", ""},
@@ -55,8 +55,8 @@ var engineRequests = []request{
 	{"GET", "/_status/stores", ""},
 }
 
-// TestEngineAnswers asks an engine for everything, and expects the status, headers and JSON fields that
-// the release answered with.
+// TestEngineAnswers sends engineRequests to an engine, and expects the status, headers and JSON fields that the release
+// returned.
 func TestEngineAnswers(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
@@ -65,7 +65,7 @@ func TestEngineAnswers(t *testing.T) {
 	p.sameExits(t, "exits-engine.txt", "Exit codes of holdfast with these arguments, where an engine runs.", engineCalls)
 }
 
-// engineCalls are command lines for an engine with the keys of writeStore.
+// engineCalls are command lines to run against an engine that has the keys written by writeStore.
 var engineCalls = []string{
 	"kv get log/00", "kv get missing", "kv put new text", "kv put -cas -modify-index=1 log/00 text", "kv delete missing",
 	"settings get storage.max_sync_duration", "settings get missing", "settings set storage.max_sync_duration soon",
@@ -73,7 +73,7 @@ var engineCalls = []string{
 	"node status", "node status -check a", "node status -check b", "status -agent-socket=missing.sock",
 }
 
-// agentSpec is a node of one server.
+// agentSpec is the node spec of a single-server cluster.
 const agentSpec = `{
   "version": 1,
   "cluster": {"name": "test", "id": "5f1d3c52-0000-4000-8000-000000000001"},
@@ -85,7 +85,8 @@ const agentSpec = `{
   "raft_logstore": {"backend": "wal", "wal": {"segment_size_mb": 1}}
 }`
 
-// agentRequests name every route of an agent. Without TLS those of certificates are refused.
+// agentRequests covers the agent's routes in the first release. The certificate routes return errors, because TLS is
+// disabled.
 var agentRequests = []request{
 	{"GET", "/v1/status", ""},
 	{"PUT", "/v1/spec", `{"version": 1}`},
@@ -113,7 +114,8 @@ var laterAgentRequests = []request{
 	{"POST", "/v1/engine/convert", ""},
 }
 
-// TestAgentAnswers does the same with an agent, from its first spec to the end of its engine.
+// TestAgentAnswers compares an agent's responses with those of the release, from its first spec until its engine is
+// stopped.
 func TestAgentAnswers(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
@@ -124,7 +126,7 @@ func TestAgentAnswers(t *testing.T) {
 	terminate := begin(t, cmd)
 	agent := agentapi.NewClient(socket)
 	t.Cleanup(func() {
-		if _, err := agent.Stop(context.Background()); err != nil { // the engine does not end with its agent
+		if _, err := agent.Stop(context.Background()); err != nil { // the engine would outlive its agent
 			t.Error(err)
 			defer endRecorded(t, dir, "engine")
 		}
@@ -152,7 +154,8 @@ func TestAgentAnswers(t *testing.T) {
 	sameAnswers(t, "agent.txt", "What an agent answers: status, headers, and fields of JSON.", client, "http://agent", requests)
 }
 
-// sameAnswers makes the requests in their order, and compares what each answer has.
+// sameAnswers sends the requests in order, and checks that every status, header and field recorded in file is still
+// present.
 func sameAnswers(t *testing.T, file, comment string, client *http.Client, base string, requests []request) {
 	t.Helper()
 	now := map[string]bool{}
@@ -170,12 +173,12 @@ func sameAnswers(t *testing.T, file, comment string, client *http.Client, base s
 	}
 }
 
-// byChance reports whether an answer has a field or not as the machine and the moment will have it.
+// byChance reports whether line describes a field whose presence depends on the machine or on timing.
 func byChance(r request, line string) bool {
 	return strings.Contains(line, " .engine.last_exit ") || strings.Contains(line, " .CPU") || r.path == "/v1/devices" && strings.Contains(line, "[]")
 }
 
-// answer has the status, each header and each field of an answer as a line.
+// answer sends a request and returns one line each for the response's status, headers and JSON fields.
 func answer(t *testing.T, client *http.Client, base string, r request) (lines []string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), r.method, base+r.path, strings.NewReader(r.body))
@@ -206,7 +209,7 @@ func answer(t *testing.T, client *http.Client, base string, r request) (lines []
 	return append(lines, fields("", v)...)
 }
 
-// fields are the names in a JSON value, each with its type. Elements of a list are one.
+// fields returns the path and type of every field in a JSON value. All elements of a list share one path.
 func fields(at string, v any) (lines []string) {
 	switch v := v.(type) {
 	case map[string]any:

@@ -17,12 +17,12 @@ import (
 	"testing"
 )
 
-// here stands in an archive for the directory that it is unpacked to: records name places by their
-// whole paths.
+// here is the placeholder in an archive for the directory that it is unpacked into. It is needed because stored records
+// contain absolute paths.
 const here = "@DIRECTORY@"
 
-// pack writes directories to an archive of the release, each under its name there, with those of their
-// files that keep wants. Of sockets and links nothing is kept.
+// pack writes directories to an archive in the release's folder. The keys of dirs are their names in the archive. Only
+// regular files for which keep returns true are included.
 func pack(t *testing.T, archive string, dirs map[string]string, keep func(name string) bool) {
 	t.Helper()
 	var buf bytes.Buffer
@@ -74,7 +74,7 @@ func pack(t *testing.T, archive string, dirs map[string]string, keep func(name s
 	}
 }
 
-// unpack brings back what an archive has, into a directory that is there.
+// unpack extracts an archive into an existing directory.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
 	f, err := os.Open(filepath.Join(*release, archive))
@@ -111,11 +111,11 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// sealed is a record with the checksum of what is in it.
+// sealed matches a record and its checksum.
 var sealed = regexp.MustCompile(`"crc32c":\d+,"record":(\{.*\})\}\s*$`)
 
-// moved is a file after what it names has another path. Logs are left alone: no text is without zeros
-// there.
+// moved returns the file content b with the path from replaced by to, and updates the checksum of a record. Binary
+// files such as logs, recognized by a zero byte, are returned unchanged.
 func moved(b []byte, from, to string) []byte {
 	if bytes.IndexByte(b, 0) >= 0 || !bytes.Contains(b, []byte(from)) {
 		return b

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// clusterConfig is a cluster of this machine, and a key in it.
+// clusterConfig declares a local cluster and one key.
 const clusterConfig = provider + `
 resource "holdfast_cluster" "orders" {
   name                = "orders"
@@ -42,8 +42,8 @@ output "endpoint" {
 
 const clusterArchive = "cluster.tar.gz"
 
-// TestCluster applies the configuration and the state of a cluster that the release made, in a
-// directory where its machine was switched off.
+// TestCluster runs terraform apply on the configuration, state and disks of a cluster that the release created, as if
+// its machine had been powered off.
 func TestCluster(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("root made the cluster: its disks are loop devices")
@@ -80,7 +80,7 @@ func greeting(t *testing.T, tf *terraform.Dir) string {
 	return string(value)
 }
 
-// writeCluster makes the cluster, ends its processes, unmounts its disks, and keeps what is left.
+// writeCluster creates the cluster, stops its processes, unmounts its disks and archives its files.
 func writeCluster(t *testing.T) {
 	t.Helper()
 	tf := terraform.New(t, "local")
@@ -94,13 +94,13 @@ func writeCluster(t *testing.T) {
 	for _, disk := range []string{"data1", "side"} {
 		image := filepath.Join(dir, "disks", "a-"+disk+".img")
 		disk = filepath.Join(node, disk)
-		if out, err := exec.CommandContext(t.Context(), "fstrim", disk).CombinedOutput(); err != nil { // of what was deleted
+		if out, err := exec.CommandContext(t.Context(), "fstrim", disk).CombinedOutput(); err != nil { // discard deleted data
 			t.Fatalf("%v: %s", err, out)
 		}
 		if err := syscall.Unmount(disk, 0); err != nil {
 			t.Fatal(err)
 		}
-		if out, err := exec.CommandContext(t.Context(), "tune2fs", "-M", "/", image).CombinedOutput(); err != nil { // forget the mount point
+		if out, err := exec.CommandContext(t.Context(), "tune2fs", "-M", "/", image).CombinedOutput(); err != nil { // reset the recorded mount point
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
@@ -110,5 +110,5 @@ func writeCluster(t *testing.T) {
 		"cluster/nodes/a/agent-process.json", "cluster/nodes/a/engine-process.json", "cluster/nodes/a/acl-token",
 	}
 	pack(t, clusterArchive, map[string]string{".": tf.Path}, func(name string) bool { return slices.Contains(kept, name) })
-	tf.Apply(t) // a key is deleted by an engine that runs
+	tf.Apply(t) // destroying the key requires a running engine
 }

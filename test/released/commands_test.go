@@ -23,8 +23,8 @@ import (
 // program is the holdfast binary under test.
 type program struct {
 	path string
-	dir  string // where it runs: nothing is there
-	addr string // what it takes for the HTTP API: each connection is closed at once
+	dir  string // working directory, initially empty
+	addr string // its HTTP API address; by default, a listener that closes every connection
 	env  []string
 }
 
@@ -35,7 +35,7 @@ func newProgram(t *testing.T) program {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
-	go func() { // ends with the listener
+	go func() { // exits when the listener is closed
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			_ = conn.Close()
 		}
@@ -43,7 +43,7 @@ func newProgram(t *testing.T) program {
 	return program{path: terraform.Built(t), dir: t.TempDir(), addr: l.Addr().String()}
 }
 
-// run runs a command line to its end. What it writes to standard error comes last.
+// run runs a command line and returns its exit code and its standard output followed by its standard error.
 func (p program) run(t *testing.T, args ...string) (code int, out string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -67,18 +67,18 @@ func (p program) must(t *testing.T, args ...string) {
 	}
 }
 
-// noFlag ends every command line of TestFlags, so that none does anything. It stands there twice: a
-// flag before it that wants a value takes the first.
+// noFlag is an undefined flag that TestFlags appends to every command line, so that no command actually runs. Two such
+// flags are appended, because a preceding flag that takes a value consumes the first.
 const noFlag = "-no-command-has-this-flag"
 
-// TestFlags gives each command all the flags that it had, with values that it took.
+// TestFlags checks that each command still accepts the flags and values that it accepted in the release.
 func TestFlags(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
 	lines := recorded(t, "flags.txt", "Commands and their flags, each with a value that it took.", func() []string { return listFlags(t, p, nil) })
 	for i := 0; i < len(lines); {
 		command, _, _ := strings.Cut(lines[i], " -")
-		var flags []string // those with a value: they can stand on one line
+		var flags []string // flags with a value, which can be tested on one command line
 		for ; i < len(lines) && (lines[i] == command || strings.HasPrefix(lines[i], command+" -")); i++ {
 			arg := strings.TrimSpace(strings.TrimPrefix(lines[i], command))
 			if strings.Contains(arg, "=") {
@@ -101,8 +101,8 @@ func TestFlags(t *testing.T) {
 
 var refusal = regexp.MustCompile(`(?:not defined: |for flag |value .* for |argument: )-+([\w-]+)`)
 
-// refused is the first flag that a command refuses before noFlag, or all that it says where it reads
-// no flags.
+// refused returns the first of flags that a command rejects, or "" if it accepts them all. If the command does not
+// parse flags, refused returns its whole output.
 func (p program) refused(t *testing.T, command string, flags ...string) string {
 	t.Helper()
 	_, out := p.run(t, slices.Concat(strings.Fields(command), flags, []string{noFlag, noFlag + "-either"})...)
@@ -122,7 +122,7 @@ var (
 	listed     = regexp.MustCompile(`(?m)^(Subcommands|Available commands are):$`)
 )
 
-// listFlags lists a command's flags and those of the commands below it, as the help has them.
+// listFlags lists the flags of a command and its subcommands, according to their help texts.
 func listFlags(t *testing.T, p program, command []string) (lines []string) {
 	t.Helper()
 	_, help := p.run(t, append(slices.Clone(command), "-help")...)
@@ -134,7 +134,7 @@ func listFlags(t *testing.T, p program, command []string) (lines []string) {
 	}
 	name := strings.Join(command, " ")
 	if p.refused(t, name) != "" {
-		return lines // it only groups others
+		return lines // the command only groups subcommands
 	}
 	lines = append(lines, name)
 	if _, options, ok := strings.Cut(help, "\nOptions:\n"); ok {
@@ -146,7 +146,7 @@ func listFlags(t *testing.T, p program, command []string) (lines []string) {
 	return lines
 }
 
-// sample is a flag with a value that its command takes.
+// sample returns the flag arg with a value that the command accepts.
 func sample(t *testing.T, p program, command, arg string) string {
 	t.Helper()
 	for _, value := range []string{"", "=x", "=1", "=1s", "=1MiB", "=info", "=path=/x", "=a=127.0.0.1:1", "=127.0.0.1:1", "=user@127.0.0.1:1", "=a=b", "=json", "=key", "=/bin/true"} {
@@ -158,7 +158,7 @@ func sample(t *testing.T, p program, command, arg string) string {
 	return ""
 }
 
-// calls are command lines that change nothing: the one address that they reach is program.addr.
+// calls are command lines without side effects. The only address that they connect to is program.addr.
 var calls = []string{
 	"", "-help", "-version", "version", "version x", "nonsense", "kv", "kv nonsense", "kv get", "kv get -help", "kv get a b", "kv get " + noFlag, "kv get a", "kv put a b", "kv put -modify-index=1 a b",
 	"settings get", "settings set x", "node status -nonsense", "agent connect -socket=missing.sock", "provision missing.json", "devices x",
@@ -167,7 +167,7 @@ var calls = []string{
 	"tls status -connect nonsense", "drill nonsense",
 }
 
-// TestExitCodes runs command lines that scripts may run, and expects the exit codes that they had.
+// TestExitCodes runs command lines that scripts may use, and expects the same exit codes as in the release.
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	newProgram(t).sameExits(t, "exits.txt", "Exit codes of holdfast with these arguments, where no file is and nobody answers.", calls)

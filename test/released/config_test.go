@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 )
 
-// TestConfigurations reads an engine's configuration files to the values that they had.
+// TestConfigurations checks that engine configuration files parse to the same values as in the release.
 func TestConfigurations(t *testing.T) {
 	t.Parallel()
 	sameValues(t, "config", func(path string) (any, error) {
@@ -30,12 +30,12 @@ func TestConfigurations(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		c.Warnings, c.Alerts, c.Ignored = nil, nil, nil // sentences for a person
+		c.Warnings, c.Alerts, c.Ignored = nil, nil, nil // human-readable texts may change
 		return c, nil
 	})
 }
 
-// TestLogConfigurations does so with files that say where an engine logs.
+// TestLogConfigurations checks that logging configuration files parse to the same values as in the release.
 func TestLogConfigurations(t *testing.T) {
 	t.Parallel()
 	sameValues(t, "logs", func(path string) (any, error) {
@@ -47,7 +47,7 @@ func TestLogConfigurations(t *testing.T) {
 	})
 }
 
-// TestSpecs reads node specs to the values that they had, defaults among them.
+// TestSpecs checks that node specs parse to the same values as in the release, including defaults.
 func TestSpecs(t *testing.T) {
 	t.Parallel()
 	sameValues(t, "spec", func(path string) (any, error) {
@@ -65,7 +65,7 @@ func TestSpecs(t *testing.T) {
 	})
 }
 
-// sameValues reads each file of a folder. What it has to say is in a file beside it, .txt.
+// sameValues parses each file in a folder, and expects the values recorded in the file of the same name plus ".txt".
 func sameValues(t *testing.T, folder string, read func(path string) (any, error)) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(*release, folder, "*"))
@@ -95,7 +95,8 @@ func sameValues(t *testing.T, folder string, read func(path string) (any, error)
 	}
 }
 
-// values are the leaves of a JSON text, a line each: "stores.0.path = "/data"". What is empty says nothing.
+// values returns one line for each leaf of a JSON document, such as `stores.0.path = "/data"`. Nulls, empty lists and
+// empty objects are omitted.
 func values(t *testing.T, text []byte) []string {
 	t.Helper()
 	var v any
@@ -119,7 +120,7 @@ func leaves(at string, v any) (lines []string) {
 	default:
 		b, err := json.Marshal(v)
 		if err != nil {
-			panic(err) // it was JSON
+			panic(err) // v was decoded from JSON
 		}
 		lines = append(lines, strings.TrimPrefix(at, ".")+" = "+string(b))
 	}

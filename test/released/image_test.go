@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Images of disks are mostly holes. In an archive one is an entry for each piece that is not zero, which
-// says where the piece lies and how large the image is.
+// Disk images are sparse. An archive stores an image as one entry per non-zero piece, with PAX records for the piece's
+// offset and the image's size.
 const (
 	large        = 1 << 30
 	piece        = 1 << 20
@@ -41,7 +41,7 @@ func packImage(w *tar.Writer, path, name string) error {
 	for at := int64(0); ; at += piece {
 		data, err := unix.Seek(int(f.Fd()), at, unix.SEEK_DATA)
 		if errors.Is(err, unix.ENXIO) {
-			return nil // holes to its end
+			return nil // the rest of the file is a hole
 		}
 		if err != nil {
 			return err

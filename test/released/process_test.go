@@ -16,12 +16,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// begin starts a process that does not survive this one. terminate asks it to end, and returns how it did.
+// begin starts a process that is killed if the test binary exits. The returned function sends it SIGTERM and returns
+// the result of Wait.
 func begin(t *testing.T, cmd *exec.Cmd) (terminate func() error) {
 	t.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	began := make(chan error)    // from the goroutine, once
-	ended := make(chan error, 1) // from the goroutine, once, unless it did not begin
+	began := make(chan error)    // result of Start
+	ended := make(chan error, 1) // result of Wait, if Start succeeded
 	go func() {
 		runtime.LockOSThread() // Pdeathsig watches the thread
 		err := cmd.Start()
@@ -34,12 +35,12 @@ func begin(t *testing.T, cmd *exec.Cmd) (terminate func() error) {
 		t.Fatal(err)
 	}
 	return func() error {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // Wait tells where it ended before
+		_ = cmd.Process.Signal(syscall.SIGTERM) // if it has already exited, Wait reports why
 		return <-ended
 	}
 }
 
-// endRecorded ends the agent or the engine that is on record in a node's directory.
+// endRecorded terminates the agent or engine whose PID is recorded in a node's directory, and waits for it to exit.
 func endRecorded(t *testing.T, node, name string) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(node, name+"-process.json"))

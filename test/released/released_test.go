@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package released holds the programs that were built against what a released commit offered and
-// wrote. README.md lists the files of a release.
+// Package released checks the built binaries for compatibility with the interfaces and data of released commits.
+// README.md lists the files that are recorded for each release.
 package released
 
 import (
@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// update is for write.sh, with HOLDFAST_BINARY naming the program of that commit.
+// update is set by write.sh, which points HOLDFAST_BINARY at the binary of the released commit.
 var update = flag.Bool("update", false, "write the files of -release with the program that HOLDFAST_BINARY names")
 
 // firstRelease has no sessions, catalog, ACLs or client nodes.
@@ -28,7 +28,8 @@ func hasLevel7() bool { return *release != firstRelease && *release != secondRel
 
 var release = flag.String("release", firstRelease, "the `commit` to compare with")
 
-// TestMain leaves the tests to make compat, which builds what they run: make unit would run them twice.
+// TestMain runs the tests only under make compat, which builds the binaries that they need. Otherwise make unit would
+// run them a second time.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if os.Getenv("HOLDFAST_TEST_COMPAT") == "" {
@@ -42,8 +43,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// recorded are the lines of a release's file without its comment. With -update they are what
-// observe returns, and written first.
+// recorded returns the lines of a release's file, without its header comment. With -update, it first rewrites the file
+// with the lines that observe returns.
 func recorded(t *testing.T, name, comment string, observe func() []string) []string {
 	t.Helper()
 	path := filepath.Join(*release, name)

@@ -29,7 +29,7 @@ const provider = `terraform {
 }
 `
 
-// directory is one with the provider that was built, and a configuration of no resource.
+// directory returns a Terraform directory with the built provider and a configuration without resources.
 func directory(t *testing.T) *terraform.Dir {
 	t.Helper()
 	tf := terraform.New(t, "local")
@@ -37,8 +37,8 @@ func directory(t *testing.T) *terraform.Dir {
 	return tf
 }
 
-// TestSchema expects each attribute that resources, data sources and the provider had, of the same
-// type, to be set and read as it was.
+// TestSchema checks that every attribute of the release's provider, resources and data sources still exists with the
+// same type, and can still be set and read as before.
 func TestSchema(t *testing.T) {
 	t.Parallel()
 	now := attributes(t, directory(t).Must(t, 0, "providers", "schema", "-json"))
@@ -67,10 +67,10 @@ func TestSchema(t *testing.T) {
 	}
 }
 
-// attribute is what a configuration depends on.
+// attribute holds the properties of a schema attribute that configurations depend on.
 type attribute struct {
 	kind     string
-	use      string // required, optional or computed: it cannot be set
+	use      string // "required", "optional", or "computed" if it cannot be set
 	readable bool
 }
 
@@ -86,7 +86,7 @@ func parseAttribute(text string) attribute {
 	return attribute{kind: parts[0], use: parts[1], readable: parts[2] == ""}
 }
 
-// lost says what a configuration can no longer do with it.
+// lost describes how the change from a to now breaks existing configurations, or returns "" if it does not.
 func (a attribute) lost(now attribute) string {
 	switch {
 	case a.kind != now.kind:
@@ -101,7 +101,7 @@ func (a attribute) lost(now attribute) string {
 	return ""
 }
 
-// block is a part of what terraform prints.
+// block is a schema block in the output of terraform providers schema -json.
 type block struct {
 	Attributes map[string]struct {
 		Type       json.RawMessage
@@ -118,7 +118,7 @@ type block struct {
 	} `json:"block_types"`
 }
 
-// attributes are all attributes by their names from the top.
+// attributes returns all attributes of a provider schema, keyed by their full paths.
 func attributes(t *testing.T, text string) map[string]attribute {
 	t.Helper()
 	type schema struct{ Block json.RawMessage }
@@ -179,7 +179,7 @@ func has(lines []string, name string) bool {
 
 var variable = regexp.MustCompile(`(?ms)^variable "(\w+)" \{\n(.*?)^\}`)
 
-// TestExamples validates the configurations that the release had as examples, each as a module of one
+// TestExamples validates the release's example configurations. Each example becomes a module of a single root
 // configuration.
 func TestExamples(t *testing.T) {
 	t.Parallel()
@@ -214,7 +214,7 @@ func TestExamples(t *testing.T) {
 		module := fmt.Sprintf("\nmodule %q {\n  source = \"./%s\"\n", name, name)
 		for _, v := range variable.FindAllStringSubmatch(string(text), -1) {
 			if !strings.Contains(v[2], "default") {
-				main += fmt.Sprintf("\nvariable \"%s-%s\" {}\n", name, v[1]) // to validate, any value will do
+				main += fmt.Sprintf("\nvariable \"%s-%s\" {}\n", name, v[1]) // validation needs no value
 				module += fmt.Sprintf("  %s = var.%s-%s\n", v[1], name, v[1])
 			}
 		}

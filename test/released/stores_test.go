@@ -23,7 +23,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// parts are where the keys of a store lie, in the order in which they were written, and how many.
+// parts lists where a store's keys are located, in the order in which they were written, and the number of keys in each
+// location.
 var parts = []struct {
 	name string
 	keys int
@@ -51,8 +52,8 @@ raft_logstore { backend = %[4]q }
 wal_failover  = "path=%[1]s/side"
 `
 
-// TestStores starts an engine on stores that the release left behind while their data disk hung:
-// some keys are in a snapshot, some in the log, and some on the side disk and nowhere else.
+// TestStores starts an engine on stores that the release wrote, captured while their data disk hung. Some keys are in a
+// snapshot, some in the log, and some only on the side disk.
 func TestStores(t *testing.T) {
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
@@ -78,7 +79,7 @@ func TestStores(t *testing.T) {
 	}
 }
 
-// engine starts one on what is in an archive, and waits until it leads.
+// engine starts an engine on the contents of an archive, and waits until it is the leader.
 func (p *program) engine(t *testing.T, archive, backend string) *api.Client {
 	t.Helper()
 	dir := t.TempDir()
@@ -121,7 +122,8 @@ func (p *program) engine(t *testing.T, archive, backend string) *api.Client {
 	return client
 }
 
-// writeStore has an engine of this tree write a store, and copies it while the data disk hangs.
+// writeStore writes a store with an in-process engine of the checked-out source, and archives it while the data disk
+// hangs.
 func writeStore(t *testing.T, backend, archive string) {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{Servers: 1, Side: true, Configure: func(cfg *node.Config) {

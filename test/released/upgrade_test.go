@@ -32,7 +32,7 @@ type server struct {
 	terminate  func() error
 }
 
-// syncedBuffer is what a process says. Safe for concurrent use.
+// syncedBuffer collects the output of a process. It is safe for concurrent use.
 type syncedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -57,7 +57,7 @@ func (s *server) start(t *testing.T, program string) {
 	s.terminate = begin(t, cmd)
 }
 
-// end stops the server, if it runs, and returns how it ended.
+// end stops the server if it is running, and returns its exit error.
 func (s *server) end() error {
 	if s.terminate == nil {
 		return nil
@@ -66,7 +66,7 @@ func (s *server) end() error {
 	return s.terminate()
 }
 
-// change gives a server another program, and waits until it serves as a member.
+// change restarts a server with another binary, and waits until it has a leader and has caught up.
 func (s *server) change(t *testing.T, program string) {
 	t.Helper()
 	if err := s.end(); err != nil {
@@ -97,8 +97,9 @@ func (s *server) client(t *testing.T) *api.Client {
 	return c
 }
 
-// knowsServers: the released program tells nobody how the servers are. A new one beside it says so at once, and knows
-// them all the same.
+// knowsServers checks an upgraded server while the others run the first release, which does not report server health.
+// The upgraded server must still list all members, and must reject catalog requests with an error that mentions the
+// older version.
 func (s *server) knowsServers(t *testing.T) {
 	t.Helper()
 	get := func(path string) (int, string) {
@@ -123,8 +124,9 @@ func (s *server) knowsServers(t *testing.T) {
 	}
 }
 
-// TestUpgrade upgrades a cluster of the released program under writes, one server at a time, and one of them back and
-// again. Until the level is raised every server reads what the others write, and can go back.
+// TestUpgrade upgrades a cluster from the released binary under write load, one server at a time, and rolls one server
+// back and forward again. Until the level is raised, every server can read what the others write and can be rolled
+// back.
 func TestUpgrade(t *testing.T) {
 	before, now := os.Getenv("HOLDFAST_RELEASED_BINARY"), os.Getenv("HOLDFAST_BINARY")
 	switch {
@@ -154,7 +156,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 	}
 	t.Cleanup(func() {
 		for _, s := range servers {
-			_ = s.end() // the test has said what it thinks of it
+			_ = s.end() // the test has already checked the relevant exits
 		}
 	})
 	all, err := api.New(api.Config{Addresses: addresses})
@@ -172,7 +174,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 			switch err := all.Put(t.Context(), key, []byte(key), api.Write{}); {
 			case err == nil:
 				acknowledged = append(acknowledged, key)
-			case !errors.Is(err, api.ErrOutcomeUnknown): // the released program cuts its clients off when it stops
+			case !errors.Is(err, api.ErrOutcomeUnknown): // the released binary drops client connections when it stops
 				t.Errorf("%s: %v", key, err)
 			}
 			if i%10 == 0 {
@@ -198,7 +200,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 			s.knowsServers(t)
 		}
 	}
-	servers[1].change(t, before) // the way back
+	servers[1].change(t, before) // roll back
 	servers[1].change(t, now)
 	waitEqualHashes(t, servers)
 	level, err := all.Level(t.Context(), "")
@@ -208,7 +210,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 	cluster.Eventually(t, "the level rises", func() error { return all.RaiseLevel(t.Context(), "") })
 	interval := "1s"
 	cluster.Eventually(t, "a shorter hash interval", func() error { return all.SetSettings(t.Context(), map[string]*string{hashInterval: &interval}) })
-	for _, s := range servers { // and a restart reads what is new
+	for _, s := range servers { // a restart must be able to read the new formats
 		s.change(t, now)
 	}
 	close(stop)
@@ -224,7 +226,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 	}
 	t.Logf("%d writes were acknowledged", len(acknowledged))
 
-	// There is no way back any more: the released program says so and touches nothing.
+	// A rollback is no longer possible. The released binary must report that and leave the data unchanged.
 	if err := servers[2].end(); err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +237,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 		}
 		return nil
 	})
-	_ = servers[2].end() // it has ended by itself
+	_ = servers[2].end() // it has already exited
 	servers[2].change(t, now)
 	waitEqualHashes(t, servers)
 }

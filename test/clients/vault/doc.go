@@ -1,6 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package vault has Vault's storage backend for Consul keep its data in a cluster of Holdfast. It is a module of its own: that backend links
-// much, and other versions of what an engine has.
+// Package vault tests Vault's Consul storage backend against a Holdfast cluster. It is a separate module because that
+// backend has many dependencies, some at different versions than the engine uses.
 package vault

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/vault/sdk/physical"
 )
 
-// TestStorage runs the tests that Vault has for its own backends. TestVault of the module around this one starts it: STORES are the addresses
-// of two nodes, and TOKEN is what Vault may use there.
+// TestStorage runs Vault's own storage backend tests. TestVault in the parent module starts it, with the addresses of
+// two nodes in STORES and an ACL token in TOKEN.
 func TestStorage(t *testing.T) {
 	stores := strings.Split(os.Getenv("STORES"), ",")
 	if len(stores) != 2 {

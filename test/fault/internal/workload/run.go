@@ -25,7 +25,7 @@ type Config struct {
 	// Token is the management secret. If it is set, every node must have applied default deny before Start.
 	Token string
 	// OldLevel means that the format level is not the newest until LevelRaised is called. An older release may lead
-	// until then, so there are no restores, no lock delay checks and no full graveyard.
+	// until then, so the workload does not restore snapshots, check lock delays or fill the tombstone table.
 	OldLevel bool
 	// LenientTokens means that only the node that receives a registration checks its token, as in an upgraded cluster.
 	LenientTokens bool
@@ -51,7 +51,7 @@ type Run struct {
 	restores, fillsGraveyard bool
 
 	mu struct {
-		sync.Mutex // never held while time passes
+		sync.Mutex // never held while waiting for virtual time
 		stopped    bool
 		clock      time.Duration
 		epochs     []*epoch
@@ -193,7 +193,7 @@ func (r *Run) spawn(client func()) {
 	}
 }
 
-// now increases strictly, which orders events that share an instant of virtual time.
+// now returns a strictly increasing time, which orders events that share an instant of virtual time.
 func (r *Run) now() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,7 +201,7 @@ func (r *Run) now() time.Duration {
 	return r.mu.clock
 }
 
-// fail reports a finding, unless several of its kind have been reported.
+// fail reports a finding. Only the first two of each kind are reported.
 func (r *Run) fail(kind string, detail any) {
 	r.mu.Lock()
 	r.mu.failures[kind]++
