@@ -32,7 +32,7 @@ func set(t *testing.T, c *cluster.Cluster, token string, settings map[string]str
 		t.Fatal(err)
 	}
 	for _, name := range c.Names() {
-		cluster.Eventually(t, "node "+name+" has the settings", func() error { return applied(c, name, settings) })
+		cluster.Eventually(t, "node "+name+" to apply the settings", func() error { return applied(c, name, settings) })
 	}
 }
 
@@ -62,7 +62,7 @@ func only(t *testing.T, c *cluster.Cluster, rules string) string {
 		t.Fatal(err)
 	}
 	for _, name := range c.Names() {
-		cluster.Eventually(t, "node "+name+" knows the token", func() error {
+		cluster.Eventually(t, "node "+name+" to resolve the token", func() error {
 			_, _, err := withToken(t, c, name, token.SecretID).ACL().TokenReadSelf(nil)
 			return err
 		})
@@ -119,7 +119,7 @@ func TestACLs(t *testing.T) {
 	mine := must(before.LockOpts(&consul.LockOptions{Key: "app/mine", SessionTTL: "10s"}))(t)
 	mineLost := must(mine.Lock(nil))(t)
 	if err := lock.Unlock(); err != nil {
-		t.Errorf("the lock of before ACLs: %v", err)
+		t.Errorf("releasing a lock acquired before ACLs were enabled: %v", err)
 	}
 	<-lost // closed by Unlock
 	set(t, c, first.SecretID, map[string]string{"acl.default_policy": "deny"})
@@ -128,11 +128,11 @@ func TestACLs(t *testing.T) {
 		t.Fatalf("the lock is %+v, %v", held, err)
 	}
 	if s, _, err := before.Session().Renew(held.Session, nil); err != nil || s == nil {
-		t.Errorf("its session is renewed: %+v, %v", s, err)
+		t.Errorf("renewing the lock's session: %+v, %v", s, err)
 	}
 	select {
 	case <-mineLost:
-		t.Error("the lock was lost as others were denied")
+		t.Error("the lock was lost when the default policy became deny")
 	default:
 	}
 	if err := mine.Unlock(); err != nil {
@@ -160,13 +160,13 @@ func TestACLs(t *testing.T) {
 	}
 	_, err = before.KV().Put(&consul.KVPair{Key: "other"}, nil)
 	refuses(t, "another key", "Permission denied", err)
-	cluster.Eventually(t, "the catalog has the service, for who may see it", func() error {
+	cluster.Eventually(t, "the service to be visible only with the token", func() error {
 		return seen(before, anybody)
 	})
 
 	self, _, err := before.ACL().TokenReadSelf(nil)
 	if err != nil || self.AccessorID != app.AccessorID || self.SecretID != early || len(self.Roles) != 1 || self.Roles[0].Name != "apps" {
-		t.Errorf("it is %+v, %v", self, err)
+		t.Errorf("reading the client's own token: %+v, %v", self, err)
 	}
 	clone, _, err := admin.TokenClone(app.AccessorID, "another", nil)
 	if err != nil || clone.SecretID == early {
@@ -193,7 +193,7 @@ func TestACLs(t *testing.T) {
 	if _, err := before.KV().Put(&consul.KVPair{Key: "app/k", Value: []byte("secret")}, nil); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, "who waits with a deleted token", "ACL not found", <-waited)
+	refuses(t, "blocking query with a deleted token", "ACL not found", <-waited)
 	if all, _, err := admin.TokenList(nil); err != nil || len(all) != 3 { // the bootstrap, anonymous and app tokens
 		t.Errorf("%d tokens, %v", len(all), err)
 	}
@@ -221,7 +221,7 @@ func seen(may, mayNot *consul.Client) error {
 	}
 	none, _, err := mayNot.Catalog().Services(nil)
 	if err == nil && len(none) != 0 {
-		err = fmt.Errorf("who may see none sees %v", none)
+		err = fmt.Errorf("a client without permission sees %v", none)
 	}
 	return err
 }

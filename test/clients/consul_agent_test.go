@@ -27,7 +27,7 @@ func TestAgent(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	if name := must(agent.NodeName())(t); name != at {
-		t.Errorf("the node of %s is called %s", at, name)
+		t.Errorf("node %s reports the name %s", at, name)
 	}
 	if host := must(agent.Host())(t); host["Memory"].(map[string]any)["total"].(float64) < 1<<20 || host["Errors"] != nil {
 		t.Errorf("%+v", host)
@@ -43,7 +43,7 @@ func TestCatalog(t *testing.T) {
 	c := start(t)
 	leader, at := c.Leader("default"), c.Follower("default")
 	api := client(t, c, at)
-	cluster.Eventually(t, "all servers have said who they are", func() error {
+	cluster.Eventually(t, "all servers to register in the catalog", func() error {
 		nodes, _, err := api.Catalog().Nodes(&consul.QueryOptions{Datacenter: "dc1"})
 		if err != nil || len(nodes) != 3 {
 			return fmt.Errorf("%d nodes, %w", len(nodes), err)
@@ -66,7 +66,7 @@ func TestCatalog(t *testing.T) {
 	c.Kill(leader)
 	for deadline := time.Now().Add(40 * time.Second); checks[0].Status != consul.HealthCritical; {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s is gone, and seen as %+v", leader, checks)
+			t.Fatalf("%s was killed, but its checks are %+v", leader, checks)
 		}
 		if checks, meta, err = api.Health().Node(leader, &consul.QueryOptions{WaitIndex: meta.LastIndex, WaitTime: 30 * time.Second}); err != nil {
 			t.Fatal(err)
@@ -79,7 +79,7 @@ func TestCatalog(t *testing.T) {
 		t.Errorf("%d servers pass, %v", len(found), err)
 	}
 	c.Start(leader)
-	cluster.Eventually(t, "it is back", func() error {
+	cluster.Eventually(t, "the restarted server to become healthy", func() error {
 		checks, _, err := api.Health().Node(leader, &consul.QueryOptions{AllowStale: true})
 		if err == nil && checks[0].Status != consul.HealthPassing {
 			err = errors.New(checks[0].Output)

@@ -103,7 +103,7 @@ func TestQueries(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := queries.Execute("web", nil); err == nil || !strings.Contains(err.Error(), "Query not found") {
-		t.Errorf("after the end of its session: %v", err)
+		t.Errorf("executing a query whose session was destroyed: %v", err)
 	}
 	if _, err := queries.Update(&consul.PreparedQueryDefinition{ID: template, Name: "other", Service: consul.ServiceQuery{Service: "web"}}, nil); err != nil {
 		t.Error(err)

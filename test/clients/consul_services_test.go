@@ -27,10 +27,10 @@ func TestServices(t *testing.T) {
 		t.Fatal(err)
 	}
 	var meta *consul.QueryMeta
-	cluster.Eventually(t, "the catalog has the service", func() error {
+	cluster.Eventually(t, "the service to appear in the catalog", func() error {
 		all, m, err := elsewhere.Health().Service("web", "v1", false, nil)
 		if err == nil && len(all) != 1 {
-			err = fmt.Errorf("%d of them", len(all))
+			err = fmt.Errorf("%d instances", len(all))
 		}
 		if err != nil {
 			return err
@@ -53,7 +53,7 @@ func TestServices(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-woken; err != nil {
-		t.Errorf("who waited for the service: %v", err)
+		t.Errorf("blocking query for the service: %v", err)
 	}
 	if status, info, err := agent.AgentHealthServiceByID("web"); err != nil || status != consul.HealthPassing || info.Service.Service != "web" {
 		t.Errorf("%s, %+v, %v", status, info, err)
@@ -67,10 +67,10 @@ func TestServices(t *testing.T) {
 	if err := agent.FailTTL("web-up", "down"); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, "the session has ended", func() error {
+	cluster.Eventually(t, "the session to be invalidated", func() error {
 		s, _, err := elsewhere.Session().Info(id, nil)
 		if err == nil && s != nil {
-			err = errors.New("it lives")
+			err = errors.New("the session still exists")
 		}
 		return err
 	})
@@ -94,7 +94,7 @@ func TestServices(t *testing.T) {
 	if err := agent.ServiceDeregister("web"); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, "all is gone again", func() error {
+	cluster.Eventually(t, "the services to be deregistered", func() error {
 		all, _, err := elsewhere.Catalog().Services(nil)
 		if err == nil && len(all) != 1 {
 			err = fmt.Errorf("%v", all)
@@ -160,7 +160,7 @@ func BenchmarkServices(b *testing.B) {
 	b.ReportMetric(float64(took[len(took)*99/100].Microseconds()), "p99-µs")
 	select {
 	case <-woken:
-		b.Error("who waits for one service was woken by others")
+		b.Error("a blocking query for one service was woken by changes to other services")
 	default:
 	}
 	changed := time.Now()

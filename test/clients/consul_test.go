@@ -87,7 +87,7 @@ func TestLock(t *testing.T) {
 	case <-lost:
 		t.Error("the lock was lost with the leader")
 	case err := <-got:
-		t.Errorf("two clients have one lock: %v", err)
+		t.Errorf("two clients hold the same lock: %v", err)
 	default:
 	}
 	if err := first.Unlock(); err != nil {
@@ -114,13 +114,13 @@ func TestSemaphore(t *testing.T) {
 	}
 	third := must(client(t, c, "c").SemaphoreOpts(&consul.SemaphoreOptions{Prefix: "sema", Limit: 2, SemaphoreTryOnce: true, SemaphoreWaitTime: time.Second}))(t)
 	if ch, err := third.Acquire(nil); ch != nil || err != nil {
-		t.Errorf("three of two: %v, %v", ch, err)
+		t.Errorf("acquiring a third slot with a limit of two: %v, %v", ch, err)
 	}
 	if err := held[0].Release(); err != nil {
 		t.Fatal(err)
 	}
 	if ch, err := third.Acquire(nil); ch == nil || err != nil {
-		t.Errorf("one is free: %v, %v", ch, err)
+		t.Errorf("acquiring a released slot: %v, %v", ch, err)
 	}
 }
 
@@ -178,14 +178,14 @@ func TestSession(t *testing.T) {
 		t.Errorf("renewed by the next leader: %+v, %v", s, err)
 	}
 	if s, _, err := sessions.Renew("0000", nil); s != nil || err != nil {
-		t.Errorf("one that never was: %+v, %v", s, err)
+		t.Errorf("renewing an unknown session: %+v, %v", s, err)
 	}
 	if all, _, err := sessions.List(nil); err != nil || len(all) != 1 || all[0].ID != id {
 		t.Errorf("%+v, %v", all, err)
 	}
 	must(sessions.Destroy(id, nil))(t)
 	if s, _, err := sessions.Info(id, nil); s != nil || err != nil {
-		t.Errorf("after its end: %+v, %v", s, err)
+		t.Errorf("reading a destroyed session: %+v, %v", s, err)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestLockDelay(t *testing.T) {
 	if ok || err != nil || len(answer.Errors) != 1 || !strings.Contains(answer.Errors[0].What, "lock delay") {
 		t.Errorf("in a transaction: %v, %+v, %v", ok, answer, err)
 	}
-	cluster.Eventually(t, "the delay ends", func() error {
+	cluster.Eventually(t, "the lock delay to expire", func() error {
 		if !acquire(b, "brief", second) {
 			return errors.New("still delayed")
 		}

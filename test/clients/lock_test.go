@@ -25,7 +25,7 @@ func TestLocksExclude(t *testing.T) {
 	held := must(ours.Lock(t.Context(), once.Key, api.LockOptions{DeleteKey: true}))(t)
 	second := must(theirs.LockOpts(&once))(t)
 	if lost, err := second.Lock(nil); lost != nil || err != nil {
-		t.Errorf("Consul's client got a lock that is ours: %v", err)
+		t.Errorf("Consul's client acquired a lock that our client holds: %v", err)
 	}
 	if err := held.Unlock(t.Context()); err != nil {
 		t.Fatal(err)
@@ -58,20 +58,20 @@ func TestSemaphoresShare(t *testing.T) {
 	first := must(ours.TryLock(t.Context(), "jobs/.lock", two))(t)
 	second := must(theirs.SemaphoreOpts(&options))(t)
 	if lost, err := second.Acquire(nil); lost == nil || err != nil {
-		t.Fatalf("Consul's client did not get the second place: %v", err)
+		t.Fatalf("Consul's client did not acquire the second slot: %v", err)
 	}
 	if _, err := ours.TryLock(t.Context(), "jobs/.lock", two); !errors.Is(err, api.ErrLocked) {
-		t.Errorf("our client asked for a third place: %v", err)
+		t.Errorf("acquiring a third slot with our client: got %v, want ErrLocked", err)
 	}
 	third := must(theirs.SemaphoreOpts(&options))(t)
 	if lost, err := third.Acquire(nil); lost != nil || err != nil {
-		t.Errorf("Consul's client got a third place: %v", err)
+		t.Errorf("Consul's client acquired a third slot: %v", err)
 	}
 	if err := first.Unlock(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if lost, err := third.Acquire(nil); lost == nil || err != nil {
-		t.Fatalf("Consul's client did not get a place that became free: %v", err)
+		t.Fatalf("Consul's client did not acquire a released slot: %v", err)
 	}
 	if err := second.Release(); err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func TestConsulTemplate(t *testing.T) {
 		cluster.Eventually(t, want, func() error {
 			got, err := os.ReadFile(to)
 			if err == nil && string(got) != want {
-				err = fmt.Errorf("it has %q", got)
+				err = fmt.Errorf("the file contains %q", got)
 			}
 			return err
 		})

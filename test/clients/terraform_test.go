@@ -23,7 +23,7 @@ import (
 func TestTerraformBackend(t *testing.T) {
 	terraform := os.Getenv("TF_ACC_TERRAFORM_PATH")
 	if terraform == "" {
-		t.Skip("TF_ACC_TERRAFORM_PATH names no terraform")
+		t.Skip("requires TF_ACC_TERRAFORM_PATH")
 	}
 	c := start(t)
 	leader := c.Leader("default")
@@ -64,7 +64,7 @@ resource "terraform_data" "big" {
 	}
 	c.Kill(leader)
 	if out, err := run(t.Context(), dir, "plan", "-detailed-exitcode", "-no-color"); err != nil {
-		t.Errorf("after the leader is gone: %v\n%.2000s", err, out)
+		t.Errorf("plan after the leader was killed: %v\n%.2000s", err, out)
 	}
 	// A run holds the lock while it prompts for confirmation.
 	first := exec.CommandContext(t.Context(), terraform, "destroy", "-no-color")
@@ -80,7 +80,7 @@ resource "terraform_data" "big" {
 		t.Fatal(err)
 	}
 	kv := client(t, c, at).KV()
-	cluster.Eventually(t, "the state is locked", func() error {
+	cluster.Eventually(t, "the state to be locked", func() error {
 		p, _, err := kv.Get("states/test/.lock", &consul.QueryOptions{})
 		if err == nil && (p == nil || p.Session == "") {
 			err = fmt.Errorf("the lock is %+v", p)
@@ -89,7 +89,7 @@ resource "terraform_data" "big" {
 	})
 	second, err := run(t.Context(), dir, "plan", "-no-color")
 	if err == nil || !strings.Contains(second, "Lock Info") || !strings.Contains(second, "OperationTypeApply") {
-		t.Errorf("a second run beside the first: %v\n%.2000s", err, second)
+		t.Errorf("concurrent run: got %v, want a lock error\n%.2000s", err, second)
 	}
 	if _, err := answer.Write([]byte("yes\n")); err != nil {
 		t.Fatal(err)

@@ -82,10 +82,10 @@ func TestSwitchACLsOn(t *testing.T) {
 		set(owner, map[string]*string{"acl.default_policy": new("deny")})
 		c.Start(away)
 		anybody, allowed := c.as("", away), c.as(token.SecretID, away)
-		Eventually(t, "the server that was away refuses", func() error {
+		Eventually(t, "the restarted server to deny an anonymous write", func() error {
 			err := anybody.Put(t.Context(), "k", []byte("anybody's"), api.Write{})
 			if err == nil {
-				t.Fatal("it let somebody in who has no token")
+				t.Fatal("the restarted server accepted a write without a token")
 			}
 			if !strings.Contains(err.Error(), "Permission denied") {
 				return err
@@ -109,7 +109,7 @@ func TestSwitchACLsOn(t *testing.T) {
 			return by(first.SecretID).RegisterService(t.Context(), api.ServiceRegistration{Name: "web"})
 		})
 		if err := by(token.SecretID).RegisterService(t.Context(), api.ServiceRegistration{Name: "other"}); err == nil || !strings.Contains(err.Error(), `'service:write' on "other"`) {
-			t.Errorf("a service without a right: %v", err)
+			t.Errorf("registering a service without permission: %v", err)
 		}
 		Eventually(t, "the service in the catalog", func() error {
 			all, _, err := owner.Service(t.Context(), "web", false, api.Read{})
@@ -120,7 +120,7 @@ func TestSwitchACLsOn(t *testing.T) {
 		})
 
 		for _, name := range c.Names() {
-			Eventually(t, name+" refuses", func() error {
+			Eventually(t, name+" to deny an anonymous read", func() error {
 				if _, err := c.as("", name).GetValue(t.Context(), "k", api.Read{}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
 					return fmt.Errorf("got %w", err)
 				}

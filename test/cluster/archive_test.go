@@ -66,7 +66,7 @@ func TestArchiveHasEveryAcknowledgedWrite(t *testing.T) {
 					t.Fatal(err)
 				}
 				if m, keys := keysOf(t, b); len(keys) != 0 || len(m.Partitions) != 1 || m.Partitions[0].Name != "p2" {
-					t.Errorf("that of p2 has %v of %+v", keys, m)
+					t.Errorf("the archive of p2 has keys %v and metadata %+v", keys, m)
 				}
 			})
 		})
@@ -128,12 +128,12 @@ func TestArchiveWithoutLeader(t *testing.T) {
 			}
 			m, _ := keysOf(t, b)
 			if meta.KnownLeader || !m.Stale || m.LastContact == 0 {
-				t.Errorf("it says %+v, and its headers %+v", m, meta)
+				t.Errorf("the stale archive has metadata %+v and headers %+v", m, meta)
 			}
 			return m
 		}
 		if m := stale(); m.Partitions[0].Keys < 4 {
-			t.Errorf("it has %d keys", m.Partitions[0].Keys)
+			t.Errorf("the stale archive has %d keys, want at least 4", m.Partitions[0].Keys)
 		}
 		c.Stop(alone)
 		c.Start(alone)

@@ -44,7 +44,7 @@ func TestBackups(t *testing.T) {
 				for _, name := range c.Names() {
 					if n := c.nodes[name].node; n != nil {
 						if b := n.Stores().Backup; b == nil || !is(b) {
-							return fmt.Errorf("node %s says %+v", name, b)
+							return fmt.Errorf("node %s reports %+v", name, b)
 						}
 					}
 				}
@@ -61,7 +61,7 @@ func TestBackups(t *testing.T) {
 		}
 		Eventually(t, "the first backup", func() error {
 			if len(backups()) == 0 {
-				return errors.New("there is none")
+				return errors.New("no backup exists")
 			}
 			return nil
 		})
@@ -76,18 +76,18 @@ func TestBackups(t *testing.T) {
 		c.Stop(first)
 		c.LeaderOther("default", first)
 		on("file:///none") // forces the destination to be listed again
-		all("a directory that is not there to be told", func(b *api.Backup) bool { return strings.Contains(b.Error, "no such file or directory") })
+		all("the missing directory to be reported", func(b *api.Backup) bool { return strings.Contains(b.Error, "no such file or directory") })
 		for _, name := range c.Names() {
 			if n := c.nodes[name].node; n != nil && !strings.Contains(fmt.Sprint(n.Stores().Problems), "the cluster is not backed up") {
-				t.Errorf("node %s has no problem with it: %v", name, n.Stores().Problems)
+				t.Errorf("node %s does not report the failed backup: %v", name, n.Stores().Problems)
 			}
 		}
 		on("file://" + dir)
-		all("the backup of the leader before to be known", func(b *api.Backup) bool {
+		all("the previous leader's backup to be reported", func(b *api.Backup) bool {
 			return b.Last != nil && b.Last.SizeBytes > 0 && b.Count == 1 && b.Error == "" && !b.NextAt.IsZero()
 		})
 		if len(backups()) != 1 {
-			t.Errorf("the new leader made another one: %v", backups())
+			t.Errorf("the new leader took another backup: %v", backups())
 		}
 		on("")
 	})
@@ -101,7 +101,7 @@ func TestBackupRefused(t *testing.T) {
 		c.Stop("a")
 		c.Config("a").Backup.Destination = "s3://key:secret@bucket"
 		if _, err := c.TryStart("a"); !errors.Is(err, node.ErrConfig) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("it starts: %v", err)
+			t.Errorf("start: got %v, want ErrConfig without the credentials", err)
 		}
 	})
 }

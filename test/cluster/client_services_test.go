@@ -33,7 +33,7 @@ func TestClientServices(t *testing.T) {
 		if status, text := c.ask(cl, http.MethodPut, "/v1/agent/service/deregister/shop", ""); status != http.StatusOK {
 			t.Fatal(status, text)
 		}
-		Eventually(t, "the service out of it", func() error {
+		Eventually(t, "the service to be removed from the catalog", func() error {
 			if _, text := c.ask(cl, http.MethodGet, "/v1/health/service/shop", ""); text != "[]" {
 				return errors.New(text)
 			}

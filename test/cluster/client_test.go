@@ -127,7 +127,7 @@ func TestClientNode(t *testing.T) {
 			t.Errorf("the session is %s", text)
 		}
 		if _, text := c.ask(cl, http.MethodGet, "/v1/agent/self", ""); !strings.Contains(text, `"NodeName":"web"`) || !strings.Contains(text, `"Server":false`) {
-			t.Errorf("it says of itself %s", text)
+			t.Errorf("/v1/agent/self returned %s", text)
 		}
 	})
 }
@@ -143,7 +143,7 @@ func TestClientsThatGo(t *testing.T) {
 			t.Helper()
 			Eventually(t, fmt.Sprintf("serfHealth of %s to be %q", name, wanted), func() error {
 				if got := c.health(stays, name); got != wanted {
-					return fmt.Errorf("it is %q", got)
+					return fmt.Errorf("got %q", got)
 				}
 				return nil
 			})
@@ -177,13 +177,13 @@ func TestClientOfAnotherCluster(t *testing.T) {
 		}
 		defer c.shut(cl)
 		if _, err := node.StartClient(node.Config{Node: "web"}, ""); !errors.Is(err, node.ErrConfig) {
-			t.Errorf("a client without a server to ask: %v", err)
+			t.Errorf("starting a client node without a join address: got %v, want ErrConfig", err)
 		}
 		if status, text := c.ask(cl, http.MethodGet, "/v1/kv/k", ""); status == http.StatusOK {
-			t.Errorf("it answers with another cluster's keys: %d %s", status, text)
+			t.Errorf("the client node serves another cluster's keys: %d %s", status, text)
 		}
 		if got := cl.Gossip(); got != nil {
-			t.Errorf("it gossips with another cluster: %v", got.Members())
+			t.Errorf("the client node joined another cluster's gossip pool: %v", got.Members())
 		}
 	})
 }

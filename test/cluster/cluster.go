@@ -295,7 +295,7 @@ func (c *Cluster) LeaderOther(partition, not string) string {
 			}
 		}
 		if leader == "" {
-			return errors.New("no node leads")
+			return errors.New("no node is the leader")
 		}
 		for _, name := range c.names {
 			n := c.nodes[name].node
@@ -330,7 +330,7 @@ func (c *Cluster) Follower(partition string) string {
 			return name
 		}
 	}
-	c.tb.Fatal("no follower runs")
+	c.tb.Fatal("no follower is running")
 	return ""
 }
 

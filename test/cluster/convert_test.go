@@ -42,7 +42,7 @@ func TestConversion(t *testing.T) {
 				write() // the other servers keep committing
 				c.Start(name)
 				if is := c.Node(name).Stores().Stores[0]; is.EffectiveBackend != before.EffectiveBackend {
-					t.Fatalf("%s: %s became %s, and nobody asked for it", name, before.EffectiveBackend, is.EffectiveBackend)
+					t.Fatalf("%s: the backend changed from %s to %s without ConvertLog", name, before.EffectiveBackend, is.EffectiveBackend)
 				}
 				c.Stop(name)
 				c.Config(name).ConvertLog = true
@@ -50,7 +50,7 @@ func TestConversion(t *testing.T) {
 				c.Config(name).ConvertLog = false
 				is := c.Node(name).Stores()
 				if is.Stores[0].EffectiveBackend != backend || len(is.Problems) > 0 {
-					t.Fatalf("%s: %s → %s: it is kept in %s, %v", name, before.EffectiveBackend, backend, is.Stores[0].EffectiveBackend, is.Problems)
+					t.Fatalf("%s: converting %s to %s: got backend %s, problems %v", name, before.EffectiveBackend, backend, is.Stores[0].EffectiveBackend, is.Problems)
 				}
 				write()
 			}
@@ -117,7 +117,7 @@ func TestConversionAfterAStall(t *testing.T) {
 		c.Start("a")
 		c.Leader("default")
 		if is := c.Node("a").Stores().Stores[0].EffectiveBackend; is != "boltdb" {
-			t.Errorf("it is kept in %s", is)
+			t.Errorf("got backend %s, want boltdb", is)
 		}
 		for key, want := range map[string]string{"before": "1", "meanwhile": "2"} {
 			if got := c.Get("a", key, httpapi.Consistent); got != want {

@@ -47,7 +47,7 @@ func TestGossip(t *testing.T) {
 			c.sees(name, "a:alive b:alive c:alive")
 		}
 		if tags := c.Node("a").Gossip().Members()[1].Tags; tags["role"] != "consul" || tags["id"] != "node-b" {
-			t.Errorf("node b says of itself %v", tags)
+			t.Errorf("node b has the tags %v", tags)
 		}
 
 		c.Kill("b")
@@ -61,7 +61,7 @@ func TestGossip(t *testing.T) {
 		}
 		c.sees("c", "a:alive c:alive")
 		if status, text := c.ask(c.Node("a"), http.MethodPut, "/v1/agent/force-leave/x", ""); status != http.StatusInternalServerError || text != "agent: No node found with name 'x'" {
-			t.Errorf("a stranger left: %d %s", status, text)
+			t.Errorf("force-leave of an unknown node: got %d %s, want 500", status, text)
 		}
 		c.Start("b") // b refutes the report that it left
 		for _, name := range c.Names() {
@@ -81,7 +81,7 @@ func TestGossipAroundACutLink(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			for _, m := range c.Node("c").Gossip().Members() {
 				if m.Status.String() != "alive" {
-					t.Fatalf("c sees %s as %v, and reaches it", m.Name, m.Status)
+					t.Fatalf("c can reach %s, but reports it as %v", m.Name, m.Status)
 				}
 			}
 		}
@@ -104,7 +104,7 @@ func TestEvents(t *testing.T) {
 		}
 		heard := func(name, wanted string) {
 			t.Helper()
-			Eventually(t, "node "+name+" to hear "+wanted, func() error {
+			Eventually(t, "node "+name+" to receive "+wanted, func() error {
 				_, text := c.ask(c.Node(name), http.MethodGet, "/v1/event/list", "")
 				var events []struct{ Name, Payload string }
 				if err := json.Unmarshal([]byte(text), &events); err != nil {
@@ -179,9 +179,9 @@ func TestAllLeaveAtOnce(t *testing.T) {
 		if got := c.Get(leader, "k", httpapi.Consistent); got != "v" {
 			t.Errorf("the key has %q", got)
 		}
-		Eventually(t, "all to have their votes again", func() error {
+		Eventually(t, "all servers to be voters again", func() error {
 			if v := voters(c, leader); len(v) != 5 {
-				return fmt.Errorf("%v vote", v)
+				return fmt.Errorf("the voters are %v", v)
 			}
 			return nil
 		})
@@ -204,7 +204,7 @@ func TestLeave(t *testing.T) {
 		c.Stop(leader)
 		next := c.Leader("default")
 		if v := voters(c, next); len(v) != 4 || slices.Contains(v, leader) {
-			t.Errorf("%v vote after %s left", v, leader)
+			t.Errorf("the voters are %v after %s left", v, leader)
 		}
 		c.sees(next, strings.Replace("a:alive b:alive c:alive d:alive e:alive", leader+":alive", leader+":left", 1))
 	})

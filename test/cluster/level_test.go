@@ -17,7 +17,7 @@ import (
 // atLevel waits until a node has applied the level.
 func (c *Cluster) atLevel(name string, want uint64) {
 	c.tb.Helper()
-	Eventually(c.tb, fmt.Sprintf("%s is at level %d", name, want), func() error {
+	Eventually(c.tb, fmt.Sprintf("%s to reach level %d", name, want), func() error {
 		l, err := c.Node(name).Level(c.tb.Context(), "default")
 		if err == nil && l.Level != want {
 			err = fmt.Errorf("level %d", l.Level)
@@ -52,18 +52,18 @@ func TestRaiseLevel(t *testing.T) {
 		follower := c.Follower("default")
 		err := c.Node(follower).RaiseLevel(t.Context(), "default")
 		if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "c does not respond") {
-			t.Errorf("with a silent server: %v", err)
+			t.Errorf("raising the level with an unresponsive server: %v", err)
 		}
 		if l, err := c.Node(follower).Level(t.Context(), "default"); err != nil || l.Level != kv.FirstLevel || l.Known != 0 || l.Servers["a"] != kv.LatestLevel() {
 			t.Errorf("%+v, %v", l, err)
 		}
 		c.Start("c")
-		Eventually(t, "raised by a follower", func() error { return c.Node(follower).RaiseLevel(t.Context(), "default") })
+		Eventually(t, "the level to be raised through a follower", func() error { return c.Node(follower).RaiseLevel(t.Context(), "default") })
 		for _, name := range c.Names() {
 			c.atLevel(name, kv.LatestLevel())
 		}
 		if err := c.Node("a").RaiseLevel(t.Context(), "default"); err != nil {
-			t.Errorf("once more: %v", err)
+			t.Errorf("raising the level again: %v", err)
 		}
 		c.Stop("b") // the level is in its log
 		c.Start("b")

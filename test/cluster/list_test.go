@@ -34,7 +34,7 @@ func listed(t *testing.T, n *node.Node, how httpapi.Consistency, word string, be
 		return nil
 	})
 	if err == nil && pieces < 2 {
-		t.Errorf("the list had %d pieces", pieces)
+		t.Errorf("the list had %d pages, want at least 2", pieces)
 	}
 	return found, err
 }
@@ -88,13 +88,13 @@ func TestListWhileASnapshotIsInstalled(t *testing.T) {
 			c.Isolate(behind, false)
 			Eventually(t, "the follower to catch up", func() error {
 				if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), httpapi.Stale); got[:3] != "new" {
-					return fmt.Errorf("it has %q", got[:3])
+					return fmt.Errorf("got %q", got[:3])
 				}
 				return nil
 			})
 		})
 		if err != nil || n != listKeys {
-			t.Errorf("the list that was under way has %d of %d values of its time: %v", n, listKeys, err)
+			t.Errorf("the in-flight list has %d of %d old values: %v", n, listKeys, err)
 		}
 		if n, err := listed(t, c.Node(behind), httpapi.Stale, "new", nil); err != nil || n != listKeys {
 			t.Errorf("the next list has %d of %d new values: %v", n, listKeys, err)
@@ -120,7 +120,7 @@ func TestListWhileTheLeaderChanges(t *testing.T) {
 				}
 			})
 			if stopped && !errors.Is(err, httpapi.ErrCutOff) {
-				t.Errorf("the rest of the list: %v", err)
+				t.Errorf("interrupted list: got %v, want ErrCutOff", err)
 			}
 		}
 		for _, how := range []httpapi.Consistency{httpapi.Default, httpapi.Consistent} {

@@ -24,9 +24,9 @@ func TestLocality(t *testing.T) {
 			}
 		}})
 		for _, name := range c.Names() {
-			Eventually(t, name+" tells it", func() error {
+			Eventually(t, name+" to report the zone problem", func() error {
 				if !slices.ContainsFunc(c.Node(name).Stores().Problems, func(p api.Problem) bool { return strings.Contains(p.Why, "2 of 3 voters are in zone=1") }) {
-					return errors.New("it does not")
+					return errors.New("not reported")
 				}
 				return nil
 			})

@@ -51,7 +51,7 @@ func TestLockSurvivesElection(t *testing.T) {
 		}
 		select {
 		case err := <-got:
-			t.Fatalf("two have the lock: %v", err)
+			t.Fatalf("two clients hold the lock: %v", err)
 		default:
 		}
 		if err := first.Unlock(t.Context()); err != nil {

@@ -71,7 +71,7 @@ func (c *Cluster) noMajority(name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	if a, _, err := c.Node(name).Read(ctx, "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Consistent); err == nil {
-		c.tb.Errorf("without the server that has the write: %+v", a)
+		c.tb.Errorf("a consistent read succeeded without a quorum: %+v", a)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestDemotedWhileAway(t *testing.T) {
 			t.Helper()
 			Eventually(t, fmt.Sprintf("%d voters", want), func() error {
 				if voters := c.voters(c.Leader("default")); strings.Count(voters, " ")+1 != want {
-					return errors.New("they are " + voters)
+					return errors.New("the voters are " + voters)
 				}
 				return nil
 			})
@@ -130,7 +130,7 @@ func TestNewNode(t *testing.T) {
 		c.Start("d")
 		c.noMajority("d")
 		if voters := c.voters(leader); voters != "a b c" {
-			t.Fatalf("before it is in the list: %s", voters)
+			t.Fatalf("voters before d is listed: got %s, want a b c", voters)
 		}
 		for _, name := range c.Names() {
 			if err := c.Node(name).SetServers(c.Config("d").Servers); err != nil {
@@ -139,7 +139,7 @@ func TestNewNode(t *testing.T) {
 		}
 		Eventually(t, "the new node to vote", func() error {
 			if voters := c.voters(c.Leader("default")); strings.Count(voters, " ") != 3 {
-				return errors.New("they are " + voters)
+				return errors.New("the voters are " + voters)
 			}
 			return nil
 		})
@@ -172,7 +172,7 @@ func TestVotesChange(t *testing.T) {
 				}
 				Eventually(t, fmt.Sprintf("%s to vote: %t", leader, vote), func() error {
 					if voters := c.voters(c.Leader("default")); strings.Contains(voters, leader) != vote {
-						return errors.New("these vote: " + voters)
+						return errors.New("the voters are " + voters)
 					}
 					if waits := c.partition(leader).Waiting; waits != "" {
 						return errors.New(waits)
@@ -208,15 +208,15 @@ func TestRemoveServer(t *testing.T) {
 		}
 		Eventually(t, "the server to be removed", func() error { return remove(leader, gone) }) // the leader must first hear from all servers
 		if err := remove(leader, gone); err != nil {
-			t.Errorf("once more: %v", err)
+			t.Errorf("removing the server again: %v", err)
 		}
 		select {
 		case <-c.Node(gone).Done():
 		case <-time.After(patience):
-			t.Error("its engine does not end")
+			t.Error("the removed server's engine did not exit")
 		}
 		if voters := c.voters(leader); strings.Contains(voters, gone) || strings.Count(voters, " ") != 2 {
-			t.Errorf("these vote: %s", voters)
+			t.Errorf("the voters are %s", voters)
 		}
 		var rest []string
 		for _, name := range c.Names() {
@@ -226,7 +226,7 @@ func TestRemoveServer(t *testing.T) {
 		}
 		c.Stop(rest[0])
 		if err := remove(leader, rest[1]); err == nil {
-			t.Error("the last one that answers was removed")
+			t.Error("the last responsive follower was removed")
 		}
 	})
 }
@@ -237,7 +237,7 @@ func TestLostDisk(t *testing.T) {
 	t.Parallel()
 	for what, lose := range map[string]func(c *Cluster, name string){
 		"the disk": (*Cluster).blank,
-		"the log beside its snapshots": func(c *Cluster, name string) {
+		"the log but not the snapshots": func(c *Cluster, name string) {
 			dir := c.Config(name).Stores[0].Path
 			if found, err := filepath.Glob(filepath.Join(dir, "raft/default/snapshots/*/state.bin")); err != nil || len(found) == 0 {
 				c.tb.Errorf("there are no snapshots (%v)", err)
@@ -330,7 +330,7 @@ func TestFoundDisk(t *testing.T) {
 			}
 		}
 		if err == nil || !strings.Contains(err.Error(), "was replaced by server "+lost+".") {
-			t.Errorf("the old store's engine ended with %v", err)
+			t.Errorf("the old store's engine exited with %v", err)
 		}
 	})
 }
@@ -378,7 +378,7 @@ func TestBlankServerDoesNotVote(t *testing.T) {
 		c.blank(forgets)
 		c.Start(forgets)
 		c.Start(behind)
-		Eventually(t, "the blank server to find out that it has forgotten something", func() error {
+		Eventually(t, "the blank server to detect its data loss", func() error {
 			if id, err := store.Read(c.Config(forgets).Stores[0].Path); err != nil || id.ServerID == "" {
 				return fmt.Errorf("its identity is %+v, %w", id, err)
 			}
@@ -425,7 +425,7 @@ func TestOlderCopy(t *testing.T) {
 		}
 		c.HelloOnly(leader, older, true) // it learns its former log position, but receives no entries
 		c.Start(older)
-		Eventually(t, "the older copy to show", func() error {
+		Eventually(t, "the outdated copy to be detected", func() error {
 			if w := c.partition(older).Waiting; !strings.Contains(w, "outdated copy") {
 				return fmt.Errorf("it waits for %q", w)
 			}
@@ -559,16 +559,16 @@ func TestTransferLeader(t *testing.T) {
 		}
 		for at, id := range map[string]string{leader: "nobody", to: leader} {
 			if err := ask(at, id); err == nil || !strings.Contains(err.Error(), "refused") {
-				t.Errorf("%s hands over to %s: %v", at, id, err)
+				t.Errorf("transfer from %s to %s: got %v, want a refusal", at, id, err)
 			}
 		}
-		Eventually(t, "the other one to take over", func() error { return ask(leader, to) }) // the target must catch up first
+		Eventually(t, "the transfer to the named server", func() error { return ask(leader, to) }) // the target must catch up first
 		if now := c.Leader("default"); now != to {
 			t.Errorf("%s leads, not %s", now, to)
 		}
-		Eventually(t, "anybody to take over", func() error { return ask(to, "") })
+		Eventually(t, "the transfer to any server", func() error { return ask(to, "") })
 		if now := c.Leader("default"); now == to {
-			t.Errorf("%s leads still", now)
+			t.Errorf("%s is still the leader", now)
 		}
 		c.Put(to, "k", "v2")
 	})

@@ -46,7 +46,7 @@ func TestQueryOfClientNode(t *testing.T) {
 			return nil
 		})
 	}
-	Eventually(t, "a server to know where the client is", func() error {
+	Eventually(t, "a server to have the client node's coordinate", func() error {
 		if status, text := c.ask(cl, http.MethodGet, "/v1/coordinate/node/WEB", ""); status != http.StatusOK || !strings.Contains(text, `"Vec":[`) {
 			return fmt.Errorf("%d %s", status, text)
 		}

@@ -40,7 +40,7 @@ func TestMajorityGone(t *testing.T) {
 				for i := range 20 {
 					c.Put("a", fmt.Sprint("k", i), "v")
 				}
-				Eventually(t, "the server that is left has all of it", func() error {
+				Eventually(t, "the surviving server to have all keys", func() error {
 					if c.Get("a", "k19", httpapi.Stale) == "" {
 						return errors.New("the last key is missing")
 					}
@@ -53,7 +53,7 @@ func TestMajorityGone(t *testing.T) {
 				c.Start("a")
 				c.Put("a", "after", "v")
 				if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-					t.Errorf("the file is still there: %v", err)
+					t.Errorf("peers.json was not removed: %v", err)
 				}
 				c.Stop("a")
 				c.Start("a")
@@ -64,7 +64,7 @@ func TestMajorityGone(t *testing.T) {
 				}
 				for range 2 { // the first attempt must not leave the store locked
 					if err := c.startGivenUp("b"); err == nil || !strings.Contains(err.Error(), "the cluster was recovered without this server") {
-						t.Errorf("a server that was given up comes back: %v", err)
+						t.Errorf("starting a server that the recovery excluded: %v", err)
 					}
 				}
 			})

@@ -128,7 +128,7 @@ func TestSnapshotToLaggingFollower(t *testing.T) {
 		})
 		snaps, err := filepath.Glob(filepath.Join(c.Config(behind).Stores[0].Path, "raft/default/snapshots/*/state.bin"))
 		if err != nil || len(snaps) == 0 {
-			t.Errorf("the follower has no snapshot (%v): it was not what brought it back", err)
+			t.Errorf("the follower caught up without a snapshot (%v)", err)
 		}
 	})
 }
@@ -195,7 +195,7 @@ func TestSecondEngineIsRefused(t *testing.T) {
 		t.Errorf("a port in use: %v, %v", n, err)
 	}
 	if _, err := os.Stat(filepath.Join(other.Stores[0].Path, "raft")); err == nil {
-		t.Error("the engine that was refused made a log")
+		t.Error("the engine created a log although it failed to start")
 	}
 }
 
@@ -218,7 +218,7 @@ func TestForeignCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b := answer.String(); len(b) < 3 || b[0] != 1 || !strings.Contains(b, `"other"`) || !strings.Contains(b, c.id) {
-			t.Errorf("the answer was %q", b)
+			t.Errorf("the response was %q", b)
 		}
 		c.Put(leader, "k", "v") // the cluster is unaffected
 	})

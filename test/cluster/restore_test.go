@@ -46,11 +46,11 @@ func stateOf(n *node.Node) (word string, index uint64, err error) {
 			word = got
 		}
 		if got != word {
-			return "", 0, fmt.Errorf("%s is of %q, and others are of %q", e.Key, got, word)
+			return "", 0, fmt.Errorf("%s belongs to state %q, but other keys belong to %q", e.Key, got, word)
 		}
 	}
 	if len(a.Entries) != restoredKeys {
-		return "", 0, fmt.Errorf("there are %d keys of %q", len(a.Entries), word)
+		return "", 0, fmt.Errorf("found %d keys of state %q", len(a.Entries), word)
 	}
 	return word, a.Index, nil
 }
@@ -61,7 +61,7 @@ func (c *Cluster) awaitState(word string) {
 		Eventually(c.tb, "node "+name+" to have the state "+word, func() error {
 			got, _, err := stateOf(c.Node(name))
 			if err == nil && got != word {
-				err = fmt.Errorf("it has %q", got)
+				err = fmt.Errorf("got state %q", got)
 			}
 			return err
 		})
@@ -236,7 +236,7 @@ func TestRestoreWaitsForDisks(t *testing.T) {
 		}()
 		select {
 		case err := <-done:
-			t.Fatalf("it did not wait: %v", err)
+			t.Fatalf("the restore did not wait for the data disks: %v", err)
 		case <-time.After(2 * time.Second): // long enough for several attempts
 		}
 		c.Put(leader, "k", "v")
@@ -264,9 +264,9 @@ func TestRestoreRefuses(t *testing.T) {
 			o    httpapi.RestoreOptions
 			want error
 		}{
-			"a bit is turned":      {bytes.NewReader(turned), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-			"cut off":              {bytes.NewReader(archive[:len(archive)-1]), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-			"no archive":           {strings.NewReader("text"), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
+			"flipped bit":          {bytes.NewReader(turned), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
+			"truncated":            {bytes.NewReader(archive[:len(archive)-1]), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
+			"not an archive":       {strings.NewReader("text"), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
 			"the connection broke": {io.MultiReader(bytes.NewReader(archive[:len(archive)/2]), broken{}), httpapi.RestoreOptions{}, errBroken},
 			"no such partition":    {bytes.NewReader(archive), httpapi.RestoreOptions{Partition: "p2"}, httpapi.ErrRefused},
 		} {
@@ -280,7 +280,7 @@ func TestRestoreRefuses(t *testing.T) {
 		other := New(t, Options{Servers: 1, ID: "5f1d3c52-0000-4000-8000-000000000002"})
 		n := other.Node(other.Leader("default"))
 		if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{}); !errors.Is(err, httpapi.ErrRefused) {
-			t.Errorf("of another cluster: %v", err)
+			t.Errorf("restoring another cluster's archive: got %v, want ErrRefused", err)
 		}
 		if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{OtherCluster: true}); err != nil {
 			t.Error(err)

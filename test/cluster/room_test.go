@@ -103,7 +103,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		}
 		Eventually(t, "the log to be compacted", func() error {
 			if n := log.bytes(); n > 3<<20 { // 1 MiB before the snapshot, 1 MiB after it, and some slack
-				return fmt.Errorf("it has %d bytes", n)
+				return fmt.Errorf("the log has %d bytes", n)
 			}
 			return nil
 		})
@@ -126,7 +126,7 @@ func TestNearlyFullDisk(t *testing.T) {
 		}
 		Eventually(t, "new data to be refused", func() error {
 			if put(other) == nil {
-				return errors.New("it is taken")
+				return errors.New("the write was accepted")
 			}
 			return nil
 		})
@@ -147,7 +147,7 @@ func TestNearlyFullDisk(t *testing.T) {
 			t.Errorf("k is %q", got)
 		}
 		free.Store(1 << 30)
-		Eventually(t, "new data to be taken again", func() error { return put(other) })
+		Eventually(t, "new data to be accepted again", func() error { return put(other) })
 	})
 }
 
@@ -167,7 +167,7 @@ func TestHalfSnapshotsAreRemoved(t *testing.T) {
 		}
 		c.Start("a")
 		if _, err := os.Stat(half); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s: %v, want it gone", half, err)
+			t.Errorf("%s: got %v, want ErrNotExist", half, err)
 		}
 	})
 }

@@ -28,7 +28,7 @@ func TestMembers(t *testing.T) {
 			return all
 		}
 		var index uint64
-		Eventually(t, "every node knows all", func() error {
+		Eventually(t, "every node to have the full member list", func() error {
 			index = members(leader, httpapi.Default).Index
 			for _, name := range c.Names() {
 				all := members(name, httpapi.Stale)
@@ -45,7 +45,7 @@ func TestMembers(t *testing.T) {
 		})
 		gone := c.Follower("default")
 		c.Stop(gone)
-		Eventually(t, "another server leads", func() error {
+		Eventually(t, "another server to lead", func() error {
 			err := c.Node(leader).TransferLeader(t.Context(), "default", "")
 			if State(c.Node(leader), "default") != "Leader" {
 				err = nil // a transfer may succeed after raft has timed it out
@@ -59,7 +59,7 @@ func TestMembers(t *testing.T) {
 		}
 		for _, m := range all.Servers {
 			if m.NodeID != "node-"+m.Node {
-				t.Errorf("%s forgot who %s is: %+v", next, gone, m)
+				t.Errorf("%s lost the node ID of %s: %+v", next, gone, m)
 			}
 		}
 		for _, name := range c.Names() {
@@ -68,7 +68,7 @@ func TestMembers(t *testing.T) {
 		c.Start(leader)
 		for _, m := range members(leader, httpapi.Stale).Servers {
 			if m.Alive != (m.Node == leader) || m.Address == "" {
-				t.Errorf("alone: %+v", m)
+				t.Errorf("member reported by a node that started alone: %+v", m)
 			}
 		}
 	})

@@ -330,7 +330,7 @@ func TestGossipGrantsNoRole(t *testing.T) {
 		c.awaitResponse(clientNode("app", c.address("a")), "/v1/kv/k?raw", "v")
 		time.Sleep(10 * time.Second) // virtual time
 		if _, members := c.ask(misled, http.MethodGet, "/v1/agent/members", ""); strings.Contains(members, `"web"`) {
-			t.Errorf("a client node took web for a server: %s", members)
+			t.Errorf("a client node mistook web for a server: %s", members)
 		}
 	})
 }

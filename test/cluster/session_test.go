@@ -47,7 +47,7 @@ func TestSessionEnds(t *testing.T) {
 			t.Errorf("renewed through a follower: %+v, %v", s, err)
 		}
 		c.Kill(leader)
-		Eventually(t, "the next leader ends the session", func() error {
+		Eventually(t, "the next leader to expire the session", func() error {
 			a, _, err := c.Node(follower).Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Default)
 			if err == nil && a.Entries[0].Session != "" {
 				err = errors.New("the key is locked")
@@ -55,7 +55,7 @@ func TestSessionEnds(t *testing.T) {
 			return err
 		})
 		if _, err := c.Node(follower).RenewSession(t.Context(), "default", "s"); !errors.Is(err, httpapi.ErrNoSession) {
-			t.Errorf("renewed after its end: %v", err)
+			t.Errorf("renewing an expired session: got %v, want ErrNoSession", err)
 		}
 	})
 }
@@ -210,15 +210,15 @@ func TestWaitingClients(t *testing.T) {
 			t.Error(err)
 		}
 		waiting := ask(index)
-		Eventually(t, "the request waits", func() error {
+		Eventually(t, "the query to block", func() error {
 			if c.Node(follower).Waiting() == 0 {
-				return errors.New("nobody waits")
+				return errors.New("no query is blocked")
 			}
 			return nil
 		})
 		c.Stop(follower)
 		if err := <-waiting; err != nil {
-			t.Errorf("its node stopped: %v", err)
+			t.Errorf("blocking query on a stopping node: %v", err)
 		}
 	})
 }

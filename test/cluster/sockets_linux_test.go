@@ -32,7 +32,7 @@ func TestEndsWithSocketsClosed(t *testing.T) {
 	addresses := []string{n.HTTPAddr(), n.HTTPSAddr(), fmt.Sprintf("127.0.0.1:%d", c.Config(sick).ServerPort)}
 	for _, a := range addresses {
 		if sockets(t, a) == 0 {
-			t.Fatalf("no socket is open at %s before", a)
+			t.Fatalf("no socket is open at %s before the disk hangs", a)
 		}
 	}
 	c.Data(sick).Freeze()
@@ -42,11 +42,11 @@ func TestEndsWithSocketsClosed(t *testing.T) {
 	select {
 	case <-n.Done():
 	case <-time.After(patience):
-		t.Fatal("the node did not end")
+		t.Fatal("the node did not exit")
 	}
 	for _, a := range addresses {
 		if left := sockets(t, a); left != 0 {
-			t.Errorf("the node has ended, and %d sockets are open at %s", left, a)
+			t.Errorf("the node has exited, but %d sockets are open at %s", left, a)
 		}
 	}
 	c.Thaw()

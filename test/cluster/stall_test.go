@@ -148,9 +148,9 @@ func TestBothDisksHang(t *testing.T) {
 		put(next)
 		c.Thaw()
 		c.settle()
-		Eventually(t, "the sick node is a follower that has everything", func() error {
+		Eventually(t, "the stalled node to become a follower", func() error {
 			if s := State(c.Node(sick), "default"); s != "Follower" {
-				return fmt.Errorf("it is a %s", s)
+				return fmt.Errorf("its state is %s", s)
 			}
 			return nil
 		})
@@ -206,7 +206,7 @@ func TestLeadersDiskIsNotWaitedFor(t *testing.T) {
 		}()
 		select {
 		case err := <-done:
-			t.Fatalf("one server of three has the write, which ended with %v", err)
+			t.Fatalf("the write returned %v although only one of three servers has it", err)
 		case <-time.After(time.Second):
 		}
 		c.Thaw()
@@ -328,7 +328,7 @@ func TestFailoverOffAndOn(t *testing.T) {
 			return nil
 		})
 		if f := c.failoverOf(leader); f.Active != "primary" || f.HedgeCount != before {
-			t.Errorf("a log that is not to fail over did: %+v", f)
+			t.Errorf("the log failed over although failover is off: %+v", f)
 		}
 		c.Data(leader).Thaw()
 		if err := <-done; err != nil {
@@ -351,7 +351,7 @@ func TestBothDisksAtOnce(t *testing.T) {
 		c.set(kv.SettingUnhealthyOpThreshold, "1s") // only the injected hang exceeds this
 		c.set(kv.SettingHedge, "0s")
 		leader := c.Leader("default")
-		Eventually(t, "every log at both disks", func() error {
+		Eventually(t, "every log to write to both disks", func() error {
 			for _, name := range c.Names() {
 				if f := c.failoverOf(name); f.HedgeNS != 0 {
 					return fmt.Errorf("node %s: %+v", name, f)
@@ -365,7 +365,7 @@ func TestBothDisksAtOnce(t *testing.T) {
 			hang.Thaw()
 		}
 		c.set(kv.SettingHedge, "auto")
-		Eventually(t, "the side left alone", func() error {
+		Eventually(t, "the hedge delay to be restored", func() error {
 			if f := c.failoverOf(leader); f.HedgeNS == 0 {
 				return fmt.Errorf("%+v", f)
 			}
@@ -392,12 +392,12 @@ func TestSideIsGone(t *testing.T) {
 		c.Leader("default")
 		c.Put("a", "k1", "v1")
 		if f := c.failoverOf("a"); f.Off == "" || len(f.Sides) != 1 || f.Sides[0].Armed || f.Sides[0].Error == "" {
-			t.Errorf("without its side: %+v", f)
+			t.Errorf("without its side disk: %+v", f)
 		}
 		if err := os.Rename(side+".away", side); err != nil {
 			t.Fatal(err)
 		}
-		Eventually(t, "the side armed again", func() error {
+		Eventually(t, "the side disk to be armed again", func() error {
 			if f := c.failoverOf("a"); f.Off != "" || !f.Sides[0].Armed {
 				return fmt.Errorf("%+v", f)
 			}
@@ -414,10 +414,10 @@ func TestSettingsAreCached(t *testing.T) {
 		c := New(t, Options{Side: true})
 		const value = "45s"
 		c.set(kv.SettingUnhealthyOpThreshold, value)
-		Eventually(t, "the settings beside the store's identity", func() error {
+		Eventually(t, "the settings to be cached in the store's identity file", func() error {
 			id, err := store.Read(c.Config("a").Stores[0].Path)
 			if err == nil && id.Settings[kv.SettingUnhealthyOpThreshold] != value {
-				err = fmt.Errorf("they are %v", id.Settings)
+				err = fmt.Errorf("the cached settings are %v", id.Settings)
 			}
 			return err
 		})

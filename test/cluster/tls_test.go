@@ -170,7 +170,7 @@ func TestTLSRotation(t *testing.T) {
 					c.Isolate(names[0], false)
 				}
 			}
-			Eventually(t, "writes to go on after "+step, func() error {
+			Eventually(t, "writes to continue after "+step, func() error {
 				if done := writes.Load() - from; done < 20 {
 					return fmt.Errorf("%d writes", done)
 				}

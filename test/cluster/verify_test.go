@@ -86,7 +86,7 @@ func TestVerification(t *testing.T) {
 					healthy(t, c, name, lastIndex(c, next))
 				}
 				if last := verification(c, leader).LastReport; last.WriteChecksum == "" {
-					t.Errorf("node %s lost sight of what it wrote: %+v", leader, *last)
+					t.Errorf("node %s reports no write checksum: %+v", leader, *last)
 				}
 
 				// Restart all servers.
@@ -171,7 +171,7 @@ func TestVerificationFindsDamage(t *testing.T) {
 						return nil
 					})
 					if verification(c, victim).LastFailure == nil {
-						return errors.New("it came too late")
+						return errors.New("the entry was verified before the bit was flipped")
 					}
 					return nil
 				})
@@ -205,7 +205,7 @@ func TestVerificationFindsDamage(t *testing.T) {
 
 // flip flips one bit in the first occurrence of mark in the files under dir.
 func flip(dir, mark string) error {
-	found := errors.New("not there")
+	found := errors.New("mark not found")
 	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() || found == nil {
 			return err

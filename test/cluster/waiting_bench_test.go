@@ -67,7 +67,7 @@ func BenchmarkWaiting(b *testing.B) {
 func TestWaitingProcess(t *testing.T) {
 	at := os.Getenv(waitAt)
 	if at == "" {
-		t.Skip("it is a part of BenchmarkWaiting")
+		t.Skip("runs only as a subprocess of BenchmarkWaiting")
 	}
 	for i := range waitingClients {
 		conn, err := net.Dial("tcp", at) //nolint:noctx // on this machine

@@ -167,7 +167,7 @@ func TestNoLeader(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := n.Apply(ctx, "default", kv.Command{Op: kv.OpPut, Key: "k"}); !errors.Is(err, context.Canceled) {
-			t.Errorf("a write whose client left: %v", err)
+			t.Errorf("a write with a canceled context: %v", err)
 		}
 	})
 }
@@ -184,12 +184,12 @@ func TestLostAnswer(t *testing.T) {
 		c.net.loseAnswer(via)
 		res, err := c.Node(via).Apply(t.Context(), "default", kv.Command{Op: kv.OpCAS, Key: "once", Value: []byte("v")})
 		if err != nil || !res.OK {
-			t.Errorf("a cas whose first answer was lost: %+v, %v", res, err)
+			t.Errorf("a cas whose first response was lost: %+v, %v", res, err)
 		}
 		c.net.loseAnswer(via)
 		res = c.Put(via, "k", "v")
 		if c.net.isDeaf(via) {
-			t.Fatal("no answer was lost")
+			t.Fatal("no response was lost")
 		}
 		if want := before.Index + 2; res.Index != want {
 			t.Errorf("the put has index %d, want %d", res.Index, want)

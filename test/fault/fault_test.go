@@ -81,7 +81,7 @@ func TestHistories(t *testing.T) {
 // TestLostSyncsAreFound checks that the suite detects disks that acknowledge a log sync without performing it.
 func TestLostSyncsAreFound(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it is about the test, and takes longer than that")
+		t.Skip("this self-test of the suite is too slow for -short")
 	}
 	for seed := uint64(1); seed <= 10; seed++ { // the first seed usually suffices
 		var sum Summary
@@ -90,7 +90,7 @@ func TestLostSyncsAreFound(t *testing.T) {
 			return
 		}
 	}
-	t.Error("nobody noticed")
+	t.Error("no history detected the lost syncs")
 }
 
 // TestStallsAreFound checks that the monitor reports a cluster that commits nothing, unless known faults leave it

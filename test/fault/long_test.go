@@ -60,7 +60,7 @@ const reportInterval = 30 * time.Second
 // duration returns HOLDFAST_FAULT_TIME, or skips the test if it is not set.
 func duration(t *testing.T) time.Duration {
 	if os.Getenv("HOLDFAST_FAULT_TIME") == "" {
-		t.Skip("HOLDFAST_FAULT_TIME says for how long: make fault")
+		t.Skip("requires HOLDFAST_FAULT_TIME: run make fault")
 	}
 	return durationOf(t, "HOLDFAST_FAULT_TIME")
 }

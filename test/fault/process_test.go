@@ -209,10 +209,10 @@ func (e *engine) keep(ctx context.Context) {
 				e.in.fail("%s: %v", e.name, err)
 			}
 		case sick:
-			e.in.note("%s: the engine ended: %v: %s", e.name, err, e.last())
-			e.in.count("engines that ended")
+			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.last())
+			e.in.count("engines that exited")
 		default:
-			e.in.fail("the engine of %s ended for no fault of its disks: %v: %s", e.name, err, e.last())
+			e.in.fail("the engine of %s exited without a disk fault: %v: %s", e.name, err, e.last())
 		}
 		if killed || time.Since(began) > longRun {
 			delay = minDelay

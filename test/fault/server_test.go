@@ -332,7 +332,7 @@ func (s *server) stop(n program, leave bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 		defer cancel()
 		if err := n.Shutdown(ctx); err != nil && !s.blames() {
-			s.w.fail("%s did not stop in order: %v", s.name, err)
+			s.w.fail("%s did not stop gracefully: %v", s.name, err)
 		}
 	}
 	s.crash()

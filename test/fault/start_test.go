@@ -47,9 +47,9 @@ func TestLongStart(t *testing.T) {
 		takes time.Duration
 		want  error
 	}{
-		"much, and slow":   {5 << 30, 2 * time.Minute, nil},
-		"little, and slow": {0, 2 * time.Minute, failover.ErrHung},
-		"much, and hung":   {5 << 30, time.Hour, failover.ErrHung},
+		"large and slow": {5 << 30, 2 * time.Minute, nil},
+		"small and slow": {0, 2 * time.Minute, failover.ErrHung},
+		"large and hung": {5 << 30, time.Hour, failover.ErrHung},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -134,7 +134,7 @@ func TestAgentAnswers(t *testing.T) {
 			t.Errorf("the agent: %v", err)
 		}
 	})
-	cluster.Eventually(t, "the agent answers", func() error {
+	cluster.Eventually(t, "the agent to respond", func() error {
 		_, err := agent.Status(t.Context())
 		return err
 	})
@@ -168,7 +168,7 @@ func sameAnswers(t *testing.T, file, comment string, client *http.Client, base s
 	}
 	for _, line := range recorded(t, file, comment, func() []string { return slices.Sorted(maps.Keys(now)) }) {
 		if !now[line] {
-			t.Errorf("no answer has any more what the release answered: %s", line)
+			t.Errorf("missing from the responses, but returned by the release: %s", line)
 		}
 	}
 }

@@ -46,7 +46,7 @@ const clusterArchive = "cluster.tar.gz"
 // its machine had been powered off.
 func TestCluster(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("root made the cluster: its disks are loop devices")
+		t.Skip("requires root: the cluster's disks are loop devices")
 	}
 	t.Parallel()
 	if *update {

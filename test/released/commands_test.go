@@ -84,16 +84,16 @@ func TestFlags(t *testing.T) {
 			if strings.Contains(arg, "=") {
 				flags = append(flags, arg)
 			} else if arg != "" && p.refused(t, command, arg) != "" {
-				t.Errorf("holdfast %s: the flag %s was taken away, or wants a value now", command, arg)
+				t.Errorf("holdfast %s: the flag %s was removed or now requires a value", command, arg)
 			}
 		}
 		for bad := p.refused(t, command, flags...); bad != ""; bad = p.refused(t, command, flags...) {
 			at := slices.IndexFunc(flags, func(arg string) bool { return strings.HasPrefix(arg, "-"+bad+"=") })
 			if at < 0 {
-				t.Errorf("holdfast %s: the command was taken away: %s", command, bad)
+				t.Errorf("holdfast %s: the command was removed: %s", command, bad)
 				break
 			}
-			t.Errorf("holdfast %s: the flag %s was taken away, or no longer takes that value", command, flags[at])
+			t.Errorf("holdfast %s: the flag %s was removed or no longer accepts that value", command, flags[at])
 			flags = slices.Delete(flags, at, at+1)
 		}
 	}
@@ -154,7 +154,7 @@ func sample(t *testing.T, p program, command, arg string) string {
 			return arg + value
 		}
 	}
-	t.Fatalf("holdfast %s %s: no value is taken", command, arg)
+	t.Fatalf("holdfast %s %s: none of the sample values is accepted", command, arg)
 	return ""
 }
 

@@ -89,7 +89,7 @@ func sameValues(t *testing.T, folder string, read func(path string) (any, error)
 		now := values(t, text)
 		for _, line := range recorded(t, filepath.Join(folder, name+".txt"), "What "+name+" says.", func() []string { return now }) {
 			if !slices.Contains(now, line) {
-				t.Errorf("%s: it no longer says %s", name, line)
+				t.Errorf("%s: the parsed values no longer include %s", name, line)
 			}
 		}
 	}

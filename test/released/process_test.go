@@ -51,9 +51,9 @@ func endRecorded(t *testing.T, node, name string) {
 	if err := syscall.Kill(process.PID, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, "the end of the "+name, func() error {
+	cluster.Eventually(t, "the exit of the "+name, func() error {
 		if err := syscall.Kill(process.PID, 0); !errors.Is(err, syscall.ESRCH) {
-			return errors.New("it runs")
+			return errors.New("still running")
 		}
 		return nil
 	})

@@ -50,7 +50,7 @@ func recorded(t *testing.T, name, comment string, observe func() []string) []str
 	path := filepath.Join(*release, name)
 	if *update {
 		if os.Getenv("HOLDFAST_BINARY") == "" {
-			t.Fatal("HOLDFAST_BINARY has to name the program of the release")
+			t.Fatal("-update requires HOLDFAST_BINARY to be the release's binary")
 		}
 		text := "# " + comment + " Written by write.sh of the folder above.\n" + strings.Join(observe(), "\n") + "\n"
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {

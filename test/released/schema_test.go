@@ -53,7 +53,7 @@ func TestSchema(t *testing.T) {
 		was := parseAttribute(text)
 		is, ok := now[name]
 		if !ok {
-			t.Errorf("%s was taken away", name)
+			t.Errorf("%s was removed", name)
 			continue
 		}
 		if why := was.lost(is); why != "" {
@@ -62,7 +62,7 @@ func TestSchema(t *testing.T) {
 	}
 	for name, a := range now {
 		if a.use == "required" && !has(lines, name) && has(lines, name[:strings.LastIndex(name, ".")]) {
-			t.Errorf("%s is new and required: configurations do not have it", name)
+			t.Errorf("%s is new and required, so existing configurations lack it", name)
 		}
 	}
 }

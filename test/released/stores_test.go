@@ -73,7 +73,7 @@ func TestStores(t *testing.T) {
 				}
 			}
 			if err := client.Put(t.Context(), "written", []byte("now"), api.Write{}); err != nil {
-				t.Errorf("writing to it: %v", err)
+				t.Errorf("writing to the release's store: %v", err)
 			}
 		})
 	}
@@ -112,7 +112,7 @@ func (p *program) engine(t *testing.T, archive, backend string) *api.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	cluster.Eventually(t, "the engine leads", func() error {
+	cluster.Eventually(t, "the engine to lead", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, _, err := client.List(ctx, "log/", api.Read{Consistency: api.Consistent})

@@ -75,7 +75,7 @@ func (s *server) change(t *testing.T, program string) {
 	s.start(t, program)
 	c := s.client(t)
 	defer c.Close()
-	cluster.Eventually(t, s.name+" serves", func() error {
+	cluster.Eventually(t, s.name+" to serve", func() error {
 		st, err := c.Stores(t.Context())
 		if err != nil {
 			return err
@@ -131,7 +131,7 @@ func TestUpgrade(t *testing.T) {
 	before, now := os.Getenv("HOLDFAST_RELEASED_BINARY"), os.Getenv("HOLDFAST_BINARY")
 	switch {
 	case before == "":
-		t.Skip("make testupgrade builds the released program, and runs this")
+		t.Skip("requires HOLDFAST_RELEASED_BINARY: run make testupgrade")
 	case *release == firstRelease:
 		upgradeFirstRelease(t, before, now)
 	default:
@@ -205,9 +205,9 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 	waitEqualHashes(t, servers)
 	level, err := all.Level(t.Context(), "")
 	if err != nil || level.Level != 1 || level.Known < 2 {
-		t.Errorf("before it is raised: %+v, %v", level, err)
+		t.Errorf("the level before it is raised: %+v, %v", level, err)
 	}
-	cluster.Eventually(t, "the level rises", func() error { return all.RaiseLevel(t.Context(), "") })
+	cluster.Eventually(t, "the level to be raised", func() error { return all.RaiseLevel(t.Context(), "") })
 	interval := "1s"
 	cluster.Eventually(t, "a shorter hash interval", func() error { return all.SetSettings(t.Context(), map[string]*string{hashInterval: &interval}) })
 	for _, s := range servers { // a restart must be able to read the new formats
@@ -221,7 +221,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 	}
 	for _, key := range acknowledged {
 		if !slices.Contains(keys, key) {
-			t.Errorf("%s was acknowledged, and is gone", key)
+			t.Errorf("the acknowledged key %s is missing", key)
 		}
 	}
 	t.Logf("%d writes were acknowledged", len(acknowledged))
@@ -233,7 +233,7 @@ func upgradeFirstRelease(t *testing.T, before, now string) {
 	servers[2].start(t, before)
 	cluster.Eventually(t, "a refusal", func() error {
 		if !strings.Contains(servers[2].log.String(), "newer version") {
-			return errors.New("it does not say why")
+			return errors.New("the log does not mention a newer version")
 		}
 		return nil
 	})

@@ -18,7 +18,7 @@ import (
 func TestStorage(t *testing.T) {
 	stores := strings.Split(os.Getenv("STORES"), ",")
 	if len(stores) != 2 {
-		t.Skip("STORES names no two nodes: TestVault in the directory above does")
+		t.Skip("requires two addresses in STORES, which TestVault in the parent directory sets")
 	}
 	open := func(store, path, token string) physical.Backend {
 		t.Helper()
@@ -35,11 +35,11 @@ func TestStorage(t *testing.T) {
 	one, ok := open(stores[0], "locks/", token).(physical.HABackend)
 	two, both := open(stores[1], "locks/", token).(physical.HABackend)
 	if !ok || !both {
-		t.Fatal("the storage has no locks")
+		t.Fatal("the backend does not implement physical.HABackend")
 	}
 	physical.ExerciseHABackend(t, one, two)
 
 	if err := open(stores[0], "data/", "").Put(t.Context(), &physical.Entry{Key: "core/x", Value: []byte("v")}); err == nil {
-		t.Error("it writes without a token")
+		t.Error("a write without a token succeeded")
 	}
 }
