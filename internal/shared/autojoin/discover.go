@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package discover resolves the configured entries for other servers to addresses. IP addresses are used unchanged,
+// Package autojoin resolves the configured entries for other servers to addresses. IP addresses are used unchanged,
 // names are resolved through DNS, and labels or tags are looked up in Compute Engine.
 //
 // hashicorp/go-discover does the same for a dozen clouds, but links the libraries of all of them. This package needs

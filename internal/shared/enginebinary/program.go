@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package program keeps the engine's binary separate from the agent's.
+// Package enginebinary keeps the engine's binary separate from the agent's.
 //
 // An upgrade replaces the agent's binary immediately, but the engine's only when a restart of the engine is requested.
 // An engine that crashes in between therefore restarts with its old version. While a new binary is on trial, the

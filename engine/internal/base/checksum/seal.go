@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package seal appends a checksum of all preceding bytes to a gzip file, in a form that gzip ignores. If a Reader
+// Package checksum appends a checksum of all preceding bytes to a gzip file, in a form that gzip ignores. If a Reader
 // reaches EOF without an error, every bit of the file is intact.
 package checksum
 

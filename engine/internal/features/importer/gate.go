@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package migrate is the cluster's side of holdfast migrate. It keeps the cluster closed to clients while data is
+// Package importer is the cluster's side of holdfast migrate. It keeps the cluster closed to clients while data is
 // copied into it, stores that data with its IDs, and exports it for verification or rollback.
 //
 // The cluster is closed while the ACL table of the default partition has a record of the migration. The record is

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package brief is an HTTP fast path. It serves small, non-blocking ("brief") requests with half the work of net/http's
+// Package fastpath is an HTTP fast path. It serves small, non-blocking ("brief") requests with half the work of net/http's
 // server, and passes all others to that server.
 //
 // A request for a key has a few hundred bytes and takes microseconds, so net/http costs more than the store does: it

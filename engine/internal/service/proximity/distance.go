@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package distance sorts nodes by proximity, using the network coordinates from gossip.
+// Package proximity sorts nodes by proximity, using the network coordinates from gossip.
 package proximity
 
 import (

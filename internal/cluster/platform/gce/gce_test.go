@@ -412,7 +412,7 @@ func TestBareMetal(t *testing.T) {
 	c.ensure(c.open(func(c *Config) { c.MachineType = "c3-standard-192-metal" }), testCluster("a"))
 }
 
-// Package ssh accepts the addresses and host keys that were looked up, and provides a dialer for the agents.
+// Package gce accepts the addresses and host keys that were looked up, and provides a dialer for the agents.
 func TestReachedBySSH(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	external := func(cfg *Config) { cfg.External = true }
