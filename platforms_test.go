@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// TestElsewhere checks that the agent and engine packages that the provider links also build for Windows, the system
+// TestProviderBuildsForWindows checks that the agent and engine packages that the provider links also build for Windows, the system
 // least like Linux. Nodes require Linux, but the provider does not. The test fails if, for example, engine/store calls
 // unix.Flock.
-func TestElsewhere(t *testing.T) {
+func TestProviderBuildsForWindows(t *testing.T) {
 	run := func(args ...string) []string {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "go", args...)

@@ -140,7 +140,7 @@ func (c *Client) SetAgentToken(ctx context.Context, kind, secret string) error {
 	}
 	body, err := json.Marshal(struct{ Token string }{secret})
 	if err == nil {
-		_, _, _, err = c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/token/" + kind, body: body, again: true})
+		_, _, _, err = c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/token/" + kind, body: body, idempotent: true})
 	}
 	return err
 }

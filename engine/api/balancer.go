@@ -51,12 +51,12 @@ func (c *Client) Drain(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("api: drain: %w", err)
 	}
-	_, _, _, err = c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/drain", body: body, again: true})
+	_, _, _, err = c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/drain", body: body, idempotent: true})
 	return err
 }
 
 // CancelDrain reverses Drain.
 func (c *Client) CancelDrain(ctx context.Context) error {
-	_, _, _, err := c.call(ctx, request{method: http.MethodDelete, path: "/v1/agent/drain", again: true})
+	_, _, _, err := c.call(ctx, request{method: http.MethodDelete, path: "/v1/agent/drain", idempotent: true})
 	return err
 }

@@ -195,7 +195,7 @@ func (c *Client) Maintain(ctx context.Context, service string, on bool, reason s
 	if reason != "" {
 		q.Set("reason", reason)
 	}
-	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: path, query: q, again: true})
+	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: path, query: q, idempotent: true})
 	return err
 }
 
@@ -218,6 +218,6 @@ func (c *Client) putJSON(ctx context.Context, path, partition string, v any) err
 	if err != nil {
 		return fmt.Errorf("api: %s: %w", path, err)
 	}
-	_, _, _, err = c.call(ctx, request{method: http.MethodPut, path: path, query: partitionQuery(partition), body: body, again: true})
+	_, _, _, err = c.call(ctx, request{method: http.MethodPut, path: path, query: partitionQuery(partition), body: body, idempotent: true})
 	return err
 }

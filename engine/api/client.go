@@ -55,12 +55,12 @@ type Config struct {
 // the next node if the connection breaks. A non-idempotent write whose connection breaks after it was sent is never
 // retried and fails with ErrOutcomeUnknown. The only timeouts are the context's and the connection timeout.
 type Client struct {
-	http  *http.Client
-	bases []url.URL
-	host  string // Host header; the address if empty
-	more  http.Header
-	sign  func(*http.Request)
-	signs atomic.Bool // whether to call sign for every request
+	http   *http.Client
+	bases  []url.URL
+	host   string // Host header; the address if empty
+	header http.Header
+	sign   func(*http.Request)
+	signs  atomic.Bool // whether to call sign for every request
 
 	datacenter string
 	first      atomic.Uint32 // the address that last worked
@@ -83,7 +83,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.HTTPClient != nil && (cfg.DialContext != nil || cfg.TLS != nil) {
 		return nil, errors.New("api: Config has both HTTPClient and DialContext or TLS: set only one of them")
 	}
-	c := &Client{http: cfg.HTTPClient, host: cfg.Host, datacenter: cfg.Datacenter, more: cfg.Header.Clone(), sign: cfg.Authorize}
+	c := &Client{http: cfg.HTTPClient, host: cfg.Host, datacenter: cfg.Datacenter, header: cfg.Header.Clone(), sign: cfg.Authorize}
 	for _, a := range cfg.Addresses {
 		base, err := parseAddress(a)
 		if err != nil {
@@ -159,8 +159,8 @@ type request struct {
 	body   []byte
 	file   *io.SectionReader // replaces body
 	token  string            // overrides the client's token
-	// again marks an idempotent write, which is retried on the next node if its connection breaks.
-	again bool
+	// idempotent marks an idempotent write, which is retried on the next node if its connection breaks.
+	idempotent bool
 }
 
 // do sends the request to each node in turn until one responds. It returns the response with its body unread.
@@ -177,7 +177,7 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 		u := c.bases[n]
 		u.Path, u.RawQuery = r.path, c.query(r.query)
 		req := (&http.Request{Method: r.method, URL: &u, Host: cmp.Or(c.host, u.Host), Header: make(http.Header)}).WithContext(ctx)
-		maps.Copy(req.Header, c.more)
+		maps.Copy(req.Header, c.header)
 		setBody(req, &r)
 		resp, err := c.exchange(req, &r)
 		if err == nil && resp.Header.Get(NotReadyHeader) != "" {
@@ -199,7 +199,7 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // do not try an unresponsive node first next time
 			c.first.CompareAndSwap(first, uint32((n+1)%len(c.bases)))
 		}
-		if r.method != http.MethodGet && !notConnected(err) && (!r.again || ctx.Err() != nil) {
+		if r.method != http.MethodGet && !notConnected(err) && (!r.idempotent || ctx.Err() != nil) {
 			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 		}
 		if ctx.Err() != nil {

@@ -49,7 +49,7 @@ func (c *Client) RemoveKey(ctx context.Context, key string) error {
 func (c *Client) changeKeyring(ctx context.Context, method, key string) error {
 	body, err := json.Marshal(struct{ Key string }{key})
 	if err == nil {
-		_, _, _, err = c.call(ctx, request{method: method, path: keyringPath, body: body, again: true})
+		_, _, _, err = c.call(ctx, request{method: method, path: keyringPath, body: body, idempotent: true})
 	}
 	return err
 }

@@ -42,7 +42,7 @@ const (
 	defaultLockTTL = 15 * time.Second
 	lockWatch      = time.Minute      // wait time of one blocking query on the key
 	lockWatchSlack = 15 * time.Second // additional time after which the node counts as unresponsive
-	farewellBound  = 5 * time.Second  // timeout for destroying a session that is no longer needed
+	destroyTimeout = 5 * time.Second  // timeout for destroying a session that is no longer needed
 )
 
 // A Lock is a key that this client has locked. It has its own session, which is renewed until Unlock.
@@ -88,7 +88,7 @@ func (c *Client) lock(ctx context.Context, key string, o LockOptions, wait bool)
 			return nil, fmt.Errorf("api: the key %q of a lock with a limit must end with %s", key, sharedName)
 		}
 		o.DeleteKey = true
-	} else if err := c.checkAlone(ctx, key, o.Partition); err != nil {
+	} else if err := c.checkNotSemaphore(ctx, key, o.Partition); err != nil {
 		return nil, err
 	}
 	for {
@@ -102,12 +102,12 @@ func (c *Client) lock(ctx context.Context, key string, o LockOptions, wait bool)
 				return l, nil
 			}
 			if err = l.enter(ctx, wait); err == nil {
-				l.running.Go(func() { l.watch(l.shared, l.among) })
+				l.running.Go(func() { l.watch(l.shared, l.isHolder) })
 				return l, nil
 			}
 		}
 		l.stop()
-		bye, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellBound)
+		bye, cancel := context.WithTimeout(context.WithoutCancel(ctx), destroyTimeout)
 		_ = c.SessionDestroy(bye, l.session, o.Partition) // the session expires anyway
 		cancel()
 		if ctx.Err() != nil {
@@ -163,7 +163,7 @@ func (l *Lock) Held() TxnOp { return TxnOp{Verb: VerbCheckSession, Key: l.key, S
 func (l *Lock) Unlock(ctx context.Context) error {
 	bound := l.o.TTL
 	if ctx.Err() != nil {
-		ctx, bound = context.WithoutCancel(ctx), farewellBound
+		ctx, bound = context.WithoutCancel(ctx), destroyTimeout
 	}
 	ctx, cancelAll := context.WithTimeout(ctx, bound)
 	defer cancelAll()
@@ -172,7 +172,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	if err == nil {
 		err = l.release(ctx)
 	}
-	bye, cancel := context.WithTimeout(ctx, farewellBound)
+	bye, cancel := context.WithTimeout(ctx, destroyTimeout)
 	defer cancel()
 	_ = l.c.SessionDestroy(bye, l.session, l.o.Partition) // the session holds nothing and expires anyway
 	return err
@@ -201,7 +201,7 @@ func (l *Lock) release(ctx context.Context) error {
 			return nil
 		case err == nil:
 			return fmt.Errorf("%w: it is no longer held by session %s", ErrLockLost, l.session)
-		case !passes(err) || pause(ctx) != nil:
+		case !isTransient(err) || pause(ctx) != nil:
 			return err
 		}
 		unsure = unsure || !errors.Is(err, ErrNotReached)
@@ -231,12 +231,12 @@ func (l *Lock) acquire(ctx context.Context, wait bool) error {
 		}
 		waited := false
 		if err == nil {
-			waited, err = l.free(ctx)
+			waited, err = l.waitUntilFree(ctx)
 		}
 		if l.Err() != nil {
 			return fmt.Errorf("%w: %w", ErrNoSession, l.Err())
 		}
-		if err != nil && !passes(err) {
+		if err != nil && !isTransient(err) {
 			return err
 		}
 		// If a free key is refused again, its lock delay is running. A blocking query does not report the end of the
@@ -248,11 +248,11 @@ func (l *Lock) acquire(ctx context.Context, wait bool) error {
 	}
 }
 
-// free blocks until the key has no holder, and reports whether it had to wait.
-func (l *Lock) free(ctx context.Context) (waited bool, err error) {
+// waitUntilFree blocks until the key has no holder, and reports whether it had to wait.
+func (l *Lock) waitUntilFree(ctx context.Context) (waited bool, err error) {
 	var index uint64
 	for {
-		p, m, err := l.look(ctx, l.key, index)
+		p, m, err := l.readKey(ctx, l.key, index)
 		if err != nil && !errors.Is(err, ErrNotFound) {
 			return false, err
 		}
@@ -263,8 +263,8 @@ func (l *Lock) free(ctx context.Context) (waited bool, err error) {
 	}
 }
 
-// look reads a key, as a blocking query if index is not 0. It times out if the node is unresponsive.
-func (l *Lock) look(ctx context.Context, key string, index uint64) (KVPair, Meta, error) {
+// readKey reads a key, as a blocking query if index is not 0. It times out if the node is unresponsive.
+func (l *Lock) readKey(ctx context.Context, key string, index uint64) (KVPair, Meta, error) {
 	bound, cancel := context.WithTimeout(ctx, lockWatch+lockWatchSlack)
 	defer cancel()
 	return l.c.Get(bound, key, Read{Partition: l.o.Partition, Index: index, Wait: lockWatch})
@@ -274,15 +274,15 @@ func (l *Lock) look(ctx context.Context, key string, index uint64) (KVPair, Meta
 func (l *Lock) watch(key string, good func(*KVPair) bool) {
 	var index uint64
 	for l.background.Err() == nil {
-		p, m, err := l.look(l.background, key, index)
+		p, m, err := l.readKey(l.background, key, index)
 		switch {
 		case errors.Is(err, ErrNotFound):
-			l.lose(errors.New("the key was deleted"))
+			l.markLost(errors.New("the key was deleted"))
 		case err != nil:
 			index = 0
 			_ = pause(l.background) // the loop condition checks the context
 		case !good(&p):
-			l.lose(fmt.Errorf("session %s no longer holds it", l.session))
+			l.markLost(fmt.Errorf("session %s no longer holds it", l.session))
 		case m.Index < index:
 			index = 0
 		default:
@@ -315,19 +315,19 @@ func (l *Lock) renew(last time.Time) {
 		case err == nil:
 			last, next = asked, l.o.TTL/3
 		case errors.Is(err, ErrNoSession):
-			l.lose(err)
+			l.markLost(err)
 			return
 		case over:
-			l.lose(fmt.Errorf("its session could not be renewed for %v: %w", l.o.TTL, err))
+			l.markLost(fmt.Errorf("its session could not be renewed for %v: %w", l.o.TTL, err))
 			return
 		default:
-			next = min(hesitation(), time.Until(until))
+			next = min(retryDelay(), time.Until(until))
 		}
 	}
 }
 
-// lose marks the lock as lost and cancels its background goroutines.
-func (l *Lock) lose(why error) {
+// markLost marks the lock as lost and cancels its background goroutines.
+func (l *Lock) markLost(why error) {
 	l.once.Do(func() {
 		l.why = fmt.Errorf("%w: %w", ErrLockLost, why)
 		close(l.lost)
@@ -341,23 +341,23 @@ func (l *Lock) stop() {
 	l.running.Wait()
 }
 
-// passes reports whether err is transient.
-func passes(err error) bool {
+// isTransient reports whether err is transient.
+func isTransient(err error) bool {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented || e.Status == http.StatusTooManyRequests
 	}
 	return !errors.Is(err, ErrNoSession) && !errors.Is(err, ErrLockLimit)
 }
 
-// hesitation returns a randomized retry delay, so that clients do not retry simultaneously.
-func hesitation() time.Duration { return 250*time.Millisecond + rand.N(500*time.Millisecond) }
+// retryDelay returns a randomized retry delay, so that clients do not retry simultaneously.
+func retryDelay() time.Duration { return 250*time.Millisecond + rand.N(500*time.Millisecond) }
 
 // pause waits for the retry delay. It returns ctx.Err() if ctx is done first.
 func pause(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(hesitation()):
+	case <-time.After(retryDelay()):
 		return nil
 	}
 }

@@ -62,7 +62,7 @@ func (c *Client) Members(ctx context.Context, wan bool) ([]Member, error) {
 
 // Join makes the responding node join the cluster at address, which is a host or host:port.
 func (c *Client) Join(ctx context.Context, address string) error {
-	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/join/" + address, again: true})
+	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/join/" + address, idempotent: true})
 	return err
 }
 
@@ -80,7 +80,7 @@ func (c *Client) ForceLeave(ctx context.Context, node string, prune bool) error 
 	if prune {
 		q.Set("prune", "")
 	}
-	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/force-leave/" + node, query: q, again: true})
+	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/force-leave/" + node, query: q, idempotent: true})
 	return err
 }
 

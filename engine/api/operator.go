@@ -136,7 +136,7 @@ func (c *Client) Here(ctx context.Context) (node, datacenter string, err error) 
 
 // Reload makes the responding node reload its configuration. The error lists the changes that could not be applied.
 func (c *Client) Reload(ctx context.Context) error {
-	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/reload", again: true})
+	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/reload", idempotent: true})
 	return err
 }
 

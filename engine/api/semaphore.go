@@ -32,9 +32,9 @@ const semaphoreFlags = 0xe0f69a2baa414de0
 // sharedName is the suffix of the key that lists the holders.
 const sharedName = "/.lock"
 
-// placesIn derives the semaphore's state from all keys under its prefix, for a session that contends with the given
+// parseSemaphore derives the semaphore's state from all keys under its prefix, for a session that contends with the given
 // limit.
-func placesIn(all []KVPair, key, session string, limit int) (places, error) {
+func parseSemaphore(all []KVPair, key, session string, limit int) (places, error) {
 	p := places{Limit: limit, alone: true}
 	prefix := strings.TrimSuffix(key, ".lock")
 	alive := map[string]bool{}
@@ -73,7 +73,7 @@ func (l *Lock) places(ctx context.Context, index uint64) (places, Meta, error) {
 	if err != nil {
 		return places{}, m, err
 	}
-	p, err := placesIn(all, l.shared, l.session, l.o.Limit)
+	p, err := parseSemaphore(all, l.shared, l.session, l.o.Limit)
 	return p, m, err
 }
 
@@ -103,7 +103,7 @@ func (l *Lock) enter(ctx context.Context, wait bool) error {
 		switch {
 		case l.Err() != nil:
 			return fmt.Errorf("%w: %w", ErrNoSession, l.Err())
-		case err != nil && !passes(err):
+		case err != nil && !isTransient(err):
 			return err
 		case err != nil && pause(ctx) != nil:
 			return ctx.Err()
@@ -138,14 +138,14 @@ func (p *places) encode() []byte {
 	return b
 }
 
-// among reports whether the holder list in shared includes this lock.
-func (l *Lock) among(shared *KVPair) bool {
+// isHolder reports whether the holder list in shared includes this lock.
+func (l *Lock) isHolder(shared *KVPair) bool {
 	var p places
 	return json.Unmarshal(shared.Value, &p) == nil && p.Holders[l.session]
 }
 
-// checkAlone returns an error if key belongs to a semaphore in use, which an exclusive lock would overwrite.
-func (c *Client) checkAlone(ctx context.Context, key, partition string) error {
+// checkNotSemaphore returns an error if key belongs to a semaphore in use, which an exclusive lock would overwrite.
+func (c *Client) checkNotSemaphore(ctx context.Context, key, partition string) error {
 	if !strings.HasSuffix(key, sharedName) {
 		return nil
 	}
@@ -157,7 +157,7 @@ func (c *Client) checkAlone(ctx context.Context, key, partition string) error {
 	if err != nil {
 		return err
 	}
-	p, err := placesIn(all, key, "", 1)
+	p, err := parseSemaphore(all, key, "", 1)
 	if err == nil && !p.alone {
 		err = fmt.Errorf("%w: %q is a semaphore with several holders allowed", ErrLockLimit, key)
 	}

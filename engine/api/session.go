@@ -52,7 +52,7 @@ func (c *Client) SessionCreate(ctx context.Context, o SessionOptions) (id string
 		return "", fmt.Errorf("api: session: %w", err)
 	}
 	// With a TTL the request may be retried, because a duplicate session expires.
-	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/create", query: partitionQuery(o.Partition), body: b, again: o.TTL > 0})
+	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/create", query: partitionQuery(o.Partition), body: b, idempotent: o.TTL > 0})
 	if err != nil {
 		return "", err
 	}
@@ -65,7 +65,7 @@ func (c *Client) SessionCreate(ctx context.Context, o SessionOptions) (id string
 
 // SessionRenew resets a session's TTL. It returns ErrNoSession if the session does not exist.
 func (c *Client) SessionRenew(ctx context.Context, id, partition string) (Session, error) {
-	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/renew/" + id, query: partitionQuery(partition), again: true})
+	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/renew/" + id, query: partitionQuery(partition), idempotent: true})
 	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound && strings.Contains(e.Body, id) {
 		return Session{}, fmt.Errorf("%w: %s", ErrNoSession, id)
 	}
@@ -85,7 +85,7 @@ func (c *Client) SessionDestroy(ctx context.Context, id, partition string) error
 	if id == "" {
 		return errors.New("api: the session's ID is empty")
 	}
-	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/destroy/" + id, query: partitionQuery(partition), again: true})
+	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/destroy/" + id, query: partitionQuery(partition), idempotent: true})
 	return err
 }
 

@@ -30,16 +30,16 @@ func (c *Client) Snapshot(ctx context.Context, o Read) (io.ReadCloser, Meta, err
 	return resp.Body, meta(resp.Header), nil
 }
 
-// snapshotSilence is the idle timeout of a snapshot download. It is longer than the time that a node waits for a
+// snapshotIdleTimeout is the idle timeout of a snapshot download. It is longer than the time that a node waits for a
 // leader.
-const snapshotSilence = 30 * time.Second
+const snapshotIdleTimeout = 30 * time.Second
 
 // SaveSnapshot streams a snapshot to w. A nil error means that the node finished its response; use CheckSnapshot to
 // verify the stored copy. The download fails if the node sends no data for 30 seconds.
 func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silent := time.AfterFunc(snapshotSilence, func() { cancel(fmt.Errorf("the node sent no data for %v", snapshotSilence)) })
+	silent := time.AfterFunc(snapshotIdleTimeout, func() { cancel(fmt.Errorf("the node sent no data for %v", snapshotIdleTimeout)) })
 	defer silent.Stop()
 	body, _, err := c.Snapshot(ctx, o)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 	buf := make([]byte, 256<<10)
 	for {
 		n, err := body.Read(buf)
-		silent.Reset(snapshotSilence)
+		silent.Reset(snapshotIdleTimeout)
 		if _, werr := w.Write(buf[:n]); werr != nil {
 			return werr
 		}
@@ -114,7 +114,7 @@ func (c *Client) sendSnapshot(ctx context.Context, method string, archive io.Rea
 		}
 		q.Set("keep-acls", "")
 	}
-	if c.sign != nil && c.more.Get("X-Consul-Token") == "" { // a 403 may be lost while the archive is being sent
+	if c.sign != nil && c.header.Get("X-Consul-Token") == "" { // a 403 may be lost while the archive is being sent
 		c.signs.Store(true)
 	}
 	_, _, _, err := c.call(ctx, request{method: method, path: "/v1/snapshot", query: q, file: io.NewSectionReader(archive, 0, size)})

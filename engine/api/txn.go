@@ -90,7 +90,7 @@ func (c *Client) Txn(ctx context.Context, ops []TxnOp, partition string) ([]KVPa
 		return nil, fmt.Errorf("api: transaction: %w", err)
 	}
 	reads := !slices.ContainsFunc(ops, func(o TxnOp) bool { return o.Verb.writes() })
-	resp, err := c.do(ctx, request{method: http.MethodPut, path: "/v1/txn", query: partitionQuery(partition), body: body, again: reads})
+	resp, err := c.do(ctx, request{method: http.MethodPut, path: "/v1/txn", query: partitionQuery(partition), body: body, idempotent: reads})
 	if err != nil {
 		return nil, err
 	}

@@ -93,7 +93,7 @@ func (c *Console) sample(was progress) {
 		}
 		now := time.Now()
 		s := c.source.Stores()
-		if !c.same(&s) {
+		if !c.sameStores(&s) {
 			continue // the columns would not match the earlier rows
 		}
 		at := progressOf(&s)
@@ -119,8 +119,8 @@ func (c *Console) clock(now time.Time) int64 {
 	return c.started.UnixMilli() + now.Sub(c.started).Milliseconds()
 }
 
-// same reports whether the node still has the stores that it had at startup.
-func (c *Console) same(s *api.NodeStores) bool {
+// sameStores reports whether the node still has the stores that it had at startup.
+func (c *Console) sameStores(s *api.NodeStores) bool {
 	return slices.EqualFunc(s.Stores, c.stores, func(st api.Store, id string) bool { return st.ID == id })
 }
 

@@ -238,7 +238,7 @@ func backfill(c *Console, f *fixture) {
 		left := seconds - i
 		step(left)
 		wave := 30 * math.Sin(float64(i)/47)
-		v.writes, v.applied = spread{}, math.Round(600+3*wave+12*rnd.NormFloat64())
+		v.writes, v.applied = distribution{}, math.Round(600+3*wave+12*rnd.NormFloat64())
 		for range 200 + int(wave) {
 			d := 2.2 * math.Exp(rnd.NormFloat64()*0.35)
 			if stalled(left) && rnd.IntN(100) == 0 {

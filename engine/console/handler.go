@@ -38,7 +38,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.html(w, "app", nil)
 	case nodePath:
 		if !c.forward(w, r) {
-			p := render(c.look())
+			p := render(c.collectState())
 			c.html(w, "page", frame{page: p, Boot: c.boot, Icon: "icon-" + string(p.Tone) + ".svg"})
 		}
 	case "/ui/":
@@ -60,8 +60,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// look collects the state to display.
-func (c *Console) look() *state {
+// collectState collects the state to display.
+func (c *Console) collectState() *state {
 	s := &state{Now: time.Now(), Stores: c.source.Stores(), Raft: make(map[string]api.RaftConfiguration), Contact: make(map[[2]string]time.Time)}
 	s.Applied, s.Writes, s.P99 = c.newest()
 	for _, p := range s.partitions() {
@@ -101,8 +101,8 @@ func (c *Console) html(w http.ResponseWriter, name string, data any) {
 // liveParts are the templates that /ui/data renders. Each fills the element whose id is the template's name.
 var liveParts = []string{"head", "tiles", "stores", "nodes", "partitions"}
 
-// answer is the response body of /ui/data.
-type answer struct {
+// dataResponse is the response body of /ui/data.
+type dataResponse struct {
 	// Boot identifies the engine process. If it differs from the page's value, the engine has restarted and the page
 	// reloads.
 	Boot     string `json:"boot"`
@@ -141,9 +141,9 @@ func (c *Console) data(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s := c.look()
+	s := c.collectState()
 	p := render(s)
-	a := answer{Boot: c.boot, Title: p.Title, Tone: p.Tone, Sentence: p.Sentence, At: c.clock(s.Now),
+	a := dataResponse{Boot: c.boot, Title: p.Title, Tone: p.Tone, Sentence: p.Sentence, At: c.clock(s.Now),
 		Parts: make(map[string]string), Columns: make(map[string]column)}
 	for _, name := range liveParts {
 		var b bytes.Buffer

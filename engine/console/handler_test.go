@@ -98,7 +98,7 @@ func TestData(t *testing.T) {
 		c := Start(Config{Source: find(t, "two-stores")})
 		defer c.Close()
 		read := func(query string) (a struct {
-			answer
+			dataResponse
 			Columns map[string][]*float64 `json:"columns"`
 		}) {
 			t.Helper()
@@ -158,7 +158,7 @@ func TestOtherStores(t *testing.T) {
 		f.stores = find(t, "two-stores").stores
 		other := Start(Config{Source: find(t, "healthy-follower")})
 		other.Close()
-		if other.same(&f.stores) {
+		if other.sameStores(&f.stores) {
 			t.Error("a change from one store to two was not detected")
 		}
 		if w := get(c, "GET", "/ui"); w.Code != http.StatusOK {

@@ -56,7 +56,7 @@ func columnKey(column int) string {
 // interval holds the measurements between two samples.
 type interval struct {
 	length     time.Duration
-	writes     spread
+	writes     distribution
 	applied    float64
 	appliedFor time.Duration // the part of length for which applied is known
 	stores     []float64     // storeColumns values per store, at the end of the interval

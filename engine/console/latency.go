@@ -56,16 +56,16 @@ func upper(bucket int) time.Duration {
 	return time.Duration((bucket%perPower+perPower+1)<<shift) * time.Microsecond
 }
 
-// spread is the latency distribution of one interval.
-type spread struct {
+// distribution is the latency distribution of one interval.
+type distribution struct {
 	counts [buckets]uint64
 	total  uint64
 	peak   time.Duration
 }
 
 // take fills s with the writes that were added since the counts in seen, and updates seen.
-func (l *Latency) take(seen *[buckets]uint64, s *spread) {
-	*s = spread{peak: time.Duration(l.peak.Swap(0))}
+func (l *Latency) take(seen *[buckets]uint64, s *distribution) {
+	*s = distribution{peak: time.Duration(l.peak.Swap(0))}
 	for i := range l.counts {
 		n := l.counts[i].Load()
 		s.counts[i] = n - seen[i]
@@ -74,7 +74,7 @@ func (l *Latency) take(seen *[buckets]uint64, s *spread) {
 	}
 }
 
-func (s *spread) merge(o *spread) {
+func (s *distribution) merge(o *distribution) {
 	for i, n := range o.counts {
 		s.counts[i] += n
 	}
@@ -83,7 +83,7 @@ func (s *spread) merge(o *spread) {
 }
 
 // quantile returns the q-quantile in milliseconds, or NaN if there were no writes.
-func (s *spread) quantile(q float64) float64 {
+func (s *distribution) quantile(q float64) float64 {
 	if s.total == 0 {
 		return math.NaN()
 	}
@@ -100,7 +100,7 @@ func (s *spread) quantile(q float64) float64 {
 
 // max returns the maximum latency in milliseconds. A write may be counted in one interval and its peak in the next, so
 // the result is at least the lower bound of the highest non-empty bucket.
-func (s *spread) max() float64 {
+func (s *distribution) max() float64 {
 	if s.total == 0 {
 		return math.NaN()
 	}

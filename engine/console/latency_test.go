@@ -26,7 +26,7 @@ func TestQuantile(t *testing.T) {
 			l.Add(d)
 		}
 		var seen [buckets]uint64
-		var s spread
+		var s distribution
 		l.take(&seen, &s)
 		slices.Sort(durations)
 		largest := milliseconds(durations[len(durations)-1])
@@ -51,7 +51,7 @@ func TestLatencyBeyondScale(t *testing.T) {
 	l.Add(-time.Second)
 	l.Add(time.Hour)
 	var seen [buckets]uint64
-	var s spread
+	var s distribution
 	l.take(&seen, &s)
 	if s.total != 2 || s.max() != milliseconds(time.Hour) {
 		t.Errorf("%d writes, max %v ms", s.total, s.max())
@@ -71,7 +71,7 @@ func TestLatencyConcurrent(t *testing.T) {
 		})
 	}
 	var seen [buckets]uint64
-	var s spread
+	var s distribution
 	var total uint64
 	for range 100 {
 		l.take(&seen, &s)

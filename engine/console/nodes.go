@@ -121,5 +121,5 @@ func (s *state) contact(p *api.Partition, srv *api.RaftServer) string {
 	if at.IsZero() {
 		return unknown
 	}
-	return heardText(max(s.Now.Sub(at), time.Duration(0)))
+	return lastContactText(max(s.Now.Sub(at), time.Duration(0)))
 }

@@ -442,12 +442,12 @@ func contactText(p *api.Partition) string {
 	case p.State == "Leader":
 		return "this node"
 	}
-	return heardText(time.Duration(p.LastContactMS) * time.Millisecond)
+	return lastContactText(time.Duration(p.LastContactMS) * time.Millisecond)
 }
 
-// heardText formats the time since the last contact with a peer. Heartbeats are at most a second apart, so smaller
+// lastContactText formats the time since the last contact with a peer. Heartbeats are at most a second apart, so smaller
 // values are noise and are shown as "now".
-func heardText(d time.Duration) string {
+func lastContactText(d time.Duration) string {
 	if d < 1500*time.Millisecond {
 		return "now"
 	}

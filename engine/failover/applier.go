@@ -184,8 +184,8 @@ func (l *Log) endLocked(now time.Time) {
 	l.backoff = 0
 }
 
-// callOver abandons the primary's call, so that it no longer counts toward MaxSync. Its error remains in the status.
-func (l *Log) callOver() {
+// abandonCall abandons the primary's call, so that it no longer counts toward MaxSync. Its error remains in the status.
+func (l *Log) abandonCall() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.call = call{}
@@ -230,7 +230,7 @@ func (l *Log) applyBatch(batch []*op) {
 	if !ok {
 		return
 	}
-	keep := l.keeps(batch[0])
+	keep := l.lastKept(batch[0])
 	for {
 		start := l.begin(false)
 		var err error
@@ -285,8 +285,8 @@ func (l *Log) apply(o *op, entries []*raft.Log) error {
 	return fmt.Errorf("operation %d has the unknown kind %d", o.seq, o.kind)
 }
 
-// keeps returns the last index that the primary must still have if o fails partway.
-func (l *Log) keeps(o *op) uint64 {
+// lastKept returns the last index that the primary must still have if o fails partway.
+func (l *Log) lastKept(o *op) uint64 {
 	switch o.kind {
 	case opAppend:
 		return min(l.pLast, o.firstIndex()-1)
@@ -341,7 +341,7 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 	if !l.mu.mode.failedOver || size < largeWrite { // the batches of a backlog would raise H for the failback
 		l.mu.hedge.observe(now, now.Sub(start), size, l.mu.threshold)
 	}
-	l.answeredLocked(now, now.Sub(start))
+	l.respondedLocked(now, now.Sub(start))
 	l.failbackLocked(now, start, size)
 	l.ackLocked()
 }
@@ -354,7 +354,7 @@ func (l *Log) writeFence() {
 	open, v := l.mu.led.open, fence{epoch: l.mu.led.epoch, seq: l.mu.led.applied}
 	l.mu.Unlock()
 	if !open {
-		l.callOver() // a failed fence write needs no retry
+		l.abandonCall() // a failed fence write needs no retry
 		return
 	}
 	start := l.begin(false)
@@ -371,9 +371,9 @@ func (l *Log) writeFence() {
 	now := l.clock.now()
 	l.endLocked(now)
 	l.mu.fenced = now
-	l.mu.wantsFence = l.mu.wantsFence && l.fence.counts.seq < v.seq
-	l.answeredLocked(now, now.Sub(start))
-	l.mu.led.onFenced(l.fence.counts.seq)
+	l.mu.wantsFence = l.mu.wantsFence && l.fence.effective.seq < v.seq
+	l.respondedLocked(now, now.Sub(start))
+	l.mu.led.onFenced(l.fence.effective.seq)
 	l.failbackLocked(now, start, 0)
 	l.ackLocked()
 }
@@ -401,7 +401,7 @@ func (l *Log) compact(to uint64) {
 		l.compactAfter = start.Add(compactRetry)
 		l.failed(fmt.Errorf("compacting: %w", err))
 		if errors.Is(err, vfs.ErrCorrupt) || l.reopen(l.pLast) { // reopening does not repair a file
-			l.callOver() // no caller waits for the piece, which is retried later
+			l.abandonCall() // no caller waits for the piece, which is retried later
 		}
 		return
 	}

@@ -29,8 +29,8 @@ import (
 // The armer makes these decisions and opens journals, so a stalled side disk may block it. The applier writes the
 // record between two operations, because only it writes to the primary's disk.
 
-// An armament is the arming state of a log's side disk. The log's mutex guards it.
-type armament struct {
+// An armState is the arming state of a log's side disk. The log's mutex guards it.
+type armState struct {
 	journal *journal // nil if it is not open
 	stale   bool     // journal must be reopened: a write failed, or its file system was replaced
 	mounts  uint64   // Side.mounts when journal was opened
@@ -43,18 +43,18 @@ type armament struct {
 }
 
 const (
-	// tendEvery is the interval at which the armer checks the side disk.
-	tendEvery = time.Second
-	// remakeAfter is the delay before a failed attempt to open the journal is repeated.
-	remakeAfter = 10 * time.Second
-	// armPatience bounds how long Open waits for the side disk to be armed, and how long Close waits for a stalled one.
-	armPatience = 2 * time.Second
+	// sideCheckInterval is the interval at which the armer checks the side disk.
+	sideCheckInterval = time.Second
+	// reopenJournalAfter is the delay before a failed attempt to open the journal is repeated.
+	reopenJournalAfter = 10 * time.Second
+	// armTimeout bounds how long Open waits for the side disk to be armed, and how long Close waits for a stalled one.
+	armTimeout = 2 * time.Second
 )
 
 // runArmer arms and disarms the side disk according to its health. It returns when stop is closed, unless a call on
 // that disk is stalled.
 func (l *Log) runArmer() {
-	t := time.NewTimer(probePatience)
+	t := time.NewTimer(probeTimeout)
 	defer t.Stop()
 	probed := l.side.probed
 	for {
@@ -65,12 +65,12 @@ func (l *Log) runArmer() {
 		case <-l.stop:
 			return
 		}
-		t.Reset(l.tend())
+		t.Reset(l.checkSide())
 	}
 }
 
-// tend checks the side disk once, and returns the delay until the next check.
-func (l *Log) tend() time.Duration {
+// checkSide checks the side disk once, and returns the delay until the next check.
+func (l *Log) checkSide() time.Duration {
 	l.mu.Lock()
 	now := l.clock.now()
 	// Disarming costs the primary two syncs, so the side disk must be much slower than its call in progress too.
@@ -78,13 +78,13 @@ func (l *Log) tend() time.Duration {
 	if l.slownessLocked() > 0 {
 		l.side.remeasure()
 	}
-	l.tendSpaceLocked(now)
+	l.reportSpaceLocked(now)
 	l.mu.Unlock()
-	trouble, mounts := l.side.trouble(limit), l.side.mounts()
+	trouble, mounts := l.side.check(limit), l.side.mounts()
 
 	l.mu.Lock()
 	a := &l.mu.side
-	if elsewhere := l.elsewhereLocked(mounts); trouble == nil && elsewhere != nil && !l.mu.led.open {
+	if elsewhere := l.checkMountLocked(mounts); trouble == nil && elsewhere != nil && !l.mu.led.open {
 		a.stale = true
 		l.disarmLocked(elsewhere)
 	}
@@ -96,26 +96,26 @@ func (l *Log) tend() time.Duration {
 			old := a.journal
 			a.journal = nil
 			l.mu.Unlock()
-			l.letGoOf(old)
-			return tendEvery
+			l.closeJournal(old)
+			return sideCheckInterval
 		}
 	case trouble == nil && !a.want:
 		if a.journal == nil || a.stale {
 			old := a.journal
 			a.journal = nil
 			l.mu.Unlock()
-			return l.remake(old, mounts)
+			return l.reopenJournal(old, mounts)
 		}
 		a.want = true
-		l.poke()
+		l.wakeApplier()
 	}
 	l.mu.Unlock()
-	return tendEvery
+	return sideCheckInterval
 }
 
-// elsewhereLocked returns an error if a restart would not find the open journal, because another file system is now at
+// checkMountLocked returns an error if a restart would not find the open journal, because another file system is now at
 // its path. mounts is the current value of Side.mounts.
-func (l *Log) elsewhereLocked(mounts uint64) error {
+func (l *Log) checkMountLocked(mounts uint64) error {
 	if a := &l.mu.side; a.journal == nil || a.mounts == mounts {
 		return nil
 	}
@@ -123,15 +123,15 @@ func (l *Log) elsewhereLocked(mounts uint64) error {
 		"a restart requires the previous file system to be mounted there", ErrSideUnusable, l.side.Dir())
 }
 
-// letGoOf closes the journal of a disarmed side disk, whose records are not needed. It returns false if the disk is
+// closeJournal closes the journal of a disarmed side disk, whose records are not needed. It returns false if the disk is
 // stalled.
-func (l *Log) letGoOf(old *journal) bool {
+func (l *Log) closeJournal(old *journal) bool {
 	if old == nil {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), armPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), armTimeout)
 	defer cancel()
-	err := l.side.forget(ctx, old)
+	err := l.side.closeJournal(ctx, old)
 	if errors.Is(err, ErrHung) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -141,11 +141,11 @@ func (l *Log) letGoOf(old *journal) bool {
 	return true // other errors concern files that are never read again
 }
 
-// remake closes old and opens the journal of a disarmed side disk again. mounts is the value of Side.mounts before the
+// reopenJournal closes old and opens the journal of a disarmed side disk again. mounts is the value of Side.mounts before the
 // call. It returns the delay until the next check.
-func (l *Log) remake(old *journal, mounts uint64) time.Duration {
-	if !l.letGoOf(old) {
-		return tendEvery
+func (l *Log) reopenJournal(old *journal, mounts uint64) time.Duration {
+	if !l.closeJournal(old) {
+		return sideCheckInterval
 	}
 	j, runs, err := lockJournal(l.fs, sideDir(l.side.Dir(), l.id.Store, l.id.Partition), l.id, &l.cfg, func() {})
 	if corrupt, ok := errors.AsType[*vfs.CorruptError](err); ok && l.setAside(corrupt) {
@@ -155,21 +155,21 @@ func (l *Log) remake(old *journal, mounts uint64) time.Duration {
 	defer l.mu.Unlock()
 	if err != nil {
 		l.disarmLocked(err)
-		return remakeAfter
+		return reopenJournalAfter
 	}
 	if l.mu.closed {
 		_ = j.Close() // it has no needed records, and Close does not know it
-		return tendEvery
+		return sideCheckInterval
 	}
 	a := &l.mu.side
-	*a = armament{journal: j, mounts: mounts, want: true}
+	*a = armState{journal: j, mounts: mounts, want: true}
 	for _, r := range runs {
 		a.epoch = max(a.epoch, r.epoch)
 		r.file.newest = 0 // the disk is disarmed, so the fence has passed all its records
 	}
 	j.prepare(l.side, l.mu.led.fenced)
-	l.poke()
-	return tendEvery
+	l.wakeApplier()
+	return sideCheckInterval
 }
 
 // setAside renames a corrupt file of a journal that is not armed, and reports whether that succeeded. None of its records
@@ -193,7 +193,7 @@ func (l *Log) disarmLocked(why error) {
 	}
 	a.armed, a.want, a.err = false, false, why
 	l.settle.Do(func() { close(l.settled) })
-	l.poke()
+	l.wakeApplier()
 }
 
 // sideBrokenLocked is called at the end of an epoch in which the journal failed.
@@ -224,7 +224,7 @@ func (l *Log) writeArmed() {
 	l.mu.Unlock()
 
 	start := l.begin(true)
-	err := l.raise(want)
+	err := l.raiseEpoch(want)
 	if err == nil && !rec.equal(l.record) {
 		err = writeRecord(l.fs, l.cfg.Dir, rec)
 	}
@@ -247,9 +247,9 @@ func (l *Log) writeArmed() {
 	}
 }
 
-// raise moves the log's epoch above all epochs in the journal that is about to be armed. That journal was written under
+// raiseEpoch moves the log's epoch above all epochs in the journal that is about to be armed. That journal was written under
 // an older fence, and its records must sort before all future ones.
-func (l *Log) raise(want bool) error {
+func (l *Log) raiseEpoch(want bool) error {
 	l.mu.Lock()
 	held := l.mu.side.epoch
 	at := fence{epoch: l.mu.led.epoch, seq: l.mu.led.applied}
@@ -257,8 +257,8 @@ func (l *Log) raise(want bool) error {
 	if !want || held < at.epoch {
 		return nil
 	}
-	at.epoch = nextLife(held)
-	if err := l.fence.settle(at); err != nil {
+	at.epoch = nextEpochRange(held)
+	if err := l.fence.writeBoth(at); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -275,7 +275,7 @@ func (l *Log) unrecordedLocked(err error) {
 		l.cfg.Logger.Error("cannot write the record of armed side disks; retrying while the log accepts writes", "error", err)
 	}
 	now := l.clock.now()
-	a.unrecorded, l.armAfter = err, now.Add(tendEvery)
+	a.unrecorded, l.armAfter = err, now.Add(sideCheckInterval)
 	l.mu.choreEnd, l.mu.call = now, call{}
 	l.settle.Do(func() { close(l.settled) })
 }

@@ -28,17 +28,17 @@ type journal struct {
 	lock     io.Closer // lock of the journal's directory; may be nil
 
 	// The Side's mutex guards these fields. Only the writer accesses the contents of the files.
-	files     []*journalFile
-	current   *journalFile    // changed only by the writer
-	waiting   []*journalWrite // in order of arrival
-	writing   inFlight        // the writer's call
-	hasWriter bool
-	fenced    seq     // the newest fence that the log has reported
-	growth    float64 // bytes per second
-	removals  int     // how many surplus files may be removed before the log reports again
-	making    bool    // the allocator has a request to create or remove a file
-	makeErr   error   // the allocator's latest error; nil after a success
-	closed    bool    // no more files may be created
+	files      []*journalFile
+	current    *journalFile    // changed only by the writer
+	waiting    []*journalWrite // in order of arrival
+	writing    inFlight        // the writer's call
+	hasWriter  bool
+	fenced     seq     // the newest fence that the log has reported
+	growth     float64 // bytes per second
+	removals   int     // how many surplus files may be removed before the log reports again
+	allocating bool    // the allocator has a request to create or remove a file
+	allocErr   error   // the allocator's latest error; nil after a success
+	closed     bool    // no more files may be created
 
 	// Only the writer accesses these fields.
 	off    int64
@@ -174,17 +174,17 @@ func (j *journal) nextFile(s *Side, fenced seq, need int64) error {
 			}
 		}
 		if spare < spareFiles && !asked {
-			asked = j.askLocked(s)
+			asked = j.requestFileLocked(s)
 		}
 		if found != nil {
 			j.current, j.off = found, journalStart
 			found.synced, found.uses = 0, found.uses+1
 			return nil
 		}
-		if !j.making || need > j.fileSize-journalStart {
-			return errors.Join(fmt.Errorf("%w: %d files of %d bytes hold data that is not yet on the primary, and a record of %d bytes does not fit", ErrJournalFull, len(j.files), j.fileSize, need), j.makeErr)
+		if !j.allocating || need > j.fileSize-journalStart {
+			return errors.Join(fmt.Errorf("%w: %d files of %d bytes hold data that is not yet on the primary, and a record of %d bytes does not fit", ErrJournalFull, len(j.files), j.fileSize, need), j.allocErr)
 		}
-		s.made.Wait()
+		s.allocated.Wait()
 	}
 }
 
@@ -197,7 +197,7 @@ func (j *journal) bytesUsed(s *Side, fenced seq) (n int64, makeErr error) {
 			n += f.used
 		}
 	}
-	return n, j.makeErr
+	return n, j.allocErr
 }
 
 // Close closes the journal's files and releases its lock.

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// An ending ensures that the log's resources are released once, however often Close is called.
-type ending struct {
+// An shutdown ensures that the log's resources are released once, however often Close is called.
+type shutdown struct {
 	begin sync.Once
 	done  chan struct{} // closed after err is set
 	err   error
@@ -33,7 +33,7 @@ func (l *Log) Close(ctx context.Context) error {
 		l.mu.led.startClosing()
 	}
 	l.mu.Unlock()
-	l.poke()
+	l.wakeApplier()
 
 	var late error
 	select {
@@ -56,20 +56,20 @@ func (l *Log) Close(ctx context.Context) error {
 			return late
 		}
 	}
-	l.ending.begin.Do(func() {
+	l.shutdown.begin.Do(func() {
 		go func() {
-			l.ending.err = l.letGo()
-			close(l.ending.done)
+			l.shutdown.err = l.releaseAll()
+			close(l.shutdown.done)
 		}()
 	})
 	select {
-	case <-l.ending.done:
-		return errors.Join(late, l.ending.err)
-	case <-time.After(armPatience):
+	case <-l.shutdown.done:
+		return errors.Join(late, l.shutdown.err)
+	case <-time.After(armTimeout):
 	}
 	select {
-	case <-l.ending.done:
-		return errors.Join(late, l.ending.err)
+	case <-l.shutdown.done:
+		return errors.Join(late, l.shutdown.err)
 	case <-ctx.Done():
 		return fmt.Errorf("%w: closing the files of the log %s: %w", ErrHung, l.cfg.Dir, ctx.Err())
 	}
@@ -81,8 +81,8 @@ func (l *Log) primaryErr() error {
 	return l.mu.primaryErr
 }
 
-// letGo releases all resources of the log. The applier must have stopped.
-func (l *Log) letGo() error {
+// releaseAll releases all resources of the log. The applier must have stopped.
+func (l *Log) releaseAll() error {
 	l.owned.Wait()
 	l.mu.Lock()
 	led, journal := l.mu.led, l.mu.side.journal
@@ -107,9 +107,9 @@ func (l *Log) letGo() error {
 	errs = append(errs, l.fence.Close())
 	if journal != nil {
 		// A stalled side disk must not delay the release of the log's lock.
-		ctx, cancel := context.WithTimeout(context.Background(), armPatience)
+		ctx, cancel := context.WithTimeout(context.Background(), armTimeout)
 		defer cancel()
-		errs = append(errs, l.side.forget(ctx, journal))
+		errs = append(errs, l.side.closeJournal(ctx, journal))
 	}
 	return errors.Join(append(errs, l.release())...)
 }
@@ -117,7 +117,7 @@ func (l *Log) letGo() error {
 // disarm fences all applied operations and records that no side disk is needed.
 func (l *Log) disarm(led ledger) error {
 	if led.open {
-		if err := l.fence.settle(fence{epoch: led.epoch, seq: led.applied}); err != nil {
+		if err := l.fence.writeBoth(fence{epoch: led.epoch, seq: led.applied}); err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ const (
 
 // crashStory runs one history. It returns the violations found and the number of simulated power failures.
 func crashStory(t *testing.T, seed uint64, forget vfstest.Match) (bad []error, points int) {
-	m := newMachine(t, vfstest.NewMem(walDir, sidePut), func(c *Config) {
+	m := newMachine(t, vfstest.NewMem(walDir, sideRoot), func(c *Config) {
 		c.JournalFileSize, c.JournalBudget = crashJournal, 8*crashJournal
 		c.MemoryBudget = 1 // spill everything that can be
 		if seed%2 == 1 {
@@ -96,7 +96,7 @@ func crashStory(t *testing.T, seed uint64, forget vfstest.Match) (bad []error, p
 		h.mu.Unlock()
 		for _, p := range []vfstest.Policy{vfstest.LoseAll(), vfstest.KeepAll(), vfstest.Tear(uint64(step))} {
 			points++
-			if err := judge(m.mem.CrashClone(p), images[acked:], points%20 == 0); err != nil {
+			if err := checkRecovery(m.mem.CrashClone(p), images[acked:], points%20 == 0); err != nil {
 				bad = append(bad, fmt.Errorf("%v: %w", vfstest.Point{Step: step, Op: op, Policy: p}, err))
 			}
 		}
@@ -132,9 +132,9 @@ func crashStory(t *testing.T, seed uint64, forget vfstest.Match) (bad []error, p
 	return bad, points
 }
 
-// judge restarts a log on mem and checks that it matches one of the images. If again is true, it also simulates a power
+// checkRecovery restarts a log on mem and checks that it matches one of the images. If again is true, it also simulates a power
 // failure before every step of the recovery.
-func judge(mem *vfstest.Mem, images []image, again bool) error {
+func checkRecovery(mem *vfstest.Mem, images []image, again bool) error {
 	var errs []error
 	recovering := vfstest.NewFaults(mem)
 	recovering.OnChange(func(step int, _ vfstest.Op) {
@@ -151,7 +151,7 @@ func judge(mem *vfstest.Mem, images []image, again bool) error {
 
 func recovered(fsys vfs.FS, images []image) (image, error) {
 	l, err := Open(context.Background(), Config{
-		FS: fsys, Dir: dataDir, Previous: []string{sidePut}, Cluster: "c", Node: "a", Store: "s", Partition: "default",
+		FS: fsys, Dir: dataDir, Previous: []string{sideRoot}, Cluster: "c", Node: "a", Store: "s", Partition: "default",
 		Open:            func() (Store, error) { return vfstest.OpenWAL(fsys, walDir, crashSegment) },
 		JournalFileSize: crashJournal, JournalBudget: 8 * crashJournal,
 	})

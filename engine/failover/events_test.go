@@ -25,7 +25,7 @@ var sagaEvents = []struct {
 	happen func(*saga)
 }{
 	{7, (*saga).append},
-	{2, (*saga).hearOfTerm},
+	{2, (*saga).storeTerm},
 	{1, (*saga).vote},
 	{2, (*saga).truncate},
 	{1, (*saga).installSnapshot},
@@ -111,8 +111,8 @@ func (s *saga) ahead(next chapter, entries []*raft.Log) {
 	synctest.Wait()
 }
 
-// hearOfTerm stores a new term concurrently with the main loop, as raft's heartbeat handler does.
-func (s *saga) hearOfTerm() {
+// storeTerm stores a new term concurrently with the main loop, as raft's heartbeat handler does.
+func (s *saga) storeTerm() {
 	if s.mu.Lock(); s.terms.busy {
 		s.mu.Unlock()
 		return

@@ -168,7 +168,7 @@ func TestFullSide(t *testing.T) {
 // If the failed handle is reused, it returns "segment is sealed" forever.
 func TestFullPrimary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t, vfstest.NewMem(walDir, sidePut))
+		m := newMachine(t, vfstest.NewMem(walDir, sideRoot))
 		m.segment = 4 << 10
 		m.slow(func(vfstest.Op) time.Duration { return 0 }) // no latency, because the segment rotates (see machine.segment)
 		m.start()

@@ -43,14 +43,14 @@ type fence struct {
 
 // A fenceFile stores the fence. Only the applier writes it while the log is running.
 type fenceFile struct {
-	fs      vfs.FS
-	path    string
-	file    vfs.File // nil after an error, until it is reopened
-	sum     uint32
-	counter uint64
-	newest  fence // the value in the newer slot
-	counts  fence // the value in effect: both slots have at least this
-	unnamed bool  // a replacement failed, so it is unknown which file has the name after a crash
+	fs        vfs.FS
+	path      string
+	file      vfs.File // nil after an error, until it is reopened
+	sum       uint32
+	counter   uint64
+	newest    fence // the value in the newer slot
+	effective fence // the value in effect: both slots have at least this
+	unnamed   bool  // a replacement failed, so it is unknown which file has the name after a crash
 	// writes is odd from the start of a write until one succeeds. A slot may be incomplete meanwhile.
 	writes atomic.Uint64
 }
@@ -111,7 +111,7 @@ func createFence(fsys vfs.FS, path string, sum uint32) (*fenceFile, fence, error
 	ff := &fenceFile{fs: fsys, path: path, file: f, sum: sum}
 	for _, step := range []func() error{
 		func() error { return vfs.FillZero(f, 2*fenceSlot) },
-		func() error { return ff.settle(fence{}) },
+		func() error { return ff.writeBoth(fence{}) },
 		f.SyncData,
 		func() error { return fsys.Rename(temp, path) },
 		func() error { return fsys.SyncDir(filepath.Dir(path)) },
@@ -123,8 +123,8 @@ func createFence(fsys vfs.FS, path string, sum uint32) (*fenceFile, fence, error
 	return ff, fence{}, nil
 }
 
-// settle writes v to both slots, so that it takes effect.
-func (f *fenceFile) settle(v fence) error {
+// writeBoth writes v to both slots, so that it takes effect.
+func (f *fenceFile) writeBoth(v fence) error {
 	if err := f.write(v); err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (f *fenceFile) write(v fence) error {
 		_ = f.Close() // err is the more useful error
 		return fmt.Errorf("writing the fence %s: %w", f.path, err)
 	}
-	f.counter, f.counts, f.newest = counter, f.newest, v
+	f.counter, f.effective, f.newest = counter, f.newest, v
 	f.writes.Add(1)
 	return nil
 }

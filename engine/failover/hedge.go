@@ -34,8 +34,8 @@ type hedge struct {
 	fixed time.Duration
 }
 
-// atOnce reports whether operations are written to both disks concurrently.
-func (h *hedge) atOnce() bool { return h.fixed < 0 }
+// concurrent reports whether operations are written to both disks concurrently.
+func (h *hedge) concurrent() bool { return h.fixed < 0 }
 
 // recompute bounds how often the percentile is computed.
 const recompute = 100 * time.Millisecond

@@ -33,7 +33,7 @@ func (l *Log) Settled(index uint64) bool {
 // clean stop, and if the log never used failover. Armed changes nothing. It is meant for tools that inspect a stopped
 // log, and returns vfs.ErrLocked while the log is open.
 func Armed(dir string) ([]string, error) {
-	if err := quiet(filepath.Join(dir, lockName)); err != nil {
+	if err := checkUnlocked(filepath.Join(dir, lockName)); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(dir, recordName)); err != nil {
@@ -46,8 +46,8 @@ func Armed(dir string) ([]string, error) {
 	return rec.Armed, err
 }
 
-// quiet returns vfs.ErrLocked if the lock file at path is held. It does not create the file.
-func quiet(path string) error {
+// checkUnlocked returns vfs.ErrLocked if the lock file at path is held. It does not create the file.
+func checkUnlocked(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -85,8 +85,8 @@ func (l *Log) holdLocked(now time.Time) time.Duration {
 	}
 }
 
-// answeredLocked records a call that the primary completed.
-func (l *Log) answeredLocked(now time.Time, took time.Duration) {
+// respondedLocked records a call that the primary completed.
+func (l *Log) respondedLocked(now time.Time, took time.Duration) {
 	l.mu.calls.add(took)
-	l.mu.mode.primaryAnswered(now, took, l.thresholdLocked())
+	l.mu.mode.primaryResponded(now, took, l.thresholdLocked())
 }

@@ -214,10 +214,10 @@ func TestCompactionIsNotLate(t *testing.T) {
 // It fails if the writer syncs all files of a journal instead of those that it wrote to.
 func TestSharedSide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfstest.NewMem(sidePut)
+		mem := vfstest.NewMem(sideRoot)
 		stall := vfstest.NewStall(mem)
 		stall.Latency = normalSpeed
-		side, err := OpenSide(t.Context(), stall, sidePut)
+		side, err := OpenSide(t.Context(), stall, sideRoot)
 		if err != nil {
 			t.Fatal(err)
 		}

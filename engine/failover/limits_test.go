@@ -234,7 +234,7 @@ func TestNoRoomForTheRecord(t *testing.T) {
 		"a side is to be armed": func(t *testing.T, m *machine) *vfstest.Injected {
 			m.stop()
 			m.use(m.mem.CrashClone(vfstest.LoseAll()))
-			full := noRoom(m)
+			full := fillDataDisk(m)
 			m.start()
 			if s := m.log.Status(); s.Sides[0].Armed || !strings.Contains(s.Off, ErrFull.Error()) || !strings.Contains(s.Sides[0].Err, dataDir) {
 				t.Errorf("%+v", s)
@@ -242,7 +242,7 @@ func TestNoRoomForTheRecord(t *testing.T) {
 			return full
 		},
 		"a side is to be disarmed": func(_ *testing.T, m *machine) *vfstest.Injected {
-			full := noRoom(m)
+			full := fillDataDisk(m)
 			broken := m.faults.Add(vfstest.Fault{Match: onSide, Err: syscall.EIO})
 			m.until("the side's failure", func(s Status) bool { return !s.Sides[0].Healthy })
 			time.AfterFunc(5*time.Minute, broken.Remove)
@@ -269,7 +269,7 @@ func TestNoRoomForTheRecord(t *testing.T) {
 	}
 }
 
-// noRoom makes file creation on the data disk fail with ENOSPC.
-func noRoom(m *machine) *vfstest.Injected {
+// fillDataDisk makes file creation on the data disk fail with ENOSPC.
+func fillDataDisk(m *machine) *vfstest.Injected {
 	return m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Create, Under: dataDir}, Err: syscall.ENOSPC})
 }

@@ -52,7 +52,7 @@ type Log struct {
 		fenced             time.Time // when the latest fence write finished
 		wantsFence         bool      // a fence is needed although the epoch stays open
 		compactTo          uint64    // entries below this index may be removed from the primary
-		side               armament
+		side               armState
 		sideErr            error           // the open epoch's journal failed; sticky until the epoch ends
 		primaryErr         error           // the primary's latest error; nil after a success
 		replayed           int             // the number of operations that Open replayed
@@ -93,7 +93,7 @@ type Log struct {
 	ended    sync.Once      // guards the call of Fatal
 	drained  chan struct{}  // closed when the applier returns
 	owned    sync.WaitGroup // the watcher, but not the armer, which a stalled side disk may block
-	ending   ending
+	shutdown shutdown
 	timers   sync.Pool // for wait and await
 }
 
@@ -140,7 +140,7 @@ func (l *Log) GetLog(index uint64, out *raft.Log) error {
 			return err
 		}
 	}
-	primary, err := l.reading()
+	primary, err := l.acquirePrimary()
 	if err != nil {
 		return fmt.Errorf("entry %d: %w", index, err)
 	}
@@ -234,7 +234,7 @@ func (l *Log) DeleteRange(low, high uint64) error {
 		v.truncatePrefix(high + 1)
 		l.mu.compactTo = max(l.mu.compactTo, high+1)
 		l.mu.Unlock()
-		l.poke()
+		l.wakeApplier()
 		return nil
 	case high >= v.last:
 		o = newOp(opTruncate)
@@ -309,11 +309,11 @@ func (l *Log) dispatchLocked(now time.Time) {
 		l.hedgeLocked(l.mu.queue[len(l.mu.queue)-1], now) // the head may already be acknowledged
 	}
 	l.issueLocked()
-	l.poke()
+	l.wakeApplier()
 }
 
-// poke wakes the applier.
-func (l *Log) poke() {
+// wakeApplier wakes the applier.
+func (l *Log) wakeApplier() {
 	select {
 	case l.wake <- struct{}{}:
 	default:

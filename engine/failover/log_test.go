@@ -496,7 +496,7 @@ func TestTurnedOffWhileIdle(t *testing.T) {
 }
 
 // TestArmedStart checks that Open waits only for the replay if the side disk is already armed. If that state is not
-// signaled, Open waits for armPatience.
+// signaled, Open waits for armTimeout.
 func TestArmedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -506,7 +506,7 @@ func TestArmedStart(t *testing.T) {
 		r.kill()
 		start := time.Now()
 		r.open()
-		if took := time.Since(start); took >= armPatience/2 {
+		if took := time.Since(start); took >= armTimeout/2 {
 			t.Errorf("it took %v", took)
 		}
 		r.wantLog("1:a")

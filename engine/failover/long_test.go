@@ -100,7 +100,7 @@ func TestLongStall(t *testing.T) {
 				}
 			})
 			m.start()
-			m.leave()
+			m.abandon()
 			m.use(half)
 			m.start()
 			m.wantFilled(entries)

@@ -46,7 +46,7 @@ type machine struct {
 const (
 	dataDir    = "/data/raft/default"
 	walDir     = dataDir + "/wal"
-	sidePut    = "/side"
+	sideRoot   = "/side"
 	journalDir = "/side/side/s/default"
 
 	dataSync = time.Millisecond
@@ -63,7 +63,7 @@ var (
 func inBubble(t *testing.T, story func(t *testing.T, m *machine), change ...func(*Config)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine(t, vfstest.NewMem(walDir, sidePut), change...)
+		m := newMachine(t, vfstest.NewMem(walDir, sideRoot), change...)
 		m.start()
 		story(t, m)
 		m.shutdown()
@@ -111,7 +111,7 @@ func (m *machine) config() Config {
 
 // open opens the side disk and the log, as at process startup.
 func (m *machine) open(ctx context.Context) error {
-	m.side = AwaitSide(m.fs, sidePut)
+	m.side = AwaitSide(m.fs, sideRoot)
 	cfg := m.config()
 	for _, f := range m.change {
 		f(&cfg)
@@ -165,12 +165,12 @@ func closeAll(t *testing.T, l *Log, s *Side) {
 func (m *machine) powerCut(policy vfstest.Policy) {
 	m.t.Helper()
 	synctest.Wait()
-	m.leave()
+	m.abandon()
 	m.use(m.mem.CrashClone(policy))
 }
 
-// leave abandons the running log, which shutdown closes at the end of the test.
-func (m *machine) leave() {
+// abandon abandons the running log, which shutdown closes at the end of the test.
+func (m *machine) abandon() {
 	l, s, stall := m.log, m.side, m.stall
 	m.log = nil
 	m.dead = append(m.dead, func() {

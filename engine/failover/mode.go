@@ -24,12 +24,12 @@ const (
 
 // A mode records which disk is active and for how long each has been. It reads no clock. The log's mutex guards it.
 type mode struct {
-	failedOver bool
-	since      time.Time // when the active disk last changed
-	wellSince  time.Time // since when the primary has responded in time; zero if it has not
-	hold       time.Duration
-	back       time.Time // time of the latest failback
-	why        string    // why the epoch is closing; becomes lastReason at the failback
+	failedOver   bool
+	since        time.Time // when the active disk last changed
+	healthySince time.Time // since when the primary has responded in time; zero if it has not
+	hold         time.Duration
+	back         time.Time // time of the latest failback
+	why          string    // why the epoch is closing; becomes lastReason at the failback
 
 	switches  uint64 // failovers plus failbacks, as CockroachDB counts them
 	hedges    uint64
@@ -43,7 +43,7 @@ type mode struct {
 
 // failOver records that an operation is overdue, and reports whether the mode changed.
 func (m *mode) failOver(now time.Time, reason string) bool {
-	m.wellSince = time.Time{}
+	m.healthySince = time.Time{}
 	if m.failedOver {
 		return false
 	}
@@ -87,20 +87,20 @@ func (m *mode) turn(over bool, reason string) {
 	m.lastReason = reason
 }
 
-// primaryAnswered records a completed call on the primary.
-func (m *mode) primaryAnswered(now time.Time, took, threshold time.Duration) {
+// primaryResponded records a completed call on the primary.
+func (m *mode) primaryResponded(now time.Time, took, threshold time.Duration) {
 	switch {
 	case took > threshold/2:
-		m.wellSince = time.Time{}
-	case m.wellSince.IsZero():
-		m.wellSince = now
+		m.healthySince = time.Time{}
+	case m.healthySince.IsZero():
+		m.healthySince = now
 	}
 }
 
 // primaryFailed records an error of the primary.
-func (m *mode) primaryFailed(time.Time) { m.wellSince = time.Time{} }
+func (m *mode) primaryFailed(time.Time) { m.healthySince = time.Time{} }
 
 // healthyFor reports whether the primary has responded in time for at least hold.
 func (m *mode) healthyFor(now time.Time, hold time.Duration) bool {
-	return !m.wellSince.IsZero() && now.Sub(m.wellSince) >= hold
+	return !m.healthySince.IsZero() && now.Sub(m.healthySince) >= hold
 }

@@ -35,7 +35,7 @@ func TestRecordWithoutADurableName(t *testing.T) {
 			t.Fatalf("armed, though the record is not durable: %+v", s)
 		}
 		killed := m.mem.KillClone()
-		m.leave()
+		m.abandon()
 		m.use(killed)
 		m.start()
 		m.stall.Hang(onData, vfstest.Before)

@@ -47,7 +47,7 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 			if r.log != nil && r.log.side != nil {
 				select {
 				case <-r.log.settled:
-				case <-time.After(armPatience): // arming continues in the background
+				case <-time.After(armTimeout): // arming continues in the background
 				case <-ctx.Done():
 				}
 			}
@@ -72,7 +72,7 @@ type opening struct {
 	closers []io.Closer
 }
 
-func (o *opening) doing(format string, args ...any) {
+func (o *opening) setStep(format string, args ...any) {
 	select {
 	case o.step <- fmt.Sprintf(format, args...):
 	default:
@@ -91,7 +91,7 @@ func (o *opening) run() (l *Log, err error) {
 	if cfg.Side != nil {
 		o.mounts = cfg.Side.mounts()
 	}
-	o.doing("locking %s", cfg.Dir)
+	o.setStep("locking %s", cfg.Dir)
 	if err := cfg.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (o *opening) run() (l *Log, err error) {
 	}
 	o.closers = append(o.closers, lock)
 
-	o.doing("reading the record of %s", cfg.Dir)
+	o.setStep("reading the record of %s", cfg.Dir)
 	// The previous process may have failed to sync the directory, so make its entries durable before relying on them.
 	if err := cfg.FS.SyncDir(cfg.Dir); err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (o *opening) run() (l *Log, err error) {
 	}
 	o.closers = append(o.closers, fenceFile)
 
-	o.doing("opening the primary in %s", cfg.Dir)
+	o.setStep("opening the primary in %s", cfg.Dir)
 	primary, err := cfg.Open()
 	if err != nil {
 		return nil, fmt.Errorf("opening the primary log in %s: %w", cfg.Dir, err)
@@ -141,15 +141,15 @@ func (o *opening) run() (l *Log, err error) {
 		return nil, err
 	}
 	l.mu.view = overlay{first: l.pFirst, last: l.pLast, base: l.pLast + 1}
-	if err := o.keep(l, journals); err != nil {
+	if err := o.keepArmed(l, journals); err != nil {
 		return nil, err
 	}
 	l.start()
 	if l.side != nil {
-		o.doing("arming the side disk %s", l.side.Dir())
+		o.setStep("arming the side disk %s", l.side.Dir())
 		select {
 		case <-l.settled:
-		case <-time.After(armPatience): // arming continues in the background
+		case <-time.After(armTimeout): // arming continues in the background
 		}
 	}
 	return l, nil
@@ -162,7 +162,7 @@ func newLog(cfg *Config, id Identity, primary Store, f *fenceFile, lock io.Close
 		overdue: make(chan struct{}, 1), broken: make(chan struct{}), rewrites: make(chan chan error, 1),
 		settled: make(chan struct{}), stop: make(chan struct{}), drained: make(chan struct{}),
 	}
-	l.ending.done = make(chan struct{})
+	l.shutdown.done = make(chan struct{})
 	l.mu.stable = map[string]stableValue{}
 	l.mu.threshold, l.mu.maxSync = cfg.Threshold, cfg.MaxSync
 	l.mu.mode.hold = minHold
@@ -198,7 +198,7 @@ func (o *opening) openArmed(rec logRecord, id Identity) ([]armedJournal, error) 
 			return nil, fmt.Errorf("%w: the log %s was failing over to %s, which may hold the only copy of some writes. "+
 				"Set it as prev_path so that it is drained first", ErrSideUnknown, o.cfg.Dir, side)
 		}
-		o.doing("reading the side journal on %s", side)
+		o.setStep("reading the side journal on %s", side)
 		dir := sideDir(side, id.Store, id.Partition)
 		j, runs, err := o.openJournal(dir, id)
 		if err != nil {
@@ -266,13 +266,13 @@ func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, progress fun
 	return nil, nil, err
 }
 
-// keep leaves the configured side disk armed if it was armed before. It removes the other, now drained, disks from the
+// keepArmed leaves the configured side disk armed if it was armed before. It removes the other, now drained, disks from the
 // record and closes their journals.
-func (o *opening) keep(l *Log, journals []armedJournal) error {
+func (o *opening) keepArmed(l *Log, journals []armedJournal) error {
 	rec := logRecord{Log: l.record.Log}
 	for _, j := range journals {
 		if l.side != nil && j.side == l.side.Dir() {
-			l.mu.side = armament{journal: j.journal, mounts: o.mounts, armed: true, want: true}
+			l.mu.side = armState{journal: j.journal, mounts: o.mounts, armed: true, want: true}
 			l.settle.Do(func() { close(l.settled) }) // already armed
 			rec.arm(j.side, j.journal)
 		}

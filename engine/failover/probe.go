@@ -29,11 +29,11 @@ import (
 const (
 	probeRetry = time.Second
 	probeIdle  = 30 * time.Second
-	// probePatience is how long a probe may take before the disk counts as stalled. It is generous, because the first
+	// probeTimeout is how long a probe may take before the disk counts as stalled. It is generous, because the first
 	// probe creates the file.
-	probePatience = time.Second
-	// sideFloor is the lowest throughput, in bytes per second, at which a side disk does not count as stalled.
-	sideFloor = 8 << 20
+	probeTimeout = time.Second
+	// minSideThroughput is the lowest throughput, in bytes per second, at which a side disk does not count as stalled.
+	minSideThroughput = 8 << 20
 )
 
 const (
@@ -62,8 +62,8 @@ func (s *Side) Err() error {
 	return s.mu.health.err
 }
 
-// hangs reports whether a call on the side disk has taken longer than patience, plus an allowance for its size.
-func (s *Side) hangs(patience time.Duration) bool {
+// stalled reports whether a call on the side disk has taken longer than patience, plus an allowance for its size.
+func (s *Side) stalled(patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.clock.now()
@@ -72,7 +72,7 @@ func (s *Side) hangs(patience time.Duration) bool {
 			return true
 		}
 	}
-	return s.mu.health.probing.age(now) > max(patience, probePatience)
+	return s.mu.health.probing.age(now) > max(patience, probeTimeout)
 }
 
 // latency returns the recent duration of a sync.
@@ -89,11 +89,11 @@ func (s *Side) remeasure() {
 	s.mu.health.wanted = true
 }
 
-func perByte(n int) time.Duration { return time.Duration(n) * time.Second / sideFloor }
+func perByte(n int) time.Duration { return time.Duration(n) * time.Second / minSideThroughput }
 
-// trouble returns why logs must not rely on the side disk, or nil if it is healthy.
-func (s *Side) trouble(patience time.Duration) error {
-	if s.hangs(patience) {
+// check returns why logs must not rely on the side disk, or nil if it is healthy.
+func (s *Side) check(patience time.Duration) error {
+	if s.stalled(patience) {
 		return fmt.Errorf("%w: the side disk %s has not responded for %s", ErrHung, s.dir, s.Overdue().Round(time.Millisecond))
 	}
 	s.mu.Lock()
@@ -128,7 +128,7 @@ func (s *Side) runProber() {
 		if s.probeDue(s.clock.now()) {
 			file = s.probe(file)
 		} else if file != nil {
-			file = s.look(file)
+			file = s.checkPath(file)
 		}
 		if first {
 			close(s.probed)
@@ -162,7 +162,7 @@ func (s *Side) probe(file vfs.File) vfs.File {
 			if file, err = s.openProbe(); err != nil {
 				return err
 			}
-			if err := nameProbe(file); err != nil {
+			if err := ensureProbeID(file); err != nil {
 				return err
 			}
 		}
@@ -188,8 +188,8 @@ func (s *Side) probe(file vfs.File) vfs.File {
 	return file
 }
 
-// nameProbe writes a random ID to the file unless it has one. A file that a crash left incomplete is filled first.
-func nameProbe(f vfs.File) error {
+// ensureProbeID writes a random ID to the file unless it has one. A file that a crash left incomplete is filled first.
+func ensureProbeID(f vfs.File) error {
 	id := make([]byte, probeIDLen)
 	_, err := f.ReadAt(id, probeID)
 	if errors.Is(err, io.EOF) {
@@ -205,9 +205,9 @@ func nameProbe(f vfs.File) error {
 	return err
 }
 
-// look checks that the path of the probe file still leads to the open file. It returns the file if so, and otherwise
+// checkPath checks that the path of the probe file still leads to the open file. It returns the file if so, and otherwise
 // closes it and returns nil.
-func (s *Side) look(file vfs.File) vfs.File {
+func (s *Side) checkPath(file vfs.File) vfs.File {
 	s.mu.Lock()
 	s.mu.health.probing = inFlight{since: s.clock.now()}
 	s.mu.Unlock()

@@ -40,7 +40,7 @@ func TestReadsWaitForThePrimary(t *testing.T) {
 					t.Error(err)
 				}
 				m.until("the primary", healthy)
-			}, unlessSick(&sick, open))
+			}, failOpenWhile(&sick, open))
 		})
 	}
 }
@@ -59,11 +59,11 @@ func TestReadsEndWithTheLog(t *testing.T) {
 		if err := <-read; !errors.Is(err, ErrClosed) {
 			t.Errorf("entry 1 was read with %v", err)
 		}
-	}, unlessSick(&sick, func() error { return syscall.EIO }))
+	}, failOpenWhile(&sick, func() error { return syscall.EIO }))
 }
 
-// unlessSick makes Config.Open return the error of open while sick is set.
-func unlessSick(sick *atomic.Bool, open func() error) func(*Config) {
+// failOpenWhile makes Config.Open return the error of open while sick is set.
+func failOpenWhile(sick *atomic.Bool, open func() error) func(*Config) {
 	return func(cfg *Config) {
 		well := cfg.Open
 		cfg.Open = func() (Store, error) {

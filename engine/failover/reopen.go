@@ -16,9 +16,9 @@ import (
 // meanwhile, as they do for a stalled disk, and do not receive the error. Raft exits if it cannot read an entry that it
 // must apply, which would defeat the failover.
 
-// reading waits until the primary is open, and returns it with primaryM held shared. The caller must call
+// acquirePrimary waits until the primary is open, and returns it with primaryM held shared. The caller must call
 // primaryM.RUnlock. It fails if the log is stopping or corrupt.
-func (l *Log) reading() (Store, error) {
+func (l *Log) acquirePrimary() (Store, error) {
 	for {
 		l.primaryM.RLock()
 		if l.primary != nil {

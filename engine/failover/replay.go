@@ -41,7 +41,7 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 	if err != nil {
 		return fmt.Errorf("the journal of the log %s: %w. Restore the side disk. "+startEmpty, o.cfg.Dir, inFile(journals[0].journal.dir, err))
 	}
-	o.doing("replaying %d journal files onto %s", len(runs), o.cfg.Dir)
+	o.setStep("replaying %d journal files onto %s", len(runs), o.cfg.Dir)
 	p := replay{log: l, fenced: fenced, at: fenced, appends: !slices.ContainsFunc(runs, func(r run) bool { return r.other > fenced.seq })}
 	logged := time.Now()
 	for i := range runs {
@@ -58,7 +58,7 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 			return err
 		}
 	}
-	p.at.epoch = nextLife(epoch)
+	p.at.epoch = nextEpochRange(epoch)
 	if err := p.fence(); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 
 func (p *replay) fence() error {
 	p.fenced = p.at
-	return p.log.fence.settle(p.at)
+	return p.log.fence.writeBoth(p.at)
 }
 
 func (p *replay) run(r *run, sum uint32) error {
@@ -135,6 +135,6 @@ func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
 	return entries, nil //nolint:nilerr // any other unreadable entry is written again
 }
 
-// nextLife returns the first epoch number of a process that starts after epoch. Each process has its own range of 2^32
+// nextEpochRange returns the first epoch number of a process that starts after epoch. Each process has its own range of 2^32
 // numbers.
-func nextLife(epoch uint64) uint64 { return (epoch>>32 + 1) << 32 }
+func nextEpochRange(epoch uint64) uint64 { return (epoch>>32 + 1) << 32 }

@@ -104,7 +104,7 @@ func (c chapter) String() string {
 func newSaga(t *testing.T, seed uint64) *saga {
 	s := &saga{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 99)), first: 1}
 	s.loop.asked, s.terms.asked = []chapter{{origin: 1}}, []uint64{0}
-	s.m = newMachine(t, vfstest.NewMem(walDir, sidePut), func(c *Config) {
+	s.m = newMachine(t, vfstest.NewMem(walDir, sideRoot), func(c *Config) {
 		fsys, mem := c.FS, s.m.mem
 		c.Open = func() (Store, error) {
 			if seed%3 > 0 { // as package logstore does
@@ -121,7 +121,7 @@ func newSaga(t *testing.T, seed uint64) *saga {
 			return s.leads
 		}
 		if s.withoutSide {
-			c.Side, c.Previous = nil, []string{sidePut}
+			c.Side, c.Previous = nil, []string{sideRoot}
 		}
 	})
 	if seed%2 == 0 { // else all syncs are equally fast
@@ -254,7 +254,7 @@ func (s *saga) judge() {
 	term, _ := s.m.log.GetUint64([]byte(keyCurrentTerm)) // 0 if missing
 
 	may := s.loop.asked[s.loop.acked:]
-	at := slices.IndexFunc(may, func(c chapter) bool { return s.mayBe(got, c) })
+	at := slices.IndexFunc(may, func(c chapter) bool { return s.isValidRecovery(got, c) })
 	if at < 0 {
 		s.fatalf("the restarted log is %v\nacknowledged: %v\nsubmitted since: %v", got, may[0], may[1:])
 	}
@@ -267,8 +267,8 @@ func (s *saga) judge() {
 	s.loop, s.terms, s.first = thread[chapter]{asked: []chapter{got}}, thread[uint64]{asked: []uint64{term}}, got.origin
 }
 
-// mayBe reports whether got is a valid result of recovering want. Compacted entries may reappear.
-func (s *saga) mayBe(got, want chapter) bool {
+// isValidRecovery reports whether got is a valid result of recovering want. Compacted entries may reappear.
+func (s *saga) isValidRecovery(got, want chapter) bool {
 	switch {
 	case got.vote != want.vote:
 		return false

@@ -179,7 +179,7 @@ func (l *Log) RewriteMetadata(ctx context.Context) error {
 	for requests := l.rewrites; ; requests = nil {
 		select {
 		case requests <- done:
-			l.poke()
+			l.wakeApplier()
 		case err := <-done:
 			return err
 		case <-l.drained:
@@ -193,7 +193,7 @@ func (l *Log) RewriteMetadata(ctx context.Context) error {
 // rewriteMetadata runs on the applier.
 func (l *Log) rewriteMetadata() error {
 	l.begin(true)
-	defer l.callOver()
+	defer l.abandonCall()
 	if err := writeRecord(l.fs, l.cfg.Dir, l.record); err != nil {
 		return err
 	}

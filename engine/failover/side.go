@@ -32,13 +32,13 @@ type Side struct {
 		health   health
 		closed   bool
 	}
-	made *sync.Cond // uses mu; signals that the allocator has finished a request
-	// makers carries the journals that need a file created or removed to the allocator. It has depth 64 and is never
+	allocated *sync.Cond // uses mu; signals that the allocator has finished a request
+	// allocRequests carries the journals that need a file created or removed to the allocator. It has depth 64 and is never
 	// closed. Writers, logs and the allocator itself send on it.
-	makers chan *journal
-	probed chan struct{} // closed by the prober after its first probe
-	done   sync.WaitGroup
-	stop   chan struct{} // closed by Close
+	allocRequests chan *journal
+	probed        chan struct{} // closed by the prober after its first probe
+	done          sync.WaitGroup
+	stop          chan struct{} // closed by Close
 }
 
 // An inFlight is a call on a disk that has not returned yet.
@@ -78,13 +78,13 @@ func AwaitSide(fsys vfs.FS, dir string) *Side {
 		fsys = vfs.OS{}
 	}
 	s := &Side{
-		dir: filepath.Clean(dir), fs: fsys, makers: make(chan *journal, 64),
+		dir: filepath.Clean(dir), fs: fsys, allocRequests: make(chan *journal, 64),
 		probed: make(chan struct{}), stop: make(chan struct{}),
 	}
-	s.made = sync.NewCond(&s.mu.Mutex)
+	s.allocated = sync.NewCond(&s.mu.Mutex)
 	s.mu.journals = map[*journal]struct{}{}
 	s.clock.start()
-	s.done.Go(s.runMaker)
+	s.done.Go(s.runAllocator)
 	s.done.Go(s.runProber)
 	return s
 }
@@ -239,12 +239,12 @@ func (s *Side) wrote(j *journal, took time.Duration, errs []error) {
 	}
 }
 
-// runMaker is the allocator. It creates journal files before they are needed and removes surplus ones, concurrently
+// runAllocator is the allocator. It creates journal files before they are needed and removes surplus ones, concurrently
 // with the writers.
-func (s *Side) runMaker() {
+func (s *Side) runAllocator() {
 	for {
 		select {
-		case j := <-s.makers:
+		case j := <-s.allocRequests:
 			j.resize(s)
 		case <-s.stop:
 			return
@@ -252,9 +252,9 @@ func (s *Side) runMaker() {
 	}
 }
 
-// forget waits for all calls on j and closes it. The log that owns j must have stopped writing. It returns ErrHung if
+// closeJournal waits for all calls on j and closes it. The log that owns j must have stopped writing. It returns ErrHung if
 // the disk does not respond before ctx is done.
-func (s *Side) forget(ctx context.Context, j *journal) error {
+func (s *Side) closeJournal(ctx context.Context, j *journal) error {
 	done := make(chan error, 1) // the goroutine below sends at most once
 	go func() {
 		written := make(chan struct{}) // closed by the writer
@@ -266,8 +266,8 @@ func (s *Side) forget(ctx context.Context, j *journal) error {
 		}
 		s.mu.Lock()
 		j.closed = true
-		for j.making {
-			s.made.Wait()
+		for j.allocating {
+			s.allocated.Wait()
 		}
 		held := journal{files: j.files, lock: j.lock} // only one of several callers gets the files
 		j.files, j.lock = nil, nil

@@ -21,7 +21,7 @@ func (m *machine) flushes(data, side time.Duration) {
 		switch {
 		case op.Kind&vfstest.Syncs == 0:
 			return 0
-		case within(op.Path, sidePut):
+		case within(op.Path, sideRoot):
 			return side
 		}
 		return data
@@ -98,8 +98,8 @@ func TestSlowIsNotStalled(t *testing.T) {
 // sharing starts logs with a data disk each and one side disk.
 func sharing(t *testing.T, logs int, change ...func(*Config)) []*machine {
 	t.Helper()
-	first := newMachine(t, vfstest.NewMem(sidePut))
-	first.side = AwaitSide(first.fs, sidePut)
+	first := newMachine(t, vfstest.NewMem(sideRoot))
+	first.side = AwaitSide(first.fs, sideRoot)
 	t.Cleanup(func() {
 		if err := first.side.Close(context.Background()); err != nil {
 			t.Error(err)

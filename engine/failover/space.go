@@ -49,21 +49,21 @@ func (j *journal) spareLocked() []*journalFile {
 	return spare
 }
 
-// askLocked requests another file unless the journal is at its limit, and reports whether it did.
-func (j *journal) askLocked(s *Side) bool {
-	return len(j.files) < j.limitLocked(s) && j.callMakerLocked(s)
+// requestFileLocked requests another file unless the journal is at its limit, and reports whether it did.
+func (j *journal) requestFileLocked(s *Side) bool {
+	return len(j.files) < j.limitLocked(s) && j.callAllocatorLocked(s)
 }
 
-func (j *journal) callMakerLocked(s *Side) bool {
-	if j.making || j.closed {
+func (j *journal) callAllocatorLocked(s *Side) bool {
+	if j.allocating || j.closed {
 		return false
 	}
 	select {
-	case s.makers <- j:
-		j.making = true
+	case s.allocRequests <- j:
+		j.allocating = true
 	default: // the allocator's queue is full; a later call retries
 	}
-	return j.making
+	return j.allocating
 }
 
 // prepare registers the journal with the side disk and has files created, so that the first epoch finds them.
@@ -78,9 +78,9 @@ func (j *journal) prepare(s *Side, fenced seq) {
 func (j *journal) planLocked(s *Side) {
 	switch spare := len(j.spareLocked()); {
 	case len(j.files) < preparedFiles || spare < spareFiles:
-		j.askLocked(s)
+		j.requestFileLocked(s)
 	case spare > preparedFiles && j.removals > 0:
-		j.callMakerLocked(s)
+		j.callAllocatorLocked(s)
 	}
 }
 
@@ -97,8 +97,8 @@ func (j *journal) resize(s *Side) {
 	case len(j.files) < j.limitLocked(s):
 		err = j.growLocked(s)
 	}
-	j.making, j.makeErr = false, sideAdvice(j.dir, err)
-	s.made.Broadcast()
+	j.allocating, j.allocErr = false, sideAdvice(j.dir, err)
+	s.allocated.Broadcast()
 	if err == nil {
 		j.planLocked(s)
 	}
@@ -157,8 +157,8 @@ func (g *growth) sample(now time.Time, bytes int64) {
 	g.at, g.bytes = now, bytes
 }
 
-// tendSpaceLocked reports the log's growth and its fence to the side disk, which then releases surplus files.
-func (l *Log) tendSpaceLocked(now time.Time) {
+// reportSpaceLocked reports the log's growth and its fence to the side disk, which then releases surplus files.
+func (l *Log) reportSpaceLocked(now time.Time) {
 	if l.mu.mode.failedOver && l.mu.bytes > 0 {
 		l.mu.growth.sample(now, l.mu.bytes)
 	} else {
@@ -172,7 +172,7 @@ func (l *Log) tendSpaceLocked(now time.Time) {
 	defer s.mu.Unlock()
 	j.growth, j.fenced, j.removals = max(l.mu.growth.rate, 0), max(j.fenced, l.mu.led.fenced), removeRate
 	if len(j.spareLocked()) > preparedFiles {
-		j.callMakerLocked(s)
+		j.callAllocatorLocked(s)
 	}
 }
 

@@ -165,7 +165,7 @@ func (l *Log) load(batch []*op) (entries []*raft.Log, ok bool) {
 			l.mu.Unlock()
 			var err error
 			if part, err = l.readSpilled(o); err == nil {
-				l.callOver()
+				l.abandonCall()
 				break
 			}
 			l.failed(fmt.Errorf("reading entries that only the side disk has: %w", err))

@@ -161,7 +161,7 @@ func (l *Log) Get(key []byte) ([]byte, error) {
 	if v, ok := l.cached(key); ok {
 		return slices.Clone(v.value), v.err
 	}
-	primary, err := l.reading()
+	primary, err := l.acquirePrimary()
 	if err != nil {
 		return nil, fmt.Errorf("key %q: %w", key, err)
 	}
@@ -180,7 +180,7 @@ func (l *Log) GetUint64(key []byte) (uint64, error) {
 		}
 		return beUint64(v.value), nil
 	}
-	primary, err := l.reading()
+	primary, err := l.acquirePrimary()
 	if err != nil {
 		return 0, fmt.Errorf("key %q: %w", key, err)
 	}

@@ -40,15 +40,15 @@ func TestStart(t *testing.T) {
 		},
 		"the armed side hangs": {
 			over: true, wrong: func(_ *testing.T, m *machine) {
-				m.stall.Hang(vfstest.Match{Kind: vfstest.Any, Under: sidePut}, vfstest.Before)
+				m.stall.Hang(vfstest.Match{Kind: vfstest.Any, Under: sideRoot}, vfstest.Before)
 			},
-			err: ErrHung, says: []string{"side journal", sidePut},
+			err: ErrHung, says: []string{"side journal", sideRoot},
 		},
 		"a side hangs that is not needed": {
 			wrong: func(_ *testing.T, m *machine) {
-				m.stall.Hang(vfstest.Match{Kind: vfstest.Any, Under: sidePut}, vfstest.Before)
+				m.stall.Hang(vfstest.Match{Kind: vfstest.Any, Under: sideRoot}, vfstest.Before)
 			},
-			says: []string{sidePut, "not responded"},
+			says: []string{sideRoot, "not responded"},
 		},
 		"the armed side is missing": {
 			over: true, wrong: func(t *testing.T, m *machine) { removeAll(t, m.mem, journalDir) },
@@ -64,7 +64,7 @@ func TestStart(t *testing.T) {
 		},
 		"the armed side is not configured": {
 			over: true, wrong: func(_ *testing.T, m *machine) { m.change = append(m.change, func(c *Config) { c.Side = nil }) },
-			err: ErrSideUnknown, says: []string{sidePut, "prev_path"},
+			err: ErrSideUnknown, says: []string{sideRoot, "prev_path"},
 		},
 		"the armed side is another log's": {
 			over: true, wrong: func(_ *testing.T, m *machine) { m.change = append(m.change, func(c *Config) { c.Node = "b" }) },
@@ -80,13 +80,13 @@ func TestStart(t *testing.T) {
 		},
 		"the armed side is read-only": {
 			over: true, wrong: func(_ *testing.T, m *machine) {
-				m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Changes | vfstest.Lock | vfstest.OpenReadWrite, Under: sidePut}, Err: syscall.EROFS})
+				m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Changes | vfstest.Lock | vfstest.OpenReadWrite, Under: sideRoot}, Err: syscall.EROFS})
 			},
 			err: ErrSideUnusable, says: []string{"read-only", "Mount it read-write"},
 		},
 		"a side that is not needed is read-only": {
 			wrong: func(_ *testing.T, m *machine) {
-				m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Changes | vfstest.Lock | vfstest.OpenReadWrite, Under: sidePut}, Err: syscall.EROFS})
+				m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Changes | vfstest.Lock | vfstest.OpenReadWrite, Under: sideRoot}, Err: syscall.EROFS})
 			},
 			says: []string{"read-only", "Mount it read-write"},
 		},
@@ -276,11 +276,11 @@ func TestSideSwapped(t *testing.T) {
 			t.Fatal(err)
 		}
 		removeAll(t, m.mem, journalDir)
-		removeFile(t, m.mem, sidePut+"/side/"+probeName)
+		removeFile(t, m.mem, sideRoot+"/side/"+probeName)
 		m.until("the side to be disarmed", func(s Status) bool { return !s.Sides[0].Armed && s.Sides[0].Err != "" })
 		m.until("the side to be armed", healthy)
 		after, err := readRecord(m.mem, dataDir)
-		if err != nil || after.Journals[sidePut] == before.Journals[sidePut] {
+		if err != nil || after.Journals[sideRoot] == before.Journals[sideRoot] {
 			t.Errorf("armed with the old journal: %v, %v, %v", before, after, err)
 		}
 		m.stall.Hang(onData, vfstest.Before)
@@ -308,7 +308,7 @@ func TestSideSwappedWhileFailedOver(t *testing.T) {
 		data := m.stall.Hang(onData, vfstest.Before)
 		m.load(5*time.Millisecond, time.Second)
 		removeAll(t, m.mem, journalDir)
-		removeFile(t, m.mem, sidePut+"/side/"+probeName)
+		removeFile(t, m.mem, sideRoot+"/side/"+probeName)
 		m.load(5*time.Millisecond, 10*time.Second)
 		if s := m.log.Status().Sides[0]; s.Healthy || !strings.Contains(s.Err, "requires the previous file system") {
 			t.Errorf("%+v", s)
@@ -392,7 +392,7 @@ func TestSideChanges(t *testing.T) {
 		// Switch to another side disk.
 		m.powerCut(vfstest.LoseAll())
 		second := AwaitSide(m.fs, "/other")
-		m.change = append(m.change, func(c *Config) { c.Side, c.Previous = second, []string{sidePut} })
+		m.change = append(m.change, func(c *Config) { c.Side, c.Previous = second, []string{sideRoot} })
 		m.start()
 		m.wantLog(want...)
 		rec, err := readRecord(m.mem, dataDir)
@@ -403,7 +403,7 @@ func TestSideChanges(t *testing.T) {
 		add()
 		// Disable failover.
 		m.powerCut(vfstest.LoseAll())
-		m.change = append(m.change, func(c *Config) { c.Side, c.Previous = nil, []string{"/other", sidePut} })
+		m.change = append(m.change, func(c *Config) { c.Side, c.Previous = nil, []string{"/other", sideRoot} })
 		m.start()
 		m.wantLog(want...)
 		add()
@@ -469,7 +469,7 @@ func TestOpenSide(t *testing.T) {
 
 func fails(err error) func(*vfstest.Faults, *vfstest.Stall) {
 	return func(f *vfstest.Faults, _ *vfstest.Stall) {
-		f.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Changes, Under: sidePut}, Err: err})
+		f.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Changes, Under: sideRoot}, Err: err})
 	}
 }
 
@@ -550,8 +550,8 @@ func overwrite(t *testing.T, m *vfstest.Mem, path string, off int64, data []byte
 func TestProbeHalfMade(t *testing.T) {
 	for _, size := range []int{0, 8, probeID + 5} {
 		synctest.Test(t, func(t *testing.T) {
-			m := newMachine(t, vfstest.NewMem(walDir, sidePut+"/side"))
-			f, err := m.mem.Create(sidePut + "/side/" + probeName)
+			m := newMachine(t, vfstest.NewMem(walDir, sideRoot+"/side"))
+			f, err := m.mem.Create(sideRoot + "/side/" + probeName)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -579,7 +579,7 @@ func TestProbeHalfMade(t *testing.T) {
 // It fails if the prober expects to find its own last write.
 func TestTwoProcessesProbe(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
-		other := AwaitSide(m.fs, sidePut)
+		other := AwaitSide(m.fs, sideRoot)
 		for i := range uint64(5) {
 			m.append(1+i, 1, "a")
 			time.Sleep(probeIdle + probeIdle/3)

@@ -78,7 +78,7 @@ func (l *Log) Status() Status {
 		Budget:     Budget{Bytes: l.budgetLocked(), Used: l.mu.bytes},
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 	}
-	if l.mu.hedge.atOnce() {
+	if l.mu.hedge.concurrent() {
 		s.Hedge = 0
 	}
 	s.Primary, s.Secondary = m.spent(now)
@@ -96,9 +96,9 @@ func (l *Log) Status() Status {
 
 func (l *Log) sideStatusLocked(b *Budget) SideStatus {
 	a := &l.mu.side
-	trouble := l.side.trouble(l.sideLimitLocked())
+	trouble := l.side.check(l.sideLimitLocked())
 	if trouble == nil {
-		trouble = l.elsewhereLocked(l.side.mounts())
+		trouble = l.checkMountLocked(l.side.mounts())
 	}
 	s := SideStatus{Path: l.side.Dir(), Healthy: trouble == nil, Armed: a.armed, Hung: l.side.Overdue()}
 	var makeErr error

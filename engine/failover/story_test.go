@@ -171,13 +171,13 @@ func TestLateFence(t *testing.T) {
 	}
 }
 
-// TestClosingCalledOff closes an epoch, so that unjournaled operations follow journaled ones, and hangs the fence
+// TestClosingCanceled closes an epoch, so that unjournaled operations follow journaled ones, and hangs the fence
 // between them. The primary must not have received both kinds in one batch, because the close is then canceled and the
 // journal must continue without a gap.
 //
 // If batches extend past closeAt, the log panics, because the operations that the journal lacks are no longer in
 // memory.
-func TestClosingCalledOff(t *testing.T) {
+func TestClosingCanceled(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
 		data := m.stall.Hang(onData, vfstest.Before)

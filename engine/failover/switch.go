@@ -19,7 +19,7 @@ func (l *Log) canFailOverLocked() bool {
 // sideDownLocked reports whether the journal is unusable, because a write failed, the budget is exhausted or the side
 // disk is stalled.
 func (l *Log) sideDownLocked() bool {
-	return l.mu.sideErr != nil || l.overBudgetLocked() || l.side.hangs(l.sideLimitLocked())
+	return l.mu.sideErr != nil || l.overBudgetLocked() || l.side.stalled(l.sideLimitLocked())
 }
 
 // failbackLocked starts closing the epoch if the conditions for a failback are met. The applier calls it after each
@@ -42,7 +42,7 @@ func (l *Log) failbackLocked(now, start time.Time, size int) {
 		return
 	case l.mu.mode.failedOver && l.mu.mode.healthyFor(now, l.holdLocked(now)):
 		l.mu.mode.why = "the primary has been healthy for " + l.holdLocked(now).Round(time.Millisecond).String()
-	case !l.mu.mode.failedOver && !l.mu.hedge.atOnce() && now.Sub(start) <= l.hedgeAfterLocked(now, size):
+	case !l.mu.mode.failedOver && !l.mu.hedge.concurrent() && now.Sub(start) <= l.hedgeAfterLocked(now, size):
 		// A hedge ends with a call that was not late. Otherwise the next one would wait for the fence, and be hedged too.
 	default:
 		return
@@ -57,7 +57,7 @@ func (l *Log) failbackLocked(now, start time.Time, size int) {
 // passed all its operations.
 func (l *Log) restsLocked() bool {
 	led := &l.mu.led
-	return l.mu.hedge.atOnce() && !l.mu.mode.failedOver && !led.closing && led.fenced == led.last && l.mu.sideErr == nil
+	return l.mu.hedge.concurrent() && !l.mu.mode.failedOver && !led.closing && led.fenced == led.last && l.mu.sideErr == nil
 }
 
 // epochEndedLocked updates the state after an epoch has closed. No journal record is needed from then on.
@@ -99,7 +99,7 @@ func (l *Log) SetLimits(threshold, maxSync time.Duration) {
 			l.epochEndedLocked(l.clock.now())
 		}
 	}
-	l.poke()
+	l.wakeApplier()
 	l.watchSoon()
 }
 
@@ -112,7 +112,7 @@ func (l *Log) SetHedge(d time.Duration) {
 	}
 	l.mu.hedge.fixed, l.mu.hedge.base = d, 0
 	l.mu.led.either = d != HedgeAuto
-	l.poke()
+	l.wakeApplier()
 }
 
 // watchSoon wakes the watcher, which then polls frequently while any operation is pending.
@@ -173,7 +173,7 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 		o := l.mu.unacked[0]
 		if o.seq <= l.mu.led.applied && now.Sub(o.since) > o.hedge && !l.mu.wantsFence {
 			l.mu.wantsFence = true
-			l.poke()
+			l.wakeApplier()
 		}
 	}
 	if len(l.mu.queue) > 0 && l.mu.led.open {

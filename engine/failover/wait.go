@@ -78,7 +78,7 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 	waited := now.Sub(o.since)
 	busy := l.mu.call.attempt.age(now)
 	switch {
-	case l.mu.hedge.atOnce():
+	case l.mu.hedge.concurrent():
 		return true
 	case l.mu.led.open && l.mu.led.closing && l.backloggedLocked(o):
 		// The side disk is back before the primary has caught up, so the fence is many calls away.

@@ -32,14 +32,14 @@ type Access interface {
 	Again() (number uint64, forget func())
 }
 
-// everybody is the Access of a node without ACL support. It allows everything.
-type everybody struct{}
+// allowAll is the Access of a node without ACL support. It allows everything.
+type allowAll struct{}
 
-func (everybody) Again() (uint64, func())                               { return 0, func() {} }
-func (everybody) Settled(context.Context) error                         { return nil }
-func (everybody) Holder(context.Context, string) (*acl.Identity, error) { return nil, nil } //nolint:nilnil // a nil identity has all permissions
-func (everybody) On() (on, allows bool)                                 { return false, true }
-func (everybody) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } //nolint:nilnil // a nil identity has all permissions
+func (allowAll) Again() (uint64, func())                               { return 0, func() {} }
+func (allowAll) Settled(context.Context) error                         { return nil }
+func (allowAll) Holder(context.Context, string) (*acl.Identity, error) { return nil, nil } //nolint:nilnil // a nil identity has all permissions
+func (allowAll) On() (on, allows bool)                                 { return false, true }
+func (allowAll) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } //nolint:nilnil // a nil identity has all permissions
 
 // caller describes the sender of a request.
 type caller struct {
@@ -52,8 +52,8 @@ type caller struct {
 
 type callerKey struct{}
 
-// as returns a context whose caller has the identity id.
-func as(ctx context.Context, id *acl.Identity) context.Context {
+// withIdentity returns a context whose caller has the identity id.
+func withIdentity(ctx context.Context, id *acl.Identity) context.Context {
 	return context.WithValue(ctx, callerKey{}, &caller{is: id})
 }
 
@@ -102,10 +102,12 @@ func (h *handler) identify(w http.ResponseWriter, r *http.Request) *http.Request
 
 var policyNames = map[bool][]string{true: {"allow"}, false: {"deny"}}
 
-// who returns the identity of a request's sender. While ACLs are disabled it returns nil, which has all permissions.
-func (h *handler) who(ctx context.Context) (*acl.Identity, error) { return whoOf(ctx, h.access) }
+// identity returns the identity of a request's sender. While ACLs are disabled it returns nil, which has all permissions.
+func (h *handler) identity(ctx context.Context) (*acl.Identity, error) {
+	return identityOf(ctx, h.access)
+}
 
-func whoOf(ctx context.Context, access Access) (*acl.Identity, error) {
+func identityOf(ctx context.Context, access Access) (*acl.Identity, error) {
 	if on, _ := access.On(); !on {
 		return nil, nil //nolint:nilnil // a nil identity has all permissions
 	}
@@ -121,8 +123,8 @@ func whoOf(ctx context.Context, access Access) (*acl.Identity, error) {
 	return id, err
 }
 
-// hide marks the response as filtered by ACLs.
-func hide(ctx context.Context) {
+// markFiltered marks the response as filtered by ACLs.
+func markFiltered(ctx context.Context) {
 	if c, _ := ctx.Value(callerKey{}).(*caller); c != nil && c.secret != "" && c.answer != nil {
 		c.answer["X-Consul-Results-Filtered-By-Acls"] = yes
 	}
@@ -130,7 +132,7 @@ func hide(ctx context.Context) {
 
 // check returns an error if the request's sender lacks a permission.
 func (h *handler) check(ctx context.Context, r acl.Resource, name string, a acl.Access) error {
-	id, err := h.who(ctx)
+	id, err := h.identity(ctx)
 	if err != nil {
 		return err
 	}

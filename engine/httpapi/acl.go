@@ -114,7 +114,7 @@ func notFound(kind string) error {
 // aclBootstrap creates the first management token. To bootstrap again, an operator must write the reset index from the
 // error message to a file on the node.
 func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params) error {
-	ctx := as(r.Context(), acl.Manager("bootstrap"))
+	ctx := withIdentity(r.Context(), acl.Manager("bootstrap"))
 	c, err := h.aclState(ctx)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 		Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}, CreateTime: time.Now().UTC(),
 	}
 	if req.BootstrapSecret != "" {
-		if t.SecretID, err = aUUID("BootstrapSecret", req.BootstrapSecret); err != nil {
+		if t.SecretID, err = parseUUID("BootstrapSecret", req.BootstrapSecret); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 	}{t.SecretID, t}, p.pretty)
 }
 
-func aUUID(field, text string) (string, error) {
+func parseUUID(field, text string) (string, error) {
 	id, err := uuid.Parse(text)
 	if err != nil || len(text) != 36 {
 		return "", badRequest("Invalid %s: not a UUID", field) // do not echo the text, which may be a secret
@@ -321,7 +321,7 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 
 // written reads back an object that the request wrote. It is empty if that fails: an error would suggest that nothing was written.
 func (h *handler) written(ctx context.Context, name string) *kv.Object {
-	c, err := h.aclState(as(ctx, acl.Manager("self"))) // the write may have removed the caller's permissions
+	c, err := h.aclState(withIdentity(ctx, acl.Manager("self"))) // the write may have removed the caller's permissions
 	if err != nil {
 		return &kv.Object{}
 	}

@@ -25,7 +25,7 @@ const (
 
 // aclLogin exchanges a bearer token for an ACL token with what the method's binding rules grant.
 func (h *handler) aclLogin(w http.ResponseWriter, r *http.Request, p *params) error {
-	ctx := as(r.Context(), acl.Manager("login"))
+	ctx := withIdentity(r.Context(), acl.Manager("login"))
 	c, err := h.aclState(ctx)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (h *handler) grant(c kv.Catalog, t *api.ACLToken, bindings []login.Binding)
 
 // aclLogout deletes the request's own token, if it comes from a login.
 func (h *handler) aclLogout(w http.ResponseWriter, r *http.Request, p *params) error {
-	ctx := as(r.Context(), acl.Manager("logout"))
+	ctx := withIdentity(r.Context(), acl.Manager("logout"))
 	c, err := h.aclState(ctx)
 	if err != nil {
 		return err

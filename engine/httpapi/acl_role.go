@@ -23,7 +23,7 @@ func (h *handler) aclRoles(w http.ResponseWriter, r *http.Request, p *params) er
 	for _, o := range c.Objects(kv.ACL, acl.RolePrefix) {
 		role, _ := acl.Role(c, strings.TrimPrefix(o.Name, acl.RolePrefix))
 		if want := r.URL.Query().Get("policy"); want == "" || hasLink(role.Policies, want) {
-			role.Policies = current(c, role.Policies, policyName)
+			role.Policies = currentLinks(c, role.Policies, policyName)
 			all = append(all, role)
 		}
 	}
@@ -51,7 +51,7 @@ func (h *handler) aclRoleByName(w http.ResponseWriter, r *http.Request, p *param
 	if !ok {
 		return notFound("role")
 	}
-	role.Policies = current(c, role.Policies, policyName)
+	role.Policies = currentLinks(c, role.Policies, policyName)
 	return writeJSON(w, role, p.pretty)
 }
 
@@ -67,7 +67,7 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 	case p.rest != "" && !there && r.Method != http.MethodDelete:
 		return notFound("role")
 	case r.Method == http.MethodGet:
-		was.Policies = current(c, was.Policies, policyName)
+		was.Policies = currentLinks(c, was.Policies, policyName)
 		return writeJSON(w, was, p.pretty)
 	case r.Method == http.MethodDelete:
 		auditDetail(r.Context(), "name", was.Name)
@@ -91,7 +91,7 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 	if err := checkName("Role", role.Name); err != nil {
 		return err
 	}
-	if role.Policies, err = linked(c, "policy", role.Policies, policyOf); err != nil {
+	if role.Policies, err = resolveLinks(c, "policy", role.Policies, policyOf); err != nil {
 		return err
 	}
 	if err := checkIdentities(role.ServiceIdentities, role.NodeIdentities); err != nil {
@@ -137,8 +137,8 @@ func policyName(c kv.Catalog, id string) (string, bool) {
 }
 func roleName(c kv.Catalog, id string) (string, bool) { r, ok := acl.Role(c, id); return r.Name, ok }
 
-// linked resolves links to their stored form and removes duplicates. A link to a missing object is an error.
-func linked(c kv.Catalog, kind string, links []api.ACLLink, find finder) ([]api.ACLLink, error) {
+// resolveLinks resolves links to their stored form and removes duplicates. A link to a missing object is an error.
+func resolveLinks(c kv.Catalog, kind string, links []api.ACLLink, find finder) ([]api.ACLLink, error) {
 	var all []api.ACLLink
 	for _, l := range links {
 		is, ok := find(c, l.ID, l.Name)
@@ -165,8 +165,8 @@ func hasLink(links []api.ACLLink, id string) bool {
 	return false
 }
 
-// current returns the links with their current names, omitting links to deleted objects.
-func current(c kv.Catalog, links []api.ACLLink, name func(kv.Catalog, string) (string, bool)) []api.ACLLink {
+// currentLinks returns the links with their current names, omitting links to deleted objects.
+func currentLinks(c kv.Catalog, links []api.ACLLink, name func(kv.Catalog, string) (string, bool)) []api.ACLLink {
 	var all []api.ACLLink
 	for _, l := range links {
 		if is, ok := name(c, l.ID); ok {
@@ -182,7 +182,7 @@ type templated struct{ TemplatedPolicies []any }
 
 func (t templated) refuse() error {
 	if len(t.TemplatedPolicies) > 0 {
-		return unbuilt("templated policies", "use a policy, a service identity or a node identity")
+		return unsupported("templated policies", "use a policy, a service identity or a node identity")
 	}
 	return nil
 }

@@ -231,9 +231,9 @@ func TestSecretInCapitals(t *testing.T) {
 	}
 }
 
-// TestExpiredMadeAgain checks that a new token can reuse the accessor ID and secret of an expired token that has not
+// TestReuseExpiredToken checks that a new token can reuse the accessor ID and secret of an expired token that has not
 // been deleted yet.
-func TestExpiredMadeAgain(t *testing.T) {
+func TestReuseExpiredToken(t *testing.T) {
 	for name, body := range map[string]func(was api.ACLToken) string{
 		"accessor": func(was api.ACLToken) string { return `{"AccessorID":"` + was.AccessorID + `"}` },
 		"secret":   func(was api.ACLToken) string { return `{"SecretID":"` + was.SecretID + `"}` },
@@ -275,7 +275,7 @@ type decided struct {
 
 func (decided) On() (on, allows bool) { return true, false }
 func (d decided) Who(_ context.Context, secret string) (*acl.Identity, error) {
-	return d.authority.Who(d.state, secret, false)
+	return d.authority.Resolve(d.state, secret, false)
 }
 
 // TestAudit checks that denials are logged at a limited rate, and that secrets are never logged.

@@ -63,9 +63,9 @@ func expired(c kv.Catalog, accessor, hash string) (ops []kv.TxnOp) {
 	return ops
 }
 
-// shown prepares a token for a response: it has the current names of its policies and roles.
-func shown(c kv.Catalog, t api.ACLToken) api.ACLToken {
-	t.Policies, t.Roles = current(c, t.Policies, policyName), current(c, t.Roles, roleName)
+// tokenForResponse prepares a token for a response: it has the current names of its policies and roles.
+func tokenForResponse(c kv.Catalog, t api.ACLToken) api.ACLToken {
+	t.Policies, t.Roles = currentLinks(c, t.Policies, policyName), currentLinks(c, t.Roles, roleName)
 	if t.SecretID == "" {
 		t.SecretID = hiddenSecret
 	}
@@ -90,7 +90,7 @@ func (h *handler) aclTokens(w http.ResponseWriter, r *http.Request, p *params) e
 	add := func(t api.ACLToken) {
 		if (method == "" || t.AuthMethod == method) && (q.Get("policy") == "" || hasLink(t.Policies, q.Get("policy"))) && (q.Get("role") == "" || hasLink(t.Roles, q.Get("role"))) &&
 			(q.Get("servicename") == "" || slices.ContainsFunc(t.ServiceIdentities, func(s api.ACLServiceIdentity) bool { return s.ServiceName == q.Get("servicename") })) {
-			all = append(all, shown(c, t))
+			all = append(all, tokenForResponse(c, t))
 		}
 	}
 	add(anonymous)
@@ -107,12 +107,12 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 	if on, _ := h.access.On(); !on {
 		return errACLsOff
 	}
-	if id, err := h.who(r.Context()); err != nil {
+	if id, err := h.identity(r.Context()); err != nil {
 		return err
 	} else if id != nil && id.Accessor == acl.RecoveryName {
 		return acl.ErrUnknown // it is not a token of the cluster
 	}
-	c, err := h.aclState(as(r.Context(), acl.Manager("self")))
+	c, err := h.aclState(withIdentity(r.Context(), acl.Manager("self")))
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 	}
 	t, _, _ = tokenAt(c, t.AccessorID) // with its indexes
 	t.SecretID = secret
-	out := shown(c, t)
+	out := tokenForResponse(c, t)
 	if !r.URL.Query().Has("expanded") {
 		return writeJSON(w, out, p.pretty)
 	}
@@ -134,7 +134,7 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 
 // deleteToken deletes the token that the path names. was is empty if the token does not exist.
 func (h *handler) deleteToken(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, was *api.ACLToken) error {
-	id, err := h.who(r.Context())
+	id, err := h.identity(r.Context())
 	switch {
 	case err != nil:
 		return err
@@ -160,7 +160,7 @@ func (h *handler) aclToken(w http.ResponseWriter, r *http.Request, p *params) er
 	case accessor != "" && !there && r.Method != http.MethodDelete:
 		return notFound("token")
 	case r.Method == http.MethodGet:
-		return writeJSON(w, shown(c, was), p.pretty)
+		return writeJSON(w, tokenForResponse(c, was), p.pretty)
 	case r.Method == http.MethodDelete:
 		return h.deleteToken(w, r, p, c, &was)
 	}
@@ -202,7 +202,7 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 			if *id.text == "" {
 				continue
 			}
-			if *id.text, err = aUUID(id.field, *id.text); err != nil {
+			if *id.text, err = parseUUID(id.field, *id.text); err != nil {
 				return err
 			}
 			if strings.HasPrefix(*id.text, "00000000-0000-0000-0000-0000000000") {
@@ -220,10 +220,10 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 		t.SecretID, t.AuthMethod = "", was.AuthMethod
 		t.AccessorID, t.CreateTime, t.ExpirationTime, t.Local = was.AccessorID, was.CreateTime, was.ExpirationTime, was.Local
 	}
-	if t.Policies, err = linked(c, "policy", t.Policies, policyOf); err != nil {
+	if t.Policies, err = resolveLinks(c, "policy", t.Policies, policyOf); err != nil {
 		return err
 	}
-	if t.Roles, err = linked(c, "role", t.Roles, roleOf); err != nil {
+	if t.Roles, err = resolveLinks(c, "role", t.Roles, roleOf); err != nil {
 		return err
 	}
 	if err := checkIdentities(t.ServiceIdentities, t.NodeIdentities); err != nil {

@@ -63,7 +63,7 @@ func (req *tokenRequest) checkUpdate(c kv.Catalog, was *api.ACLToken, hash strin
 // either only the description, or the original token with a new description.
 func (req *tokenRequest) checkClone(c kv.Catalog, was *api.ACLToken) error {
 	differs := func(asked, has []api.ACLLink, find finder) bool {
-		links, err := linked(c, "", asked, find)
+		links, err := resolveLinks(c, "", asked, find)
 		return err != nil || len(links) > 0 && !slices.EqualFunc(links, has, func(a, b api.ACLLink) bool { return a.ID == b.ID })
 	}
 	switch {

@@ -58,7 +58,7 @@ func (h *handler) memberOf(m *Member) agentMember {
 
 // agentMembers responds with this node's latest view of the members. It does not need a leader.
 func (h *handler) agentMembers(w http.ResponseWriter, r *http.Request, p *params) error {
-	known, err := h.known(r, p)
+	known, err := h.knownServers(r, p)
 	if err != nil {
 		return err
 	}
@@ -73,15 +73,15 @@ func (h *handler) agentMembers(w http.ResponseWriter, r *http.Request, p *params
 	if p.wan {
 		all = h.allServers(r.Context(), all)
 	}
-	id, err := h.who(r.Context())
+	id, err := h.identity(r.Context())
 	if err != nil {
 		return err
 	}
-	return writeFiltered(w, p, choose(r.Context(), all, func(m *agentMember) bool { return id.May(acl.Node, m.Name, acl.Read) }))
+	return writeFiltered(w, p, filterReadable(r.Context(), all, func(m *agentMember) bool { return id.May(acl.Node, m.Name, acl.Read) }))
 }
 
-// known returns the servers that are known to this node.
-func (h *handler) known(r *http.Request, p *params) ([]Member, error) {
+// knownServers returns the servers that are known to this node.
+func (h *handler) knownServers(r *http.Request, p *params) ([]Member, error) {
 	if h.memberLister == nil && h.relay != nil {
 		return nil, nil // a client node learns them from gossip
 	}
@@ -94,7 +94,7 @@ func (h *handler) known(r *http.Request, p *params) ([]Member, error) {
 
 func (h *handler) agentSelf(w http.ResponseWriter, r *http.Request, p *params) error {
 	s := h.backend.Stores()
-	known, err := h.known(r, p)
+	known, err := h.knownServers(r, p)
 	if err != nil {
 		return err
 	}

@@ -136,7 +136,7 @@ func readDefinition[T any](w http.ResponseWriter, r *http.Request, parse func([]
 	}
 	switch def, err = parse(body); {
 	case errors.Is(err, servicedef.ErrMesh):
-		return def, unbuilt("service mesh fields (Kind, Connect, Proxy)", "register the service without them")
+		return def, unsupported("service mesh fields (Kind, Connect, Proxy)", "register the service without them")
 	case err != nil:
 		return def, badRequest("%v", err)
 	}

@@ -12,7 +12,7 @@ import (
 
 // agentToken is PUT /v1/agent/token/KIND.
 func (h *handler) agentToken(w http.ResponseWriter, r *http.Request, p *params) error {
-	id, err := h.who(r.Context())
+	id, err := h.identity(r.Context())
 	switch {
 	case err != nil:
 		return err

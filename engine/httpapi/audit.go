@@ -266,7 +266,7 @@ func (h *handler) auditForwarded(r *http.Request, datacenter string) {
 
 // actor names the sender of a request: the accessor ID of its token, or the node's owner.
 func (h *handler) actor(r *http.Request) string {
-	switch id, err := h.who(r.Context()); {
+	switch id, err := h.identity(r.Context()); {
 	case err == nil && id != nil:
 		return id.Accessor
 	case h.setup != nil && h.setup.IsOwner(secretOf(r)):

@@ -34,7 +34,7 @@ func (h *handler) catalog(w http.ResponseWriter, r *http.Request, p *params, q k
 	if err := p.filter.parse(); err != nil {
 		return acl.View{}, err
 	}
-	wait, err := h.waits(w, p, q)
+	wait, err := h.newBlockingQuery(w, p, q)
 	if err != nil {
 		return acl.View{}, err
 	}
@@ -54,7 +54,7 @@ func (h *handler) catalog(w http.ResponseWriter, r *http.Request, p *params, q k
 			return acl.View{}, err
 		case c == Stale && p.maxStale > 0 && m.LastContact > p.maxStale:
 			c = Default // too stale for this client: read from the leader
-		case wait.enough(all.Index(q)):
+		case wait.ready(all.Index(q)):
 			writeMeta(w.Header(), all.Index(q), m, c)
 			if p.cached {
 				writeCacheMeta(w.Header(), m, c)
@@ -199,7 +199,7 @@ func (h *handler) catalogServices(w http.ResponseWriter, r *http.Request, p *par
 }
 
 func (h *handler) catalogService(w http.ResponseWriter, r *http.Request, p *params) error {
-	all, err := h.providers(w, r, p)
+	all, err := h.serviceInstances(w, r, p)
 	if err != nil {
 		return err
 	}
@@ -220,8 +220,8 @@ func catalogServiceOf(n *api.Node, s *api.NodeService) api.CatalogService {
 	}
 }
 
-// providers returns the instances of the service in the path that match ?node-meta and ?tag.
-func (h *handler) providers(w http.ResponseWriter, r *http.Request, p *params) ([]api.ServiceEntry, error) {
+// serviceInstances returns the instances of the service in the path that match ?node-meta and ?tag.
+func (h *handler) serviceInstances(w http.ResponseWriter, r *http.Request, p *params) ([]api.ServiceEntry, error) {
 	if p.rest == "" {
 		return nil, badRequest("Missing service name")
 	}

@@ -33,7 +33,7 @@ func (h *handler) members(w http.ResponseWriter, r *http.Request, p *params) (*M
 	if h.memberLister == nil {
 		return nil, &statusError{http.StatusNotImplemented, "this node does not know the servers of its cluster"}
 	}
-	wait, err := h.patienceOf(w, p, membersWaiter{h.memberLister}, kv.Query{})
+	wait, err := h.newBlockingQueryOn(w, p, membersWaiter{h.memberLister}, kv.Query{})
 	if err != nil {
 		return nil, err
 	}
@@ -44,14 +44,14 @@ func (h *handler) members(w http.ResponseWriter, r *http.Request, p *params) (*M
 			return nil, err
 		case c == Stale && p.maxStale > 0 && m.LastContact > p.maxStale:
 			c = Default // too stale for this client: read from the leader
-		case wait.enough(all.Index):
+		case wait.ready(all.Index):
 			writeMeta(w.Header(), all.Index, m, c)
 			return &all, nil
 		default:
 			if err := wait.wait(r.Context()); err != nil {
 				return nil, err
 			}
-			if _, err := h.who(r.Context()); err != nil {
+			if _, err := h.identity(r.Context()); err != nil {
 				return nil, err
 			}
 		}

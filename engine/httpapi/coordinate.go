@@ -24,8 +24,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// where returns the network coordinates that this node knows.
-func (h *handler) where() proximity.Map {
+// knownCoordinates returns the network coordinates that this node knows.
+func (h *handler) knownCoordinates() proximity.Map {
 	if pool := h.pool(); pool != nil {
 		return pool.Coordinates()
 	}
@@ -35,7 +35,7 @@ func (h *handler) where() proximity.Map {
 // nearest calls sort to order results by distance if the request has ?near.
 func (h *handler) nearest(r *http.Request, p *params, c acl.View, sort func(from string, where proximity.Map)) {
 	if p.near != "" {
-		sort(prepared.From(c, p.near, h.here(r), h.clientAddress(r)), h.where())
+		sort(prepared.From(c, p.near, h.originNode(r), h.clientAddress(r)), h.knownCoordinates())
 	}
 }
 
@@ -48,7 +48,7 @@ func (h *handler) clientAddress(r *http.Request) string {
 	}
 	if pool := h.pool(); pool != nil {
 		for _, m := range pool.Members() {
-			if m.Name == h.here(r) {
+			if m.Name == h.originNode(r) {
 				host, _ := contract.SplitAddress(m.Address)
 				return host
 			}
@@ -75,23 +75,23 @@ func (h *handler) coordinates(w http.ResponseWriter, r *http.Request, p *params)
 	if h.pool() == nil {
 		return nil, errNoGossip
 	}
-	wait, err := h.patienceOf(w, p, unchanging{}, kv.Query{})
-	if err == nil && !wait.enough(1) {
+	wait, err := h.newBlockingQueryOn(w, p, unchanging{}, kv.Query{})
+	if err == nil && !wait.ready(1) {
 		err = wait.wait(r.Context())
 	}
 	if err != nil {
 		return nil, err
 	}
-	id, err := h.who(r.Context())
+	id, err := h.identity(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	where := h.where()
+	where := h.knownCoordinates()
 	all := []api.NodeCoordinate{}
 	for _, node := range slices.Sorted(maps.Keys(where)) {
 		all = append(all, coordinateOf(node, where[node]))
 	}
-	all = choose(r.Context(), all, func(c *api.NodeCoordinate) bool { return id.May(acl.Node, c.Node, acl.Read) })
+	all = filterReadable(r.Context(), all, func(c *api.NodeCoordinate) bool { return id.May(acl.Node, c.Node, acl.Read) })
 	writeMeta(w.Header(), 1, Meta{KnownLeader: true}, Stale)
 	return all, nil
 }
@@ -136,7 +136,7 @@ func (h *handler) coordinateUpdate(w http.ResponseWriter, r *http.Request, p *pa
 	case !h.isHere(req.Datacenter):
 		return errNoDatacenter
 	case req.Segment != "":
-		return unbuilt("network segments", "omit Segment")
+		return unsupported("network segments", "omit Segment")
 	}
 	if err := h.check(r.Context(), acl.Node, req.Node, acl.Write); err != nil {
 		return err

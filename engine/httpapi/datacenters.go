@@ -22,8 +22,8 @@ type Elsewhere interface {
 	http.RoundTripper
 }
 
-// elsewhere returns the remote datacenter that ?dc selects, or nil if this node serves the request.
-func (h *handler) elsewhere(query string) Elsewhere {
+// remoteDatacenter returns the remote datacenter that ?dc selects, or nil if this node serves the request.
+func (h *handler) remoteDatacenter(query string) Elsewhere {
 	if len(h.datacenters) == 0 || !strings.Contains(query, "dc=") {
 		return nil
 	}
@@ -42,19 +42,19 @@ func (h *handler) relayed(r *http.Request) bool {
 			return true
 		}
 	}
-	return r.URL.Path == clusterStatusPath || !slices.ContainsFunc(h.own, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
+	return r.URL.Path == clusterStatusPath || !slices.ContainsFunc(h.localPrefixes, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
 }
 
 const (
-	// elsewhereTime is the timeout for listing the members of another datacenter.
-	elsewhereTime = 2 * time.Second
-	maxMembers    = 16 << 20
+	// remoteMembersTimeout is the timeout for listing the members of another datacenter.
+	remoteMembersTimeout = 2 * time.Second
+	maxMembers           = 16 << 20
 )
 
 // allServers returns the servers of all datacenters, with the datacenter appended to each name. It omits datacenters
 // that do not respond.
 func (h *handler) allServers(ctx context.Context, here []agentMember) []agentMember {
-	ctx, cancel := context.WithTimeout(ctx, elsewhereTime)
+	ctx, cancel := context.WithTimeout(ctx, remoteMembersTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup

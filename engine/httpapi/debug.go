@@ -15,7 +15,7 @@ var errDebugDisabled = &statusError{http.StatusNotFound, "profiles are disabled:
 // debugProfile serves /debug/pprof/. As in Consul, it requires operator read permission if ACLs are enabled, and
 // enable_debug otherwise.
 func (h *handler) debugProfile(w http.ResponseWriter, r *http.Request, p *params) error {
-	id, err := h.who(r.Context()) // ACLs may have been enabled or disabled since admit
+	id, err := h.identity(r.Context()) // ACLs may have been enabled or disabled since admit
 	switch {
 	case err != nil:
 		return err

@@ -83,7 +83,7 @@ type inScope struct{ Partition, Namespace, PeerName string }
 
 func (s inScope) validate() error {
 	if !isDefault(s.Namespace) || s.PeerName != "" {
-		return unbuilt("namespaces and peers (Namespace, PeerName)", "use Partition")
+		return unsupported("namespaces and peers (Namespace, PeerName)", "use Partition")
 	}
 	return nil
 }

@@ -186,17 +186,17 @@ func (h *handler) fireEvent(w http.ResponseWriter, r *http.Request, p *params) e
 	return writeJSON(w, answerOf(&e), p.pretty)
 }
 
-// news is a view of the events with a given name, or of all events, filtered by the caller's permissions.
-type news struct {
+// eventFeed is a view of the events with a given name, or of all events, filtered by the caller's permissions.
+type eventFeed struct {
 	h    *handler
 	pool *gossip.Pool
 	name string
 }
 
-// look returns the events and the index of the newest. Without events the index is 1, so that a client can block on it
+// list returns the events and the index of the newest. Without events the index is 1, so that a client can block on it
 // for the first event.
-func (n news) look(ctx context.Context) (all []eventAnswer, index uint64, changed <-chan struct{}, err error) {
-	id, err := n.h.who(ctx)
+func (n eventFeed) list(ctx context.Context) (all []eventAnswer, index uint64, changed <-chan struct{}, err error) {
+	id, err := n.h.identity(ctx)
 	if err != nil {
 		return nil, 0, nil, err
 	}
@@ -207,7 +207,7 @@ func (n news) look(ctx context.Context) (all []eventAnswer, index uint64, change
 		switch {
 		case n.name != "" && e.Name != n.name:
 		case !id.May(acl.Event, e.Name, acl.Read):
-			hide(ctx)
+			markFiltered(ctx)
 		default:
 			all, index = append(all, answerOf(e)), gossip.EventIndex(e.ID)
 		}
@@ -216,9 +216,9 @@ func (n news) look(ctx context.Context) (all []eventAnswer, index uint64, change
 }
 
 // Changed implements Waiter. It returns after unchanged, because a newer event may have a lower index.
-func (n news) Changed(ctx context.Context, _ string, _ kv.Query, after uint64) (uint64, error) {
+func (n eventFeed) Changed(ctx context.Context, _ string, _ kv.Query, after uint64) (uint64, error) {
 	for {
-		_, index, changed, err := n.look(ctx)
+		_, index, changed, err := n.list(ctx)
 		if err != nil || index != after {
 			return after, err
 		}
@@ -237,15 +237,15 @@ func (h *handler) listEvents(w http.ResponseWriter, r *http.Request, p *params) 
 	if pool == nil {
 		return errNoGossip
 	}
-	n := news{h, pool, p.name}
-	wait, err := h.patienceOf(w, p, n, kv.Query{})
+	n := eventFeed{h, pool, p.name}
+	wait, err := h.newBlockingQueryOn(w, p, n, kv.Query{})
 	if err != nil {
 		return err
 	}
-	all, index, _, err := n.look(r.Context())
+	all, index, _, err := n.list(r.Context())
 	for err == nil && wait != nil && !wait.over && index == wait.after {
 		if err = wait.wait(r.Context()); err == nil {
-			all, index, _, err = n.look(r.Context())
+			all, index, _, err = n.list(r.Context())
 		}
 	}
 	if err != nil {
@@ -255,4 +255,4 @@ func (h *handler) listEvents(w http.ResponseWriter, r *http.Request, p *params) 
 	return writeJSON(w, all, p.pretty)
 }
 
-var errNoWAN = unbuilt("WAN gossip pools (?wan)", "list other datacenters in other_datacenters")
+var errNoWAN = unsupported("WAN gossip pools (?wan)", "list other datacenters in other_datacenters")

@@ -57,7 +57,7 @@ func (g *guard) identity(ctx context.Context, c Consistency) (*acl.Identity, err
 	} else if err := g.readable(ctx); err != nil {
 		return nil, err
 	}
-	return whoOf(ctx, g.access)
+	return identityOf(ctx, g.access)
 }
 
 // Apply authorizes a command and passes it to Backend.Apply.
@@ -263,7 +263,7 @@ func (g *guard) Read(ctx context.Context, partition string, q kv.Query, c Consis
 			a.Entries[i].Value = readable(ctx, id, a.Entries[i].Value)
 		}
 	case kv.QuerySession, kv.QuerySessions:
-		a.Entries = choose(ctx, a.Entries, func(e *kv.Entry) bool {
+		a.Entries = filterReadable(ctx, a.Entries, func(e *kv.Entry) bool {
 			s, err := kv.SessionOf(e)
 			return err == nil && id.May(acl.Session, s.Node, acl.Read)
 		})
@@ -271,9 +271,9 @@ func (g *guard) Read(ctx context.Context, partition string, q kv.Query, c Consis
 	return a, m, err
 }
 
-// choose removes the entries that the caller may not read, and marks the response as filtered if there were any.
-func choose[T any](ctx context.Context, all []T, may func(*T) bool) []T {
-	return acl.Visible(all, func() { hide(ctx) }, may)
+// filterReadable removes the entries that the caller may not read, and marks the response as filtered if there were any.
+func filterReadable[T any](ctx context.Context, all []T, may func(*T) bool) []T {
+	return acl.Visible(all, func() { markFiltered(ctx) }, may)
 }
 
 // readable removes the keys that the caller may not read from a transaction's result. Only get-tree can return such
@@ -283,7 +283,7 @@ func readable(ctx context.Context, id *acl.Identity, result []byte) []byte {
 	if err != nil || len(res.Entries) == 0 {
 		return result
 	}
-	chosen := choose(ctx, res.Entries, func(e *kv.Entry) bool { return e.Key == "" || id.May(acl.Key, e.Key, acl.Read) })
+	chosen := filterReadable(ctx, res.Entries, func(e *kv.Entry) bool { return e.Key == "" || id.May(acl.Key, e.Key, acl.Read) })
 	if len(chosen) == len(res.Entries) {
 		return result
 	}
@@ -309,8 +309,8 @@ func (g *guard) List(ctx context.Context, partition string, q kv.Query, c Consis
 	found := false
 	may := func(key string) bool { return id.May(acl.Key, key, acl.Read) }
 	return g.lister.List(ctx, partition, q, c, func(a kv.Answer, m Meta) error {
-		a.Entries = choose(ctx, a.Entries, func(e *kv.Entry) bool { return may(e.Key) })
-		keys := choose(ctx, a.Keys, func(k *string) bool { return may(*k) })
+		a.Entries = filterReadable(ctx, a.Entries, func(e *kv.Entry) bool { return may(e.Key) })
+		keys := filterReadable(ctx, a.Keys, func(k *string) bool { return may(*k) })
 		a.Keys = make([]string, 0, len(keys))
 		for _, k := range keys {
 			if separator != "" {

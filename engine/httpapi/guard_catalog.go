@@ -28,7 +28,7 @@ func (g *guard) Catalog(ctx context.Context, partition string, c Consistency) (a
 		return acl.View{}, Meta{}, err
 	}
 	all, m, err := g.cataloger.Catalog(ctx, partition, c)
-	return acl.View{All: all, ID: id, Hidden: func() { hide(ctx) }}, m, err
+	return acl.View{All: all, ID: id, Hidden: func() { markFiltered(ctx) }}, m, err
 }
 
 // maxCatalogAttempts limits how often a write is authorized again because others have changed the same entries.

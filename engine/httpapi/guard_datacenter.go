@@ -78,7 +78,7 @@ func (h *handler) identityIn(ctx context.Context, p *params, secret string) (*ac
 		return nil, err
 	}
 	_, allows := h.access.On()
-	return h.authorities[strings.ToLower(p.dc)].Who(state.All, secret, allows)
+	return h.authorities[strings.ToLower(p.dc)].Resolve(state.All, secret, allows)
 }
 
 func authoritiesOf(datacenters map[string]Elsewhere) map[string]*acl.Authority {

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// own is the caller's view of this node's services and checks. It wraps the methods of checks.Agent with ACL checks.
-type own struct {
+// localState is the caller's view of this node's services and checks. It wraps the methods of checks.Agent with ACL checks.
+type localState struct {
 	agent  *localstate.Agent
 	ctx    context.Context //nolint:containedctx // the request's
 	id     *acl.Identity
@@ -27,21 +27,21 @@ type own struct {
 }
 
 // local returns the caller's view of this node's services and checks.
-func (h *handler) local(ctx context.Context) (own, error) {
+func (h *handler) local(ctx context.Context) (localState, error) {
 	if h.services == nil {
-		return own{}, &statusError{http.StatusNotImplemented, "this node does not support local services"}
+		return localState{}, &statusError{http.StatusNotImplemented, "this node does not support local services"}
 	}
-	id, err := h.who(ctx)
+	id, err := h.identity(ctx)
 	on, allows := h.access.On()
 	node := h.backend.Stores().Node
 	if err == nil {
 		err = id.CheckEntriesOf(node, acl.Write) // a client node's certificate does not extend to a server's services
 	}
-	return own{h.services, ctx, id, h.syncToken(ctx, id), node, on && !allows}, err
+	return localState{h.services, ctx, id, h.syncToken(ctx, id), node, on && !allows}, err
 }
 
 // owner checks a permission on a service, or on the node if the name is empty.
-func (o own) owner(name string, a acl.Access) error {
+func (o localState) owner(name string, a acl.Access) error {
 	if name == "" {
 		return o.id.Check(acl.Node, o.node, a)
 	}
@@ -49,16 +49,16 @@ func (o own) owner(name string, a acl.Access) error {
 }
 
 // mayWrite requires write permission on the service with the given ID, or on the node if that service does not exist.
-func (o own) mayWrite(has localstate.Owners, service string) error {
+func (o localState) mayWrite(has localstate.Owners, service string) error {
 	return o.owner(has.ServiceName(service), acl.Write)
 }
 
-func (o own) Services() (map[string]api.NodeService, <-chan struct{}) {
+func (o localState) Services() (map[string]api.NodeService, <-chan struct{}) {
 	all, changed := o.agent.Services()
 	return o.chosen(all), changed
 }
 
-func (o own) chosen(all map[string]api.NodeService) map[string]api.NodeService {
+func (o localState) chosen(all map[string]api.NodeService) map[string]api.NodeService {
 	if o.id == nil {
 		return all
 	}
@@ -66,14 +66,14 @@ func (o own) chosen(all map[string]api.NodeService) map[string]api.NodeService {
 	maps.DeleteFunc(all, func(_ string, s api.NodeService) bool {
 		hidden := !o.id.May(acl.Service, s.Service, acl.Read)
 		if hidden {
-			hide(o.ctx)
+			markFiltered(o.ctx)
 		}
 		return hidden
 	})
 	return all
 }
 
-func (o own) Checks() map[string]api.HealthCheck {
+func (o localState) Checks() map[string]api.HealthCheck {
 	all := o.agent.Checks()
 	if o.id == nil {
 		return all
@@ -82,7 +82,7 @@ func (o own) Checks() map[string]api.HealthCheck {
 	maps.DeleteFunc(all, func(_ string, c api.HealthCheck) bool {
 		hidden := o.owner(c.ServiceName, acl.Read) != nil
 		if hidden {
-			hide(o.ctx)
+			markFiltered(o.ctx)
 		}
 		return hidden
 	})
@@ -90,12 +90,12 @@ func (o own) Checks() map[string]api.HealthCheck {
 }
 
 // by returns the sender of a change.
-func (o own) by(check localstate.Permit) *localstate.Caller {
+func (o localState) by(check localstate.Permit) *localstate.Caller {
 	return &localstate.Caller{Token: o.token, Permit: check}
 }
 
 // permit is like by, but skips the check while ACLs are disabled, because some checks scan all entries of the node.
-func (o own) permit(check localstate.Permit) *localstate.Caller {
+func (o localState) permit(check localstate.Permit) *localstate.Caller {
 	if o.id == nil {
 		return o.by(nil)
 	}
@@ -103,7 +103,7 @@ func (o own) permit(check localstate.Permit) *localstate.Caller {
 }
 
 // mayReplaceService requires write on each service whose catalog entry has this ID.
-func (o own) mayReplaceService(has localstate.Owners, id string) error {
+func (o localState) mayReplaceService(has localstate.Owners, id string) error {
 	names := has.NamesOfServices(id)
 	if localstate.SameID(id, contract.ServersName) {
 		names = append(names, contract.ServersName)
@@ -117,7 +117,7 @@ func (o own) mayReplaceService(has localstate.Owners, id string) error {
 }
 
 // mayReplaceChecks requires write on the owner of each check whose catalog entry has this ID, or may get it.
-func (o own) mayReplaceChecks(has localstate.Owners, id string) error {
+func (o localState) mayReplaceChecks(has localstate.Owners, id string) error {
 	owners := has.ServicesOfChecks(id) // the empty string stands for the node
 	if service, reserved := localstate.MaintenanceOf(id); reserved || localstate.SameID(id, contract.SerfHealth) {
 		owners = append(owners, service)
@@ -131,7 +131,7 @@ func (o own) mayReplaceChecks(has localstate.Owners, id string) error {
 }
 
 // mayRun checks the permissions that a check needs because of what it does.
-func (o own) mayRun(has localstate.Owners, d *servicedef.Check) error {
+func (o localState) mayRun(has localstate.Owners, d *servicedef.Check) error {
 	switch kind := d.Kind(); {
 	case kind == servicedef.Script && !has.AcceptsScripts(): // the agent refuses it
 	case kind == servicedef.Script && (o.id == nil || !o.denies):
@@ -147,7 +147,7 @@ func (o own) mayRun(has localstate.Owners, d *servicedef.Check) error {
 	return nil
 }
 
-func (o own) AddService(ctx context.Context, s servicedef.Service, replace bool) error {
+func (o localState) AddService(ctx context.Context, s servicedef.Service, replace bool) error {
 	if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil && s.Service != "" {
 		return err
 	}
@@ -165,13 +165,13 @@ func (o own) AddService(ctx context.Context, s servicedef.Service, replace bool)
 	}))
 }
 
-func (o own) RemoveService(ctx context.Context, id string) error {
+func (o localState) RemoveService(ctx context.Context, id string) error {
 	return o.agent.RemoveService(ctx, id, o.permit(func(has localstate.Owners) error {
 		return cmp.Or(o.mayWrite(has, id), o.mayReplaceService(has, id))
 	}))
 }
 
-func (o own) AddCheck(ctx context.Context, d servicedef.Check) error {
+func (o localState) AddCheck(ctx context.Context, d servicedef.Check) error {
 	return o.agent.AddCheck(ctx, d, o.by(func(has localstate.Owners) error {
 		if err := o.mayRun(has, &d); err != nil || o.id == nil {
 			return err
@@ -181,14 +181,14 @@ func (o own) AddCheck(ctx context.Context, d servicedef.Check) error {
 }
 
 // mayWriteCheck passes for an unknown check, so that the client gets 404 and registers it again.
-func (o own) mayWriteCheck(has localstate.Owners, id string) error {
+func (o localState) mayWriteCheck(has localstate.Owners, id string) error {
 	if !has.HasCheck(id) {
 		return nil
 	}
 	return o.mayWrite(has, has.ServiceOfCheck(id))
 }
 
-func (o own) RemoveCheck(ctx context.Context, id string) error {
+func (o localState) RemoveCheck(ctx context.Context, id string) error {
 	return o.agent.RemoveCheck(ctx, id, o.permit(func(has localstate.Owners) error {
 		if !has.HasCheck(id) {
 			return nil
@@ -197,10 +197,10 @@ func (o own) RemoveCheck(ctx context.Context, id string) error {
 	}))
 }
 
-func (o own) Update(ctx context.Context, id, status, output string) error {
+func (o localState) Update(ctx context.Context, id, status, output string) error {
 	return o.agent.Update(ctx, id, status, output, o.permit(func(has localstate.Owners) error { return o.mayWriteCheck(has, id) }))
 }
 
-func (o own) Maintain(ctx context.Context, service string, on bool, reason string) error {
+func (o localState) Maintain(ctx context.Context, service string, on bool, reason string) error {
 	return o.agent.Maintain(ctx, service, on, reason, o.permit(func(has localstate.Owners) error { return o.mayWrite(has, service) }))
 }

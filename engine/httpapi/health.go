@@ -32,7 +32,7 @@ func (h *handler) healthNode(w http.ResponseWriter, r *http.Request, p *params) 
 
 // healthChecks responds with the checks of a service, excluding node checks.
 func (h *handler) healthChecks(w http.ResponseWriter, r *http.Request, p *params) error {
-	all, err := h.providers(w, r, p)
+	all, err := h.serviceInstances(w, r, p)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (h *handler) healthService(w http.ResponseWriter, r *http.Request, p *param
 			return badRequest("Invalid value for ?passing")
 		}
 	}
-	all, err := h.providers(w, r, p)
+	all, err := h.serviceInstances(w, r, p)
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func (h *handler) get(w http.ResponseWriter, r *http.Request, key string, p *par
 
 // read executes q, as a blocking query if requested, and sets the response headers.
 func (h *handler) read(w http.ResponseWriter, r *http.Request, q kv.Query, p *params) (kv.Answer, error) {
-	wait, err := h.waits(w, p, q)
+	wait, err := h.newBlockingQuery(w, p, q)
 	if err != nil {
 		return kv.Answer{}, err
 	}
@@ -75,7 +75,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 		if err != nil {
 			return kv.Answer{}, err
 		}
-		if wait.enough(a.Index) {
+		if wait.ready(a.Index) {
 			writeMeta(w.Header(), a.Index, m, c)
 			return a, nil
 		}

@@ -55,7 +55,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 	buf := buffer()
 	l := listWriter{ctx: r.Context(), w: w, gate: h.lists, pretty: p.pretty, locked: p.locked, consistency: p.consistency(), buf: buf, b: (*buf)[:0]}
 	defer l.close()
-	wait, err := h.waits(w, p, q)
+	wait, err := h.newBlockingQuery(w, p, q)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 			if l.consistency == Stale && maxStale > 0 && m.LastContact > maxStale {
 				return errTooStale
 			}
-			if !wait.enough(a.Index) {
+			if !wait.ready(a.Index) {
 				return errNothingNew
 			}
 			return l.add(a, m)
@@ -88,7 +88,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 		case !errors.Is(err, ErrCutOff) || tries > 1:
 			return err
 		}
-		l.again()
+		l.reset()
 	}
 }
 
@@ -212,8 +212,8 @@ func (l *listWriter) end(q kv.Query) {
 	_, _ = l.w.Write(l.b) // fails only if the client disconnected
 }
 
-// again discards the buffered output, so that the list can be restarted.
-func (l *listWriter) again() { l.b, l.n = l.b[:0], 0 }
+// reset discards the buffered output, so that the list can be restarted.
+func (l *listWriter) reset() { l.b, l.n = l.b[:0], 0 }
 
 // close releases the writer's slot at the gate and its buffer.
 func (l *listWriter) close() {

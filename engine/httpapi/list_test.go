@@ -148,7 +148,7 @@ func TestTooManyLists(t *testing.T) {
 		answer := func(n int) *pieces {
 			return &pieces{lists: []listScript{{pieces: []kv.Answer{{Found: true, Index: 9, Entries: []kv.Entry{{Key: "a", Value: make([]byte, n)}}}}}}}
 		}
-		h := &handler{data: &guard{lister: answer(flushBytes), access: everybody{}}, lists: newGate(2)}
+		h := &handler{data: &guard{lister: answer(flushBytes), access: allowAll{}}, lists: newGate(2)}
 		serve := func(h *handler, w http.ResponseWriter) error {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/kv/a?recurse", nil)
 			return h.list(w, r, kv.Query{Kind: kv.QueryList, Key: "a"}, &params{})
@@ -164,7 +164,7 @@ func TestTooManyLists(t *testing.T) {
 			t.Errorf("the third long list: %v", err)
 		}
 		w = httptest.NewRecorder()
-		if err := serve(&handler{data: &guard{lister: answer(10), access: everybody{}}, lists: h.lists}, w); err != nil || w.Code != http.StatusOK {
+		if err := serve(&handler{data: &guard{lister: answer(10), access: allowAll{}}, lists: h.lists}, w); err != nil || w.Code != http.StatusOK {
 			t.Errorf("a concurrent short list: %v, %d", err, w.Code)
 		}
 		close(read)

@@ -146,7 +146,7 @@ func (h *handler) migrationKeys(w http.ResponseWriter, r *http.Request, _ *param
 		return err
 	}
 	w.Header()["Content-Type"] = jsonType
-	out := bufio.NewWriterSize(&patient{w, http.NewResponseController(w)}, archiveStep)
+	out := bufio.NewWriterSize(&deadlineWriter{w, http.NewResponseController(w)}, archiveStep)
 	enc, separator := json.NewEncoder(out), "["
 	err = g.Keys(r.Context(), func(k *migrateproto.Key) error {
 		_, _ = out.WriteString(separator) // the error is sticky

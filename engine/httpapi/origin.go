@@ -61,8 +61,8 @@ func newID(ctx context.Context) string {
 	return uuid.NewString()
 }
 
-// here returns the name of the node that received the request from its client: this node or the forwarding one.
-func (h *handler) here(r *http.Request) string {
+// originNode returns the name of the node that received the request from its client: this node or the forwarding one.
+func (h *handler) originNode(r *http.Request) string {
 	if o := originOf(r.Context()); o != nil {
 		return o.Node
 	}

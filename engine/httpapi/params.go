@@ -214,7 +214,7 @@ func (p *params) check() error {
 		return badRequest("Cannot specify ?cached with ?consistent, conflicting semantics.")
 	}
 	if p.ns != "" || p.peer != "" {
-		return unbuilt("namespaces and peers (?ns, ?peer)", "use ?partition")
+		return unsupported("namespaces and peers (?ns, ?peer)", "use ?partition")
 	}
 	if p.partition == "" {
 		p.partition = "default"
@@ -222,7 +222,7 @@ func (p *params) check() error {
 	return nil
 }
 
-func unbuilt(what, instead string) error {
+func unsupported(what, instead string) error {
 	return &statusError{http.StatusNotImplemented, what + " are not supported by Holdfast: " + instead}
 }
 

@@ -27,7 +27,7 @@ func queryError(err error) error {
 		return nil
 	case errors.Is(err, prepared.ErrNotFound):
 		return &statusError{http.StatusNotFound, err.Error()}
-	case errors.Is(err, prepared.ErrUnbuilt):
+	case errors.Is(err, prepared.ErrUnsupported):
 		return &statusError{http.StatusNotImplemented, err.Error()}
 	}
 	return failed(err.Error())
@@ -105,15 +105,15 @@ func (h *handler) allowsQueries(r *http.Request, p *params) error {
 	return err
 }
 
-// atOnce is like preparedQueries but never blocks.
-func (h *handler) atOnce(w http.ResponseWriter, r *http.Request, p *params) (acl.View, error) {
+// preparedQueriesNow is like preparedQueries but never blocks.
+func (h *handler) preparedQueriesNow(w http.ResponseWriter, r *http.Request, p *params) (acl.View, error) {
 	now := *p
 	now.index, now.wait = "", ""
 	return h.preparedQueries(w, r, &now)
 }
 
 func (h *handler) explainQuery(w http.ResponseWriter, r *http.Request, p *params) error {
-	c, err := h.atOnce(w, r, p)
+	c, err := h.preparedQueriesNow(w, r, p)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (h *handler) explainQuery(w http.ResponseWriter, r *http.Request, p *params
 }
 
 func (h *handler) executeQuery(w http.ResponseWriter, r *http.Request, p *params) error {
-	a := prepared.Ask{Name: p.rest, Near: p.near, Agent: h.here(r), Address: h.clientAddress(r), Header: http.Header{}}
+	a := prepared.Request{Name: p.rest, Near: p.near, Agent: h.originNode(r), Address: h.clientAddress(r), Header: http.Header{}}
 	var err error
 	if p.limit != "" {
 		if a.Limit, err = strconv.Atoi(p.limit); err != nil {
@@ -141,7 +141,7 @@ func (h *handler) executeQuery(w http.ResponseWriter, r *http.Request, p *params
 			return badRequest("Invalid value for ?connect")
 		}
 		if mesh {
-			return unbuilt("service mesh queries (?connect)", "omit it")
+			return unsupported("service mesh queries (?connect)", "omit it")
 		}
 	}
 	for _, name := range []string{"X-Consul-Token", "Authorization"} {
@@ -153,11 +153,11 @@ func (h *handler) executeQuery(w http.ResponseWriter, r *http.Request, p *params
 		a.Query = effective[c][0] + "&"
 	}
 	a.Query += "partition=" + url.QueryEscape(p.partition)
-	c, err := h.atOnce(w, r, p)
+	c, err := h.preparedQueriesNow(w, r, p)
 	if err != nil {
 		return err
 	}
-	run := prepared.Runner{Datacenter: h.datacenter, Others: h.others, Where: h.where, Holder: h.holder}
+	run := prepared.Runner{Datacenter: h.datacenter, Others: h.others, Coordinates: h.knownCoordinates, Holder: h.holder}
 	result, err := run.Run(r.Context(), c, &a)
 	if err != nil {
 		return queryError(err)
@@ -182,7 +182,7 @@ func (h *handler) readQuery(w http.ResponseWriter, r *http.Request) (*api.Prepar
 	}
 	for name, v := range map[string]string{"Namespace": q.Service.Namespace, "Partition": q.Service.Partition, "Peer": q.Service.Peer, "SamenessGroup": q.Service.SamenessGroup} {
 		if v != "" && v != "default" {
-			return nil, unbuilt("queries with Service."+name, "omit it")
+			return nil, unsupported("queries with Service."+name, "omit it")
 		}
 	}
 	q.PreparedQuery.Service = q.Service.ServiceQuery

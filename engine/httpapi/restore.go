@@ -77,7 +77,7 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 	// A client that is still sending would miss the error if the connection closed now, so flush the error and keep
 	// reading for a moment.
 	w.Header().Set("Connection", "close")
-	h.failErr(&atOnce{ResponseWriter: w}, err)
+	h.failErr(&sizedWriter{ResponseWriter: w}, err)
 	_ = rc.Flush()
 	_ = rc.SetReadDeadline(time.Now().Add(refusedTime))
 	_, _ = io.Copy(io.Discard, r.Body)
@@ -98,16 +98,16 @@ func (h *handler) restoreOne(restore func() error) error {
 // refusedTime is how long a client has to notice that its archive was refused.
 const refusedTime = 2 * time.Second
 
-// atOnce sets Content-Length for a body that is written in one call, so that the client has a complete response before
+// sizedWriter sets Content-Length for a body that is written in one call, so that the client has a complete response before
 // the handler returns.
-type atOnce struct {
+type sizedWriter struct {
 	http.ResponseWriter
 	status int
 }
 
-func (w *atOnce) WriteHeader(status int) { w.status = status }
+func (w *sizedWriter) WriteHeader(status int) { w.status = status }
 
-func (w *atOnce) Write(b []byte) (int, error) {
+func (w *sizedWriter) Write(b []byte) (int, error) {
 	w.Header().Set("Content-Length", strconv.Itoa(len(b)))
 	w.ResponseWriter.WriteHeader(w.status)
 	return w.ResponseWriter.Write(b)

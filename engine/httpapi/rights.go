@@ -102,7 +102,7 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	case open:
 		return nil
 	case ofData: // reject an invalid token early
-		_, err := h.who(r.Context())
+		_, err := h.identity(r.Context())
 		if errors.Is(err, ErrNotReady) && !p.stale && !strings.HasPrefix(route.path, "/v1/agent/") {
 			_, err = h.data.identity(r.Context(), Default) // waits for a leader
 		}

@@ -41,7 +41,7 @@ func (a *access) Holder(ctx context.Context, hash string) (*acl.Identity, error)
 	if err != nil {
 		return nil, err
 	}
-	return a.authority.Holder(c, hash, false)
+	return a.authority.ResolveHash(c, hash, false)
 }
 func (a *access) Who(ctx context.Context, secret string) (*acl.Identity, error) {
 	c, _, err := a.Catalog(ctx, "default", httpapi.Default)
@@ -49,7 +49,7 @@ func (a *access) Who(ctx context.Context, secret string) (*acl.Identity, error) 
 		return nil, err
 	}
 	_, allows := a.On()
-	return a.authority.Who(c, secret, allows)
+	return a.authority.Resolve(c, secret, allows)
 }
 
 // guarded is a node with ACLs enabled. first is the secret of its bootstrap token.

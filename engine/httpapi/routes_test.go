@@ -28,7 +28,7 @@ func TestRoutesHaveForwardRules(t *testing.T) {
 }
 
 // unrestricted has ACLs enabled, and grants every token all permissions.
-type unrestricted struct{ everybody }
+type unrestricted struct{ allowAll }
 
 func (unrestricted) On() (on, allows bool) { return true, true }
 

@@ -124,7 +124,7 @@ func newHandler(cfg Config) *handler {
 	}
 	access := cfg.Access
 	if access == nil {
-		access = everybody{}
+		access = allowAll{}
 	}
 	starting, _ := access.(startingAccess)
 	cfg.Restrictions.ACL.Start()
@@ -133,7 +133,7 @@ func newHandler(cfg Config) *handler {
 		audit: &audit{log: cfg.Logger.Named("audit")}, lists: newGate(maxLists), archives: make(chan struct{}, maxArchives), restoring: make(chan struct{}, 1), log: cfg.Logger,
 		metrics: cfg.Metrics, prometheus: cfg.Prometheus, console: cfg.Console, surveyor: cfg.Surveyor,
 		times: cfg.Times.withDefaults(), hosts: slices.Clone(cfg.Hosts), anyHost: slices.Contains(cfg.Hosts, "*"),
-		services: cfg.Services, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), autopilot: cfg.Autopilot, reload: cfg.Reload, stop: cfg.Stop, datacenters: cfg.Datacenters, relay: cfg.Relay, own: slices.Clone(cfg.Local),
+		services: cfg.Services, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), autopilot: cfg.Autopilot, reload: cfg.Reload, stop: cfg.Stop, datacenters: cfg.Datacenters, relay: cfg.Relay, localPrefixes: slices.Clone(cfg.Local),
 		monitors: make(chan struct{}, maxMonitors), stopping: cfg.Stopping, drainer: cfg.Drainer,
 		restrictions: cfg.Restrictions, authorities: authoritiesOf(cfg.Datacenters),
 		others: prepared.NewOthers(cfg.Datacenters), byNodeID: cfg.ServersByNodeID, addresses: cfg.Addresses,
@@ -144,7 +144,7 @@ func newHandler(cfg Config) *handler {
 // "..".
 type handler struct {
 	optional
-	backend             about
+	backend             statusBackend
 	access              Access
 	starting            startingAccess // access, if it implements that
 	restrictions        Restrictions
@@ -170,7 +170,7 @@ type handler struct {
 	stop                func()
 	datacenters         map[string]Elsewhere
 	relay               http.Handler
-	own                 []string // path prefixes that are not relayed
+	localPrefixes       []string // path prefixes that are not relayed
 	stopping            <-chan struct{}
 	drainer             Drainer
 	crossOrigin         http.CrossOriginProtection
@@ -180,9 +180,9 @@ type handler struct {
 	addresses           Addresses
 }
 
-// about is the part of Backend that handlers may call without an ACL check. It reports the status of the node and its
+// statusBackend is the part of Backend that handlers may call without an ACL check. It reports the status of the node and its
 // cluster.
-type about interface {
+type statusBackend interface {
 	LeaderAddress(partition string) (string, error)
 	RaftConfiguration(partition string) (api.RaftConfiguration, error)
 	Settings() api.Settings
@@ -252,7 +252,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w = compressed
 	}
 	path := r.URL.Path
-	if there := h.elsewhere(r.URL.RawQuery); there != nil {
+	if there := h.remoteDatacenter(r.URL.RawQuery); there != nil {
 		if err := h.forward(w, r, there); err != nil {
 			h.refuse(w, r, err)
 		}
@@ -307,8 +307,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// notBuilt lists the prefixes of Consul's API under which an unknown path is reported as unsupported.
-var notBuilt = []string{"/v1/catalog/", "/v1/health/", "/v1/acl/",
+// consulPrefixes lists the prefixes of Consul's API under which an unknown path is reported as unsupported.
+var consulPrefixes = []string{"/v1/catalog/", "/v1/health/", "/v1/acl/",
 	"/v1/operator/", "/v1/agent/", "/v1/coordinate/"}
 
 func (h *handler) notFound(w http.ResponseWriter, path string) {
@@ -325,7 +325,7 @@ func (h *handler) notFound(w http.ResponseWriter, path string) {
 		fail(w, http.StatusNotFound, fmt.Sprintf("no endpoint at %s: remove the trailing slash", path))
 		return
 	}
-	for _, p := range notBuilt {
+	for _, p := range consulPrefixes {
 		if strings.HasPrefix(path, p) {
 			fail(w, http.StatusNotFound, fmt.Sprintf("%s is not supported by Holdfast", path))
 			return

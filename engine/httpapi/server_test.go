@@ -95,8 +95,8 @@ func TestBodies(t *testing.T) {
 	}
 }
 
-// TestBodyThatDoesNotCome checks that a body shorter than its Content-Length is rejected.
-func TestBodyThatDoesNotCome(t *testing.T) {
+// TestTruncatedBody checks that a body shorter than its Content-Length is rejected.
+func TestTruncatedBody(t *testing.T) {
 	b := httpapitest.NewMemory()
 	addr := strings.TrimPrefix(serve(t, httpapi.Config{Backend: b}), "http://")
 	conn, err := net.Dial("tcp", addr)

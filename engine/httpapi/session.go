@@ -52,7 +52,7 @@ func (h *handler) createSession(w http.ResponseWriter, r *http.Request, p *param
 		return err
 	}
 	if req.Node == "" {
-		req.Node = h.here(r)
+		req.Node = h.originNode(r)
 	}
 	s, err := h.session(r.Context(), &req, p.partition)
 	if err != nil {

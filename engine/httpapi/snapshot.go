@@ -76,7 +76,7 @@ func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) er
 	}
 	writeMeta(w.Header(), meta.Index, meta, c)
 	w.Header()["Content-Type"] = gzipType
-	out := bufio.NewWriterSize(&patient{w, http.NewResponseController(w)}, archiveStep)
+	out := bufio.NewWriterSize(&deadlineWriter{w, http.NewResponseController(w)}, archiveStep)
 	if _, err = a.WriteTo(out); err == nil {
 		err = out.Flush()
 	}
@@ -87,13 +87,13 @@ func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) er
 	return nil
 }
 
-// patient applies a deadline to each write instead of to the whole response.
-type patient struct {
+// deadlineWriter applies a deadline to each write instead of to the whole response.
+type deadlineWriter struct {
 	w  io.Writer
 	rc *http.ResponseController
 }
 
-func (p *patient) Write(b []byte) (int, error) {
+func (p *deadlineWriter) Write(b []byte) (int, error) {
 	_ = p.rc.SetWriteDeadline(time.Now().Add(archiveTime)) // fails only for a test's ResponseWriter
 	return p.w.Write(b)
 }

@@ -23,9 +23,9 @@ const (
 	waitJitter      = 16
 )
 
-// A patience holds the state of one blocking query between its reads. A nil *patience stands for a query that does not
+// A blockingQuery holds the state of one blocking query between its reads. A nil *patience stands for a query that does not
 // block.
-type patience struct {
+type blockingQuery struct {
 	handler   *handler
 	waiter    Waiter
 	replica   Replica // nil if the request needs no leader
@@ -43,14 +43,14 @@ type patience struct {
 // arrive to wake the query.
 const firstRecheck = 5 * time.Millisecond
 
-// waits returns the blocking query state of a request for q, or nil if the request does not block.
-func (h *handler) waits(w http.ResponseWriter, p *params, q kv.Query) (*patience, error) {
-	return h.patienceOf(w, p, h.waiter, q)
+// newBlockingQuery returns the blocking query state of a request for q, or nil if the request does not block.
+func (h *handler) newBlockingQuery(w http.ResponseWriter, p *params, q kv.Query) (*blockingQuery, error) {
+	return h.newBlockingQueryOn(w, p, h.waiter, q)
 }
 
-// patienceOf is like waits, but gets its change notifications from waiter. If waiter is nil, the request does not
+// newBlockingQueryOn is like waits, but gets its change notifications from waiter. If waiter is nil, the request does not
 // block.
-func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q kv.Query) (*patience, error) {
+func (h *handler) newBlockingQueryOn(w http.ResponseWriter, p *params, waiter Waiter, q kv.Query) (*blockingQuery, error) {
 	if p.index == "" && p.wait == "" {
 		return nil, nil //nolint:nilnil // the request does not block
 	}
@@ -75,19 +75,19 @@ func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q 
 	until := time.Now().Add(wait)
 	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(writeTimeout)) // fails only for a test's ResponseWriter
 	var replica Replica
-	if _, events := waiter.(news); !events && p.consistency() != Stale { // events arrive by gossip
+	if _, events := waiter.(eventFeed); !events && p.consistency() != Stale { // events arrive by gossip
 		replica = h.data.replica
 	}
-	return &patience{handler: h, waiter: waiter, replica: replica, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
+	return &blockingQuery{handler: h, waiter: waiter, replica: replica, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
 }
 
-// enough reports whether a result with the given index should be sent to the client.
-func (p *patience) enough(index uint64) bool { return p == nil || p.over || index > p.after }
+// ready reports whether a result with the given index should be sent to the client.
+func (p *blockingQuery) ready(index uint64) bool { return p == nil || p.over || index > p.after }
 
 // wait blocks until the query should be read again. It fails if the client has disconnected, if its token was revoked,
 // or with ErrNoLeader. The last case matters because a partitioned node sees no changes, and a lock holder would take
 // that as proof that it still holds the lock.
-func (p *patience) wait(ctx context.Context) error {
+func (p *blockingQuery) wait(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer p.handler.afterRevocation(ctx, fail)()

@@ -51,7 +51,7 @@ func (c *Command) validateAdvance() error {
 // advance applies OpAdvance.
 func (t *txn) advance(f *frame) {
 	t.index = max(t.index, f.index) + 1
-	at := max(t.nextNews(), f.index+1)
+	at := max(t.nextCatalogIndex(), f.index+1)
 	t.news().changed = at
 	for r := (reader{b: f.value}); len(r.b) > 0; {
 		key, lock := r.bytes(), r.uvarint()
@@ -63,7 +63,7 @@ func (t *txn) advance(f *frame) {
 	if f.flags&advanceQueries == 0 {
 		return
 	}
-	t.changed, t.stone, t.changes.all = t.index, newGraveyard(t.index), true
+	t.changed, t.stone, t.changes.all = t.index, newTombstones(t.index), true
 	t.tables[tableSessions].changed = t.index
 	for _, table := range catalogTables {
 		t.tables[table].changed = at
@@ -76,5 +76,5 @@ func (t *txn) advance(f *frame) {
 	for _, name := range names {
 		t.news().put(name, nil, at)
 	}
-	t.forgetNews(at)
+	t.markAllRemoved(at)
 }

@@ -149,7 +149,7 @@ func NodeOp(v Verb, n api.Node, index uint64) (TxnOp, error) {
 	}
 	n.CreateIndex, n.ModifyIndex = 0, 0
 	value, err := marshalRow(appendString(nil, lower(n.ID)), n)
-	return TxnOp{Verb: v, Key: catalogName(n.Node, ""), Value: value, Index: index, Flags: flagAnswer}.lean(), err
+	return TxnOp{Verb: v, Key: catalogName(n.Node, ""), Value: value, Index: index, Flags: flagAnswer}.withoutUnusedValue(), err
 }
 
 // ServiceOp returns an operation on a service of a node.
@@ -172,7 +172,7 @@ func ServiceOp(v Verb, node string, s api.NodeService, index uint64) (TxnOp, err
 		s.Weights = api.Weights{Passing: 1, Warning: 1}
 	}
 	value, err := marshalRow(appendString(nil, lower(s.Service)), s)
-	return TxnOp{Verb: v, Key: catalogName(node, s.ID), Value: value, Index: index, Flags: flagAnswer}.lean(), err
+	return TxnOp{Verb: v, Key: catalogName(node, s.ID), Value: value, Index: index, Flags: flagAnswer}.withoutUnusedValue(), err
 }
 
 // CheckOp returns an operation on a check. A check without a status is critical.
@@ -194,11 +194,11 @@ func CheckOp(v Verb, c api.HealthCheck, index uint64) (TxnOp, error) {
 		c.Definition = json.RawMessage("{}")
 	}
 	value, err := marshalRow(append(appendString(nil, lower(c.ServiceID)), status), c)
-	return TxnOp{Verb: v, Key: catalogName(c.Node, c.CheckID), Value: value, Index: index, Flags: flagAnswer}.lean(), err
+	return TxnOp{Verb: v, Key: catalogName(c.Node, c.CheckID), Value: value, Index: index, Flags: flagAnswer}.withoutUnusedValue(), err
 }
 
-// lean returns the operation without its value, unless the verb needs one.
-func (o TxnOp) lean() TxnOp {
+// withoutUnusedValue returns the operation without its value, unless the verb needs one.
+func (o TxnOp) withoutUnusedValue() TxnOp {
 	if _, act, _ := o.Verb.catalog(); act != actSet && act != actCAS {
 		o.Value = nil
 	}

@@ -10,9 +10,9 @@ import (
 
 func (v *view) news() *table { return &v.tables[tableNews] }
 
-// nextNews returns the catalog index of the next change. The first is 2, because an empty catalog reports 1 and clients
+// nextCatalogIndex returns the catalog index of the next change. The first is 2, because an empty catalog reports 1 and clients
 // block on that.
-func (v *view) nextNews() uint64 { return max(v.news().changed, 1) + 1 }
+func (v *view) nextCatalogIndex() uint64 { return max(v.news().changed, 1) + 1 }
 
 // splitName splits the row name of a service or check.
 func splitName(key []byte) (node, id []byte) {
@@ -97,20 +97,20 @@ func (t *txn) setRow(table tableID, o *txnOp, old *row) string {
 	case tableServices:
 		if old != nil && !bytes.Equal(was.ref, next.ref) {
 			t.links.delete(linkName(linkService, was.ref, node, id), t.catalogAt)
-			t.tellService(was.ref)
+			t.markServiceChanged(was.ref)
 		}
 		t.putRow(table, o)
 		t.linkServiceRow(o.key, &next, t.catalogAt)
-		t.tell(QueryNode, node)
-		t.tellService(next.ref)
+		t.markChanged(QueryNode, node)
+		t.markServiceChanged(next.ref)
 	case tableChecks:
 		if old != nil && !bytes.Equal(was.ref, next.ref) {
 			t.links.delete(linkName(linkCheck, node, was.ref, id), t.catalogAt)
-			t.tellCheck(node, was.ref)
+			t.markCheckChanged(node, was.ref)
 		}
 		t.putRow(table, o)
 		t.linkCheckRow(o.key, &next, t.catalogAt)
-		t.tellCheck(node, next.ref)
+		t.markCheckChanged(node, next.ref)
 		if next.status == statusCritical {
 			t.endSessionsOf(node, id)
 		}
@@ -134,8 +134,8 @@ func (t *txn) setNode(o *txnOp, was, next *catalogRow) {
 	}
 	t.putRow(tableNodes, o)
 	t.linkNode(o.key, next, t.catalogAt)
-	t.tell(QueryNode, o.key)
-	t.tellServicesOf(o.key)
+	t.markChanged(QueryNode, o.key)
+	t.markServicesOfChanged(o.key)
 }
 
 // nodeOfID returns the name of the node with the given ID, or nil.
@@ -162,7 +162,7 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 		t.unlinkObject(table, key, &was)
 		t.tables[table].delete(key, t.catalogAt)
 		t.changes.tables[table] = true
-		t.tell(table.query(), nil)
+		t.markChanged(table.query(), nil)
 		if t.hasOwners(table) {
 			t.deleteObjectsOf(key)
 		}
@@ -181,11 +181,11 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 	t.tables[table].delete(key, t.catalogAt)
 	t.changes.tables[table] = true
 	if table == tableServices {
-		t.tell(QueryNode, node)
-		t.tellService(was.ref)
+		t.markChanged(QueryNode, node)
+		t.markServiceChanged(was.ref)
 		return
 	}
-	t.tellCheck(node, was.ref)
+	t.markCheckChanged(node, was.ref)
 	t.endSessionsOf(node, id)
 }
 
@@ -206,8 +206,8 @@ func (t *txn) deleteNode(name []byte, was *catalogRow) {
 	}
 	t.tables[tableNodes].delete(name, t.catalogAt)
 	t.changes.tables[tableNodes] = true
-	t.forget(QueryNode, name)
-	t.forget(QueryNodeChecks, name)
+	t.markRemoved(QueryNode, name)
+	t.markRemoved(QueryNodeChecks, name)
 }
 
 // endSessionsOf invalidates the sessions that depend on a check of a node, or all sessions of the node if check is
@@ -218,9 +218,9 @@ func (t *txn) endSessionsOf(node, check []byte) {
 	}
 }
 
-// ailing returns an error text if a session cannot be created because one of its checks is critical or missing.
+// checkSessionHealth returns an error text if a session cannot be created because one of its checks is critical or missing.
 // serfHealth may be missing, because the leader also checks it against the servers that it knows.
-func (t *txn) ailing(f *frame) string {
+func (t *txn) checkSessionHealth(f *frame) string {
 	s, err := decodeSession(f.key, f.value)
 	if err != nil {
 		return err.Error()
@@ -239,47 +239,47 @@ func (t *txn) ailing(f *frame) string {
 
 const serfHealth = "serfHealth"
 
-// tell records that the result of a query has changed.
-func (t *txn) tell(kind QueryKind, name []byte) {
+// markChanged records that the result of a query has changed.
+func (t *txn) markChanged(kind QueryKind, name []byte) {
 	t.news().put(append([]byte{byte(kind)}, name...), nil, t.catalogAt)
-	t.wakes(kind, name)
+	t.queueWakeup(kind, name)
 }
 
-// forget records a change for a subject that was removed. All removed subjects of a kind share one row.
-func (t *txn) forget(kind QueryKind, name []byte) {
+// markRemoved records a change for a subject that was removed. All removed subjects of a kind share one row.
+func (t *txn) markRemoved(kind QueryKind, name []byte) {
 	t.news().delete(append([]byte{byte(kind)}, name...), t.catalogAt)
 	t.news().put([]byte{byte(kind)}, nil, t.catalogAt)
-	t.wakes(kind, name)
+	t.queueWakeup(kind, name)
 }
 
-func (t *txn) wakes(kind QueryKind, name []byte) {
+func (t *txn) queueWakeup(kind QueryKind, name []byte) {
 	t.changes.tables[tableNews] = true
 	if t.changes.noted {
 		t.changes.news = append(t.changes.news, string(kind)+string(name))
 	}
 }
 
-func (t *txn) tellService(name []byte) {
+func (t *txn) markServiceChanged(name []byte) {
 	prefix, gone := linkName(linkService, name, "", ""), true
 	t.links.walk(prefix[:len(prefix)-1], func([]byte, *row) bool { gone = false; return true })
 	if gone {
-		t.forget(QueryService, name)
+		t.markRemoved(QueryService, name)
 	} else {
-		t.tell(QueryService, name)
+		t.markChanged(QueryService, name)
 	}
 }
 
-// tellCheck records a change of a check. A node check affects all services of the node.
-func (t *txn) tellCheck(node, service []byte) {
-	t.tell(QueryNodeChecks, node)
+// markCheckChanged records a change of a check. A node check affects all services of the node.
+func (t *txn) markCheckChanged(node, service []byte) {
+	t.markChanged(QueryNodeChecks, node)
 	if len(service) == 0 {
-		t.tellServicesOf(node)
+		t.markServicesOfChanged(node)
 	} else if r := t.tables[tableServices].get([]byte(catalogName(string(node), string(service)))); r != nil {
-		t.tellService(rowOf(tableServices, r).ref)
+		t.markServiceChanged(rowOf(tableServices, r).ref)
 	}
 }
 
-func (t *txn) tellServicesOf(node []byte) {
+func (t *txn) markServicesOfChanged(node []byte) {
 	names := map[string]bool{}
 	var order [][]byte
 	t.tables[tableServices].walk(append(bytes.Clone(node), 0), func(_ []byte, r *row) bool {
@@ -290,12 +290,12 @@ func (t *txn) tellServicesOf(node []byte) {
 		return false
 	})
 	for _, name := range order {
-		t.tellService(name)
+		t.markServiceChanged(name)
 	}
 }
 
-// forgetNews advances the index of queries for missing nodes and services after a restore has replaced the catalog.
-func (t *txn) forgetNews(at uint64) {
+// markAllRemoved advances the index of queries for missing nodes and services after a restore has replaced the catalog.
+func (t *txn) markAllRemoved(at uint64) {
 	if t.news().changed != at {
 		return
 	}

@@ -34,15 +34,15 @@ func newDedup() dedup { return dedup{origins: make(map[uint64]*origin)} }
 
 // origin is the window of one node process: the results of floor ≤ seq < next.
 type origin struct {
-	floor uint64
-	next  uint64 // one above the highest seq seen
-	heard uint64 // the partition's index at the origin's latest command
+	floor      uint64
+	next       uint64 // one above the highest seq seen
+	lastActive uint64 // the partition's index at the origin's latest command
 	// ring holds the result of seq at seq modulo its length, a power of two.
 	// Invariant: slots outside the window are zero.
 	ring []slot
 	// messages holds the messages of the few results that have one, by seq.
-	messages map[uint64]string
-	said     int // total bytes in messages
+	messages     map[uint64]string
+	messageBytes int // total bytes in messages
 }
 
 // A slot is a result without pointers, so that the garbage collector does not scan the rings.
@@ -93,7 +93,7 @@ func (o *origin) raise(floor uint64) {
 	}
 	for seq, m := range o.messages {
 		if seq < floor {
-			o.said -= len(m)
+			o.messageBytes -= len(m)
 			delete(o.messages, seq)
 		}
 	}
@@ -122,7 +122,7 @@ func (o *origin) at(seq uint64) *slot { return &o.ring[seq&uint64(len(o.ring)-1)
 // lookup returns the result of a command that was seen before. index is the partition's index, which is reported if the
 // result has expired.
 func (o *origin) lookup(seq, index uint64) (Result, bool) {
-	o.heard = index
+	o.lastActive = index
 	if seq < o.floor {
 		return forgotten(index), true
 	}
@@ -142,8 +142,8 @@ func forgotten(index uint64) Result {
 }
 
 func (o *origin) remember(seq uint64, r Result) {
-	o.heard = r.Index
-	if o.said+len(r.Message) > dedupMessages {
+	o.lastActive = r.Index
+	if o.messageBytes+len(r.Message) > dedupMessages {
 		r = Result{Index: r.Index, Code: CodeExpired}
 	}
 	s := o.at(seq)
@@ -156,7 +156,7 @@ func (o *origin) remember(seq uint64, r Result) {
 			o.messages = make(map[uint64]string)
 		}
 		o.messages[seq] = r.Message
-		o.said += len(r.Message)
+		o.messageBytes += len(r.Message)
 	}
 }
 
@@ -166,7 +166,7 @@ func (d *dedup) expire(index uint64) {
 		return
 	}
 	for id, o := range d.origins {
-		if o.heard+dedupIdle < index {
+		if o.lastActive+dedupIdle < index {
 			delete(d.origins, id)
 		}
 	}

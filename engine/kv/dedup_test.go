@@ -102,9 +102,9 @@ func TestDedupFloorBounds(t *testing.T) {
 	}
 }
 
-// TestGraveyardIsBounded checks that tombstones beyond maxStones are evicted oldest first, in the same order before and
+// TestTombstonesAreBounded checks that tombstones beyond maxTombstones are evicted oldest first, in the same order before and
 // after a restore, and that list indexes never decrease.
-func TestGraveyardIsBounded(t *testing.T) {
+func TestTombstonesAreBounded(t *testing.T) {
 	m := New()
 	apply(t, m, Command{Op: OpPut, Key: "first/stays"}, Command{Op: OpPut, Key: "first/x"}, Command{Op: OpDelete, Key: "first/x"})
 	deletePairs := func(n int, key func(int) string) {
@@ -117,28 +117,28 @@ func TestGraveyardIsBounded(t *testing.T) {
 		}
 	}
 	same := func(int) string { return "again" }
-	deletePairs(2*maxStones+10, same) // one key has one tombstone
+	deletePairs(2*maxTombstones+10, same) // one key has one tombstone
 	if n := m.view.Load().stone.stones.Len(); n != 2 {
 		t.Errorf("%d tombstones for two keys", n)
 	}
-	if n := len(m.buried.order); n > 2*maxStones {
+	if n := len(m.buried.order); n > 2*maxTombstones {
 		t.Errorf("the queue holds %d tombstones", n)
 	}
 	m = throughSnapshot(t, m)
 	last := m.Read(Query{Kind: QueryList, Key: "first/"}).Index
-	deletePairs(maxStones, func(i int) string { return fmt.Sprintf("many/%d", i) })
+	deletePairs(maxTombstones, func(i int) string { return fmt.Sprintf("many/%d", i) })
 	m = throughSnapshot(t, m)
-	if n := m.view.Load().stone.stones.Len(); n != maxStones {
-		t.Errorf("%d tombstones, want %d", n, maxStones)
+	if n := m.view.Load().stone.stones.Len(); n != maxTombstones {
+		t.Errorf("%d tombstones, want %d", n, maxTombstones)
 	}
 	if got := m.Read(Query{Kind: QueryList, Key: "first/"}).Index; got < last {
 		t.Errorf("the index of first/ went back from %d to %d", last, got)
 	}
 }
 
-// TestGraveyardEvictsByLastDeletion checks that a key that was deleted twice is evicted by the age of its last
+// TestTombstonesEvictByLastDeletion checks that a key that was deleted twice is evicted by the age of its last
 // deletion.
-func TestGraveyardEvictsByLastDeletion(t *testing.T) {
+func TestTombstonesEvictByLastDeletion(t *testing.T) {
 	m := New()
 	kill := func(key string) uint64 {
 		t.Helper()
@@ -146,7 +146,7 @@ func TestGraveyardEvictsByLastDeletion(t *testing.T) {
 	}
 	kill("again")
 	var batch []Command
-	for i := range maxStones - 1 {
+	for i := range maxTombstones - 1 {
 		key := fmt.Sprintf("many/%d", i)
 		batch = append(batch, Command{Op: OpPut, Key: key}, Command{Op: OpDelete, Key: key})
 	}

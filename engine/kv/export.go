@@ -80,7 +80,7 @@ func (m *StateMachine) Export() *Export {
 	e.RowBytes = int64(len(e.rows))
 	e.Size = e.RowBytes
 	for it := range v.tree.under(nil) {
-		e.Size += int64(stringLen(v.dated(it).size()))
+		e.Size += int64(stringLen(v.withIndexes(it).size()))
 	}
 	return e
 }
@@ -98,7 +98,7 @@ func (e *Export) Next(dst []byte, size int) (_ []byte, more bool, err error) {
 		if !ok {
 			return dst, false, nil
 		}
-		it = c.view.dated(it)
+		it = c.view.withIndexes(it)
 		dst = it.append(binary.AppendUvarint(dst, uint64(it.size())))
 	}
 	return dst, true, nil

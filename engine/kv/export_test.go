@@ -80,7 +80,7 @@ func TestExportOutrun(t *testing.T) {
 	entry := AppendBatch(nil, Command{Op: OpPut, Key: "k", Value: make([]byte, 8<<20)})
 	e := m.Export()
 	defer e.Close()
-	for range maxKept/(8<<20) + 2 {
+	for range maxRetained/(8<<20) + 2 {
 		if _, err := m.Apply(entry); err != nil {
 			t.Fatal(err)
 		}

@@ -10,17 +10,17 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// maxStones limits the number of tombstones. Consul removes its tombstones after 15 minutes, but this state machine has
+// maxTombstones limits the number of tombstones. Consul removes its tombstones after 15 minutes, but this state machine has
 // no clock.
-const maxStones = 65536
+const maxTombstones = 65536
 
-// graveyard holds tombstones, which record what was deleted and at which index. They keep the index of a list from
-// decreasing when its newest key is deleted, which would make a blocking query miss the deletion. Beyond maxStones, the
+// tombstones holds tombstones, which record what was deleted and at which index. They keep the index of a list from
+// decreasing when its newest key is deleted, which would make a blocking query miss the deletion. Beyond maxTombstones, the
 // oldest are evicted and floor replaces them. The index of a list is never below floor, which may cause a spurious
 // wakeup.
 //
 // It is immutable in a published view.
-type graveyard struct {
+type tombstones struct {
 	stones *iradix.Tree[uint64] // deleted key or prefix → index
 	floor  uint64
 	// txn holds the changes of the batch being applied, or is nil if there are none yet.
@@ -28,32 +28,32 @@ type graveyard struct {
 	n   int // number of tombstones, including those in txn
 }
 
-// stoneQueue holds the tombstones in order of deletion. It may contain one that a later deletion of the same key has
+// tombstoneQueue holds the tombstones in order of deletion. It may contain one that a later deletion of the same key has
 // replaced, so the tree is authoritative.
 //
 // It is updated in place, so it belongs to the StateMachine and is not reachable from a view or a txn.
-type stoneQueue struct {
-	order []stone
+type tombstoneQueue struct {
+	order []tombstone
 }
 
-type stone struct {
+type tombstone struct {
 	key   string
 	index uint64
 }
 
-// compareStones is the eviction order that can be rebuilt from a snapshot.
-func compareStones(a, b stone) int {
+// compareTombstones is the eviction order that can be rebuilt from a snapshot.
+func compareTombstones(a, b tombstone) int {
 	return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.key, b.key))
 }
 
-func newGraveyard(floor uint64) graveyard {
-	return graveyard{stones: iradix.New[uint64](), floor: floor}
+func newTombstones(floor uint64) tombstones {
+	return tombstones{stones: iradix.New[uint64](), floor: floor}
 }
 
 // bury adds tombstones for the deletions of the command just applied.
-func (q *stoneQueue) bury(t *txn) {
+func (q *tombstoneQueue) bury(t *txn) {
 	if t.level >= strictLevel {
-		slices.SortFunc(t.deleted, compareStones)
+		slices.SortFunc(t.deleted, compareTombstones)
 	}
 	floor := t.stone.floor
 	for _, s := range t.deleted {
@@ -67,7 +67,7 @@ func (q *stoneQueue) bury(t *txn) {
 }
 
 // insert adds a tombstone and evicts the oldest if needed. Indexes must not decrease, and the caller must call commit.
-func (g *graveyard) insert(q *stoneQueue, added stone) {
+func (g *tombstones) insert(q *tombstoneQueue, added tombstone) {
 	if g.txn == nil {
 		g.txn = g.stones.Txn()
 	}
@@ -75,7 +75,7 @@ func (g *graveyard) insert(q *stoneQueue, added stone) {
 		g.n++
 	}
 	q.order = append(q.order, added)
-	for g.n > maxStones {
+	for g.n > maxTombstones {
 		s := q.order[0]
 		q.order = q.order[1:]
 		if g.current(s) {
@@ -84,8 +84,8 @@ func (g *graveyard) insert(q *stoneQueue, added stone) {
 			g.floor = s.index
 		}
 	}
-	if len(q.order) > 2*maxStones { // the same keys were deleted repeatedly
-		kept := make([]stone, 0, maxStones)
+	if len(q.order) > 2*maxTombstones { // the same keys were deleted repeatedly
+		kept := make([]tombstone, 0, maxTombstones)
 		for _, s := range q.order {
 			if g.current(s) {
 				kept = append(kept, s)
@@ -95,19 +95,19 @@ func (g *graveyard) insert(q *stoneQueue, added stone) {
 	}
 }
 
-func (g *graveyard) current(s stone) bool {
+func (g *tombstones) current(s tombstone) bool {
 	index, ok := g.txn.Get([]byte(s.key))
 	return ok && index == s.index
 }
 
-func (g *graveyard) commit() {
+func (g *tombstones) commit() {
 	if g.txn != nil {
 		g.stones, g.txn = g.txn.CommitOnly(), nil
 	}
 }
 
 // last returns the index of the last deletion under the prefix, but at least floor.
-func (g *graveyard) last(prefix string) uint64 {
+func (g *tombstones) last(prefix string) uint64 {
 	last := g.floor
 	g.stones.Root().WalkPrefix([]byte(prefix), func(_ []byte, index uint64) bool {
 		last = max(last, index)
@@ -116,9 +116,9 @@ func (g *graveyard) last(prefix string) uint64 {
 	return last
 }
 
-// on returns the index of the last deletion of the key or of a tree that contains it, but at least floor. A deleted key
+// lastCovering returns the index of the last deletion of the key or of a tree that contains it, but at least floor. A deleted key
 // that is a prefix of this key counts as such a tree.
-func (g *graveyard) on(key string) uint64 {
+func (g *tombstones) lastCovering(key string) uint64 {
 	last := g.floor
 	g.stones.Root().WalkPath([]byte(key), func(_ []byte, index uint64) bool {
 		last = max(last, index)

@@ -32,7 +32,7 @@ func (s *Snapshot) Checksums(ctx context.Context) (sums map[string]uint64, size 
 	if v.Level() < strictLevel {
 		// Released versions keep different tombstones for the same log. Request results
 		// are omitted too while those versions may write them.
-		v.stone = newGraveyard(0)
+		v.stone = newTombstones(0)
 	} else {
 		for _, id := range slices.Sorted(maps.Keys(s.dedup.origins)) {
 			o := *s.dedup.origins[id]

@@ -37,7 +37,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 		"keys":            func(_ *StateMachine, t *txn) { t.tree.put(item{key: []byte("k")}) },
 		"metadata":        func(_ *StateMachine, t *txn) { t.index++ },
 		"settings":        func(_ *StateMachine, t *txn) { t.settings.Set = map[string]string{SettingACL: "true"} },
-		"tombstones":      func(_ *StateMachine, t *txn) { t.stone.insert(&stoneQueue{}, stone{"other", 2}) },
+		"tombstones":      func(_ *StateMachine, t *txn) { t.stone.insert(&tombstoneQueue{}, tombstone{"other", 2}) },
 		"pending_restore": func(_ *StateMachine, t *txn) { t.load = &load{name: "x"} },
 		"request_results": func(m *StateMachine, _ *txn) { m.dedup.origins[1].at(1).state = slotNotOK },
 	}
@@ -66,7 +66,7 @@ func TestChecksumsIgnoreVersionDifferences(t *testing.T) {
 	for level := uint64(FirstLevel); level < strictLevel; level++ {
 		a, b := hashedMachine(t, level), hashedMachine(t, level)
 		tx := begin(b.view.Load())
-		tx.stone = newGraveyard(2)
+		tx.stone = newTombstones(2)
 		b.publish(tx.commit())
 		b.dedup.origins[1].messages = map[uint64]string{1: "reworded"}
 		for _, raised := range []uint64{level, strictLevel} {

@@ -66,7 +66,7 @@ func (t *txn) raise(level uint64) {
 	if t.level < strictLevel && level >= strictLevel {
 		// Replicas may hold different tombstones and floors. None of those is above the last change of any key, so this
 		// makes them equal without lowering an index.
-		t.stone = newGraveyard(t.changed)
+		t.stone = newTombstones(t.changed)
 	}
 	if t.level < OpCatalog.Level() && level >= Level9 {
 		// The partition has never had a catalog or ACLs, so a strict default cannot lock out any client.

@@ -24,13 +24,13 @@ const maxLoadBytes = MaxValueBytes + MaxKeyBytes + 64
 
 // A load holds the keys staged so far. It is immutable in a published view.
 type load struct {
-	name  string
-	tree  tree // create and modify are 0
-	keys  uint64
-	bytes int64  // as view.bytes
-	sum   uint32 // see LoadSum
-	heard uint64 // the partition's index at the latest chunk
-	last  string // the last key
+	name       string
+	tree       tree // create and modify are 0
+	keys       uint64
+	bytes      int64  // as view.bytes
+	sum        uint32 // see LoadSum
+	lastActive uint64 // the partition's index at the latest chunk
+	last       string // the last key
 	// rows is the part of keys that counts table rows, which are stored in tables.
 	rows   uint64
 	tables [tables]table
@@ -64,8 +64,8 @@ func (v *view) of(index uint64) uint64 {
 	return index
 }
 
-// dated returns the item with its indexes resolved, as clients see them.
-func (v *view) dated(it item) item {
+// withIndexes returns the item with its indexes resolved, as clients see them.
+func (v *view) withIndexes(it item) item {
 	it.create, it.modify = v.of(it.create), v.of(it.modify)
 	return it
 }
@@ -92,7 +92,7 @@ func (t *txn) addToLoad(f *frame, res *Result) {
 		next := *t.load
 		t.load, t.loading = &next, true
 	}
-	t.load.heard = t.index
+	t.load.lastActive = t.index
 	t.load.sum = LoadSum(t.load.sum, f.value)
 	for r := (reader{b: f.value}); len(r.b) > 0; {
 		one := reader{b: r.bytes()}
@@ -168,9 +168,9 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 	}
 	old := t.view
 	keepACLs := t.level >= strictLevel && f.flags&KeepACLs != 0
-	t.lose(t.bytes)
+	t.subtractBytes(t.bytes)
 	t.tree, t.keys, t.bytes = l.tree, int64(l.keys-l.rows), l.bytes //nolint:gosec // a number of keys in memory
-	catalogAt := t.nextNews()
+	catalogAt := t.nextCatalogIndex()
 	for i := range archivedTables {
 		if i == tableACL && keepACLs {
 			continue
@@ -185,8 +185,8 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		}
 	}
 	t.tables[tableIdle] = table{}
-	t.forgetNews(catalogAt)
-	t.holdAll()
+	t.markAllRemoved(catalogAt)
+	t.rebuildIndexes()
 	t.delayDisplacedLocks(&old)
 	if t.level >= strictLevel {
 		t.releaseDelayed()
@@ -196,19 +196,19 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 	t.changes.all = true
 	t.loaded, t.changed = t.index, t.index
 	// Any key may have been removed, so raise the index of every list.
-	t.stone = newGraveyard(t.index)
+	t.stone = newTombstones(t.index)
 }
 
-// forgetLoad discards an abandoned load.
-func (t *txn) forgetLoad() {
-	if t.load != nil && t.load.heard+loadIdle < t.index {
+// expireLoad discards an abandoned load.
+func (t *txn) expireLoad() {
+	if t.load != nil && t.load.lastActive+loadIdle < t.index {
 		t.load, t.loading = nil, false
 	}
 }
 
 // write writes the load's snapshot records. b is a scratch buffer.
 func (l *load) write(sw *snapshotWriter, b []byte) {
-	b = binary.AppendUvarint(appendString(b[:0], l.name), l.heard)
+	b = binary.AppendUvarint(appendString(b[:0], l.name), l.lastActive)
 	sw.record(recordLoad, AppendLoadSum(b, l.sum))
 	for i := range l.tables {
 		b = l.tables[i].write(sw, recordLoadRow, tableID(i), b)

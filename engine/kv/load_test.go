@@ -277,8 +277,8 @@ func TestGoldenLoad(t *testing.T) {
 	golden(t, "snapshot.load.golden", snap.Bytes())
 }
 
-// TestLoadIntoNothing checks that a load that requires an empty partition is rejected if a key exists.
-func TestLoadIntoNothing(t *testing.T) {
+// TestLoadIntoEmptyPartition checks that a load that requires an empty partition is rejected if a key exists.
+func TestLoadIntoEmptyPartition(t *testing.T) {
 	backup := machineOf(t, "a", "1")
 	into := func(before ...string) (*StateMachine, Result) {
 		m := machineOf(t, before...)

@@ -95,8 +95,8 @@ func (t *txn) unlock(key, value []byte, flags uint64, session []byte) bool {
 	return true
 }
 
-// holdAll rebuilds the secondary indexes held and links.
-func (v *view) holdAll() {
+// rebuildIndexes rebuilds the secondary indexes held and links.
+func (v *view) rebuildIndexes() {
 	v.held = table{}
 	v.tables[tableLocks].walk(nil, func(key []byte, r *row) bool {
 		v.held.put(heldName(r.value, key), nil, r.modify)

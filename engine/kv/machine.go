@@ -12,7 +12,7 @@ import (
 // A view is the state after a log entry. It is immutable, so readers may retain it while later entries are applied.
 type view struct {
 	tree  tree
-	stone graveyard
+	stone tombstones
 	// index is the partition's index: the number of commands applied.
 	index uint64
 	// changed is the index of the last change of any key.
@@ -41,7 +41,7 @@ type StateMachine struct {
 
 	// dedup, buried and ended belong to the goroutine that calls Apply.
 	dedup  dedup
-	buried stoneQueue
+	buried tombstoneQueue
 	ended  []Ended // returned by TakeEnded
 	scans  scanSet
 	waits  waits
@@ -50,7 +50,7 @@ type StateMachine struct {
 // New returns an empty state machine.
 func New() *StateMachine {
 	m := &StateMachine{dedup: newDedup()}
-	m.view.Store(&view{stone: newGraveyard(0)})
+	m.view.Store(&view{stone: newTombstones(0)})
 	return m
 }
 
@@ -115,7 +115,7 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 		if b, err = f.decode(b); err != nil {
 			return nil, err
 		}
-		results = append(results, m.once(t, &f))
+		results = append(results, m.applyOnce(t, &f))
 	}
 	m.publish(t.commit())
 	m.waits.wake(&t.changes)
@@ -123,8 +123,8 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 	return results, nil
 }
 
-// once applies a command and records its result. For a retry, it returns the recorded result.
-func (m *StateMachine) once(t *txn, f *frame) Result {
+// applyOnce applies a command and records its result. For a retry, it returns the recorded result.
+func (m *StateMachine) applyOnce(t *txn, f *frame) Result {
 	var o *origin
 	if f.id.Origin != 0 {
 		o = m.dedup.origin(f.id)
@@ -148,10 +148,10 @@ type txn struct {
 	loading bool // view.load is the transaction's own copy
 	changes changes
 	ended   []Ended
-	deleted []stone // by the current command, for stoneQueue.bury
+	deleted []tombstone // by the current command, for tombstoneQueue.bury
 
-	catalogAt uint64 // the catalog index that the current command's changes get
-	still     bool   // the command has not advanced the partition's index
+	catalogAt      uint64 // the catalog index that the current command's changes get
+	indexUnchanged bool   // the command has not advanced the partition's index
 }
 
 func begin(v *view) *txn {
@@ -189,11 +189,11 @@ func (t *txn) apply(f *frame) Result {
 		t.expireDelay(f.key, f.index)
 		return Result{Index: t.index, OK: true}
 	}
-	t.catalogAt = t.nextNews()
-	if t.still = f.op >= OpCatalog && !f.keys; !t.still {
+	t.catalogAt = t.nextCatalogIndex()
+	if t.indexUnchanged = f.op >= OpCatalog && !f.keys; !t.indexUnchanged {
 		t.index++
 	}
-	t.forgetLoad()
+	t.expireLoad()
 	res := Result{Index: t.index, OK: true}
 	switch f.op {
 	case OpPut:
@@ -261,26 +261,26 @@ func (t *txn) write(it item) {
 	if old, existed := t.tree.get(it.key); existed {
 		it.create = t.of(old.create)
 		it.lock += old.lock
-		t.lose(itemBytes(old.key, old.value))
+		t.subtractBytes(itemBytes(old.key, old.value))
 	} else {
 		t.keys++
 		it.lock += t.takeLockIndex(it.key)
 	}
 	t.tree.put(it)
 	t.bytes += itemBytes(it.key, it.value)
-	t.note(it.key)
+	t.markKeyChanged(it.key)
 }
 
-// note records that a key has changed.
-func (t *txn) note(key []byte) {
+// markKeyChanged records that a key has changed.
+func (t *txn) markKeyChanged(key []byte) {
 	t.changed = t.index
 	if t.changes.noted {
 		t.changes.keys = append(t.changes.keys, key)
 	}
 }
 
-// lose accounts for bytes that were removed from the tree.
-func (t *txn) lose(bytes int64) {
+// subtractBytes accounts for bytes that were removed from the tree.
+func (t *txn) subtractBytes(bytes int64) {
 	t.bytes -= bytes
 	t.replaced += bytes
 }
@@ -292,10 +292,10 @@ func (t *txn) delete(key []byte) {
 	}
 	t.tree.delete(key)
 	t.keys--
-	t.lose(itemBytes(key, old.value))
-	t.note(key)
+	t.subtractBytes(itemBytes(key, old.value))
+	t.markKeyChanged(key)
 	t.release(key)
-	t.deleted = append(t.deleted, stone{string(key), t.index})
+	t.deleted = append(t.deleted, tombstone{string(key), t.index})
 }
 
 func (t *txn) deleteTree(prefix []byte) {
@@ -309,7 +309,7 @@ func (t *txn) deleteTree(prefix []byte) {
 	}
 	t.tree.deletePrefix(prefix)
 	t.keys -= n
-	t.lose(bytes)
+	t.subtractBytes(bytes)
 	t.changed = t.index
 	t.changes.trees = append(t.changes.trees, prefix)
 	t.releaseTree(prefix)
@@ -317,5 +317,5 @@ func (t *txn) deleteTree(prefix []byte) {
 		t.stone.floor = t.index // a tombstone for every key
 		return
 	}
-	t.deleted = append(t.deleted, stone{string(prefix), t.index})
+	t.deleted = append(t.deleted, tombstone{string(prefix), t.index})
 }

@@ -74,7 +74,7 @@ func (t ObjectTable) DeleteIf(name string, index uint64) TxnOp {
 
 func (t ObjectTable) op(act int, o *Object, index uint64) TxnOp {
 	value := append(appendString(appendString(nil, o.Alias), o.Session), o.JSON...)
-	return TxnOp{Verb: Verb(t) + Verb(act), Key: o.Name, Value: value, Index: index}.lean() //nolint:gosec // few
+	return TxnOp{Verb: Verb(t) + Verb(act), Key: o.Name, Value: value, Index: index}.withoutUnusedValue() //nolint:gosec // few
 }
 
 // ChangeObjects returns the command that applies the operations atomically.
@@ -141,7 +141,7 @@ func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
 	t.unlinkObject(table, o.key, was)
 	t.putRow(table, o)
 	t.linkObject(table, o.key, next, t.catalogAt)
-	t.tell(table.query(), nil)
+	t.markChanged(table.query(), nil)
 	return ""
 }
 

@@ -36,7 +36,7 @@ func (v *view) get(key string) Answer {
 		}
 		return Answer{Index: last}
 	default:
-		return Answer{Index: max(v.stone.on(key), 1)}
+		return Answer{Index: max(v.stone.lastCovering(key), 1)}
 	}
 	return Answer{Found: true, Entries: []Entry{v.entry(key, it)}, Index: v.of(it.modify)}
 }
@@ -48,7 +48,7 @@ func (v *view) prefixIndex(prefix string, last uint64) uint64 {
 	if prefix == "" {
 		return v.lastChange()
 	}
-	return max(last, v.stone.last(prefix), v.stone.on(prefix), 1)
+	return max(last, v.stone.last(prefix), v.stone.lastCovering(prefix), 1)
 }
 
 // lastChange returns the index of the last change of any key. It is never 0, because ?index=0 disables blocking.

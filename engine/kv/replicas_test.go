@@ -39,7 +39,7 @@ func churn(prefix string, n int) Command {
 func fullGraveyard(t *testing.T, level uint64) *StateMachine {
 	t.Helper()
 	m := New()
-	apply(t, m, Command{Op: OpLevel, Index: level}, churn("old/", maxStones))
+	apply(t, m, Command{Op: OpLevel, Index: level}, churn("old/", maxTombstones))
 	return m
 }
 
@@ -106,7 +106,7 @@ func TestReplicasAreByteEqual(t *testing.T) {
 			}
 			indexes[q] = a.Index
 		}
-		if step%200 == 199 || leader.view.Load().stone.n < maxStones && step%10 == 0 {
+		if step%200 == 199 || leader.view.Load().stone.n < maxTombstones && step%10 == 0 {
 			if !bytes.Equal(encodedState(t, leader), encodedState(t, follower)) {
 				t.Fatalf("step %d: the snapshots differ", step)
 			}

@@ -30,15 +30,15 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	for i := range rs.view.tables {
 		rs.view.tables[i].commit()
 	}
-	rs.view.holdAll()
+	rs.view.rebuildIndexes()
 	rs.view.settings.Set = rs.settings
 	if rs.view.load != nil {
 		rs.view.load.commit()
 	}
 	rs.view.stone.stones = rs.stones.CommitOnly()
 	rs.view.stone.n = rs.view.stone.stones.Len()
-	slices.SortFunc(rs.order, compareStones)
-	m.buried = stoneQueue{order: rs.order}
+	slices.SortFunc(rs.order, compareTombstones)
+	m.buried = tombstoneQueue{order: rs.order}
 	m.dedup = rs.dedup
 	old := m.view.Load()
 	rs.view.replaced = old.replaced + old.bytes
@@ -57,7 +57,7 @@ type restorer struct {
 
 	view     view
 	stones   *iradix.Txn[uint64]
-	order    []stone
+	order    []tombstone
 	settings map[string]string
 	dedup    dedup
 }
@@ -139,11 +139,11 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 			rs.view.bytes += itemBytes(it.key, it.value)
 		}
 	case recordStone:
-		s := stone{key: string(r.bytes()), index: r.uvarint()}
+		s := tombstone{key: string(r.bytes()), index: r.uvarint()}
 		rs.stones.Insert([]byte(s.key), s.index)
 		rs.order = append(rs.order, s)
 	case recordLoad:
-		rs.view.load = &load{name: string(r.bytes()), heard: r.uvarint(), sum: r.uint32()}
+		rs.view.load = &load{name: string(r.bytes()), lastActive: r.uvarint(), sum: r.uint32()}
 	case recordLoaded:
 		if rs.view.load == nil {
 			return fmt.Errorf("%w: record %d is a loaded key without a load", ErrCorrupt, rs.records)
@@ -182,7 +182,7 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 }
 
 func (r *reader) origin() *origin {
-	o := &origin{floor: r.uvarint(), next: r.uvarint(), heard: r.uvarint()}
+	o := &origin{floor: r.uvarint(), next: r.uvarint(), lastActive: r.uvarint()}
 	if r.failed || o.next < o.floor || o.next > maxSeq+1 || o.next-o.floor > min(dedupWindow, uint64(len(r.b))) {
 		r.fail()
 		return o
@@ -198,9 +198,9 @@ func (r *reader) origin() *origin {
 			return o
 		}
 		res := Result{Index: r.uvarint(), OK: state == slotOK, Code: ResultCode(r.byte()), Message: string(r.bytes())}
-		heard := o.heard
+		heard := o.lastActive
 		o.remember(seq, res)
-		o.heard = heard
+		o.lastActive = heard
 	}
 	return o
 }

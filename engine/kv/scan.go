@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 )
 
-// maxKept limits the bytes of overwritten or deleted keys that open scans may retain. If the current keys take more
+// maxRetained limits the bytes of overwritten or deleted keys that open scans may retain. If the current keys take more
 // memory, their size is the limit instead. The number of scans does not matter, because they share the retained memory.
-const maxKept = 256 << 20
+const maxRetained = 256 << 20
 
 // ErrOutrun is returned by Scan.Next if the scan was aborted because it retained too much memory.
 var ErrOutrun = errors.New("the list was aborted: concurrent writes exceeded the memory that it may retain")
@@ -90,7 +90,7 @@ func (o *scanSet) outrun(now *view) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for s := range o.mu.open {
-		if c := s.at.Load(); c == nil || now.replaced-c.view.replaced > max(maxKept, now.bytes) {
+		if c := s.at.Load(); c == nil || now.replaced-c.view.replaced > max(maxRetained, now.bytes) {
 			s.at.Store(nil)
 			delete(o.mu.open, s)
 		}

@@ -79,7 +79,7 @@ func TestScanIsOfOneState(t *testing.T) {
 	}
 }
 
-// TestScanIsOutrun checks that slow scans are aborted once they retain more than maxKept, however many there are, while
+// TestScanIsOutrun checks that slow scans are aborted once they retain more than maxRetained, however many there are, while
 // scans that started later continue.
 func TestScanIsOutrun(t *testing.T) {
 	m := New()
@@ -96,7 +96,7 @@ func TestScanIsOutrun(t *testing.T) {
 	}
 	early := []*Scan{begin(), begin()}
 	var late *Scan
-	n := maxKept/MaxValueBytes + 1
+	n := maxRetained/MaxValueBytes + 1
 	for i := range n {
 		if i == n/2 {
 			late = begin()

@@ -98,7 +98,7 @@ func (t *txn) newSession(f *frame, res *Result) {
 		res.OK = false
 		return
 	}
-	if why := t.ailing(f); why != "" {
+	if why := t.checkSessionHealth(f); why != "" {
 		res.OK, res.Code, res.Message = false, CodeNoCheck, why
 		return
 	}
@@ -117,8 +117,8 @@ func (t *txn) endSession(id []byte) {
 	if err != nil {
 		s = Session{ID: string(id)} // unreachable: validated before it was stored; release its keys anyway
 	}
-	if t.still {
-		t.still = false
+	if t.indexUnchanged {
+		t.indexUnchanged = false
 		t.index++
 	}
 	t.tables[tableSessions].delete(id, t.index)

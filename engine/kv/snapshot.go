@@ -148,7 +148,7 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 func (o *origin) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, o.floor)
 	b = binary.AppendUvarint(b, o.next)
-	b = binary.AppendUvarint(b, o.heard)
+	b = binary.AppendUvarint(b, o.lastActive)
 	for seq := o.floor; seq < o.next; seq++ {
 		s := o.at(seq)
 		b = append(b, byte(s.state))
@@ -193,7 +193,7 @@ func (sw *snapshotWriter) record(kind recordKind, body []byte) {
 func (sw *snapshotWriter) items(kind recordKind, v *view) {
 	var b []byte
 	for it := range v.tree.under(nil) {
-		b = v.dated(it).append(b[:0])
+		b = v.withIndexes(it).append(b[:0])
 		if sw.record(kind, b); sw.err != nil {
 			return
 		}

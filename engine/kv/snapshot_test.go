@@ -210,9 +210,9 @@ func TestRestoreRevives(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfWhatWasBrought checks that keys from a restored snapshot, and keys of a load in progress, are immutable
+// TestSnapshotOfRestoredKeys checks that keys from a restored snapshot, and keys of a load in progress, are immutable
 // in later snapshots. It fails without the freeze in Restore or in load.commit.
-func TestSnapshotOfWhatWasBrought(t *testing.T) {
+func TestSnapshotOfRestoredKeys(t *testing.T) {
 	m := throughSnapshot(t, machineOf(t, "k", "old"))
 	cmds := loadOf(t, "id", machineOf(t, "a", "1", "b", "2"), 1)
 	for _, c := range append([]Command{{Op: OpPut, Key: "k", Value: []byte("new")}}, cmds...) {

@@ -63,14 +63,14 @@ var verbs = [...]string{VerbSet: "set", VerbCAS: "cas", VerbLock: "lock", VerbUn
 	VerbGetTree: "get-tree", VerbCheckIndex: "check-index", VerbCheckSession: "check-session", VerbCheckNotExists: "check-not-exists",
 	VerbDelete: "delete", VerbDeleteTree: "delete-tree", VerbDeleteCAS: "delete-cas"}
 
-var acting = [...]string{actSet: "set", actCAS: "cas", actDelete: "delete", actDeleteCAS: "delete-cas", actGet: "get"}
+var actionNames = [...]string{actSet: "set", actCAS: "cas", actDelete: "delete", actDeleteCAS: "delete-cas", actGet: "get"}
 
 func (v Verb) String() string {
 	if v == 0 || v > maxVerb {
 		return fmt.Sprintf("verb(%d)", byte(v))
 	}
 	if t, act, ok := v.catalog(); ok {
-		return acting[act] + " " + [...]string{tableNodes: "node", tableServices: "service", tableChecks: "check", tableACL: "acl", tableQueries: "query"}[t]
+		return actionNames[act] + " " + [...]string{tableNodes: "node", tableServices: "service", tableChecks: "check", tableACL: "acl", tableQueries: "query"}[t]
 	}
 	return verbs[v]
 }
@@ -88,7 +88,7 @@ func VerbOf(name string) Verb {
 // CatalogVerb returns the verb with the given name for one table, or 0 if it is unknown. among selects the table:
 // VerbSetNode, VerbSetService or VerbSetCheck.
 func CatalogVerb(among Verb, name string) Verb {
-	for act, is := range acting {
+	for act, is := range actionNames {
 		if is == name {
 			return among + Verb(act) //nolint:gosec // few
 		}
@@ -252,7 +252,7 @@ func (t *txn) copy() *txn {
 	}
 	next.held.fork()
 	next.links.fork()
-	next.catalogAt = t.nextNews()
+	next.catalogAt = t.nextCatalogIndex()
 	return &next
 }
 

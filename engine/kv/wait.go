@@ -75,8 +75,8 @@ func subjectOf(q Query) subject {
 	return subject{QueryList, q.Key}
 }
 
-// waited holds the waiters of one subject.
-type waited struct {
+// subjectWaiters holds the waiters of one subject.
+type subjectWaiters struct {
 	changed chan struct{} // closed by the next change
 	clients int
 }
@@ -86,22 +86,22 @@ type waits struct {
 	n  atomic.Int32 // number of waiters, readable without the lock
 	mu struct {
 		sync.Mutex
-		subjects map[subject]*waited // a subject is removed when it changes
-		lengths  map[int]int         // number of prefixes by their length
+		subjects map[subject]*subjectWaiters // a subject is removed when it changes
+		lengths  map[int]int                 // number of prefixes by their length
 	}
 }
 
-func (w *waits) enter(q Query) *waited {
+func (w *waits) enter(q Query) *subjectWaiters {
 	s := subjectOf(q)
 	w.n.Add(1)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.subjects == nil {
-		w.mu.subjects, w.mu.lengths = map[subject]*waited{}, map[int]int{}
+		w.mu.subjects, w.mu.lengths = map[subject]*subjectWaiters{}, map[int]int{}
 	}
 	one := w.mu.subjects[s]
 	if one == nil {
-		one = &waited{changed: make(chan struct{})}
+		one = &subjectWaiters{changed: make(chan struct{})}
 		w.mu.subjects[s] = one
 		if s.kind == QueryList {
 			w.mu.lengths[len(s.key)]++
@@ -111,7 +111,7 @@ func (w *waits) enter(q Query) *waited {
 	return one
 }
 
-func (w *waits) leave(q Query, one *waited) {
+func (w *waits) leave(q Query, one *subjectWaiters) {
 	s := subjectOf(q)
 	w.n.Add(-1)
 	w.mu.Lock()

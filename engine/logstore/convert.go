@@ -66,7 +66,7 @@ func convert(ctx context.Context, dir string, o Options, at func(step string)) (
 		return c, err
 	}
 	defer func() { err = errors.Join(err, held.Close()) }()
-	if err := endConversion(dir); err != nil {
+	if err := recoverConversion(dir); err != nil {
 		return c, err
 	}
 	from, found, err := Detect(dir)
@@ -91,7 +91,7 @@ func (c *Conversion) copyLog(ctx context.Context, dir string, old backendStore, 
 	if err != nil {
 		return err
 	}
-	if err := c.haveRoom(dir, o); err != nil {
+	if err := c.checkFreeSpace(dir, o); err != nil {
 		return err
 	}
 	at("copy")
@@ -149,9 +149,9 @@ func entry(ctx context.Context, s raft.LogStore, index uint64) (*raft.Log, error
 	return &e, err
 }
 
-// haveRoom returns ErrNoRoom if the copy might fill the disk. Entries take up to twice their size in a B+tree, and the
+// checkFreeSpace returns ErrNoRoom if the copy might fill the disk. Entries take up to twice their size in a B+tree, and the
 // wal preallocates two extra segments.
-func (c *Conversion) haveRoom(dir string, o Options) error {
+func (c *Conversion) checkFreeSpace(dir string, o Options) error {
 	need := 2*c.Bytes + 32<<20
 	if c.To == WAL {
 		segment := o.WALSegmentSizeMB

@@ -21,8 +21,8 @@ var bothWays = map[Backend]Backend{WAL: BoltDB, BoltDB: WAL}
 // small keeps the wal's segments from filling the disk of the tests.
 func small(b Backend) Options { return Options{Backend: b, WALSegmentSizeMB: 1} }
 
-// begin creates a log with the entries 5 to 5+n-1 and a vote.
-func begin(t *testing.T, dir string, b Backend, n int) {
+// createLog creates a log with the entries 5 to 5+n-1 and a vote.
+func createLog(t *testing.T, dir string, b Backend, n int) {
 	t.Helper()
 	s, _, err := Open(dir, small(b))
 	if err != nil {
@@ -83,7 +83,7 @@ func TestConvert(t *testing.T) {
 	for from, to := range bothWays {
 		t.Run(fmt.Sprint(from, " to ", to), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "default")
-			begin(t, dir, from, 1500)
+			createLog(t, dir, from, 1500)
 			_, want := contents(t, dir, from)
 			did, err := Convert(t.Context(), dir, small(to))
 			if err != nil || did.From != from || did.To != to || did.Entries != 1500 || did.Bytes == 0 {
@@ -137,7 +137,7 @@ func TestConvertNothing(t *testing.T) {
 func TestConvertKilled(t *testing.T) {
 	for from, to := range bothWays {
 		dir, killed := filepath.Join(t.TempDir(), "default"), t.TempDir()
-		begin(t, dir, from, 30)
+		createLog(t, dir, from, 30)
 		_, want := contents(t, dir, from)
 		var steps []string
 		_, err := convert(t.Context(), dir, small(to), func(step string) {
@@ -205,7 +205,7 @@ func TestConvertRefuses(t *testing.T) {
 		}},
 		"two logs": {want: ErrBothBackends, prepare: func(t *testing.T, dir string) {
 			other := t.TempDir()
-			begin(t, other, WAL, 1)
+			createLog(t, other, WAL, 1)
 			if err := os.Rename(filepath.Join(other, fileOf(WAL)), filepath.Join(dir, fileOf(WAL))); err != nil {
 				t.Fatal(err)
 			}
@@ -217,7 +217,7 @@ func TestConvertRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			begin(t, dir, BoltDB, 9)
+			createLog(t, dir, BoltDB, 9)
 			tc.prepare(t, dir)
 			before := entriesOf(t, dir)
 			_, err := Convert(t.Context(), dir, small(WAL))
@@ -234,7 +234,7 @@ func TestConvertRefuses(t *testing.T) {
 // TestConvertStopped checks that the old log stays in use if the context is canceled.
 func TestConvertStopped(t *testing.T) {
 	dir := t.TempDir()
-	begin(t, dir, WAL, 9)
+	createLog(t, dir, WAL, 9)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := Convert(ctx, dir, small(BoltDB)); !errors.Is(err, context.Canceled) {

@@ -91,9 +91,9 @@ func retire(dir string, r record, at func(step string)) error {
 	return os.RemoveAll(filepath.Dir(aside))
 }
 
-// endConversion cleans up a conversion that a crash interrupted. It completes the conversion if the copy was already
+// recoverConversion cleans up a conversion that a crash interrupted. It completes the conversion if the copy was already
 // renamed into place, and otherwise rolls it back. The caller must hold the lock.
-func endConversion(dir string) error {
+func recoverConversion(dir string) error {
 	r, found, err := readRecord(dir)
 	if err != nil {
 		return err

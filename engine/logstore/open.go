@@ -93,7 +93,7 @@ func Open(dir string, o Options) (s Store, warning string, err error) {
 	if err := vfs.DropCache(dir); err != nil && o.Logger != nil {
 		o.Logger.Warn("writes to the log may not be accounted to this service's control group yet", "dir", dir, "error", err)
 	}
-	if err := endConversion(dir); err != nil {
+	if err := recoverConversion(dir); err != nil {
 		return nil, "", fmt.Errorf("opening raft log: %w", err)
 	}
 	effective, found, err := Detect(dir)

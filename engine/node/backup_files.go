@@ -40,7 +40,7 @@ func Backups(ctx context.Context, b options.Backup, cluster, clusterID string) (
 	}
 	var all []api.BackupFile
 	for _, f := range files {
-		if at, ok := backup.BegunInAnyLineage(prefix, f.Name); ok {
+		if at, ok := backup.StartTimeInAnyLineage(prefix, f.Name); ok {
 			all = append(all, api.BackupFile{Name: f.Name, At: at, SizeBytes: f.Size})
 		}
 	}

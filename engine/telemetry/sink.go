@@ -82,7 +82,7 @@ func (s *Series) Add(v float64) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.turnLocked(now)
+	s.rotateLocked(now)
 	s.mu.count++
 	s.mu.sum += v
 	if s.mu.buckets != nil {
@@ -106,8 +106,8 @@ func (s *Series) Set(v float64) {
 	s.mu.value = v
 }
 
-// turnLocked starts a new interval if the current one has ended.
-func (s *Series) turnLocked(now time.Time) {
+// rotateLocked starts a new interval if the current one has ended.
+func (s *Series) rotateLocked(now time.Time) {
 	epoch := now.UnixNano() / int64(Interval)
 	switch epoch {
 	case s.mu.epoch:
@@ -124,7 +124,7 @@ func (s *Series) turnLocked(now time.Time) {
 func (s *Series) finished(now time.Time) aggregate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.turnLocked(now)
+	s.rotateLocked(now)
 	if s.mu.prior.count == 0 {
 		return s.mu.now
 	}

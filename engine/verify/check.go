@@ -110,7 +110,7 @@ type check struct {
 	covered uint64 // the end of the last range that was compared
 }
 
-func (c *check) find(kind Kind, start, end uint64, format string, args ...any) {
+func (c *check) addFinding(kind Kind, start, end uint64, format string, args ...any) {
 	c.Found++
 	if len(c.Findings) < maxFindings {
 		c.Findings = append(c.Findings, Finding{kind, start, end, fmt.Sprintf(format, args...)})
@@ -135,7 +135,7 @@ func (c *check) read(log Reader, i uint64) {
 		if errors.Is(err, vfs.ErrChecksum) {
 			kind = Mismatch
 		}
-		c.find(kind, i, i+1, "entry %d cannot be read: %v", i, err)
+		c.addFinding(kind, i, i+1, "entry %d cannot be read: %v", i, err)
 	default:
 		c.endGap(i)
 		c.entry(&e)
@@ -151,7 +151,7 @@ func (c *check) endGap(i uint64) {
 		return
 	}
 	if c.jumped = i-1 <= c.o.Snapshot; !c.jumped {
-		c.find(Missing, c.gap, i, "entries %d to %d are missing", c.gap, i-1)
+		c.addFinding(Missing, c.gap, i, "entries %d to %d are missing", c.gap, i-1)
 	}
 	c.gap = 0
 }
@@ -163,12 +163,12 @@ func (c *check) entry(e *raft.Log) {
 	case c.FirstTerm == 0:
 		c.FirstTerm = e.Term
 	case e.Term < c.LastTerm && !c.jumped: // entries before a snapshot gap may have a higher term
-		c.find(Backwards, e.Index, e.Index+1, "entry %d has term %d, but the previous entry has term %d", e.Index, e.Term, c.LastTerm)
+		c.addFinding(Backwards, e.Index, e.Index+1, "entry %d has term %d, but the previous entry has term %d", e.Index, e.Term, c.LastTerm)
 	}
 	c.LastTerm, c.jumped = e.Term, false
 	if c.o.Decode != nil {
 		if err := decodes(c.o.Decode, e); err != nil {
-			c.find(Meaningless, e.Index, e.Index+1, "entry %d cannot be decoded: %v", e.Index, err)
+			c.addFinding(Meaningless, e.Index, e.Index+1, "entry %d cannot be decoded: %v", e.Index, err)
 		}
 	}
 	if IsCheckpoint(e) {
@@ -195,7 +195,7 @@ func (c *check) checkpoint(e *raft.Log) {
 		c.Skipped[Version]++
 		return
 	case err != nil:
-		c.find(BadCheckpoint, e.Index, e.Index+1, "%v", err)
+		c.addFinding(BadCheckpoint, e.Index, e.Index+1, "%v", err)
 		return
 	case p.Start == p.End:
 		return
@@ -210,7 +210,7 @@ func (c *check) checkpoint(e *raft.Log) {
 	}
 	got := c.before[p.End-c.First] - c.before[p.Start-c.First]
 	if got != p.Sum {
-		c.find(Mismatch, p.Start, p.End, "entries %d to %d differ from what the leader wrote: its checksum is %016x, the log's is %016x", p.Start, p.End-1, p.Sum, got)
+		c.addFinding(Mismatch, p.Start, p.End, "entries %d to %d differ from what the leader wrote: its checksum is %016x, the log's is %016x", p.Start, p.End-1, p.Sum, got)
 		return
 	}
 	c.RangesOK++

@@ -194,7 +194,7 @@ func (l *Log) noteLocked(logs []*raft.Log) []*task {
 	var found []*task
 	sums := &l.mu.sums
 	for _, e := range logs {
-		sums.reach(e.Index)
+		sums.seek(e.Index)
 		if IsCheckpoint(e) {
 			if isRequest(e, l.nonce) {
 				c := Checkpoint{Start: sums.begin(), End: e.Index}

@@ -49,8 +49,8 @@ func copies(logs ...*raft.Log) []*raft.Log {
 	return out
 }
 
-// seen is the part of a Status that tests compare.
-type seen struct {
+// observation is the part of a Status that tests compare.
+type observation struct {
 	Last       string
 	Start, End uint64
 	Written    bool
@@ -59,23 +59,23 @@ type seen struct {
 	Skipped    map[Reason]uint64
 }
 
-func look(l *Log) seen {
+func observe(l *Log) observation {
 	st := l.Status()
-	s := seen{Verified: st.Counters.RangesVerified, Skipped: st.Counters.Skipped}
+	s := observation{Verified: st.Counters.RangesVerified, Skipped: st.Counters.Skipped}
 	if r := st.Last; r != nil {
 		s.Last, s.Start, s.End, s.Written, s.Entry = string(r.Result), r.Start, r.End, r.Written.Known, r.Entry
 	}
 	return s
 }
 
-func expect(t *testing.T, what string, l *Log, want seen) {
+func expect(t *testing.T, what string, l *Log, want observation) {
 	t.Helper()
 	time.Sleep(time.Minute) // virtual time; lets the reader finish
 	synctest.Wait()
 	if want.Skipped == nil {
 		want.Skipped = map[Reason]uint64{}
 	}
-	if diff := cmp.Diff(want, look(l)); diff != "" {
+	if diff := cmp.Diff(want, observe(l)); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", what, diff)
 	}
 }
@@ -101,7 +101,7 @@ func TestTruncation(t *testing.T) {
 			store(t, leader, first...)
 			c1 := checkpoint(t, leader, 5, 1)
 			store(t, follower, copies(append(first, c1)...)...)
-			expect(t, "before", follower, seen{Last: "ok", Start: 2, End: 5, Written: true, Verified: 1})
+			expect(t, "before", follower, observation{Last: "ok", Start: 2, End: 5, Written: true, Verified: 1})
 
 			// The follower has entries, and a checkpoint, of a leader of term 2.
 			other := open(t, newDisk(monotonic), Options{})
@@ -109,21 +109,21 @@ func TestTruncation(t *testing.T) {
 			lost := entries(6, 9, 2)
 			store(t, other, lost...)
 			store(t, follower, copies(append(lost, checkpoint(t, other, 9, 2))...)...)
-			expect(t, "a checkpoint that will be lost", follower, seen{Last: "ok", Start: 5, End: 9, Written: true, Verified: 2})
+			expect(t, "a checkpoint that will be lost", follower, observation{Last: "ok", Start: 5, End: 9, Written: true, Verified: 2})
 			if err := follower.DeleteRange(6, 9); err != nil {
 				t.Fatal(err)
 			}
 			second := entries(6, 12, 3)
 			store(t, leader, second...)
 			store(t, follower, copies(append(second, checkpoint(t, leader, 12, 3))...)...)
-			expect(t, "after", follower, seen{Last: "ok", Start: 5, End: 12, Written: true, Verified: 3})
+			expect(t, "after", follower, observation{Last: "ok", Start: 5, End: 12, Written: true, Verified: 3})
 
 			// The truncated server becomes the leader, and its sums are also correct.
 			third := entries(13, 15, 4)
 			store(t, follower, third...)
 			c3 := checkpoint(t, follower, 15, 4)
 			store(t, leader, copies(append(third, c3)...)...)
-			expect(t, "under the next leader", leader, seen{Last: "ok", Start: 12, End: 15, Written: true, Verified: 3})
+			expect(t, "under the next leader", leader, observation{Last: "ok", Start: 12, End: 15, Written: true, Verified: 3})
 		})
 	}
 }
@@ -137,7 +137,7 @@ func TestOverwritten(t *testing.T) {
 		again := entries(4, 12, 2)
 		store(t, l, again...)
 		checkpoint(t, l, 12, 2)
-		expect(t, "overwritten", l, seen{Last: "ok", Start: 1, End: 12, Written: true, Verified: 1})
+		expect(t, "overwritten", l, observation{Last: "ok", Start: 1, End: 12, Written: true, Verified: 1})
 	})
 }
 
@@ -154,13 +154,13 @@ func TestRestart(t *testing.T) {
 		follower = open(t, d, Options{}) // restarted
 		c := checkpoint(t, leader, 20, 1)
 		store(t, follower, copies(append(all[9:], c)...)...)
-		expect(t, "read back", follower, seen{Last: "ok", Start: 2, End: 20, Verified: 1})
+		expect(t, "read back", follower, observation{Last: "ok", Start: 2, End: 20, Verified: 1})
 
 		// The restarted follower has seen all writes since then, so as the leader it can cover them.
 		next := entries(21, 25, 2)
 		store(t, follower, next...)
 		c2 := checkpoint(t, follower, 25, 2)
-		expect(t, "as a leader", follower, seen{Last: "ok", Start: 20, End: 25, Written: true, Verified: 2})
+		expect(t, "as a leader", follower, observation{Last: "ok", Start: 20, End: 25, Written: true, Verified: 2})
 
 		// A leader that has seen no writes cannot cover earlier entries.
 		last := entries(26, 28, 2)
@@ -172,7 +172,7 @@ func TestRestart(t *testing.T) {
 		store(t, leader, copies(append(append(next, c2), last...)...)...)
 		tail := append([]*raft.Log{c3}, entries(29, 31, 3)...)
 		store(t, leader, copies(append(tail, c4)...)...)
-		st := look(leader)
+		st := observe(leader)
 		if st.Skipped[Uncovered] != 1 {
 			t.Errorf("entries 25 to 28 have no checkpoint, but the skip counts are %v", st.Skipped)
 		}
@@ -186,7 +186,7 @@ func TestDamage(t *testing.T) {
 		name      string
 		damage    func(sent []*raft.Log, d *disk)
 		restart   bool
-		want      seen
+		want      observation
 		counters  [2]uint64 // write and read failures
 		loglines  []string
 		afterSent func(d *disk)
@@ -194,14 +194,14 @@ func TestDamage(t *testing.T) {
 		{
 			name:      "a bit on disk",
 			afterSent: func(d *disk) { d.flip(7) },
-			want:      seen{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 7, Verified: 1},
+			want:      observation{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 7, Verified: 1},
 			counters:  [2]uint64{0, 1},
 			loglines:  []string{"[ERROR]", "verification checksum FAILED: storage_corruption", "entry=7", "move its raft directory away", "partition=p2"},
 		},
 		{
 			name:     "a bit in transit",
 			damage:   func(sent []*raft.Log, _ *disk) { sent[3].Data[1] ^= 1 },
-			want:     seen{Last: "in_flight_corruption", Start: 2, End: 10, Written: true, Verified: 1},
+			want:     observation{Last: "in_flight_corruption", Start: 2, End: 10, Written: true, Verified: 1},
 			counters: [2]uint64{1, 0},
 			loglines: []string{"[ERROR]", "verification checksum FAILED: in_flight_corruption", "suspect the server that was the leader"},
 		},
@@ -209,27 +209,27 @@ func TestDamage(t *testing.T) {
 			name:      "both",
 			damage:    func(sent []*raft.Log, _ *disk) { sent[3].Data[1] ^= 1 },
 			afterSent: func(d *disk) { d.flip(8) },
-			want:      seen{Last: "in_flight_corruption", Start: 2, End: 10, Written: true, Entry: 8, Verified: 1},
+			want:      observation{Last: "in_flight_corruption", Start: 2, End: 10, Written: true, Entry: 8, Verified: 1},
 			counters:  [2]uint64{1, 1},
 			loglines:  []string{"reads back differ from both"},
 		},
 		{
 			name:     "a checkpoint in transit",
 			damage:   func(sent []*raft.Log, _ *disk) { sent[8].Extensions[20] ^= 1 },
-			want:     seen{Last: "in_flight_corruption", Start: 10, End: 10, Verified: 1},
+			want:     observation{Last: "in_flight_corruption", Start: 10, End: 10, Verified: 1},
 			counters: [2]uint64{1, 0},
 			loglines: []string{"the checkpoint is corrupt"},
 		},
 		{
 			name:     "a newer version's checkpoint",
 			damage:   func(sent []*raft.Log, _ *disk) { sent[8].Extensions[8] = 9 },
-			want:     seen{Skipped: map[Reason]uint64{Version: 1}},
+			want:     observation{Skipped: map[Reason]uint64{Version: 1}},
 			loglines: []string{"skipped a range: reason=newer_version"},
 		},
 		{
 			name:      "an entry that is gone",
 			afterSent: func(d *disk) { delete(d.logs, 6) },
-			want:      seen{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 6, Verified: 1},
+			want:      observation{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 6, Verified: 1},
 			counters:  [2]uint64{0, 1},
 			loglines:  []string{"log not found"},
 		},
@@ -240,14 +240,14 @@ func TestDamage(t *testing.T) {
 				e.Index = 4
 				d.logs[6] = e
 			},
-			want:     seen{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 6, Verified: 1},
+			want:     observation{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 6, Verified: 1},
 			counters: [2]uint64{0, 1},
 			loglines: []string{"has the index 4"},
 		},
 		{
 			name:      "an entry that does not decode",
 			afterSent: func(d *disk) { d.spoil = func(i uint64) error { return panicAt(i, 6) } },
-			want:      seen{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 6, Verified: 1},
+			want:      observation{Last: "storage_corruption", Start: 2, End: 10, Written: true, Entry: 6, Verified: 1},
 			counters:  [2]uint64{0, 1},
 			loglines:  []string{"entry 6 cannot be decoded"},
 		},
@@ -255,7 +255,7 @@ func TestDamage(t *testing.T) {
 			name:      "a bit on disk, after a restart",
 			restart:   true,
 			afterSent: func(d *disk) { d.flip(3) },
-			want:      seen{Last: "storage_corruption", Start: 2, End: 10, Verified: 1},
+			want:      observation{Last: "storage_corruption", Start: 2, End: 10, Verified: 1},
 			counters:  [2]uint64{0, 1},
 		},
 		{
@@ -271,7 +271,7 @@ func TestDamage(t *testing.T) {
 					return nil
 				}
 			},
-			want:     seen{Last: "ok", Start: 2, End: 10, Written: true, Verified: 1},
+			want:     observation{Last: "ok", Start: 2, End: 10, Written: true, Verified: 1},
 			loglines: []string{"[INFO]", "verification checksum OK: elapsed=", " leaderChecksum=", " rangeEnd=10 rangeStart=2 readChecksum=", " partition=p2"},
 		},
 	} {
@@ -331,7 +331,7 @@ func TestSkips(t *testing.T) {
 			synctest.Wait()
 		}
 		release()
-		expect(t, "busy", l, seen{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2, Skipped: map[Reason]uint64{Busy: 1}})
+		expect(t, "busy", l, observation{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2, Skipped: map[Reason]uint64{Busy: 1}})
 		if got := l.Status().Counters.DroppedReports; got != 1 {
 			t.Errorf("%d reports dropped", got)
 		}
@@ -344,7 +344,7 @@ func TestSkips(t *testing.T) {
 			t.Fatal(err)
 		}
 		release()
-		expect(t, "compacted", l, seen{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2, Skipped: map[Reason]uint64{Busy: 1, Compacted: 1}})
+		expect(t, "compacted", l, observation{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2, Skipped: map[Reason]uint64{Busy: 1, Compacted: 1}})
 
 		// The range is truncated and rewritten while it is being read.
 		release = d.block()
@@ -356,7 +356,7 @@ func TestSkips(t *testing.T) {
 		}
 		store(t, l, entries(14, 16, 2)...)
 		release()
-		expect(t, "truncated", l, seen{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2,
+		expect(t, "truncated", l, observation{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2,
 			Skipped: map[Reason]uint64{Busy: 1, Compacted: 1, Truncated: 1}})
 
 		// A snapshot covers the missing entries.
@@ -365,7 +365,7 @@ func TestSkips(t *testing.T) {
 		l.Restored(20)
 		missed := entries(21, 30, 3)
 		store(t, l, copies(append(missed, checkpoint(t, other, 30, 3))...)...)
-		expect(t, "in a snapshot", l, seen{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2,
+		expect(t, "in a snapshot", l, observation{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2,
 			Skipped: map[Reason]uint64{Busy: 1, Compacted: 1, Truncated: 1, Snapshot: 1}})
 	})
 }
@@ -393,11 +393,11 @@ func TestJournaled(t *testing.T) {
 		l := open(t, d, Options{})
 		store(t, l, entries(2, 8, 1)...)
 		checkpoint(t, l, 8, 1)
-		expect(t, "in memory", l, seen{})
+		expect(t, "in memory", l, observation{})
 		// It reaches the disk, damaged.
 		d.flip(5)
 		d.base.Store(9)
-		expect(t, "on disk", l, seen{Last: "storage_corruption", Start: 2, End: 8, Written: true, Entry: 5, Verified: 1})
+		expect(t, "on disk", l, observation{Last: "storage_corruption", Start: 2, End: 8, Written: true, Entry: 5, Verified: 1})
 
 		// A range that is truncated while it waits.
 		store(t, l, entries(9, 12, 1)...)
@@ -406,7 +406,7 @@ func TestJournaled(t *testing.T) {
 		if err := l.DeleteRange(10, 12); err != nil {
 			t.Fatal(err)
 		}
-		expect(t, "truncated", l, seen{Last: "storage_corruption", Start: 2, End: 8, Written: true, Entry: 5, Verified: 1,
+		expect(t, "truncated", l, observation{Last: "storage_corruption", Start: 2, End: 8, Written: true, Entry: 5, Verified: 1,
 			Skipped: map[Reason]uint64{Truncated: 1}})
 	})
 }
@@ -431,7 +431,7 @@ func TestKnownDamageIsNotDropped(t *testing.T) {
 			at += 4
 		}
 		release()
-		expect(t, "damaged", l, seen{Last: "in_flight_corruption", Start: 9, End: 13, Written: true, Verified: 2, Skipped: map[Reason]uint64{Busy: 2}})
+		expect(t, "damaged", l, observation{Last: "in_flight_corruption", Start: 9, End: 13, Written: true, Verified: 2, Skipped: map[Reason]uint64{Busy: 2}})
 	})
 }
 
@@ -448,7 +448,7 @@ func TestFailedAppend(t *testing.T) {
 		d.fail = nil
 		store(t, l, entries(8, 9, 2)...)
 		checkpoint(t, l, 9, 2)
-		expect(t, "after the failure", l, seen{Last: "ok", Start: 8, End: 9, Written: true, Verified: 1})
+		expect(t, "after the failure", l, observation{Last: "ok", Start: 8, End: 9, Written: true, Verified: 1})
 	})
 }
 
@@ -486,7 +486,7 @@ func TestClose(t *testing.T) {
 		closed := open(t, closedStore{newDisk(true)}, Options{})
 		store(t, closed, entries(2, 5, 1)...)
 		checkpoint(t, closed, 5, 1)
-		expect(t, "a closed store", closed, seen{})
+		expect(t, "a closed store", closed, observation{})
 	})
 }
 
@@ -496,8 +496,8 @@ type closedStore struct{ *disk }
 func (closedStore) FirstIndex() (uint64, error)    { return 0, fs.ErrClosed }
 func (closedStore) GetLog(uint64, *raft.Log) error { return fs.ErrClosed }
 
-// TestAsBefore checks that a Log behaves like the underlying store, monotonic or not.
-func TestAsBefore(t *testing.T) {
+// TestBehavesLikeTheStore checks that a Log behaves like the underlying store, monotonic or not.
+func TestBehavesLikeTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, monotonic := range []bool{true, false} {
 			if got := open(t, newDisk(monotonic), Options{}).IsMonotonic(); got != monotonic {
@@ -525,8 +525,8 @@ func TestAsBefore(t *testing.T) {
 	})
 }
 
-// TestBesideEachOther runs appends, compactions and Status concurrently, for the race detector.
-func TestBesideEachOther(t *testing.T) {
+// TestConcurrentUse runs appends, compactions and Status concurrently, for the race detector.
+func TestConcurrentUse(t *testing.T) {
 	d := newDisk(true)
 	l := open(t, d, Options{})
 	var wg sync.WaitGroup
@@ -594,7 +594,7 @@ func TestMetrics(t *testing.T) {
 		}
 		store(t, l, entries(2, 5, 1)...)
 		checkpoint(t, l, 5, 1)
-		expect(t, "one range", l, seen{Last: "ok", Start: 2, End: 5, Written: true, Verified: 1})
+		expect(t, "one range", l, observation{Last: "ok", Start: 2, End: 5, Written: true, Verified: 1})
 		if m["checkpoints_written"] != 1 || m["ranges_verified"] != 1 {
 			t.Errorf("%v", m)
 		}

@@ -65,12 +65,12 @@ func (l *Log) read(t *task) (Reason, error) {
 	var e raft.Log
 	var sum uint64
 	if err := l.await(t, t.End-1); err != nil {
-		return l.unread(t, t.Start, err)
+		return l.classifyReadError(t, t.Start, err)
 	}
 	began, entries, size := time.Now(), 0, 0
 	for i := t.Start; i < t.End; i++ {
 		if err := l.fetch(t, i, &e); err != nil {
-			return l.unread(t, i, err)
+			return l.classifyReadError(t, i, err)
 		}
 		sum += entrySum(&e)
 		entries++
@@ -81,7 +81,7 @@ func (l *Log) read(t *task) (Reason, error) {
 		if l.isVoid(t) {
 			return Truncated, nil
 		}
-		if l.rest(time.Since(began)) {
+		if l.pause(time.Since(began)) {
 			return "", errStopped
 		}
 		began, entries, size = time.Now(), 0, 0
@@ -113,7 +113,7 @@ func (l *Log) fetch(t *task, i uint64, e *raft.Log) error {
 			}
 			try++
 		}
-		if l.rest(fetchPause) {
+		if l.pause(fetchPause) {
 			return errStopped
 		}
 		if err := l.await(t, i); err != nil {
@@ -131,16 +131,16 @@ func (l *Log) await(t *task, i uint64) error {
 		if l.isVoid(t) {
 			return errVoid
 		}
-		if l.rest(awaitPause) {
+		if l.pause(awaitPause) {
 			return errStopped
 		}
 	}
 	return nil
 }
 
-// unread classifies a failed read of entry i. It returns a Reason if the log has legitimately dropped the entry, and
+// classifyReadError classifies a failed read of entry i. It returns a Reason if the log has legitimately dropped the entry, and
 // otherwise records the error in t.
-func (l *Log) unread(t *task, i uint64, err error) (Reason, error) {
+func (l *Log) classifyReadError(t *task, i uint64, err error) (Reason, error) {
 	first, ferr := l.store.FirstIndex()
 	switch {
 	case errors.Is(err, errStopped), errors.Is(ferr, fs.ErrClosed):
@@ -166,8 +166,8 @@ func (l *Log) isVoid(t *task) bool {
 	return t.void
 }
 
-// rest sleeps for d, and reports whether the reader must exit.
-func (l *Log) rest(d time.Duration) (stop bool) {
+// pause sleeps for d, and reports whether the reader must exit.
+func (l *Log) pause(d time.Duration) (stop bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -238,7 +238,7 @@ func (l *Log) finish(t *task, reason Reason) {
 func (l *Log) logReport(r *Report, readFailed bool) {
 	args := []any{"elapsed", r.Elapsed, "leaderChecksum", r.Leader.String(), "rangeEnd", r.End, "rangeStart", r.Start, "readChecksum", r.Read.String()}
 	if r.Result == OK {
-		l.log.Info("verification checksum OK", l.named(args)...)
+		l.log.Info("verification checksum OK", l.withPartition(args)...)
 		return
 	}
 	args = append(args, "writeChecksum", r.Written.String())
@@ -258,7 +258,7 @@ func (l *Log) logReport(r *Report, readFailed bool) {
 			what += ", and the entries that it reads back differ from both"
 		}
 	}
-	l.log.Error("verification checksum FAILED: "+string(r.Result)+": "+what, append(l.named(args), "next", next)...)
+	l.log.Error("verification checksum FAILED: "+string(r.Result)+": "+what, append(l.withPartition(args), "next", next)...)
 }
 
 // logSkips logs the skipped ranges.
@@ -268,7 +268,7 @@ func (l *Log) logSkips() {
 	l.mu.skips = nil
 	l.mu.Unlock()
 	for _, s := range skips {
-		args := l.named([]any{"reason", s.reason, "rangeEnd", s.end, "rangeStart", s.start})
+		args := l.withPartition([]any{"reason", s.reason, "rangeEnd", s.end, "rangeStart", s.start})
 		switch s.reason {
 		case Busy:
 			l.log.Warn("verification skipped a range because another one was still being read: if this persists, increase raft_logstore.verification.interval", args...)
@@ -280,8 +280,8 @@ func (l *Log) logSkips() {
 	}
 }
 
-// named appends the partition to a log line's arguments.
-func (l *Log) named(args []any) []any {
+// withPartition appends the partition to a log line's arguments.
+func (l *Log) withPartition(args []any) []any {
 	if l.partition != "" {
 		args = append(args, "partition", l.partition)
 	}

@@ -58,8 +58,8 @@ type window struct {
 
 type mark struct{ index, before uint64 }
 
-// reach makes i the next index. It restarts the window if i does not follow the previous entry.
-func (w *window) reach(i uint64) {
+// seek makes i the next index. It restarts the window if i does not follow the previous entry.
+func (w *window) seek(i uint64) {
 	if w.next == i && i != 0 {
 		return
 	}

@@ -22,13 +22,13 @@ func TestWindow(t *testing.T) {
 		// The log occasionally grows longer than the ring.
 		grow := func(n int) {
 			for range n {
-				w.reach(end())
+				w.seek(end())
 				sum := end() * 0x9e3779b97f4a7c15
 				w.add(sum)
 				model = append(model, sum)
 			}
 		}
-		w.reach(5)
+		w.seek(5)
 		begin(5)
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) { grow(rapid.IntRange(1, 50).Draw(t, "n")) },
@@ -38,7 +38,7 @@ func TestWindow(t *testing.T) {
 				}
 			},
 			"mark": func(t *rapid.T) {
-				w.reach(end())
+				w.seek(end())
 				w.mark()
 				if places[len(places)-1] != end() {
 					places = append(places, end())
@@ -61,7 +61,7 @@ func TestWindow(t *testing.T) {
 			},
 			"gap": func(t *rapid.T) {
 				begin(end() + rapid.Uint64Range(1, 9).Draw(t, "gap"))
-				w.reach(first)
+				w.seek(first)
 			},
 			"": func(t *rapid.T) {
 				if w.next != end() {

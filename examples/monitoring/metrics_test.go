@@ -87,7 +87,7 @@ func TestMetrics(t *testing.T) {
 			used[m] = "dashboard.json: " + where
 		}
 	}
-	shown, source := shownByCluster(t), measuredBySource(t)
+	shown, source := exportedByCluster(t), measuredBySource(t)
 	for _, name := range slices.Sorted(maps.Keys(shown)) {
 		if !described(name) {
 			t.Errorf("engines export %s, which has no description: add it to engine/telemetry/catalogue.go", name)
@@ -123,14 +123,14 @@ func known(name string, source *literals) bool {
 	}
 	for prefix, names := range awaited {
 		if i := slices.IndexFunc(names, dotted); i >= 0 {
-			return source.measures(names[i]) || !source.begins(prefix)
+			return source.measures(names[i]) || !source.hasPrefix(prefix)
 		}
 	}
 	return false
 }
 
-// shownByCluster returns the metric names that three engines export after some writes and a leader change.
-func shownByCluster(t *testing.T) map[string]bool {
+// exportedByCluster returns the metric names that three engines export after some writes and a leader change.
+func exportedByCluster(t *testing.T) map[string]bool {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{})
 	leader := c.Leader("default")
@@ -177,8 +177,8 @@ func (l *literals) measures(name string) bool {
 	return false
 }
 
-// begins reports whether any literal starts with prefix.
-func (l *literals) begins(prefix string) bool {
+// hasPrefix reports whether any literal starts with prefix.
+func (l *literals) hasPrefix(prefix string) bool {
 	for s := range l.all {
 		if strings.HasPrefix(s, prefix) {
 			return true

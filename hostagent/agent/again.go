@@ -15,13 +15,13 @@ import (
 // disappears. A detached disk loses its mount, and systemd mounts it automatically only at boot. In systemd mode, each
 // attempt inspects all disks, so retries back off. A newly received spec is always applied immediately.
 
-// pause returns the backoff after the n-th consecutive incomplete convergence.
-func pause(n int) time.Duration {
+// convergenceBackoff returns the backoff after the n-th consecutive incomplete convergence.
+func convergenceBackoff(n int) time.Duration {
 	d := time.Duration(0)
-	for ; n > 1 && d < againMost; n-- {
-		d = max(2*d, againAfter)
+	for ; n > 1 && d < maxRetryInterval; n-- {
+		d = max(2*d, retryInterval)
 	}
-	return min(d, againMost)
+	return min(d, maxRetryInterval)
 }
 
 // dueLocked reports whether an unrequested convergence is due. unmounted indicates that a mount is missing.
@@ -30,14 +30,14 @@ func (a *Agent) dueLocked(unmounted bool) bool {
 	case a.mu.spec == nil:
 		return false
 	case !a.opts.Systemd:
-		return a.mu.again || !a.sup.State().Ready
+		return a.mu.restartEngine || !a.sup.State().Ready
 	}
-	return (a.mu.again || unmounted || !a.sup.State().Ready) && time.Since(a.mu.ended) >= pause(a.mu.left)
+	return (a.mu.restartEngine || unmounted || !a.sup.State().Ready) && time.Since(a.mu.ended) >= convergenceBackoff(a.mu.left)
 }
 
 // endedLocked records the outcome of a convergence.
 func (a *Agent) endedLocked(c *convergence, again bool) {
-	a.mu.again, a.mu.ended = again, time.Now()
+	a.mu.restartEngine, a.mu.ended = again, time.Now()
 	switch {
 	case !again || c.asked:
 		a.mu.left = 0
@@ -60,7 +60,7 @@ func (a *Agent) unmounted(spec *agentapi.Spec) (store, side bool) {
 }
 
 func missing(table mountinfo.Table, spec *agentapi.Spec) (store, side bool) {
-	for _, w := range wants(spec, storesRecord{}, false) {
+	for _, w := range desiredDirectories(spec, storesRecord{}, false) {
 		if m, ok := table.Of(w.Mount); w.Mount == "" || ok && m.Point == w.Mount {
 			continue
 		}
@@ -81,7 +81,7 @@ func (a *Agent) reload(ctx context.Context, spec *agentapi.Spec) (told bool, err
 	if p == nil {
 		return true, nil
 	}
-	if _, _, err := a.ask(ctx, a.runs(p), spec); err != nil {
+	if _, _, err := a.queryEngine(ctx, a.runs(p), spec); err != nil {
 		return false, nil //nolint:nilerr // it starts, or hangs: it is told another time
 	}
 	if err := a.sup.Hangup(); err != nil {

@@ -25,35 +25,35 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 )
 
-// heard is a fake supervisor that records its calls.
-type heard struct {
+// fakeSupervisor is a fake supervisor that records its calls.
+type fakeSupervisor struct {
 	state  supervise.State
 	said   []string
 	hangup error
 }
 
-func (h *heard) Run(context.Context)    {}
-func (h *heard) State() supervise.State { return h.state }
-func (h *heard) Until(context.Context, func(supervise.State) bool) error {
+func (h *fakeSupervisor) Run(context.Context)    {}
+func (h *fakeSupervisor) State() supervise.State { return h.state }
+func (h *fakeSupervisor) Until(context.Context, func(supervise.State) bool) error {
 	return nil
 }
-func (h *heard) SetReady(ready bool) {
+func (h *fakeSupervisor) SetReady(ready bool) {
 	h.state.Ready = ready
 	h.said = append(h.said, "ready "+strconv.FormatBool(ready))
 }
-func (h *heard) Retry()                     { h.said = append(h.said, "retry") }
-func (h *heard) Start() error               { return nil }
-func (h *heard) Stop(context.Context) error { return nil }
-func (h *heard) Restart() error             { return nil }
-func (h *heard) Hangup() error              { h.said = append(h.said, "hangup"); return h.hangup }
+func (h *fakeSupervisor) Retry()                     { h.said = append(h.said, "retry") }
+func (h *fakeSupervisor) Start() error               { return nil }
+func (h *fakeSupervisor) Stop(context.Context) error { return nil }
+func (h *fakeSupervisor) Restart() error             { return nil }
+func (h *fakeSupervisor) Hangup() error              { h.said = append(h.said, "hangup"); return h.hangup }
 
 // The engine is signaled to reload only when the spec is fully applied and the engine responds, because an earlier
 // signal would kill it. The test fails if Hangup is sent immediately, or if a convergence that installs nothing clears
 // the reload flag.
 func TestReload(t *testing.T) {
 	dir := t.TempDir()
-	a := idle(Options{Dir: dir, Logger: hclog.NewNullLogger()})
-	sup := &heard{state: supervise.State{Process: &supervise.Info{}}}
+	a := newAgent(Options{Dir: dir, Logger: hclog.NewNullLogger()})
+	sup := &fakeSupervisor{state: supervise.State{Process: &supervise.Info{}}}
 	a.sup = sup
 	answers := false
 	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -97,7 +97,7 @@ func TestReload(t *testing.T) {
 	step("it cannot be installed", true, "ready false")
 	a.mu.spec = spec
 	step("the engine starts", true, "ready true", "retry")
-	if !a.mu.again {
+	if !a.mu.restartEngine {
 		t.Error("no retry is scheduled")
 	}
 	answers, sup.hangup = true, errors.New("no such signal")
@@ -107,7 +107,7 @@ func TestReload(t *testing.T) {
 	}
 	sup.hangup = nil
 	step("the engine responds", false, "hangup", "ready true")
-	if len(a.problemsNow()) > 0 || a.mu.again {
+	if len(a.problemsNow()) > 0 || a.mu.restartEngine {
 		t.Errorf("%+v", a.problemsNow())
 	}
 	step("once", false, "ready true")
@@ -141,13 +141,13 @@ func TestMissing(t *testing.T) {
 func TestPause(t *testing.T) {
 	var got []time.Duration
 	for n := range 7 {
-		got = append(got, pause(n)/time.Second)
+		got = append(got, convergenceBackoff(n)/time.Second)
 	}
 	if diff := gocmp.Diff([]time.Duration{0, 0, 5, 10, 20, 30, 30}, got); diff != "" {
 		t.Error(diff)
 	}
-	a := idle(Options{Systemd: true, Logger: hclog.NewNullLogger()})
-	a.sup = &heard{state: supervise.State{Ready: true}}
+	a := newAgent(Options{Systemd: true, Logger: hclog.NewNullLogger()})
+	a.sup = &fakeSupervisor{state: supervise.State{Ready: true}}
 	a.mu.spec = machineSpec()
 	due := func(name string, unmounted, want bool) {
 		t.Helper()
@@ -185,8 +185,8 @@ func TestSideAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			a := idle(Options{Dir: dir, Logger: hclog.NewNullLogger()})
-			sup := &heard{}
+			a := newAgent(Options{Dir: dir, Logger: hclog.NewNullLogger()})
+			sup := &fakeSupervisor{}
 			a.sup = sup
 			spec := machineSpec()
 			spec.SideDisk = &agentapi.SideDisk{Path: tc.side}
@@ -210,7 +210,7 @@ func TestSideAlone(t *testing.T) {
 			if p := a.problemsNow(); len(p) == 0 || p[0].Beside {
 				t.Errorf("no blocking problem is reported: %+v", p)
 			}
-			if !a.mu.again {
+			if !a.mu.restartEngine {
 				t.Error("no retry is scheduled")
 			}
 		})

@@ -30,18 +30,18 @@ import (
 
 // Timeouts and intervals.
 const (
-	stopBound   = 10 * time.Second       // for the engine to stop before it is killed
-	diskBound   = 5 * time.Second        // for creating a directory
-	lookBound   = 500 * time.Millisecond // for inspecting a directory for the status
-	askBound    = 700 * time.Millisecond // for a request to the engine's API
-	startBound  = 10 * time.Second       // for the API to respond after a requested start
-	againAfter  = 5 * time.Second        // between convergences while problems persist
-	againMost   = 30 * time.Second       // the maximum backoff in systemd mode
-	renewAfter  = time.Hour              // between checks of the certificate's age
-	turnBound   = 20 * time.Second       // for a mutating request to acquire the turn
-	answerBound = 10 * time.Second       // how long a request waits for its convergence
-	closeBound  = 2 * time.Second        // for in-flight requests at shutdown
-	headerBound = 10 * time.Second
+	stopBound          = 10 * time.Second       // for the engine to stop before it is killed
+	diskBound          = 5 * time.Second        // for creating a directory
+	inspectTimeout     = 500 * time.Millisecond // for inspecting a directory for the status
+	engineQueryTimeout = 700 * time.Millisecond // for a request to the engine's API
+	startBound         = 10 * time.Second       // for the API to respond after a requested start
+	retryInterval      = 5 * time.Second        // between convergences while problems persist
+	maxRetryInterval   = 30 * time.Second       // the maximum backoff in systemd mode
+	renewAfter         = time.Hour              // between checks of the certificate's age
+	turnBound          = 20 * time.Second       // for a mutating request to acquire the turn
+	convergenceWait    = 10 * time.Second       // how long a request waits for its convergence
+	closeBound         = 2 * time.Second        // for in-flight requests at shutdown
+	headerBound        = 10 * time.Second
 )
 
 // Options configures an agent.
@@ -125,11 +125,11 @@ type Agent struct {
 		caCopy    agentapi.CACopy   // empty until the data disks have been read
 		steps     provisioning
 		rates     ratesState
-		// again is set if the last convergence left work to retry. left counts the consecutive convergences that did,
+		// restartEngine is set if the last convergence left work to retry. left counts the consecutive convergences that did,
 		// and ended is when the last one finished.
-		again bool
-		left  int
-		ended time.Time
+		restartEngine bool
+		left          int
+		ended         time.Time
 		// changed is set when the spec is new, and reload when a running engine must reload part of it. The next
 		// convergence handles both.
 		changed, reload bool
@@ -199,7 +199,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 
 // open loads the previous agent's state and adopts its engine.
 func open(ctx context.Context, opts Options) (*Agent, error) {
-	a := idle(opts)
+	a := newAgent(opts)
 	if err := a.load(); err != nil {
 		return nil, err
 	}
@@ -211,15 +211,15 @@ func open(ctx context.Context, opts Options) (*Agent, error) {
 	return a, nil
 }
 
-// idle returns an agent that has loaded no state and supervises no engine.
-func idle(opts Options) *Agent {
+// newAgent returns an agent that has loaded no state and supervises no engine.
+func newAgent(opts Options) *Agent {
 	a := &Agent{opts: opts, log: opts.Logger, started: time.Now(), turn: make(chan struct{}, 1), due: make(chan struct{}, 1)}
 	a.turn <- struct{}{}
 	a.sum = sync.OnceValue(ownSum)
 	a.program = enginebinary.New(opts.Binary, programDir(opts))
 	a.keyring = pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(opts.Dir, pkiDir)))
-	a.dirs = &status.Dirs{Contents: contents, Bound: lookBound}
-	a.side = &status.Dirs{Bound: lookBound}
+	a.dirs = &status.Dirs{Contents: contents, Bound: inspectTimeout}
+	a.side = &status.Dirs{Bound: inspectTimeout}
 	return a
 }
 
@@ -260,7 +260,7 @@ func (a *Agent) load() error {
 		a.mu.next = &convergence{since: a.started, ended: make(chan struct{})} // finish what the previous agent left incomplete
 	}
 	if pki.Exists(string(a.keyring.Dir())) {
-		if _, _, err := a.lookPKI(); err != nil { // the convergence reports this if it needs them
+		if _, _, err := a.readPKI(); err != nil { // the convergence reports this if it needs them
 			a.log.Warn("the node's certificates cannot be read", "error", err)
 		}
 	}

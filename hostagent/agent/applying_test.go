@@ -16,7 +16,7 @@ func TestApplyOutlivesAgent(t *testing.T) {
 	dir := t.TempDir()
 	next := func() *Agent {
 		t.Helper()
-		a := idle(Options{Dir: dir, Binary: "/bin/false", Logger: hclog.NewNullLogger()})
+		a := newAgent(Options{Dir: dir, Binary: "/bin/false", Logger: hclog.NewNullLogger()})
 		if err := a.load(); err != nil {
 			t.Fatal(err)
 		}

@@ -39,8 +39,8 @@ func checkRecipients(spec *agentapi.Spec) error {
 	return nil
 }
 
-// lookAtBackups checks the backup directory, so that problems are reported before the engine encounters them.
-func (a *Agent) lookAtBackups(spec *agentapi.Spec) []agentapi.Problem {
+// checkBackupDirectory checks the backup directory, so that problems are reported before the engine encounters them.
+func (a *Agent) checkBackupDirectory(spec *agentapi.Spec) []agentapi.Problem {
 	dir := backupDirectory(spec)
 	if dir == "" {
 		return nil

@@ -18,7 +18,7 @@ func TestInvalidRecipientIsRefused(t *testing.T) {
 	spec.Cluster.ID, spec.BindAddress = ordersID, "127.0.0.1"
 	spec.Servers = []agentapi.Server{{Name: "a", Address: "127.0.0.1:8300", Voter: true}}
 	spec.Backup = &options.Backup{Destination: "s3://backups", Recipients: "age1mistyped"}
-	_, err := idle(Options{Dir: t.TempDir()}).PutSpec(t.Context(), spec, nil, true)
+	_, err := newAgent(Options{Dir: t.TempDir()}).PutSpec(t.Context(), spec, nil, true)
 	if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != "backup.recipients" {
 		t.Errorf("got %v", err)
 	}
@@ -28,7 +28,7 @@ func TestInvalidRecipientIsRefused(t *testing.T) {
 // in acceptLocked.
 func TestBackupDirectory(t *testing.T) {
 	dir := t.TempDir()
-	a := idle(Options{Dir: filepath.Join(dir, "agent")})
+	a := newAgent(Options{Dir: filepath.Join(dir, "agent")})
 	spec := twoStores()
 	for i := range spec.Stores {
 		spec.Stores[i].Path, spec.Stores[i].Disk = filepath.Join(dir, "store", string(rune('1'+i))), nil

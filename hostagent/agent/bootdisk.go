@@ -55,7 +55,7 @@ type lastKnown[T any] struct {
 // get returns the result of read, or the last one for the same subject if read is blocked. The first read of a subject
 // gets more time, because it has no earlier result.
 func (k *lastKnown[T]) get(subject string, read func() T) (value T) {
-	bound := lookBound
+	bound := inspectTimeout
 	k.mu.Lock()
 	if k.mu.subject != subject && k.mu.err == nil {
 		bound = firstLookBound

@@ -27,9 +27,9 @@ func TestLastKnown(t *testing.T) {
 		release := make(chan struct{})
 		blocked := func() int { <-release; return 2 }
 		expect("a", func() int { time.Sleep(time.Second); return 1 }, 1, time.Second, 0)
-		expect("a", blocked, 1, lookBound, 1)
-		expect("a", blocked, 1, lookBound, 1)
-		expect("b", blocked, 0, lookBound, 1)
+		expect("a", blocked, 1, inspectTimeout, 1)
+		expect("a", blocked, 1, inspectTimeout, 1)
+		expect("b", blocked, 0, inspectTimeout, 1)
 		close(release)
 		synctest.Wait()
 		expect("a", func() int { return 3 }, 3, 0, 0)
@@ -39,14 +39,14 @@ func TestLastKnown(t *testing.T) {
 // The agent has no supervisor here, so a restart would panic.
 func TestNoRestartWhileBootDiskStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := idle(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
+		a := newAgent(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
 		if err := a.needBootDisk(); err != nil {
 			t.Error(err)
 		}
 		release := make(chan struct{})
 		defer close(release)
 		_ = a.disks.Do(a.opts.Dir, time.Millisecond, func() error { <-release; return nil })
-		if err := a.again(t.Context()); err == nil || !strings.Contains(err.Error(), "the boot disk is unresponsive") {
+		if err := a.restartEngine(t.Context()); err == nil || !strings.Contains(err.Error(), "the boot disk is unresponsive") {
 			t.Errorf("a restart returned %v", err)
 		}
 	})
@@ -59,9 +59,9 @@ func TestTrialExcludesTimeInWhichTheAgentWasBlocked(t *testing.T) {
 	c.late(began, began.Add(time.Second), running)
 	after := time.Duration(0)
 	for !c.late(began, began.Add(time.Hour+after), running) {
-		after += againAfter
+		after += retryInterval
 	}
-	if want := trialBound + againAfter; after != want {
+	if want := trialBound + retryInterval; after != want {
 		t.Errorf("the trial ended %v after the stall, want %v", after, want)
 	}
 }

@@ -33,15 +33,15 @@ func TestCACopy(t *testing.T) {
 		copies = append(copies, filepath.Join(mount, disk.CADir))
 	}
 	boot := func(spec agentapi.Spec) (*Agent, []agentapi.Problem) {
-		a := idle(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
+		a := newAgent(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
 		a.mu.spec = &spec
-		if p, _, err := a.lookPKI(); err != nil || p.CACopy != agentapi.CACopyUnread {
+		if p, _, err := a.readPKI(); err != nil || p.CACopy != agentapi.CACopyUnread {
 			t.Fatalf("before the disks are read: %q, %v", p.CACopy, err)
 		}
 		return a, a.recoverCALocked(&spec)
 	}
 	held := func(a *Agent) agentapi.PKI {
-		p, _, err := a.lookPKI()
+		p, _, err := a.readPKI()
 		must(err)
 		return p
 	}

@@ -37,7 +37,7 @@ func (a *Agent) certificatesLocked(ctx context.Context, spec *agentapi.Spec) []a
 	if spec.TLS == nil {
 		return nil
 	}
-	_, held, err := a.lookPKI()
+	_, held, err := a.readPKI()
 	if err == nil {
 		err = a.certifyLocked(ctx, spec, held)
 	}
@@ -72,8 +72,8 @@ func (a *Agent) certifyLocked(ctx context.Context, spec *agentapi.Spec, held pki
 			return err
 		}
 	}
-	err := a.handCertificates(ctx, spec)
-	if _, _, lerr := a.lookPKI(); lerr != nil {
+	err := a.deliverCertificates(ctx, spec)
+	if _, _, lerr := a.readPKI(); lerr != nil {
 		return errors.Join(err, lerr)
 	}
 	return err
@@ -164,8 +164,8 @@ func (a *Agent) pendingCertificates(spec *agentapi.Spec) []agentapi.Operation {
 	return []agentapi.Operation{{Part: agentapi.PartCertificates, Field: "tls", Text: "copy " + strings.Join(differ, ", ") + " to " + at.certs()}}
 }
 
-// handCertificates installs changed certificates and notifies the engine.
-func (a *Agent) handCertificates(ctx context.Context, spec *agentapi.Spec) error {
+// deliverCertificates installs changed certificates and notifies the engine.
+func (a *Agent) deliverCertificates(ctx context.Context, spec *agentapi.Spec) error {
 	at, err := a.place()
 	if err != nil {
 		return err
@@ -296,7 +296,7 @@ func (a *Agent) running(spec *agentapi.Spec) *agentapi.Spec {
 // probe returns the certificates that the engine uses. It connects to the server port, because the HTTPS port may not
 // request a client certificate.
 func (a *Agent) probe(ctx context.Context, spec *agentapi.Spec) (pki.InUse, error) {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, engineQueryTimeout)
 	defer cancel()
 	b, err := a.engineCertificates(spec)
 	if err != nil {

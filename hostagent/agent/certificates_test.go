@@ -96,12 +96,12 @@ func TestEndingCA(t *testing.T) {
 		if tc.issuer != "" {
 			held.Certificate = &agentapi.Certificate{Issuer: tc.issuer}
 		}
-		got := endingCA(held, now)
+		got := expiringCA(held, now)
 		if tc.says == "" && len(got) > 0 || tc.says != "" && (len(got) != 1 || !strings.Contains(got[0].Why, tc.says) || !got[0].Beside) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := endingCA(&agentapi.PKI{}, now); got != nil {
+	if got := expiringCA(&agentapi.PKI{}, now); got != nil {
 		t.Errorf("a node without a CA: %+v", got)
 	}
 }

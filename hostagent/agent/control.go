@@ -20,17 +20,17 @@ func (a *Agent) Start(ctx context.Context) error {
 	a.judging.Lock()
 	defer a.judging.Unlock()
 	if a.pid() == 0 {
-		if err := a.take(); err != nil {
+		if err := a.installNewBinary(); err != nil {
 			return err
 		}
 	}
 	if err := a.sup.Start(); err != nil {
 		return err
 	}
-	if err := a.up(ctx, 0); err != nil {
+	if err := a.awaitEngine(ctx, 0); err != nil {
 		return err
 	}
-	if err := a.judge(ctx); err != nil {
+	if err := a.evaluateTrial(ctx); err != nil {
 		return err
 	}
 	a.forgetSides(ctx)
@@ -42,7 +42,7 @@ func (a *Agent) Restart(ctx context.Context) error {
 	if err := a.needSpec(); err != nil {
 		return err
 	}
-	if err := a.again(ctx); err != nil {
+	if err := a.restartEngine(ctx); err != nil {
 		return err
 	}
 	a.forgetSides(ctx)
@@ -66,16 +66,16 @@ func (a *Agent) ConvertLog(ctx context.Context) error {
 	if !inPlace {
 		return &agentapi.Error{What: "no log was converted", Why: "the current spec is not fully applied yet", Next: "GET /v1/status reports the cause."}
 	}
-	if err := a.wishConversion(true); err != nil {
-		return errors.Join(err, a.wishConversion(false))
+	if err := a.setConvertLog(true); err != nil {
+		return errors.Join(err, a.setConvertLog(false))
 	}
-	return errors.Join(a.again(ctx), a.wishConversion(false))
+	return errors.Join(a.restartEngine(ctx), a.setConvertLog(false))
 }
 
-// wishConversion writes the engine's configuration with or without a request to convert the logs. If the agent is
+// setConvertLog writes the engine's configuration with or without a request to convert the logs. If the agent is
 // killed and leaves the request behind, it has no effect on converted logs, and the next convergence removes it. The
 // caller holds the turn.
-func (a *Agent) wishConversion(convert bool) error {
+func (a *Agent) setConvertLog(convert bool) error {
 	a.mu.Lock()
 	a.mu.convert = convert
 	spec, stores := a.mu.spec, a.mu.stores
@@ -83,24 +83,24 @@ func (a *Agent) wishConversion(convert bool) error {
 	return a.install(spec, stores)
 }
 
-// again restarts the engine with the newest binary and waits for the new process.
-func (a *Agent) again(ctx context.Context) error {
+// restartEngine restarts the engine with the newest binary and waits for the new process.
+func (a *Agent) restartEngine(ctx context.Context) error {
 	if err := a.needBootDisk(); err != nil {
 		return err
 	}
 	a.judging.Lock()
 	defer a.judging.Unlock()
-	if err := a.take(); err != nil {
+	if err := a.installNewBinary(); err != nil {
 		return err
 	}
 	before := a.pid()
 	if err := a.sup.Restart(); err != nil {
 		return err
 	}
-	if err := a.up(ctx, before); err != nil {
+	if err := a.awaitEngine(ctx, before); err != nil {
 		return err
 	}
-	return a.judge(ctx)
+	return a.evaluateTrial(ctx)
 }
 
 // Stop implements agentapi.Backend.
@@ -120,9 +120,9 @@ func (a *Agent) needSpec() error {
 	return nil
 }
 
-// up waits until an engine with a PID other than before responds, or clearly will not. The latter is not an error: the
+// awaitEngine waits until an engine with a PID other than before responds, or clearly will not. The latter is not an error: the
 // status reports the reason.
-func (a *Agent) up(ctx context.Context, before int) error {
+func (a *Agent) awaitEngine(ctx context.Context, before int) error {
 	ctx, cancel := context.WithTimeout(ctx, startBound+stopBound)
 	defer cancel()
 	err := a.sup.Until(ctx, func(s supervise.State) bool {

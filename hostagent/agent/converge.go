@@ -25,13 +25,13 @@ type convergence struct {
 	// ended is closed by the loop once problems are set.
 	ended    chan struct{}
 	problems []agentapi.Problem
-	// beside holds problems that do not prevent the engine from running, and again is set if one of them should be
+	// nonBlocking holds problems that do not prevent the engine from running, and again is set if one of them should be
 	// retried. Only the loop accesses both.
-	beside []agentapi.Problem
-	again  bool
-	// sideAlone is set if only the side disk is not ready. The engine may then start with what an earlier convergence
+	nonBlocking []agentapi.Problem
+	again       bool
+	// onlySideMissing is set if only the side disk is not ready. The engine may then start with what an earlier convergence
 	// set up. Only the loop accesses it.
-	sideAlone bool
+	onlySideMissing bool
 
 	mu struct {
 		sync.Mutex
@@ -44,8 +44,8 @@ type convergence struct {
 // doing records the operation that is about to start.
 func (c *convergence) doing(o agentapi.Operation) { c.next(o, false) }
 
-// looking records a read-only operation, which is not added to the list of completed operations.
-func (c *convergence) looking(part, text string) {
+// inspecting records a read-only operation, which is not added to the list of completed operations.
+func (c *convergence) inspecting(part, text string) {
 	c.next(agentapi.Operation{Part: part, Text: text}, true)
 }
 
@@ -76,7 +76,7 @@ func (a *Agent) takeTurn(ctx context.Context) (give func(), err error) {
 		return nil, ctx.Err()
 	case <-timer.C:
 		why := "an earlier request is in progress"
-		if c := a.underWay(); c != nil {
+		if c := a.currentConvergence(); c != nil {
 			if doing := c.status().Doing; doing.Text != "" {
 				why += ": " + doing.String()
 			}
@@ -85,8 +85,8 @@ func (a *Agent) takeTurn(ctx context.Context) (give func(), err error) {
 	}
 }
 
-// underWay returns the running or requested convergence, or nil.
-func (a *Agent) underWay() *convergence {
+// currentConvergence returns the running or requested convergence, or nil.
+func (a *Agent) currentConvergence() *convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.now != nil {
@@ -122,9 +122,9 @@ func (a *Agent) keepConverging(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-a.due:
-		case <-time.After(againAfter):
+		case <-time.After(retryInterval):
 			a.forgetSides(ctx)
-			a.judgeAgain(ctx)
+			a.resumeTrial(ctx)
 		}
 		if time.Since(looked) > renewAfter {
 			a.renewCertificates(ctx)
@@ -184,17 +184,17 @@ func (a *Agent) convergeLocked(ctx context.Context, c *convergence) []agentapi.P
 	if whole && reload {
 		var err error
 		if told, err = a.reload(ctx, spec); err != nil {
-			c.beside = append(c.beside, problem("the reload signal was not sent to the engine", err, "The agent keeps retrying; a restart also applies the change."))
+			c.nonBlocking = append(c.nonBlocking, problem("the reload signal was not sent to the engine", err, "The agent keeps retrying; a restart also applies the change."))
 			told = false
 		}
 	}
 	a.mu.Lock()
 	a.endedLocked(c, !whole || c.again || reload && !told)
-	for _, p := range c.beside {
+	for _, p := range c.nonBlocking {
 		p.Beside = true
 		problems = append(problems, p)
 	}
-	a.mu.problems = since(a.mu.problems, problems)
+	a.mu.problems = keepStartTimes(a.mu.problems, problems)
 	problems = slices.Clone(a.mu.problems)
 	changed := whole && (a.mu.changed || a.opts.Systemd && c.asked)
 	a.mu.changed = a.mu.changed && !whole
@@ -205,7 +205,7 @@ func (a *Agent) convergeLocked(ctx context.Context, c *convergence) []agentapi.P
 			a.log.Error(p.What, "why", p.Why)
 		}
 	}
-	a.sup.SetReady(whole || c.sideAlone)
+	a.sup.SetReady(whole || c.onlySideMissing)
 	if changed {
 		a.sup.Retry()
 	}
@@ -233,7 +233,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 	}
 	ids, problems := a.directoriesLocked(spec, stores, at, c.mayReplace(spec))
 	if len(problems) > 0 {
-		c.sideAlone = len(stores.Stores) > 0 && !slices.Contains(ids[:len(spec.Stores)], "")
+		c.onlySideMissing = len(stores.Stores) > 0 && !slices.Contains(ids[:len(spec.Stores)], "")
 		return problems
 	}
 	if problems = a.recoverCALocked(spec); len(problems) > 0 {
@@ -246,7 +246,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		return problems
 	}
 	if err := a.copyCALocked(spec); err != nil {
-		c.beside, c.again = append(c.beside, problem("the CA is not copied to every data disk", err, "Check the disk. The agent keeps trying.")), true
+		c.nonBlocking, c.again = append(c.nonBlocking, problem("the CA is not copied to every data disk", err, "Check the disk. The agent keeps trying.")), true
 	}
 	if problems = a.programLocked(); len(problems) > 0 {
 		return problems
@@ -265,7 +265,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 // directoriesLocked creates the store and side directories concurrently, so that a hung disk does not delay the others.
 // ids holds the store IDs in order, with "" for a store that has a problem.
 func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at place, anew bool) (ids []string, problems []agentapi.Problem) {
-	ws := wants(spec, stores, anew)
+	ws := desiredDirectories(spec, stores, anew)
 	ids, errs := make([]string, len(ws)), make([]error, len(ws))
 	var wg sync.WaitGroup
 	for i, w := range ws {

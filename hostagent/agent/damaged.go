@@ -97,7 +97,7 @@ func (a *Agent) replaceDamaged(spec *agentapi.Spec, stores storesRecord) error {
 	if err != nil {
 		return err
 	}
-	all := wants(spec, stores, true)
+	all := desiredDirectories(spec, stores, true)
 	w := all[slices.IndexFunc(all, func(w layout.Want) bool { return w.Path == path })] // compatible has checked that the path is in the spec
 	w.Anew, w.Owner = true, at.owner()
 	return a.disks.Do(path, diskBound, func() error {

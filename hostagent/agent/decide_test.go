@@ -85,7 +85,7 @@ func TestAbsent(t *testing.T) {
 		{supervise.State{Ready: true}, agentapi.EngineStopped},
 		{supervise.State{Failures: 3}, agentapi.EngineStopped},
 	} {
-		if got := absent(tc.s); got != tc.want {
+		if got := stateWithoutProcess(tc.s); got != tc.want {
 			t.Errorf("%+v: %s, want %s", tc.s, got, tc.want)
 		}
 	}
@@ -118,7 +118,7 @@ func TestSince(t *testing.T) {
 		return agentapi.Problem{What: what, Why: why, At: time.Unix(second, 0)}
 	}
 	old := []agentapi.Problem{at("a", "x", 1), at("b", "x", 2)}
-	got := since(old, []agentapi.Problem{at("b", "x", 9), at("a", "y", 9)})
+	got := keepStartTimes(old, []agentapi.Problem{at("b", "x", 9), at("a", "y", 9)})
 	if d := cmp.Diff([]agentapi.Problem{at("b", "x", 2), at("a", "y", 9)}, got); d != "" {
 		t.Errorf("(-want +got): %s", d)
 	}
@@ -187,7 +187,7 @@ func TestSettled(t *testing.T) {
 			after time.Duration
 			held  bool
 		}{
-			"it exits":            {endBound / 2, false},
+			"it exits":            {exitGracePeriod / 2, false},
 			"blocked on disk I/O": {0, true},
 		} {
 			l := leaving{}

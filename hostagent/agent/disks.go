@@ -24,13 +24,13 @@ import (
 
 // Timeouts for disk operations.
 const (
-	lookDisks  = 30 * time.Second // for inspecting all disks while a request waits
-	applyDisks = 30 * time.Minute // for creating and growing file systems
-	mountsWait = 100 * time.Second
+	inspectDisksTimeout = 30 * time.Second // for inspecting all disks while a request waits
+	applyDisks          = 30 * time.Minute // for creating and growing file systems
+	mountsWait          = 100 * time.Second
 )
 
-// theDisks is the key that serializes the operations that involve all disks.
-const theDisks = "the node's disks"
+// allDisksKey is the key that serializes the operations that involve all disks.
+const allDisksKey = "the node's disks"
 
 // diskSpec converts the disks of a node spec to a disk.Spec. uid and gid identify the engine's user. anew allows lost
 // stores to be recreated.
@@ -87,9 +87,9 @@ func (a *Agent) diskHost() disk.Host {
 	return disk.Host{Roots: blockdev.Host(), StateDir: a.opts.Dir, Mounter: unitMounter{}}
 }
 
-// lookAtDisks returns the plan for the disks without changing anything.
-func (a *Agent) lookAtDisks(ctx context.Context, s disk.Spec) (disk.Plan, error) {
-	return bounded(&a.disks, theDisks, lookDisks, func() (disk.Plan, error) { return disk.Dry(ctx, a.diskHost(), s) })
+// planDisks returns the plan for the disks without changing anything.
+func (a *Agent) planDisks(ctx context.Context, s disk.Spec) (disk.Plan, error) {
+	return bounded(&a.disks, allDisksKey, inspectDisksTimeout, func() (disk.Plan, error) { return disk.Dry(ctx, a.diskHost(), s) })
 }
 
 // bounded runs f, which may block on the disks of subject, and waits at most bound for it. After a timeout, f keeps
@@ -123,9 +123,9 @@ func (a *Agent) disksLocked(ctx context.Context, c *convergence, spec *agentapi.
 	if !a.opts.Systemd || len(s.Disks) == 0 {
 		return nil, nil
 	}
-	c.looking(agentapi.PartDisks, "inspect the disks")
+	c.inspecting(agentapi.PartDisks, "inspect the disks")
 	waitForMounts(ctx, units.Local{}, s)
-	plan, err := a.lookAtDisks(ctx, s)
+	plan, err := a.planDisks(ctx, s)
 	if err == nil {
 		plan, err = a.applyDisks(ctx, c, s, plan)
 	}
@@ -133,10 +133,10 @@ func (a *Agent) disksLocked(ctx context.Context, c *convergence, spec *agentapi.
 		return plan.Mounts, nil
 	}
 	if rest, ok := withoutSide(s); ok && len(stores.Stores) > 0 {
-		plan, restErr := a.lookAtDisks(ctx, rest)
-		if restErr == nil && mountsAlone(plan) {
+		plan, restErr := a.planDisks(ctx, rest)
+		if restErr == nil && onlyMounts(plan) {
 			_, restErr = a.applyDisks(ctx, c, rest, plan)
-			c.sideAlone = restErr == nil
+			c.onlySideMissing = restErr == nil
 		}
 	}
 	return nil, diskProblems(err)
@@ -153,7 +153,7 @@ func (a *Agent) applyDisks(ctx context.Context, c *convergence, s disk.Spec, pla
 		a.log.Info("disks", "step", o.Text)
 		c.doing(o)
 	}
-	return bounded(&a.disks, theDisks, applyDisks, func() (disk.Plan, error) { return disk.Apply(ctx, host, s) })
+	return bounded(&a.disks, allDisksKey, applyDisks, func() (disk.Plan, error) { return disk.Apply(ctx, host, s) })
 }
 
 // withoutSide returns only the disks of the stores. ok is true if s has both store disks and a side disk.
@@ -162,9 +162,9 @@ func withoutSide(s disk.Spec) (rest disk.Spec, ok bool) {
 	return rest, len(rest.Disks) > 0 && len(rest.Disks) < len(s.Disks)
 }
 
-// mountsAlone reports whether a plan only mounts. A plan that omits the side disk must not format anything, because it
+// onlyMounts reports whether a plan only mounts. A plan that omits the side disk must not format anything, because it
 // could mistake a blank side disk for a store's disk.
-func mountsAlone(p disk.Plan) bool {
+func onlyMounts(p disk.Plan) bool {
 	return !slices.ContainsFunc(p.Steps, func(s disk.Step) bool { return s.Do != disk.MountFS && s.Do != disk.MountPoint })
 }
 
@@ -176,7 +176,7 @@ func waitForMounts(ctx context.Context, sys units.System, s disk.Spec) {
 	defer cancel()
 	argv := []string{"systemctl", "show", "--property=Job", "--"}
 	for _, d := range s.Disks {
-		if name := units.MountName(d.Mount); !d.LocalSSD || comes(ctx, sys, name) {
+		if name := units.MountName(d.Mount); !d.LocalSSD || mountDeviceExists(ctx, sys, name) {
 			argv = append(argv, name)
 		}
 	}
@@ -187,7 +187,7 @@ func waitForMounts(ctx context.Context, sys units.System, s disk.Spec) {
 	defer tick.Stop()
 	for {
 		out, err := sys.Run(ctx, argv...)
-		if err != nil || !waits(out) {
+		if err != nil || !hasPendingJob(out) {
 			return // the mount step reports any failure
 		}
 		select {
@@ -198,8 +198,8 @@ func waitForMounts(ctx context.Context, sys units.System, s disk.Spec) {
 	}
 }
 
-// comes reports whether the device of a mount unit exists. It returns false if the unit has not been written yet.
-func comes(ctx context.Context, sys units.System, mount string) bool {
+// mountDeviceExists reports whether the device of a mount unit exists. It returns false if the unit has not been written yet.
+func mountDeviceExists(ctx context.Context, sys units.System, mount string) bool {
 	out, err := sys.Run(ctx, "systemctl", "show", "--property=What", "--value", "--", mount)
 	if err != nil {
 		return false
@@ -208,9 +208,9 @@ func comes(ctx context.Context, sys units.System, mount string) bool {
 	return err == nil
 }
 
-// waits reports whether the output of systemctl show lists a pending job, as in "Job=812". The value is empty or 0 for
+// hasPendingJob reports whether the output of systemctl show lists a pending job, as in "Job=812". The value is empty or 0 for
 // a unit without a job.
-func waits(show string) bool {
+func hasPendingJob(show string) bool {
 	for line := range strings.Lines(show) {
 		if job, ok := strings.CutPrefix(strings.TrimSpace(line), "Job="); ok && job != "" && job != "0" {
 			return true

@@ -111,7 +111,7 @@ func (a *Agent) currentDrift(ctx context.Context, spec *agentapi.Spec) drift {
 	if p == nil {
 		return drift{}
 	}
-	stores, _, err := a.ask(ctx, a.runs(p), spec)
+	stores, _, err := a.queryEngine(ctx, a.runs(p), spec)
 	if err != nil || !ours(spec, stores) {
 		return drift{}
 	}

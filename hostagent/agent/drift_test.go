@@ -41,7 +41,7 @@ func TestDrift(t *testing.T) {
 			want: []string{"restart log.level: warn → info", "restart wal_failover.mode: disabled → side-disk"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := idle(Options{Dir: t.TempDir()})
+			a := newAgent(Options{Dir: t.TempDir()})
 			spec := machineSpec()
 			spec.Datacenter, spec.DefaultLocality, spec.GossipKeyVersion, a.mu.gossipKey = "east", "zone=a", "1", key
 			spec.WALFailover.Mode, spec.SideDisk = agentapi.SideDiskMode, &agentapi.SideDisk{Path: "/side"}

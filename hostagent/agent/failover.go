@@ -49,7 +49,7 @@ func sharedDevices(spec *agentapi.Spec, st *agentapi.Status, at time.Time) []age
 
 // onItsMount reports whether a directory is on the mount that the spec requires.
 func onItsMount(spec *agentapi.Spec, d agentapi.StoreStatus) bool {
-	for _, w := range wants(spec, storesRecord{}, false) {
+	for _, w := range desiredDirectories(spec, storesRecord{}, false) {
 		if w.Path == d.Path && w.Mount != "" {
 			return d.Mountpoint == w.Mount
 		}

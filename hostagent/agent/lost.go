@@ -82,7 +82,7 @@ func lostStore(spec *agentapi.Spec, field string) agentapi.Operation {
 // lostDirectories returns operations for the lost stores that are not on a disk that the agent manages. It returns an
 // error only for a refusal, not for an unresponsive disk.
 func (a *Agent) lostDirectories(spec *agentapi.Spec, stores storesRecord, anew bool) (ops []agentapi.Operation, err error) {
-	for _, w := range wants(spec, stores, anew) {
+	for _, w := range desiredDirectories(spec, stores, anew) {
 		if w.Mount != "" {
 			continue // the disk plan covers it, whether mounted or not
 		}
@@ -107,7 +107,7 @@ func (a *Agent) lostDirectories(spec *agentapi.Spec, stores storesRecord, anew b
 // that the disk is lost rather than unmounted. The node's agent, which may be running, picks up the new store
 // automatically.
 func ReplaceStore(opts Options, path string) (id string, err error) {
-	a := idle(opts)
+	a := newAgent(opts)
 	if err := a.load(); err != nil {
 		return "", err
 	}
@@ -122,7 +122,7 @@ func ReplaceStore(opts Options, path string) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
-	for _, w := range wants(spec, stores, true) {
+	for _, w := range desiredDirectories(spec, stores, true) {
 		if w.Path != path || w.Store == nil {
 			continue
 		}

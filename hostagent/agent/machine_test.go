@@ -121,7 +121,7 @@ func TestOperations(t *testing.T) {
 
 func TestWaits(t *testing.T) {
 	for show, want := range map[string]bool{"": false, "\n\n": false, "Job=0\n\nJob=\n": false, "Job=\n\nJob=812\n": true} {
-		if waits(show) != want {
+		if hasPendingJob(show) != want {
 			t.Errorf("%q: %v", show, !want)
 		}
 	}
@@ -129,7 +129,7 @@ func TestWaits(t *testing.T) {
 
 // The host description uses the actual mounts. A store without a disk is a plain directory.
 func TestHost(t *testing.T) {
-	a := idle(Options{Dir: units.DefaultDir, Binary: "/usr/local/bin/holdfast", LogFile: "/var/log/holdfast-agent.log", Systemd: true, Logger: hclog.NewNullLogger()})
+	a := newAgent(Options{Dir: units.DefaultDir, Binary: "/usr/local/bin/holdfast", LogFile: "/var/log/holdfast-agent.log", Systemd: true, Logger: hclog.NewNullLogger()})
 	spec := machineSpec()
 	const u1, u2 = "0b0e3a0e-8a3c-4d5e-9f10-1234567890ab", "1b0e3a0e-8a3c-4d5e-9f10-1234567890ab"
 	h := a.host(spec, []disk.Mount{
@@ -185,7 +185,7 @@ func TestPreviousSides(t *testing.T) {
 	if diff := cmp.Diff(previous, r.previous(moved)); diff != "" {
 		t.Error(diff)
 	}
-	a := idle(Options{Dir: units.DefaultDir, Systemd: true, Logger: hclog.NewNullLogger()})
+	a := newAgent(Options{Dir: units.DefaultDir, Systemd: true, Logger: hclog.NewNullLogger()})
 	a.mu.stores = r
 	if diff := cmp.Diff(previous, a.host(moved, nil, 252).Previous); diff != "" {
 		t.Error(diff)
@@ -197,7 +197,7 @@ func TestPreviousSides(t *testing.T) {
 
 // Only a convergence that a PUT requested grows file systems.
 func TestAsked(t *testing.T) {
-	a := idle(Options{Logger: hclog.NewNullLogger()})
+	a := newAgent(Options{Logger: hclog.NewNullLogger()})
 	if c := a.converge(false); c.asked {
 		t.Error("a certificate counts as a spec that was sent")
 	}
@@ -207,7 +207,7 @@ func TestAsked(t *testing.T) {
 }
 
 // The service plan does not start or stop the engine or the agent.
-func TestElsewhere(t *testing.T) {
+func TestExcludedServiceActions(t *testing.T) {
 	for _, tc := range []struct {
 		act  units.Action
 		want bool
@@ -220,7 +220,7 @@ func TestElsewhere(t *testing.T) {
 		{units.Action{Kind: units.Enable, Target: units.AgentUnit}, false},
 		{units.Action{Kind: units.Start, Target: "srv-x.mount"}, false},
 	} {
-		if got := elsewhere(tc.act); got != tc.want {
+		if got := isExcludedAction(tc.act); got != tc.want {
 			t.Errorf("%s %s: %v", tc.act.Kind, tc.act.Target, got)
 		}
 	}
@@ -251,7 +251,7 @@ func TestConfigs(t *testing.T) {
 
 // In systemd mode, pending restarts are derived from the configuration hash that the engine last reported.
 func TestRestartRequired(t *testing.T) {
-	a := idle(Options{Systemd: true, Logger: hclog.NewNullLogger()})
+	a := newAgent(Options{Systemd: true, Logger: hclog.NewNullLogger()})
 	old, now := machineSpec(), machineSpec()
 	now.RaftLogStore.Backend = "boltdb"
 	a.mu.configs = configsRecord{}.with("h1", old).with("h2", now)
@@ -287,7 +287,7 @@ func TestRestartRequired(t *testing.T) {
 
 // Outside systemd mode, the agent rejects a spec with disks.
 func TestDisksNeedAMachine(t *testing.T) {
-	a := idle(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
+	a := newAgent(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
 	_, err := a.acceptLocked(t.Context(), machineSpec(), nil, true)
 	if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != "stores.0.disk" {
 		t.Errorf("%v", err)
@@ -296,7 +296,7 @@ func TestDisksNeedAMachine(t *testing.T) {
 
 // Stores and mounts must not overlap the agent's own directories, which a removal deletes.
 func TestOwnDirectories(t *testing.T) {
-	a := idle(Options{Dir: "/var/lib/holdfast", Systemd: true, Logger: hclog.NewNullLogger()})
+	a := newAgent(Options{Dir: "/var/lib/holdfast", Systemd: true, Logger: hclog.NewNullLogger()})
 	for field, edit := range map[string]func(*agentapi.Spec){
 		"":                    func(*agentapi.Spec) {},
 		"stores.0.path":       func(s *agentapi.Spec) { s.Stores[0] = agentapi.StoreSpec{Path: "/var/lib/holdfast/store"} },
@@ -305,7 +305,7 @@ func TestOwnDirectories(t *testing.T) {
 	} {
 		spec := machineSpec()
 		edit(spec)
-		err := a.mayHave(spec)
+		err := a.checkSupported(spec)
 		if e, ok := errors.AsType[*agentapi.Error](err); (err == nil) != (field == "") || err != nil && (!ok || e.Field != field) {
 			t.Errorf("%s: %v", field, err)
 		}
@@ -347,10 +347,10 @@ func ids(fi os.FileInfo) (uid, gid uint32) {
 func TestConvergenceDone(t *testing.T) {
 	var c convergence
 	op := func(text string) agentapi.Operation { return agentapi.Operation{Part: agentapi.PartDisks, Text: text} }
-	c.looking(agentapi.PartDisks, "look")
+	c.inspecting(agentapi.PartDisks, "look")
 	c.doing(op("make"))
 	c.doing(op("mount"))
-	c.looking(agentapi.PartServices, "compare")
+	c.inspecting(agentapi.PartServices, "compare")
 	if st := c.status(); st.Doing.Text != "compare" || !cmp.Equal(st.Done, []agentapi.Operation{op("make"), op("mount")}) {
 		t.Errorf("%+v", st)
 	}
@@ -381,8 +381,8 @@ func TestPreviewChecksSteps(t *testing.T) {
 // Certificates are probed at the running engine's address, not at the address in the current spec. The test fails if
 // only the spec in the process record is used.
 func TestRunning(t *testing.T) {
-	a := idle(Options{Systemd: true, Logger: hclog.NewNullLogger()})
-	sup := &heard{}
+	a := newAgent(Options{Systemd: true, Logger: hclog.NewNullLogger()})
+	sup := &fakeSupervisor{}
 	a.sup = sup
 	now, old := machineSpec(), machineSpec()
 	if a.running(now) != nil {
@@ -418,7 +418,7 @@ func TestWithoutSide(t *testing.T) {
 		"mounted again":     {steps: []disk.Step{{Do: disk.MountPoint}, {Do: disk.MountFS}}, want: true},
 		"a blank one taken": {steps: []disk.Step{{Do: disk.MakeFS}, {Do: disk.Label}, {Do: disk.MountFS}}},
 	} {
-		if got := mountsAlone(disk.Plan{Steps: tc.steps}); got != tc.want {
+		if got := onlyMounts(disk.Plan{Steps: tc.steps}); got != tc.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

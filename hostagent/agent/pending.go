@@ -15,7 +15,7 @@ import (
 // replacing lost stores.
 func (a *Agent) Pending(ctx context.Context) (agentapi.Pending, error) {
 	p := agentapi.Pending{Operations: []agentapi.Operation{}}
-	a.begun(ctx)
+	a.awaitRequestedConvergence(ctx)
 	give, err := a.takeTurn(ctx)
 	if err != nil {
 		return p, err
@@ -41,15 +41,15 @@ func (a *Agent) Pending(ctx context.Context) (agentapi.Pending, error) {
 	return p, nil
 }
 
-// begun waits up to answerBound for a requested convergence, so that its work is not reported as needing a PUT.
-func (a *Agent) begun(ctx context.Context) {
+// awaitRequestedConvergence waits up to convergenceWait for a requested convergence, so that its work is not reported as needing a PUT.
+func (a *Agent) awaitRequestedConvergence(ctx context.Context) {
 	a.mu.Lock()
 	c := a.mu.next
 	a.mu.Unlock()
 	if !a.opts.Systemd || c == nil {
 		return // outside systemd mode, convergences are requested only with a spec
 	}
-	timer := time.NewTimer(answerBound)
+	timer := time.NewTimer(convergenceWait)
 	defer timer.Stop()
 	select {
 	case <-c.ended:
@@ -68,7 +68,7 @@ func Preview(ctx context.Context, opts Options, spec *agentapi.Spec) (agentapi.S
 	if err := checkSteps(spec, nil); err != nil {
 		return agentapi.SpecResult{}, err
 	}
-	a := idle(opts)
+	a := newAgent(opts)
 	if err := a.load(); err != nil {
 		return agentapi.SpecResult{}, err
 	}

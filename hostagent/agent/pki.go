@@ -21,7 +21,7 @@ const pkiDir = "pki"
 
 // PKI implements agentapi.Backend. It probes the engine for the certificates in use.
 func (a *Agent) PKI(ctx context.Context) (agentapi.PKI, error) {
-	p, held, err := a.lookPKI()
+	p, held, err := a.readPKI()
 	if err != nil {
 		return p, refusedPKI("the node's certificates cannot be read", err)
 	}
@@ -121,7 +121,7 @@ func (a *Agent) changePKI(ctx context.Context, what string, change func() error)
 	}
 	err = change()
 	if err == nil {
-		err = a.handAgain(ctx)
+		err = a.redeliverCertificates(ctx)
 	}
 	retry := err == nil && a.recopyCALocked()
 	give()
@@ -136,8 +136,8 @@ func (a *Agent) changePKI(ctx context.Context, what string, change func() error)
 	return p, err
 }
 
-// handAgain passes changed certificates to the engine, if the node already has a certificate.
-func (a *Agent) handAgain(ctx context.Context) error {
+// redeliverCertificates passes changed certificates to the engine, if the node already has a certificate.
+func (a *Agent) redeliverCertificates(ctx context.Context) error {
 	a.mu.Lock()
 	spec := a.mu.spec
 	a.mu.Unlock()
@@ -145,7 +145,7 @@ func (a *Agent) handAgain(ctx context.Context) error {
 	if err != nil || spec == nil || spec.TLS == nil || held.Leaf == nil {
 		return err
 	}
-	return a.handCertificates(ctx, spec)
+	return a.deliverCertificates(ctx, spec)
 }
 
 // owner returns the keyring's owner. It fails if the cluster or node contradicts the current spec.
@@ -166,8 +166,8 @@ func (a *Agent) owner(c agentapi.Cluster, node string) (pki.Owner, error) {
 	return pki.Owner{ClusterName: c.Name, Cluster: c.ID, Node: node}, nil
 }
 
-// lookPKI reads the node's certificates and caches them for the status.
-func (a *Agent) lookPKI() (agentapi.PKI, pki.Held, error) {
+// readPKI reads the node's certificates and caches them for the status.
+func (a *Agent) readPKI() (agentapi.PKI, pki.Held, error) {
 	recipient, err := a.keyring.Recipient()
 	if err != nil {
 		return agentapi.PKI{}, pki.Held{}, err
@@ -197,7 +197,7 @@ func (a *Agent) lookPKI() (agentapi.PKI, pki.Held, error) {
 	return p, held, nil
 }
 
-// knownPKI returns the certificates that lookPKI last cached.
+// knownPKI returns the certificates that readPKI last cached.
 func (a *Agent) knownPKI() *agentapi.PKI {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -208,9 +208,9 @@ func (a *Agent) knownPKI() *agentapi.PKI {
 // node certificates expire with their CA.
 const caWarning = 90 * 24 * time.Hour
 
-// endingCA reports the approaching expiry of a CA that the node depends on: the newest CA or, during a rotation, the
+// expiringCA reports the approaching expiry of a CA that the node depends on: the newest CA or, during a rotation, the
 // issuer of the node's certificate.
-func endingCA(p *agentapi.PKI, now time.Time) []agentapi.Problem {
+func expiringCA(p *agentapi.PKI, now time.Time) []agentapi.Problem {
 	if p == nil || len(p.CAs) == 0 || p.External { // the engine reports the expiry of external CAs
 		return nil
 	}

@@ -88,5 +88,5 @@ func (a *Agent) certifyExternalLocked(ctx context.Context, spec *agentapi.Spec) 
 		return &agentapi.Error{What: "the node has no certificate", Why: "its spec names an external CA, and it has received no certificate of that CA",
 			Next: "Apply the cluster with tls_certificates, or use POST /v1/pki/external.", Field: "tls.external_ca"}
 	}
-	return a.handCertificates(ctx, spec)
+	return a.deliverCertificates(ctx, spec)
 }

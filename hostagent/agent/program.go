@@ -49,9 +49,9 @@ func (a *Agent) programChange(pid int, version string) []agentapi.Change {
 	return []agentapi.Change{c}
 }
 
-// judge decides the trial of a new binary. It keeps the binary if the engine is healthy. If the engine has exited or is
+// evaluateTrial decides the trial of a new binary. It keeps the binary if the engine is healthy. If the engine has exited or is
 // not healthy in time, it rolls back and returns an error. The caller holds a.judging.
-func (a *Agent) judge(ctx context.Context) error {
+func (a *Agent) evaluateTrial(ctx context.Context) error {
 	began := a.program.Trial()
 	if began.IsZero() {
 		return nil
@@ -60,7 +60,7 @@ func (a *Agent) judge(ctx context.Context) error {
 	if stalled {
 		a.trial.restart(time.Now())
 	}
-	why, over := doubt(st.Engine, a.sup.State())
+	why, over := unhealthyReason(st.Engine, a.sup.State())
 	switch {
 	case why == "" && st.Engine.State == agentapi.EngineRunning:
 		return a.program.Keep()
@@ -73,12 +73,12 @@ func (a *Agent) judge(ctx context.Context) error {
 		a.trial.restart(time.Now())
 		return nil //nolint:nilerr // the trial continues when the disk responds
 	}
-	return a.goBack(ctx, why)
+	return a.rollBackBinary(ctx, why)
 }
 
-// goBack restarts the engine with the binary that preceded the one on trial.
-func (a *Agent) goBack(ctx context.Context, why string) error {
-	if err := a.program.Back(); err != nil {
+// rollBackBinary restarts the engine with the binary that preceded the one on trial.
+func (a *Agent) rollBackBinary(ctx context.Context, why string) error {
+	if err := a.program.Rollback(); err != nil {
 		return err
 	}
 	a.log.Error("the new engine binary is unhealthy: rolling back to the previous one", "version", a.opts.Version, "why", why)
@@ -92,11 +92,11 @@ func (a *Agent) goBack(ctx context.Context, why string) error {
 	a.mu.Unlock()
 	var err error
 	if converts { // the previous binary may not support the conversion request
-		err = a.wishConversion(false)
+		err = a.setConvertLog(false)
 	}
 	before := a.pid()
 	if err = errors.Join(err, a.sup.Restart()); err == nil {
-		err = a.up(ctx, before)
+		err = a.awaitEngine(ctx, before)
 	}
 	if err != nil {
 		return errors.Join(refused, err)
@@ -121,8 +121,8 @@ func (a *Agent) pid() int {
 	return 0
 }
 
-// take makes the next engine run the agent's binary.
-func (a *Agent) take() error {
+// installNewBinary makes the next engine run the agent's binary.
+func (a *Agent) installNewBinary() error {
 	newer, err := a.program.Take()
 	if err != nil {
 		return &agentapi.Error{What: "the new engine binary cannot be installed", Why: err.Error(), Next: "Nothing was restarted. Fix the cause and try again."}
@@ -136,14 +136,14 @@ func (a *Agent) take() error {
 	return nil
 }
 
-// judgeAgain lets the loop decide a trial that is still open because the previous agent exited or a request stopped
+// resumeTrial lets the loop decide a trial that is still open because the previous agent exited or a request stopped
 // waiting.
-func (a *Agent) judgeAgain(ctx context.Context) {
+func (a *Agent) resumeTrial(ctx context.Context) {
 	if !a.judging.TryLock() {
 		return
 	}
 	defer a.judging.Unlock()
-	if err := a.judge(ctx); err != nil {
+	if err := a.evaluateTrial(ctx); err != nil {
 		a.log.Error("a new binary was abandoned", "error", err)
 	}
 }

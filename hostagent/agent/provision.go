@@ -65,7 +65,7 @@ func (a *Agent) provisionLocked(ctx context.Context, c *convergence, spec *agent
 	case !placed || ctx.Err() != nil:
 		return []agentapi.Problem{*at.problem}
 	}
-	c.beside, c.again = append(c.beside, *at.problem), c.again || again
+	c.nonBlocking, c.again = append(c.nonBlocking, *at.problem), c.again || again
 	return nil
 }
 

@@ -35,10 +35,10 @@ const ratesFile = "rates.json"
 
 // Limits of a measurement.
 const (
-	ratesTime  = 1500 * time.Millisecond // total for all disks, if all are fast
-	rateBound  = 5 * time.Second         // timeout for one disk
-	rateBytes  = 16 << 20
-	askDevices = 5 * time.Second // timeout for identifying the devices
+	ratesTime              = 1500 * time.Millisecond // total for all disks, if all are fast
+	rateBound              = 5 * time.Second         // timeout for one disk
+	rateBytes              = 16 << 20
+	identifyDevicesTimeout = 5 * time.Second // timeout for identifying the devices
 )
 
 // ratesRecord is rates.json.
@@ -287,10 +287,10 @@ func (a *Agent) ownDevices(ctx context.Context, data []string, side string) ([]r
 		data []rated
 		side rated
 	}
-	ctx, cancel := context.WithTimeout(ctx, askDevices)
+	ctx, cancel := context.WithTimeout(ctx, identifyDevicesTimeout)
 	defer cancel()
 	found := make(chan answer, 1) // avoids a data race with a result that arrives after the timeout
-	err := a.disks.Do("the devices of the stores", askDevices, func() error {
+	err := a.disks.Do("the devices of the stores", identifyDevicesTimeout, func() error {
 		devices, err := blockdev.Discover(ctx, blockdev.Host())
 		if err != nil {
 			return err

@@ -82,7 +82,7 @@ func Remove(ctx context.Context, r Removal) error {
 			return err
 		}
 	}
-	held, err := r.alone()
+	held, err := r.lockAgentDir()
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func Remove(ctx context.Context, r Removal) error {
 	if err := enginebinary.Remove(filepath.Dir(own)); err != nil {
 		return err
 	}
-	if err := r.forget(); err != nil {
+	if err := r.removeRecords(); err != nil {
 		return err
 	}
 	return r.units(ctx, true) // last, because the agent's unit marks the machine as a node
@@ -266,8 +266,8 @@ func (r Removal) stop(ctx context.Context, unit string) error {
 	return nil
 }
 
-// alone takes the agent lock. The agent's unit is already stopped, but an agent may have been started manually.
-func (r Removal) alone() (done func(), err error) {
+// lockAgentDir takes the agent lock. The agent's unit is already stopped, but an agent may have been started manually.
+func (r Removal) lockAgentDir() (done func(), err error) {
 	if _, err := os.Stat(r.Dir); errors.Is(err, os.ErrNotExist) {
 		return func() {}, nil
 	}
@@ -343,16 +343,16 @@ func (r Removal) units(ctx context.Context, agent bool) error {
 
 // leftDirectories reports the directories that remain because they are not on a disk of the spec.
 func (r Removal) leftDirectories(spec *agentapi.Spec) {
-	for _, w := range wants(spec, storesRecord{}, false) {
+	for _, w := range desiredDirectories(spec, storesRecord{}, false) {
 		if _, err := os.Stat(w.Path); err == nil && w.Mount == "" {
 			r.Report("left: " + w.Path + ", a directory that is not on a disk of the node; remove it manually if it is not needed")
 		}
 	}
 }
 
-// forget removes the agent's records by name, and the directory if it is then empty. The claim and any foreign files
+// removeRecords removes the agent's records by name, and the directory if it is then empty. The claim and any foreign files
 // remain.
-func (r Removal) forget() error {
+func (r Removal) removeRecords() error {
 	entries, err := os.ReadDir(r.Dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -87,7 +87,7 @@ func TestRemovalForgets(t *testing.T) {
 	var said []string
 	r := Removal{Dir: dir, Report: func(s string) { said = append(said, s) }}
 	for range 2 {
-		if err := r.forget(); err != nil {
+		if err := r.removeRecords(); err != nil {
 			t.Fatal(err)
 		}
 		left, err := os.ReadDir(dir)
@@ -105,7 +105,7 @@ func TestRemovalForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := r.forget(); err != nil {
+		if err := r.removeRecords(); err != nil {
 			t.Fatal(err)
 		}
 	}

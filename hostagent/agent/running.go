@@ -50,9 +50,9 @@ func (a *Agent) learn(run engineRun, hash string) engineRun {
 	return run
 }
 
-// ask queries the engine at the address of the configuration that it was started with. If that is unknown, it tries the
+// queryEngine queries the engine at the address of the configuration that it was started with. If that is unknown, it tries the
 // address of every known configuration.
-func (a *Agent) ask(ctx context.Context, run engineRun, spec *agentapi.Spec) (stores *api.NodeStores, address string, err error) {
+func (a *Agent) queryEngine(ctx context.Context, run engineRun, spec *agentapi.Spec) (stores *api.NodeStores, address string, err error) {
 	addresses := []string{httpAddress(spec)}
 	if run.spec != nil {
 		addresses = []string{httpAddress(run.spec)}
@@ -62,7 +62,7 @@ func (a *Agent) ask(ctx context.Context, run engineRun, spec *agentapi.Spec) (st
 		a.mu.Unlock()
 	}
 	for _, address = range addresses {
-		if stores, err = status.Ask(ctx, address, askBound); err == nil {
+		if stores, err = status.Ask(ctx, address, engineQueryTimeout); err == nil {
 			return stores, address, nil
 		}
 	}

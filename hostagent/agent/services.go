@@ -65,7 +65,7 @@ func (a *Agent) servicePlan(ctx context.Context, spec *agentapi.Spec, mounts []d
 	if err != nil {
 		return servicePlan{}, err
 	}
-	return servicePlan{slices.DeleteFunc(actions, elsewhere), set.Text(units.EngineUnit), is.Text(units.EngineUnit), is.Units[units.EngineUnit].NeedDaemonReload}, nil
+	return servicePlan{slices.DeleteFunc(actions, isExcludedAction), set.Text(units.EngineUnit), is.Text(units.EngineUnit), is.Units[units.EngineUnit].NeedDaemonReload}, nil
 }
 
 // A servicePlan holds the actions that reconcile the services with a spec. unit is the desired content of the engine's
@@ -76,9 +76,9 @@ type servicePlan struct {
 	unread     bool
 }
 
-// elsewhere reports whether an action is left out of the service plan. The supervisor enables, disables and starts the
+// isExcludedAction reports whether an action is left out of the service plan. The supervisor enables, disables and starts the
 // engine, and the agent is already running.
-func elsewhere(act units.Action) bool {
+func isExcludedAction(act units.Action) bool {
 	switch act.Target {
 	case units.EngineUnit:
 		return act.Kind == units.Enable || act.Kind == units.Disable || act.Kind == units.Start
@@ -115,10 +115,10 @@ func (a *Agent) servicesLocked(ctx context.Context, c *convergence, spec *agenta
 	if !a.opts.Systemd {
 		return nil
 	}
-	c.looking(agentapi.PartServices, "compare the units with those of the spec")
+	c.inspecting(agentapi.PartServices, "compare the units with those of the spec")
 	plan, err := a.servicePlan(ctx, spec, mounts)
 	if err == nil {
-		err = a.keepUnit(plan)
+		err = a.recordUnit(plan)
 	}
 	if err == nil {
 		err = units.Do(ctx, units.Local{}, plan.actions, func(act units.Action) {
@@ -164,7 +164,7 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 		// If the user does not exist yet, any IDs will do: its directories have to be created in any case.
 		s := diskSpec(spec, stores, max(at.uid, 0), max(at.gid, 0), anew)
 		if len(s.Disks) > 0 {
-			plan, err := a.lookAtDisks(ctx, s)
+			plan, err := a.planDisks(ctx, s)
 			sure := slices.DeleteFunc(disk.Refusals(err), func(r *disk.Refusal) bool { return r.Unsure })
 			if len(sure) > 0 {
 				return ops, diskProblems(err), refusalOf(sure...)

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// PutSpec implements agentapi.Backend. If the convergence takes longer than answerBound, it continues in the background
+// PutSpec implements agentapi.Backend. If the convergence takes longer than convergenceWait, it continues in the background
 // and the result has Converging set.
 func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (agentapi.SpecResult, error) {
 	spec = spec.WithDefaults()
@@ -42,7 +42,7 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 		return res, err
 	}
 	c := a.converge(true)
-	answer := time.NewTimer(answerBound)
+	answer := time.NewTimer(convergenceWait)
 	defer answer.Stop()
 	select {
 	case <-c.ended:
@@ -63,7 +63,7 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	if err := compatible(current, spec, stores); err != nil {
 		return agentapi.SpecResult{}, err
 	}
-	if err := a.mayHave(spec); err != nil {
+	if err := a.checkSupported(spec); err != nil {
 		return agentapi.SpecResult{}, err
 	}
 	if err := a.foreign(); err != nil {
@@ -99,7 +99,7 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	res := agentapi.SpecResult{DryRun: dryRun, Changes: agentapi.Diff(current, spec)}
 	if dryRun {
 		res.Operations, res.Problems = a.planSteps(spec, secrets)
-		res.Operations, res.Problems = append(res.Operations, ops...), slices.Concat(res.Problems, problems, a.damaged(spec, stores), a.lookAtBackups(spec))
+		res.Operations, res.Problems = append(res.Operations, ops...), slices.Concat(res.Problems, problems, a.damaged(spec, stores), a.checkBackupDirectory(spec))
 		res.Operations = append(res.Operations, a.pendingEngine(ctx)...)
 		return res, nil
 	}
@@ -122,9 +122,9 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	return res, nil
 }
 
-// mayHave rejects a spec that the agent's mode does not support.
-func (a *Agent) mayHave(spec *agentapi.Spec) error {
-	for _, w := range wants(spec, storesRecord{}, false) {
+// checkSupported rejects a spec that the agent's mode does not support.
+func (a *Agent) checkSupported(spec *agentapi.Spec) error {
+	for _, w := range desiredDirectories(spec, storesRecord{}, false) {
 		if w.Mount != "" && !a.opts.Systemd {
 			return &agentapi.Error{What: "the node spec is refused", Why: w.Field + ".disk: this agent does not run in systemd mode, and does not mount disks",
 				Next: "Omit disk, or install the agent with `holdfast agent install`.", Field: w.Field + ".disk"}
@@ -206,8 +206,8 @@ func compatible(current, spec *agentapi.Spec, stores storesRecord) error {
 // sideField is the attribute of a node's side disk.
 const sideField = "side_disk"
 
-// wants lists the directories of a spec. anew allows lost stores to be recreated.
-func wants(spec *agentapi.Spec, stores storesRecord, anew bool) []layout.Want {
+// desiredDirectories lists the directories of a spec. anew allows lost stores to be recreated.
+func desiredDirectories(spec *agentapi.Spec, stores storesRecord, anew bool) []layout.Want {
 	var ws []layout.Want
 	mount := func(d *agentapi.Disk) string {
 		if d == nil {
@@ -300,8 +300,8 @@ func passing(p agentapi.Problem) agentapi.Problem {
 	return p
 }
 
-// since carries over the start time of the problems that also occur in old.
-func since(old, problems []agentapi.Problem) []agentapi.Problem {
+// keepStartTimes carries over the start time of the problems that also occur in old.
+func keepStartTimes(old, problems []agentapi.Problem) []agentapi.Problem {
 	for i, p := range problems {
 		for _, o := range old {
 			if o.What == p.What && o.Why == p.Why {

@@ -51,7 +51,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 		return st, false
 	}
 	st.Node = spec.Node
-	if c := a.underWay(); c != nil {
+	if c := a.currentConvergence(); c != nil {
 		st.Converging = c.status()
 	}
 
@@ -80,7 +80,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	st.Rates, more = a.ratesNow(spec)
 	problems = append(problems, more...)
 	problems = append(problems, sharedDevices(spec, &st, a.started)...)
-	problems = append(problems, endingCA(st.PKI, time.Now())...)
+	problems = append(problems, expiringCA(st.PKI, time.Now())...)
 	problems = append(problems, exposedCA(st.PKI, a.started)...)
 	for _, err := range slices.Concat(errs, sideErrs) {
 		switch {
@@ -120,7 +120,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 	}
 	p := sup.Process
 	if p == nil {
-		e.State = absent(sup)
+		e.State = stateWithoutProcess(sup)
 		if sup.Idle {
 			problems = append(problems, problem("the engine is not running", errors.New("systemd stopped it without a request to the agent: it was stopped manually, or a required mount disappeared"),
 				"See journalctl -u "+units.EngineUnit+"; an apply or an agent restart starts it."))
@@ -132,7 +132,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 	e.State = agentapi.EngineHeld
 	if !sup.Killed {
 		e.State = agentapi.EngineStarting
-		stores, address, err := a.ask(ctx, run, spec)
+		stores, address, err := a.queryEngine(ctx, run, spec)
 		switch {
 		case err == nil && !ours(spec, stores):
 			problems = append(problems, problem("another engine responds at "+address,
@@ -147,7 +147,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 			run = a.learn(run, stores.ConfigHash)
 			if spec.IsClient() {
 				var err error
-				if e.Leader, err = status.Leader(ctx, address, askBound); err != nil {
+				if e.Leader, err = status.Leader(ctx, address, engineQueryTimeout); err != nil {
 					problems = append(problems, passing(problem("this client node cannot reach a leader", err, "It keeps retrying. Check that the servers have a leader, and that this machine can reach them.")))
 				}
 			}
@@ -160,8 +160,8 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 	return e, slices.Concat(problems, d.problems(), a.otherProgram.problems())
 }
 
-// endBound is how long a killed process may take to exit before it is reported as held.
-const endBound = 200 * time.Millisecond
+// exitGracePeriod is how long a killed process may take to exit before it is reported as held.
+const exitGracePeriod = 200 * time.Millisecond
 
 // settled returns the supervisor's state, waiting briefly if the process appears killed. The kernel terminates the
 // threads of an exiting process with SIGKILL, so a normal exit briefly looks like a killed process that is stuck.
@@ -169,7 +169,7 @@ func settled(ctx context.Context, sup supervisor) supervise.State {
 	if s := sup.State(); !s.Killed {
 		return s
 	}
-	ctx, cancel := context.WithTimeout(ctx, endBound)
+	ctx, cancel := context.WithTimeout(ctx, exitGracePeriod)
 	defer cancel()
 	_ = sup.Until(ctx, func(s supervise.State) bool { return !s.Killed }) // after a timeout, report the state as it is
 	return sup.State()
@@ -181,8 +181,8 @@ func ours(spec *agentapi.Spec, s *api.NodeStores) bool {
 	return s.Node == spec.Node && s.NodeID == config.NodeID(spec.Cluster.ID, spec.Node) && (s.ClusterID == spec.Cluster.ID || spec.IsClient() && s.ClusterID == "")
 }
 
-// absent returns the state of an engine that has no process.
-func absent(s supervise.State) string {
+// stateWithoutProcess returns the state of an engine that has no process.
+func stateWithoutProcess(s supervise.State) string {
 	switch {
 	case !s.Wanted:
 		return agentapi.EngineStopped

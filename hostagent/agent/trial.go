@@ -33,30 +33,30 @@ func (c *trialClock) restart(now time.Time) { c.read = now }
 // late records an observation of the node, and reports whether the trial that started at began has timed out.
 func (c *trialClock) late(began, now time.Time, st agentapi.Status) bool {
 	blocked := c.seen.After(began) && now.Sub(c.seen) > observationGap // the agent was blocked on the boot disk
-	if blocked || reads(st.Engine) && now.Sub(began) <= st.ReadTime() {
+	if blocked || isLoading(st.Engine) && now.Sub(began) <= st.ReadTime() {
 		c.restart(now)
 	}
 	c.seen = now
 	return min(now.Sub(began), now.Sub(c.read)) > trialBound
 }
 
-// reads reports whether the engine is still restoring snapshots or replaying its log.
-func reads(e agentapi.Engine) bool {
+// isLoading reports whether the engine is still restoring snapshots or replaying its log.
+func isLoading(e agentapi.Engine) bool {
 	return e.State == agentapi.EngineStarting ||
 		e.Stores != nil && slices.ContainsFunc(e.Stores.Stores, func(s api.Store) bool { return slices.ContainsFunc(s.Partitions, behind) })
 }
 
 func behind(p api.Partition) bool { return !health.CaughtUp(p.AppliedIndex, p.CommitIndex) }
 
-// doubt returns why the engine is unhealthy, or "" if there is no evidence against its binary. over indicates that
+// unhealthyReason returns why the engine is unhealthy, or "" if there is no evidence against its binary. over indicates that
 // waiting will not help.
-func doubt(e agentapi.Engine, s supervise.State) (why string, over bool) {
+func unhealthyReason(e agentapi.Engine, s supervise.State) (why string, over bool) {
 	switch e.State {
 	case agentapi.EngineRunning:
 		if len(e.Stores.Stores) == 0 && e.Leader == "" { // a client node
 			return "it cannot reach a leader", false
 		}
-		return unwell(e.Stores), false
+		return membershipProblem(e.Stores), false
 	case agentapi.EngineStarting:
 		return "it does not respond", false
 	case agentapi.EngineFailed:
@@ -71,8 +71,8 @@ func doubt(e agentapi.Engine, s supervise.State) (why string, over bool) {
 	return "", false
 }
 
-// unwell returns why the engine is not a full member of its cluster, or "" if it is one.
-func unwell(s *api.NodeStores) string {
+// membershipProblem returns why the engine is not a full member of its cluster, or "" if it is one.
+func membershipProblem(s *api.NodeStores) string {
 	for _, st := range s.Stores {
 		for _, p := range st.Partitions {
 			switch {

@@ -38,7 +38,7 @@ func TestDoubt(t *testing.T) {
 		{"an operator stopped it by hand", failed, supervise.State{Failures: 1, Idle: true}, "", false},
 		{"an operator stopped it", agentapi.Engine{State: agentapi.EngineStopped}, supervise.State{}, "", false},
 	} {
-		if why, over := doubt(tc.e, tc.s); why != tc.why || over != tc.over {
+		if why, over := unhealthyReason(tc.e, tc.s); why != tc.why || over != tc.over {
 			t.Errorf("%s: %q, %t", tc.name, why, over)
 		}
 	}

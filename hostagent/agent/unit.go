@@ -84,8 +84,8 @@ func (a *Agent) restartsFor(plan servicePlan) bool {
 	return p != nil && len(a.mu.unit.next(p, plan, "").change(p.Identity)) > 0
 }
 
-// keepUnit durably updates the record. It must be called before the plan is carried out.
-func (a *Agent) keepUnit(plan servicePlan) error {
+// recordUnit durably updates the record. It must be called before the plan is carried out.
+func (a *Agent) recordUnit(plan servicePlan) error {
 	p, why := a.sup.State().Process, ""
 	for _, act := range plan.actions {
 		if act.Kind == units.NeedRestart && act.Target == units.EngineUnit && plan.unit != plan.file {

@@ -20,7 +20,7 @@ type LoadBalancer struct {
 func (f *File) loadBalancer(c *Config) error {
 	lb := agentapi.LoadBalancer{Address: f.LoadBalancer.Address, HealthPort: f.LoadBalancer.HealthPort}
 	if problems := (agentapi.Options{LoadBalancer: lb}).Problems(); len(problems) > 0 {
-		return f.inOurWords(problems[0])
+		return f.withConfigKeys(problems[0])
 	}
 	ports := c.Ports
 	ports.DNS = f.Ports.DNS
@@ -29,7 +29,7 @@ func (f *File) loadBalancer(c *Config) error {
 		ports.HTTPS, _ = strconv.Atoi(port)
 	}
 	if e := lb.Check(ports, c.TLS != nil); e != nil {
-		return f.inOurWords(e)
+		return f.withConfigKeys(e)
 	}
 	c.LoadBalancer = lb
 	return nil

@@ -190,7 +190,7 @@ func (f *File) Config() (*Config, error) {
 		validate = c.ValidateSecured
 	}
 	if err := validate(); err != nil {
-		return nil, f.inOurWords(err)
+		return nil, f.withConfigKeys(err)
 	}
 	c.NodeID = cmp.Or(f.NodeID, NodeID(c.Cluster.ID, c.Node))
 	if err := f.listeners(c); err != nil {
@@ -210,12 +210,12 @@ func (f *File) Config() (*Config, error) {
 		return nil, err
 	}
 	if problems := (agentapi.Options{LeaderPlacement: f.LeaderPlacement}).Problems(); len(problems) > 0 {
-		return nil, f.inOurWords(problems[0])
+		return nil, f.withConfigKeys(problems[0])
 	}
 	c.LeaderPlacement = f.LeaderPlacement
 	c.Gossip = f.gossip(c)
 	c.ignore("it applies only to client nodes", clientKeys...)
-	f.deadServers(c)
+	f.warnAboutDeadServers(c)
 	if err := f.security(c); err != nil {
 		return nil, err
 	}
@@ -254,7 +254,7 @@ func (f *File) servers(c *Config) error {
 	case f.finds(c, advertise):
 		return f.find(c, advertise)
 	case len(f.RetryJoin) > 0:
-		if err := f.joined(c, advertise); err != nil {
+		if err := f.serversFromJoin(c, advertise); err != nil {
 			return err
 		}
 	default:
@@ -275,9 +275,9 @@ func (f *File) servers(c *Config) error {
 	return nil
 }
 
-// joined builds the list of servers from retry_join. Every node must derive the same names without communicating, so
+// serversFromJoin builds the list of servers from retry_join. Every node must derive the same names without communicating, so
 // unnamed servers are called n1, n2 … in the order of their addresses.
-func (f *File) joined(c *Config, advertise string) error {
+func (f *File) serversFromJoin(c *Config, advertise string) error {
 	refuse := func(entry, why, next string) error {
 		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("retry_join has %q: %s", entry, why), Next: next, Field: "retry_join"}
 	}
@@ -342,8 +342,8 @@ func derivedID(s *agentapi.Spec) string {
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:"+s.Cluster.Name+":"+strings.Join(addresses, ","))).String()
 }
 
-// inOurWords rewrites a spec's validation error to name configuration keys instead of spec attributes.
-func (f *File) inOurWords(err error) error {
+// withConfigKeys rewrites a spec's validation error to name configuration keys instead of spec attributes.
+func (f *File) withConfigKeys(err error) error {
 	e, ok := errors.AsType[*agentapi.Error](err)
 	if !ok {
 		return err

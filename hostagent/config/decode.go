@@ -69,15 +69,15 @@ func decodeTree(f *File, tree map[string]any, source string) (unknown []string, 
 		return nil, err
 	}
 	if err := dec.Decode(tree); err != nil {
-		return nil, plain(err)
+		return nil, typeError(err)
 	}
 	f.RetryJoin, f.Recursors = append(join, f.RetryJoin...), append(recursors, f.Recursors...) // as Consul does
 	f.UnknownKeys = append(f.UnknownKeys, slices.Sorted(slices.Values(md.Unused))...)
 	return append(md.Unused, ignored...), nil
 }
 
-// plain converts a decoding error to a message with the expected type. It names the key but not the value.
-func plain(err error) error {
+// typeError converts a decoding error to a message with the expected type. It names the key but not the value.
+func typeError(err error) error {
 	e, ok := errors.AsType[*mapstructure.DecodeError](err)
 	if !ok {
 		return err

@@ -93,7 +93,7 @@ func (f *File) autoEncrypt(c *Config) error {
 		c.Gossip.AdvertiseReconnectTimeout = cmp.Or(c.Gossip.AdvertiseReconnectTimeout, enrolledReconnectTimeout)
 	case c.TLS != nil && c.Client == nil && a.AllowTLS != nil && *a.AllowTLS:
 		if problems := (agentapi.Options{AutoEncrypt: agentapi.AutoEncrypt{CertTTL: a.CertTTL}}).Problems(); len(problems) > 0 {
-			return f.inOurWords(problems[0])
+			return f.withConfigKeys(problems[0])
 		}
 		c.TLS.Enrollment.TTL, _ = time.ParseDuration(cmp.Or(a.CertTTL, agentapi.OptionDefault("auto_encrypt.cert_ttl"))) // checked above
 	}

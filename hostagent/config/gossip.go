@@ -18,8 +18,8 @@ type Gossip struct {
 	AdvertiseReconnectTimeout time.Duration `json:",omitzero"`
 }
 
-// leastReconnect is Consul's minimum reconnect_timeout. It ensures that a node that is down overnight is not forgotten.
-const leastReconnect = 8 * time.Hour
+// minReconnectTimeout is Consul's minimum reconnect_timeout. It ensures that a node that is down overnight is not forgotten.
+const minReconnectTimeout = 8 * time.Hour
 
 // gossip reads the keys. Invalid durations are ignored with a warning, because releases without gossip accepted them.
 func (f *File) gossip(c *Config) (g Gossip) {
@@ -40,7 +40,7 @@ func (f *File) gossip(c *Config) (g Gossip) {
 		least     time.Duration
 		to        *time.Duration
 	}{
-		{"retry_interval", f.RetryInterval, time.Second, &g.JoinEvery}, {"reconnect_timeout", f.ReconnectTimeout, leastReconnect, &g.ReconnectTimeout},
+		{"retry_interval", f.RetryInterval, time.Second, &g.JoinEvery}, {"reconnect_timeout", f.ReconnectTimeout, minReconnectTimeout, &g.ReconnectTimeout},
 		{"advertise_reconnect_timeout", f.AdvertiseReconnectTimeout, time.Second, &g.AdvertiseReconnectTimeout},
 	} {
 		if d.text == "" {

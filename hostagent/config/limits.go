@@ -16,7 +16,7 @@ func (f *File) limits(c *Config) error {
 		o = o.ForClient()
 	}
 	if problems := o.Problems(); len(problems) > 0 {
-		return f.inOurWords(problems[0])
+		return f.withConfigKeys(problems[0])
 	}
 	if rates.Mode == "" && *rates != (agentapi.RequestLimits{}) {
 		c.Warnings = append(c.Warnings, `limits.request_limits has no effect without mode = "enforcing" or "permissive"`)

@@ -167,7 +167,7 @@ func (s *Source) add(name string, text []byte) error {
 		return err
 	}
 	s.Unknown = append(s.Unknown, unknown...)
-	if err := keys.Once(); err != nil && textfile.IsJSON(text) { // HCL allows repeated blocks
+	if err := keys.CheckUniqueKeys(); err != nil && textfile.IsJSON(text) { // HCL allows repeated blocks
 		s.Warnings = append(s.Warnings, textfile.In(name, err).Error()+": the last value is used")
 	}
 	slices.Sort(unknown)

@@ -18,8 +18,8 @@ type Snapshots struct {
 	Trailing  uint64        `json:",omitempty"` // entries
 }
 
-// leastInterval is the shortest snapshot interval that raft accepts.
-const leastInterval = 5 * time.Millisecond
+// minSnapshotInterval is the shortest snapshot interval that raft accepts.
+const minSnapshotInterval = 5 * time.Millisecond
 
 func (f *File) snapshots() (Snapshots, error) {
 	refuse := func(key string, value any, next string) (Snapshots, error) {
@@ -34,7 +34,7 @@ func (f *File) snapshots() (Snapshots, error) {
 	s := Snapshots{Threshold: uint64(f.RaftSnapshotThreshold), Trailing: uint64(f.RaftTrailingLogs)}
 	if f.RaftSnapshotInterval != "" {
 		d, err := time.ParseDuration(f.RaftSnapshotInterval)
-		if err != nil || d < leastInterval {
+		if err != nil || d < minSnapshotInterval {
 			return refuse("raft_snapshot_interval", f.RaftSnapshotInterval, "Specify a duration, such as 30s, or omit it.")
 		}
 		s.Interval = d

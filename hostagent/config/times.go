@@ -56,8 +56,8 @@ func (f *File) times() (Times, error) {
 	return t, nil
 }
 
-// deadServers warns that an explicit cleanup_dead_servers = true demotes servers instead of removing them.
-func (f *File) deadServers(c *Config) {
+// warnAboutDeadServers warns that an explicit cleanup_dead_servers = true demotes servers instead of removing them.
+func (f *File) warnAboutDeadServers(c *Config) {
 	if clean := f.Autopilot.CleanupDeadServers; clean != nil && *clean {
 		c.Warnings = append(c.Warnings, "autopilot.cleanup_dead_servers: a server that stays unresponsive is demoted to a non-voter until it returns, and is never removed")
 	}

@@ -81,8 +81,8 @@ func guard(d Disk, f facts) error {
 
 func below(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 
-// look gathers the facts about a node's disk, without reading from the disk.
-func look(c *Cluster, n Node, d Disk) (facts, error) {
+// inspectDisk gathers the facts about a node's disk, without reading from the disk.
+func inspectDisk(c *Cluster, n Node, d Disk) (facts, error) {
 	f := facts{directory: c.Directory}
 	var err error
 	if f.table, err = mountinfo.Read(); f.table == nil {
@@ -139,16 +139,16 @@ func usersOf(point string, except []int) (all []user) {
 	return all
 }
 
-// leaving is how long to wait for other processes to stop using a disk, such as the thawer of a drill that has just
+// usersGracePeriod is how long to wait for other processes to stop using a disk, such as the thawer of a drill that has just
 // been killed.
-const leaving = 2 * time.Second
+const usersGracePeriod = 2 * time.Second
 
 // openDisk checks that a disk is safe to freeze, and opens its root directory.
 func openDisk(c *Cluster, n Node, d Disk) (*os.File, error) {
 	var err error
-	for until := time.Now().Add(leaving); ; time.Sleep(leaving / 20) {
+	for until := time.Now().Add(usersGracePeriod); ; time.Sleep(usersGracePeriod / 20) {
 		var f facts
-		if f, err = look(c, n, d); err == nil {
+		if f, err = inspectDisk(c, n, d); err == nil {
 			err = guard(d, f)
 		}
 		if len(f.users) == 0 || err == nil || time.Now().After(until) {

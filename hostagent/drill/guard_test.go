@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall/stalltest"
 )
 
-// well returns a disk that is safe to freeze. Each case of TestGuard changes one property.
-func well() (Disk, facts) {
+// safeDisk returns a disk that is safe to freeze. Each case of TestGuard changes one property.
+func safeDisk() (Disk, facts) {
 	d := Disk{Name: "data1", Path: "/srv/c/nodes/a/data1/store", Mountpoint: "/srv/c/nodes/a/data1", Device: "/dev/loop3", MajMin: "7:3"}
 	return d, facts{
 		directory: "/srv/c",
@@ -29,7 +29,7 @@ func well() (Disk, facts) {
 }
 
 func TestGuard(t *testing.T) {
-	d, f := well()
+	d, f := safeDisk()
 	if err := guard(d, f); err != nil {
 		t.Fatalf("the disk of a node: %v", err)
 	}
@@ -68,7 +68,7 @@ func TestGuard(t *testing.T) {
 		{"a shell in it", func(_ *Disk, f *facts) { f.users = []user{{17, "bash", "/srv/c/nodes/a/data1"}} }, "process 17 (bash) is using /srv/c/nodes/a/data1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			d, f := well()
+			d, f := safeDisk()
 			f.table = slices.Clone(f.table)
 			tc.change(&d, &f)
 			if err := guard(d, f); !errors.Is(err, ErrUnsafe) || !strings.Contains(err.Error(), tc.want) {

@@ -71,8 +71,8 @@ type Progress interface {
 // ErrLost is returned if an acknowledged key is missing or incorrect on any node.
 var ErrLost = errors.New("the drill found acknowledged writes that are not on every node")
 
-// homeBound is how long a drill waits after the load for the logs to fail back.
-const homeBound = 30 * time.Second
+// failbackTimeout is how long a drill waits after the load for the logs to fail back.
+const failbackTimeout = 30 * time.Second
 
 // Run runs a drill. The result is complete if the error is nil or ErrLost. If ctx is canceled, Run thaws the disk and
 // deletes the keys before it returns.
@@ -172,7 +172,7 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 	}
 	telling, stopTelling := context.WithCancel(ctx)
 	told := make(chan []Second, 1) // receives the single result
-	go func() { told <- s.tell(telling, began, load, w, p) }()
+	go func() { told <- s.reportSeconds(telling, began, load, w, p) }()
 
 	err = s.stall(ctx, thawer, dirs, r)
 	if err == nil {
@@ -188,9 +188,9 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 	if err != nil {
 		return err
 	}
-	if !w.home() {
+	if !w.allOnPrimary() {
 		p.Note("waiting for the logs to fail back to their primary disks")
-		for until := time.Now().Add(homeBound); !w.home() && time.Now().Before(until) && err == nil; {
+		for until := time.Now().Add(failbackTimeout); !w.allOnPrimary() && time.Now().Before(until) && err == nil; {
 			err = sleep(ctx, watchEvery)
 		}
 	}
@@ -258,8 +258,8 @@ func (s *session) asks() (all []ask) {
 	return all
 }
 
-// tell reports every whole second until ctx is done, and returns all the reports.
-func (s *session) tell(ctx context.Context, began time.Time, load *pace.Load, w *watch, p Progress) (all []Second) {
+// reportSeconds reports every whole second until ctx is done, and returns all the reports.
+func (s *session) reportSeconds(ctx context.Context, began time.Time, load *pace.Load, w *watch, p Progress) (all []Second) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	from, taken := began, 0

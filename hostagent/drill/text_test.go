@@ -37,8 +37,8 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 }
 
-// made returns a fabricated drill in which one write was lost and the log failed over to the side disk.
-func made() (*Cluster, []Disk, Options, *Result) {
+// sampleDrill returns a fabricated drill in which one write was lost and the log failed over to the side disk.
+func sampleDrill() (*Cluster, []Disk, Options, *Result) {
 	const ms = time.Millisecond
 	c := &Cluster{Name: "orders", Directory: "/srv/orders"}
 	for i, name := range []string{"a", "b", "a-longer-name"} {
@@ -83,7 +83,7 @@ func made() (*Cluster, []Disk, Options, *Result) {
 }
 
 func TestText(t *testing.T) {
-	c, disks, o, r := made()
+	c, disks, o, r := sampleDrill()
 	var b bytes.Buffer
 	text := &Text{W: &b}
 	text.Begin(c, c.Nodes[0], disks, o)
@@ -108,7 +108,7 @@ func TestText(t *testing.T) {
 }
 
 func TestJSON(t *testing.T) {
-	_, _, _, r := made()
+	_, _, _, r := sampleDrill()
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		t.Fatal(err)

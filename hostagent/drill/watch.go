@@ -27,7 +27,7 @@ type watch struct {
 	wg    sync.WaitGroup
 	mu    struct {
 		sync.Mutex
-		nodes   []sight
+		nodes   []nodeState
 		leader  string
 		term    uint64 // of the leader
 		changes int    // leader changes
@@ -35,8 +35,8 @@ type watch struct {
 	}
 }
 
-// sight is the accumulated state of one node.
-type sight struct {
+// nodeState is the accumulated state of one node.
+type nodeState struct {
 	name    string
 	seen    bool      // responded at least once
 	reached bool      // responded to the last poll
@@ -66,7 +66,7 @@ func newWatch(ctx context.Context, began time.Time, names []string, asks []ask) 
 	w := &watch{began: began}
 	w.mu.events = []Event{} // encode as [], not null
 	for _, n := range names {
-		w.mu.nodes = append(w.mu.nodes, sight{name: n})
+		w.mu.nodes = append(w.mu.nodes, nodeState{name: n})
 	}
 	for i, a := range asks {
 		w.once(ctx, i, a)
@@ -189,8 +189,8 @@ func (w *watch) nodes() (leader string, all []NodeSecond) {
 	return w.mu.leader, all
 }
 
-// home reports whether every node responds and has all its logs on their primary disks.
-func (w *watch) home() bool {
+// allOnPrimary reports whether every node responds and has all its logs on their primary disks.
+func (w *watch) allOnPrimary() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range w.mu.nodes {

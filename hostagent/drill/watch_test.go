@@ -29,7 +29,7 @@ func TestWatchStories(t *testing.T) {
 			case "nodes":
 				w = &watch{began: began}
 				for _, a := range d.CmdArgs {
-					w.mu.nodes = append(w.mu.nodes, sight{name: a.Key})
+					w.mu.nodes = append(w.mu.nodes, nodeState{name: a.Key})
 				}
 				return ""
 			case "look": // look 1.5s, and a line per node: NAME key=value …, or NAME error
@@ -48,7 +48,7 @@ func TestWatchStories(t *testing.T) {
 				for _, n := range nodes {
 					fmt.Fprintf(&out, "%s log=%s switches=%d hedges=%d hung=%v\n", n.Name, n.Log, n.Switches, n.Hedges, n.Hung)
 				}
-				fmt.Fprintf(&out, "leader=%s home=%v\n", leader, w.home())
+				fmt.Fprintf(&out, "leader=%s home=%v\n", leader, w.allOnPrimary())
 				return out.String()
 			case "result":
 				var r Result
@@ -135,7 +135,7 @@ func TestWatchAsks(t *testing.T) {
 		})
 		time.Sleep(10*time.Second + watchEvery/2)
 		synctest.Wait()
-		if _, n := w.nodes(); n[0].Hedges < 90 || n[1].Log != "" || w.home() {
+		if _, n := w.nodes(); n[0].Hedges < 90 || n[1].Log != "" || w.allOnPrimary() {
 			t.Errorf("after ten seconds: %+v", n)
 		}
 		cancel()

@@ -91,7 +91,7 @@ const (
 // Default buffering. The values for files come from CockroachDB's guide to WAL failover, and those for servers from its
 // logging defaults.
 var (
-	atOnce          = Buffering{MaxBufferSize: unbufferedSize}
+	unbuffered      = Buffering{MaxBufferSize: unbufferedSize}
 	fileBuffering   = Buffering{time.Second, 256 * kib, 50 * mib}
 	serverBuffering = Buffering{5 * time.Second, mib, 50 * mib}
 )
@@ -100,13 +100,13 @@ var (
 func Default() *Config { return &Config{Stderr: defaultStderr()} }
 
 func defaultStderr() Sink {
-	return Sink{Name: "stderr", Filter: hclog.Trace, Format: Text, Buffering: atOnce}
+	return Sink{Name: "stderr", Filter: hclog.Trace, Format: Text, Buffering: unbuffered}
 }
 
 // defaultFile returns the defaults of a file group, for a logs.yaml in the directory base.
 func defaultFile(base string) File {
 	return File{
-		Sink: Sink{Filter: hclog.Trace, Format: Text, Buffering: atOnce},
+		Sink: Sink{Filter: hclog.Trace, Format: Text, Buffering: unbuffered},
 		Dir:  filepath.Join(base, "logs"), MaxFileSize: 10 * mib, MaxGroupSize: 100 * mib, Permissions: 0o600,
 	}
 }

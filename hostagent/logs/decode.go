@@ -133,7 +133,7 @@ func (f *File) read(at string, n textfile.Value, base string) error {
 		return err
 	}
 	switch {
-	case f.BufferedWrite && f.Buffering != atOnce:
+	case f.BufferedWrite && f.Buffering != unbuffered:
 		return wrong(n, at, "buffered-writes is true, and buffering is also set", "Set buffered-writes: false, or buffering: NONE.")
 	case f.MaxGroupSize > 0 && f.MaxGroupSize < f.MaxFileSize:
 		return wrong(n, at, fmt.Sprintf("max-group-size (%d bytes) is below max-file-size (%d bytes)", f.MaxGroupSize, f.MaxFileSize), "Make the group larger than one file.")

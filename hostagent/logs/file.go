@@ -36,8 +36,8 @@ func newFileOutput(fsys vfs.FS, f File) *fileOutput {
 
 const (
 	ending = ".log"
-	// asideFormat is the timestamp in the names of rotated files. The names sort in order of rotation.
-	asideFormat = "20060102T150405.000000Z"
+	// rotatedFormat is the timestamp in the names of rotated files. The names sort in order of rotation.
+	rotatedFormat = "20060102T150405.000000Z"
 )
 
 // open implements output. It appends to an existing file.
@@ -126,18 +126,18 @@ func (o *fileOutput) rotate(ctx context.Context) error {
 	if err := o.close(); err != nil {
 		return err
 	}
-	files, err := o.asides()
+	files, err := o.rotatedFiles()
 	if err != nil {
 		return err
 	}
 	// The timestamp must be later than all others, even if the clock was set back.
 	at := time.Now().UTC().Truncate(time.Microsecond)
 	if len(files) > 0 {
-		last, _ := o.putAside(files[len(files)-1])
+		last, _ := o.rotationTime(files[len(files)-1])
 		o.last = later(o.last, last)
 	}
 	o.last = later(at, o.last.Add(time.Microsecond))
-	aside := o.name + "." + o.last.Format(asideFormat) + ending
+	aside := o.name + "." + o.last.Format(rotatedFormat) + ending
 	if err := o.fsys.Rename(o.path(), filepath.Join(o.Dir, aside)); err != nil {
 		return fmt.Errorf("rotate the log: %w", err)
 	}
@@ -154,20 +154,20 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// asides lists the group's rotated files, oldest first.
-func (o *fileOutput) asides() ([]string, error) {
+// rotatedFiles lists the group's rotated files, oldest first.
+func (o *fileOutput) rotatedFiles() ([]string, error) {
 	names, err := o.fsys.List(o.Dir) // sorted
 	return slices.DeleteFunc(names, func(name string) bool {
-		_, ok := o.putAside(name)
+		_, ok := o.rotationTime(name)
 		return !ok
 	}), err
 }
 
-// putAside returns the timestamp in name, and whether name is a rotated file of this group.
-func (o *fileOutput) putAside(name string) (time.Time, bool) {
+// rotationTime returns the timestamp in name, and whether name is a rotated file of this group.
+func (o *fileOutput) rotationTime(name string) (time.Time, bool) {
 	stem, ok := strings.CutSuffix(name, ending)
 	stem, mine := strings.CutPrefix(stem, o.name+".")
-	at, err := time.Parse(asideFormat, stem)
+	at, err := time.Parse(rotatedFormat, stem)
 	return at, ok && mine && err == nil
 }
 

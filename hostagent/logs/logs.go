@@ -31,7 +31,7 @@ type Options struct {
 	Metrics *telemetry.Sink // defaults to a private sink
 	// MaxSync is the longest time that one write to a file may take, or 0 for no limit.
 	MaxSync time.Duration
-	// Fatal is called once, to exit the process, if a write exceeds MaxSync. The other sinks first get up to lastWords
+	// Fatal is called once, to exit the process, if a write exceeds MaxSync. The other sinks first get up to fatalFlushTimeout
 	// to write the reason. It may be nil.
 	Fatal func(error)
 	// Tolerate, if set, is called when a write exceeds MaxSync. If it returns true, the stall is logged and Fatal is not called.
@@ -39,8 +39,8 @@ type Options struct {
 }
 
 const (
-	openBound = 5 * time.Second // a hung disk delays startup by at most this long
-	lastWords = 2 * time.Second // for flushing the other sinks before a fatal exit
+	openBound         = 5 * time.Second // a hung disk delays startup by at most this long
+	fatalFlushTimeout = 2 * time.Second // for flushing the other sinks before a fatal exit
 )
 
 // ErrStalled is wrapped in the error that is passed to Fatal.

@@ -21,10 +21,10 @@ type record struct {
 // Invariant: queued + inFlight <= MaxBufferSize. The note about dropped lines is not counted.
 type queue struct {
 	Buffering
-	records  []record
-	queued   int64 // bytes of records
-	inFlight int64 // bytes taken but not settled yet
-	untold   int64 // lines dropped since the last note was written
+	records    []record
+	queued     int64 // bytes of records
+	inFlight   int64 // bytes taken but not settled yet
+	unreported int64 // lines dropped since the last note was written
 }
 
 // put adds a line and returns the number of lines dropped as a result, which may include the line itself.
@@ -42,7 +42,7 @@ func (q *queue) put(r record) (dropped int64) {
 		q.records = append(q.records, r)
 		q.queued += size
 	}
-	q.untold += dropped
+	q.unreported += dropped
 	return dropped
 }
 

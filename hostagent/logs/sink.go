@@ -108,11 +108,11 @@ func (s *sink) offer(r record) {
 		s.dropped.Add(float64(dropped))
 	}
 	if due || first {
-		s.look()
+		s.notify()
 	}
 }
 
-func (s *sink) look() {
+func (s *sink) notify() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -127,7 +127,7 @@ func (s *sink) flush(ctx context.Context) error {
 	s.mu.Lock()
 	s.mu.flushes = append(s.mu.flushes, done)
 	s.mu.Unlock()
-	s.look()
+	s.notify()
 	select {
 	case <-done:
 	case <-s.done:
@@ -143,7 +143,7 @@ func (s *sink) close() {
 	s.mu.Lock()
 	s.mu.closing = true
 	s.mu.Unlock()
-	s.look()
+	s.notify()
 }
 
 func (s *sink) reopen() {
@@ -246,7 +246,7 @@ func (s *sink) deliver(ctx context.Context, batch []record, healthy bool) bool {
 		})
 		if told > 0 && n > 0 {
 			n--
-			s.told(told)
+			s.markReported(told)
 			told = 0
 		}
 		s.settle(batch[:n])
@@ -312,7 +312,7 @@ func (s *sink) settle(batch []record) {
 func (s *sink) giveUp(batch []record) {
 	s.settle(batch)
 	s.mu.Lock()
-	s.mu.untold += int64(len(batch))
+	s.mu.unreported += int64(len(batch))
 	s.mu.Unlock()
 	s.dropped.Add(float64(len(batch)))
 }
@@ -320,7 +320,7 @@ func (s *sink) giveUp(batch []record) {
 // note returns the line that reports dropped lines, and their number.
 func (s *sink) note() (record, int64) {
 	s.mu.Lock()
-	n := s.mu.untold
+	n := s.mu.unreported
 	s.mu.Unlock()
 	if n == 0 {
 		return record{}, 0
@@ -331,8 +331,8 @@ func (s *sink) note() (record, int64) {
 	return record{level: hclog.Warn, at: time.Now(), line: line.Bytes()}, n
 }
 
-func (s *sink) told(n int64) {
+func (s *sink) markReported(n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.untold -= n
+	s.mu.unreported -= n
 }

@@ -330,7 +330,7 @@ func TestFatal(t *testing.T) {
 				if !errors.Is(err, ErrStalled) || !strings.Contains(err.Error(), "/d/holdfast.log") {
 					t.Error(err)
 				}
-				if d := time.Since(began); d > 20*time.Second+lastWords {
+				if d := time.Since(began); d > 20*time.Second+fatalFlushTimeout {
 					t.Errorf("after %v", d)
 				}
 				for name, log := range map[string]string{"standard error": b.stderr.String(), "the other file": content(t, disk, "/d/holdfast-other.log")} {

@@ -40,7 +40,7 @@ func (l *Logs) stalled(s *sink) {
 	}
 	l.fatal.Do(func() {
 		l.log.Error("the disk of a log file is stalled: exiting", "sink", s.Name, "file", s.key, "limit", l.opts.MaxSync)
-		ctx, cancel := context.WithTimeout(context.Background(), lastWords)
+		ctx, cancel := context.WithTimeout(context.Background(), fatalFlushTimeout)
 		defer cancel()
 		others := slices.DeleteFunc(slices.Clone(l.routes().all), func(o *sink) bool { return o == s })
 		_ = flush(ctx, others) // as far as they can

@@ -23,7 +23,7 @@ import (
 )
 
 // scalar returns a reader for a single value. On failure, parse returns the reason and a remedy.
-func scalar(parse func(value string) (why, next string)) read1 {
+func scalar(parse func(value string) (why, next string)) valueReader {
 	return func(at string, n textfile.Value) error {
 		value, ok := n.Is.(string)
 		if !ok {
@@ -36,7 +36,7 @@ func scalar(parse func(value string) (why, next string)) read1 {
 	}
 }
 
-func word(field *string) read1 {
+func word(field *string) valueReader {
 	return scalar(func(v string) (string, string) {
 		if v == "" || strings.ContainsAny(v, " \t\n\x00") {
 			return "empty, or contains spaces", "Use a value without spaces."
@@ -46,7 +46,7 @@ func word(field *string) read1 {
 	})
 }
 
-func oneOf(field *string, choices ...string) read1 {
+func oneOf(field *string, choices ...string) valueReader {
 	return scalar(func(v string) (string, string) {
 		i := slices.IndexFunc(choices, func(c string) bool { return strings.EqualFold(c, v) })
 		if i < 0 {
@@ -57,13 +57,13 @@ func oneOf(field *string, choices ...string) read1 {
 	})
 }
 
-func format(field *Format) read1 { return oneOf((*string)(field), string(Text), string(JSON)) }
+func format(field *Format) valueReader { return oneOf((*string)(field), string(Text), string(JSON)) }
 
 var filters = map[string]hclog.Level{
 	"TRACE": hclog.Trace, "DEBUG": hclog.Debug, "INFO": hclog.Info, "WARN": hclog.Warn, "WARNING": hclog.Warn, "ERROR": hclog.Error, "NONE": hclog.Off,
 }
 
-func filter(field *hclog.Level) read1 {
+func filter(field *hclog.Level) valueReader {
 	return scalar(func(v string) (string, string) {
 		l, ok := filters[strings.ToUpper(v)]
 		if !ok {
@@ -75,7 +75,7 @@ func filter(field *hclog.Level) read1 {
 }
 
 // channels reads all or audit, which may be the only element of a list.
-func channels(auditOnly *bool) read1 {
+func channels(auditOnly *bool) valueReader {
 	return func(at string, n textfile.Value) error {
 		if list, _ := n.Is.(textfile.List); len(list) == 1 {
 			n = list[0]
@@ -88,7 +88,7 @@ func channels(auditOnly *bool) read1 {
 	}
 }
 
-func boolean(field *bool) read1 {
+func boolean(field *bool) valueReader {
 	return scalar(func(v string) (string, string) {
 		switch strings.ToLower(v) {
 		case "true":
@@ -103,7 +103,7 @@ func boolean(field *bool) read1 {
 }
 
 // size reads a size in bytes, which must not be below least.
-func size(field *int64, least int64) read1 {
+func size(field *int64, least int64) valueReader {
 	return scalar(func(v string) (string, string) {
 		n, err := agentapi.ParseSize(v)
 		switch {
@@ -117,7 +117,7 @@ func size(field *int64, least int64) read1 {
 	})
 }
 
-func duration(field *time.Duration) read1 {
+func duration(field *time.Duration) valueReader {
 	return scalar(func(v string) (string, string) {
 		d, err := time.ParseDuration(v)
 		switch {
@@ -132,14 +132,14 @@ func duration(field *time.Duration) read1 {
 }
 
 // buffering reads NONE, or a mapping that overrides the inherited values.
-func buffering(field *Buffering, fallback Buffering) read1 {
+func buffering(field *Buffering, fallback Buffering) valueReader {
 	return func(at string, n textfile.Value) error {
 		if strings.EqualFold(string(n.Raw), "NONE") {
-			*field = atOnce
+			*field = unbuffered
 			return nil
 		}
 		b := *field
-		if b == atOnce {
+		if b == unbuffered {
 			b = fallback
 		}
 		err := mapping(at, n, keys{
@@ -156,7 +156,7 @@ func buffering(field *Buffering, fallback Buffering) read1 {
 	}
 }
 
-func directory(field *string, base string) read1 {
+func directory(field *string, base string) valueReader {
 	return scalar(func(v string) (string, string) {
 		switch {
 		case v == "" || strings.ContainsRune(v, 0):
@@ -172,7 +172,7 @@ func directory(field *string, base string) read1 {
 	})
 }
 
-func permissions(field *os.FileMode) read1 {
+func permissions(field *os.FileMode) valueReader {
 	return scalar(func(v string) (string, string) {
 		m, err := strconv.ParseUint(v, 8, 32)
 		if err != nil || m&^0o666 != 0 || m&0o600 != 0o600 {
@@ -184,7 +184,7 @@ func permissions(field *os.FileMode) read1 {
 }
 
 // headers reads HTTP headers. Errors never include a value, because it may be a secret.
-func headers(field *map[string]string) read1 {
+func headers(field *map[string]string) valueReader {
 	return func(at string, n textfile.Value) error {
 		all, err := pairs(at, n)
 		if err != nil {
@@ -212,7 +212,7 @@ var facilities = map[string]int{
 	"local4": 20, "local5": 21, "local6": 22, "local7": 23,
 }
 
-func facility(field *int) read1 {
+func facility(field *int) valueReader {
 	return scalar(func(v string) (string, string) {
 		f, ok := facilities[strings.ToLower(v)]
 		if !ok {

@@ -111,11 +111,11 @@ func wrongKey(m textfile.Member, at, why, next string) error {
 	return wrong(textfile.Value{Line: m.Line}, textfile.Join(at, m.Key), why, next)
 }
 
-// read1 reads the value of one key. at is the key's path in the document.
-type read1 = func(at string, n textfile.Value) error
+// valueReader reads the value of one key. at is the key's path in the document.
+type valueReader = func(at string, n textfile.Value) error
 
 // keys maps the allowed keys of a mapping to their readers.
-type keys map[string]read1
+type keys map[string]valueReader
 
 // foreign lists CockroachDB's keys that are not supported.
 var foreign = []string{

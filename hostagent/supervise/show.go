@@ -111,8 +111,8 @@ const (
 	cldDumped = 3
 )
 
-// how describes the exit of the last process, including systemd's reason if it has one.
-func (u *unitState) how() string {
+// describeExit describes the exit of the last process, including systemd's reason if it has one.
+func (u *unitState) describeExit() string {
 	s := "exited with unknown status"
 	switch sig := syscall.Signal(u.last.status); u.last.code {
 	case cldExited:

@@ -17,8 +17,8 @@ import (
 
 // Intervals and timeouts for supervising a unit.
 const (
-	// lookEvery is the polling interval while no event occurs.
-	lookEvery = time.Second
+	// pollInterval is the polling interval while no event occurs.
+	pollInterval = time.Second
 	// commandBound is the timeout for one call of systemctl, which does not wait for jobs.
 	commandBound = 20 * time.Second
 	// unitStop is how long systemd may take to stop an engine: TimeoutStopSec after SIGTERM, and again after SIGKILL.
@@ -74,7 +74,7 @@ func NewUnit(ctx context.Context, name, dir string, run Runner, log hclog.Logger
 		return nil, err
 	}
 	u.mu.f.wanted = wanted
-	if err := u.look(ctx); err != nil {
+	if err := u.poll(ctx); err != nil {
 		return nil, err
 	}
 	if s := u.mu.unit; s.mainPID == 0 && s.last.pid > 0 && s.last.code > 0 {
@@ -89,10 +89,10 @@ func (u *Unit) Run(ctx context.Context) {
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		ok := u.step(ctx)
-		timer.Reset(lookEvery)
+		timer.Reset(pollInterval)
 		u.mu.Lock()
 		if ok && u.mu.unit.mainPID > 0 && u.mu.proc == nil { // the process has exited, and systemd is about to notice
-			timer.Reset(lookEvery / 20)
+			timer.Reset(pollInterval / 20)
 		}
 		var ended <-chan struct{} // nil if no process is watched
 		switch {
@@ -114,7 +114,7 @@ func (u *Unit) Run(ctx context.Context) {
 
 // step polls the unit and sends systemd any request that is due. It returns false on failure.
 func (u *Unit) step(ctx context.Context) bool {
-	if err := u.look(ctx); err != nil {
+	if err := u.poll(ctx); err != nil {
 		u.failed(ctx, err)
 		return false
 	}
@@ -141,7 +141,7 @@ func (u *Unit) step(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	err = u.look(ctx) // observe the job or its result
+	err = u.poll(ctx) // observe the job or its result
 	u.mu.Lock()
 	if (do == startUnit || do == restartUnit) && u.mu.asked == asked { // unless a new request arrived meanwhile
 		u.mu.f.due, u.mu.f.replace = false, false
@@ -178,8 +178,8 @@ func (u *Unit) failed(ctx context.Context, err error) {
 	u.mu.err = err
 }
 
-// look polls the unit's state and watches its process.
-func (u *Unit) look(ctx context.Context) error {
+// poll polls the unit's state and watches its process.
+func (u *Unit) poll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, commandBound)
 	defer cancel()
 	out, err := u.run.Run(ctx, "systemctl", "show", "--timestamp=unix", "--property="+shown, "--", u.name)
@@ -233,7 +233,7 @@ func (u *Unit) look(ctx context.Context) error {
 }
 
 func (u *Unit) describe(ctx context.Context, s unitState) string {
-	return describe(s.last.pid, s.how(), u.tail(ctx, s.last.pid))
+	return describe(s.last.pid, s.describeExit(), u.tail(ctx, s.last.pid))
 }
 
 // tail returns the last lines that a process of the unit wrote to the journal.

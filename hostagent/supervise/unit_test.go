@@ -85,8 +85,8 @@ func TestEnded(t *testing.T) {
 func TestParseUnit(t *testing.T) {
 	got, err := parseUnit("LoadState=loaded\nActiveState=failed\nSubState=failed\nUnitFileState=enabled\nResult=timeout\nMainPID=0\nNRestarts=3\n" +
 		"ExecMainPID=812\nExecMainCode=2\nExecMainStatus=9\nExecMainStartTimestamp=@1764130000\nExecMainExitTimestamp=@1764130042\nJob=17\nControlGroup=/a.slice/x\n")
-	if err != nil || !got.job || got.group != "/a.slice/x" || !got.loaded || !got.enabled || got.restarts != 3 || got.how() != "killed by signal 9 (killed) after 42s, systemd reports timeout" {
-		t.Errorf("%+v, %q, %v", got, got.how(), err)
+	if err != nil || !got.job || got.group != "/a.slice/x" || !got.loaded || !got.enabled || got.restarts != 3 || got.describeExit() != "killed by signal 9 (killed) after 42s, systemd reports timeout" {
+		t.Errorf("%+v, %q, %v", got, got.describeExit(), err)
 	}
 	if got, err := parseUnit("LoadState=not-found\nMainPID=[not set]\nExecMainStartTimestamp=\nJob=0\nControlGroup=\n"); err != nil || got != (unitState{}) {
 		t.Errorf("%+v, %v", got, err)
@@ -453,7 +453,7 @@ func TestUnitAsksWithPausesAfterAnEnd(t *testing.T) {
 		defer end()
 		synctest.Wait()
 		broken.after.Store(1)
-		time.Sleep(10 * lookEvery)
+		time.Sleep(10 * pollInterval)
 		if n := broken.asked.Load(); n != 10 {
 			t.Errorf("systemctl was called %d times", n)
 		}

@@ -149,8 +149,8 @@ var (
 	uuidRE = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 )
 
-// closed lists the directories that the engine's sandbox hides or replaces.
-var closed = []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp", "/dev", "/proc", "/sys"}
+// sandboxedDirs lists the directories that the engine's sandbox hides or replaces.
+var sandboxedDirs = []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp", "/dev", "/proc", "/sys"}
 
 // fsTypes lists the supported file systems for stores and side disks.
 var fsTypes = []string{"ext4", "xfs"}
@@ -170,12 +170,12 @@ func (h *Host) validateSelf() error {
 	for _, p := range []struct{ field, path string }{
 		{"binary", h.Binary}, {"engine", h.Engine}, {"dir", h.Dir}, {"config", h.Config}, {"log_config", h.LogConfig},
 	} {
-		if err := cmp.Or(checkPath(p.field, p.path), checkOpen(p.field, p.path)); err != nil {
+		if err := cmp.Or(checkPath(p.field, p.path), checkAccessible(p.field, p.path)); err != nil {
 			return err
 		}
 	}
 	if h.Backup != "" {
-		if err := cmp.Or(checkPath("backup", h.Backup), checkOpen("backup", h.Backup)); err != nil {
+		if err := cmp.Or(checkPath("backup", h.Backup), checkAccessible("backup", h.Backup)); err != nil {
 			return err
 		}
 	}
@@ -243,9 +243,9 @@ func (h *Host) disks() []namedDisk {
 	return all
 }
 
-// checkOpen rejects a path that the engine's sandbox hides.
-func checkOpen(field, p string) error {
-	for _, dir := range closed {
+// checkAccessible rejects a path that the engine's sandbox hides.
+func checkAccessible(field, p string) error {
+	for _, dir := range sandboxedDirs {
 		if p == dir || strings.HasPrefix(p, dir+"/") {
 			return bad(field, p, "below "+dir+", which the engine's service cannot access", "Use another location, such as /mnt, /srv, /etc or /usr/local.")
 		}
@@ -257,7 +257,7 @@ func (d namedDisk) validate() error {
 	if err := checkPath(d.field+".path", d.Path); err != nil {
 		return err
 	}
-	if err := checkOpen(d.field+".path", d.Path); err != nil {
+	if err := checkAccessible(d.field+".path", d.Path); err != nil {
 		return err
 	}
 	switch {

@@ -90,7 +90,7 @@ func MakePlan(set Set, is State) ([]Action, error) {
 		}
 	}
 	if !set.part {
-		p.gone(set)
+		p.deleteObsolete(set)
 	}
 	p.reload(set)
 	p.apply(set)
@@ -140,9 +140,9 @@ func (p *planner) file(f File) error {
 
 func ours(text string) bool { return strings.HasPrefix(text, marker) }
 
-// gone deletes our files that are no longer wanted. It does not stop their units, because stopping a mount would stop
+// deleteObsolete deletes our files that are no longer wanted. It does not stop their units, because stopping a mount would stop
 // the engine that requires it.
-func (p *planner) gone(set Set) {
+func (p *planner) deleteObsolete(set Set) {
 	for _, path := range slices.Sorted(maps.Keys(p.is.Files)) {
 		if p.wanted[path] || slices.Contains(set.keep, path) || !ours(p.is.Files[path].Text) {
 			continue

@@ -303,7 +303,7 @@ func TestLocalFiles(t *testing.T) {
 		if err := l.WriteFile(f); err != nil {
 			t.Fatal(err)
 		}
-		got, err := l.look(f.Path)
+		got, err := l.readFile(f.Path)
 		fi, serr := os.Stat(l.Root + f.Path)
 		if err != nil || serr != nil || got.Text != text || fi.Mode().Perm() != 0o644 {
 			t.Errorf("%+v %v %v %v", got, fi.Mode(), err, serr)
@@ -318,7 +318,7 @@ func TestLocalFiles(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if _, err := l.look(f.Path); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := l.readFile(f.Path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("still there: %v", err)
 	}
 	out, err := l.Run(t.Context(), "sh", "-c", "echo said; exit 3")

@@ -121,7 +121,7 @@ func (l Local) Observe(ctx context.Context, set Set) (State, error) {
 	}
 	paths = append(paths, set.optional...)
 	for _, path := range paths {
-		f, err := l.look(path)
+		f, err := l.readFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -157,7 +157,7 @@ func (l Local) Observe(ctx context.Context, set Set) (State, error) {
 	return s, err
 }
 
-func (l Local) look(path string) (Installed, error) {
+func (l Local) readFile(path string) (Installed, error) {
 	b, err := os.ReadFile(l.Root + path)
 	if err != nil {
 		return Installed{}, err

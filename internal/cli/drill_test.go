@@ -36,7 +36,7 @@ func TestDrillScripts(t *testing.T) {
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			work := env.WorkDir
-			held, err := hold(work)
+			held, err := lockWorkDir(work)
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ func TestDrillScripts(t *testing.T) {
 // inUse is the name of a file in a script's directory that stays locked while its test runs.
 const inUse = "in-use"
 
-func hold(work string) (*os.File, error) {
+func lockWorkDir(work string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(work, inUse), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func sweepKilled(t *testing.T) {
 	}
 	for _, path := range left {
 		work := filepath.Dir(path)
-		held, err := hold(work)
+		held, err := lockWorkDir(work)
 		if err != nil {
 			continue // its test is still running
 		}
@@ -139,7 +139,7 @@ func thawBelow(dir string) {
 func unmountBelow(t testscript.T, dir string) {
 	for _, p := range slices.Backward(mountsBelow(dir)) { // disks before the file system that holds their images
 		var err error
-		for end := time.Now().Add(scriptBound); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		for end := time.Now().Add(scriptTimeout); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 			if err = unix.Unmount(p, 0); err == nil {
 				break
 			}
@@ -164,7 +164,7 @@ func loopDisk(ts *testscript.TestScript, _ bool, args []string) {
 
 // writable implements "writable POINT". It fails unless a synced write to the disk completes.
 func writable(ts *testscript.TestScript, _ bool, args []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), scriptBound)
+	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "dd", "if=/dev/zero", "of="+filepath.Join(ts.MkAbs(args[0]), "written"), "bs=1", "count=1", "conv=fsync", "status=none")
 	cmd.WaitDelay = time.Second
@@ -173,7 +173,7 @@ func writable(ts *testscript.TestScript, _ bool, args []string) {
 	select {
 	case err := <-done:
 		ts.Check(err)
-	case <-time.After(scriptBound + 2*time.Second): // dd is blocked in the kernel
+	case <-time.After(scriptTimeout + 2*time.Second): // dd is blocked in the kernel
 		ts.Fatalf("the disk at %s is still frozen", args[0])
 	}
 }

@@ -61,7 +61,7 @@ func TestExamplesParse(t *testing.T) {
 				words = words[:i]
 			}
 			seen++
-			if why := wrong(t, words); why != "" {
+			if why := parseError(t, words); why != "" {
 				t.Errorf("%s: $ %s: %s", where, line, why)
 			}
 		}
@@ -71,8 +71,8 @@ func TestExamplesParse(t *testing.T) {
 	}
 }
 
-// wrong returns what the parser reports about a command line. The command itself is not run.
-func wrong(t *testing.T, words []string) string {
+// parseError returns what the parser reports about a command line. The command itself is not run.
+func parseError(t *testing.T, words []string) string {
 	t.Helper()
 	all := commands()
 	if all[strings.Join(words, " ")].Synopsis != "" || len(words) == 0 {
@@ -134,11 +134,11 @@ func runExamples(ts *testscript.TestScript, neg bool, args []string) {
 		}
 		out, err := cmd.CombinedOutput()
 		ts.Logf("$ %s\n%s", line, out)
-		if err != nil && !ofTheCluster.Match(out) {
+		if err != nil && !expectedClusterErrors.Match(out) {
 			ts.Fatalf("the example of holdfast %s -help fails: %s: %v", name, line, err)
 		}
 	}
 }
 
-// ofTheCluster matches the errors that are expected from a cluster with only one node and one key.
-var ofTheCluster = regexp.MustCompile(`ModifyIndex is not|no such partition "p2"|node "b" not found`)
+// expectedClusterErrors matches the errors that are expected from a cluster with only one node and one key.
+var expectedClusterErrors = regexp.MustCompile(`ModifyIndex is not|no such partition "p2"|node "b" not found`)

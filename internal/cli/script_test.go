@@ -61,8 +61,8 @@ func joinSocket() {
 	_, _ = io.Copy(os.Stdout, conn)
 }
 
-// scriptBound is how long a script waits for a condition.
-const scriptBound = 20 * time.Second
+// scriptTimeout is how long a script waits for a condition.
+const scriptTimeout = 20 * time.Second
 
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
@@ -92,7 +92,7 @@ func TestScripts(t *testing.T) {
 			"subst":   subst,
 			"occupy":  occupy,
 			"damage":  damage,
-			"scrap":   scrap,
+			"scrap":   destroyOnCleanup,
 
 			"examples": runExamples,
 			"saved":    consulSnapshot,
@@ -157,7 +157,7 @@ func agentRequest(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: agent REQUEST DIR [SPEC]")
 	}
 	c := agentapi.NewClient(filepath.Join(ts.MkAbs(args[1]), "agent.sock"))
-	ctx, cancel := context.WithTimeout(context.Background(), scriptBound)
+	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout)
 	defer cancel()
 	var answer any
 	var err error
@@ -209,9 +209,9 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	re, err := regexp.Compile(args[0])
 	ts.Check(err)
 	var out []byte
-	for end := time.Now().Add(scriptBound); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(scriptTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if args[1] == "agent" {
-			ctx, cancel := context.WithTimeout(context.Background(), scriptBound)
+			ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout)
 			st, err := agentapi.NewClient(filepath.Join(ts.MkAbs(args[2]), "agent.sock")).Status(ctx)
 			cancel()
 			out, _ = json.MarshalIndent(st, "", "  ")
@@ -291,7 +291,7 @@ func sendSignal(ts *testscript.TestScript, _ bool, args []string) {
 func gone(ts *testscript.TestScript, neg bool, args []string) {
 	pid, err := strconv.Atoi(args[0])
 	ts.Check(err)
-	for end := time.Now().Add(scriptBound); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(scriptTimeout); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		id, err := supervise.Identify(pid)
 		if err == nil {
 			_, err = supervise.Open(id)
@@ -327,8 +327,8 @@ func occupy(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Defer(func() { _ = l.Close() })
 }
 
-// scrap implements "scrap DIR". When the script finishes, it destroys any cluster that remains in DIR.
-func scrap(ts *testscript.TestScript, _ bool, args []string) {
+// destroyOnCleanup implements "scrap DIR". When the script finishes, it destroys any cluster that remains in DIR.
+func destroyOnCleanup(ts *testscript.TestScript, _ bool, args []string) {
 	dir := ts.MkAbs(args[0])
 	ts.Defer(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -19,7 +19,7 @@ func (c Command) arguments(flags *flag.FlagSet, args []string) (all []string, do
 	}
 	for {
 		if err := flags.Parse(args); err != nil {
-			return nil, "", suggested(flags, err)
+			return nil, "", flagError(flags, err)
 		}
 		rest := flags.Args()
 		ended := len(args) - len(rest)
@@ -39,7 +39,7 @@ func (c Command) arguments(flags *flag.FlagSet, args []string) (all []string, do
 func arguments(flags *flag.FlagSet, args []string, literal int) (all []string, doubtful string, err error) {
 	for {
 		if err := flags.Parse(args); err != nil {
-			return nil, "", suggested(flags, err)
+			return nil, "", flagError(flags, err)
 		}
 		rest := flags.Args()
 		if ended := len(args) - len(rest); len(rest) == 0 || ended > 0 && args[ended-1] == "--" {
@@ -49,7 +49,7 @@ func arguments(flags *flag.FlagSet, args []string, literal int) (all []string, d
 		for len(args) > 0 {
 			value := len(all)+1 == literal && (args[0] != "--" || len(args) == 1)
 			option := isOption(flags, args[0])
-			if !value && len(args[0]) > 1 && args[0][0] == '-' || option && more(flags, args) {
+			if !value && len(args[0]) > 1 && args[0][0] == '-' || option && hasPositional(flags, args) {
 				break // resume parsing options
 			}
 			if option {
@@ -69,8 +69,8 @@ func isOption(flags *flag.FlagSet, word string) bool {
 	return strings.HasPrefix(word, "-") && flags.Lookup(name) != nil
 }
 
-// more reports whether words contains a positional argument in addition to options and their values.
-func more(flags *flag.FlagSet, words []string) bool {
+// hasPositional reports whether words contains a positional argument in addition to options and their values.
+func hasPositional(flags *flag.FlagSet, words []string) bool {
 	for i := 0; i < len(words); i++ {
 		switch word := words[i]; {
 		case word == "--":
@@ -87,8 +87,8 @@ func more(flags *flag.FlagSet, words []string) bool {
 	return false
 }
 
-// suggested converts an error of package flag to a usage error. For an unknown option, it suggests the closest match.
-func suggested(flags *flag.FlagSet, err error) error {
+// flagError converts an error of package flag to a usage error. For an unknown option, it suggests the closest match.
+func flagError(flags *flag.FlagSet, err error) error {
 	if errors.Is(err, flag.ErrHelp) {
 		return err
 	}
@@ -104,14 +104,14 @@ func suggested(flags *flag.FlagSet, err error) error {
 	return Usage("%w", err)
 }
 
-// unknown returns the error message for an unknown subcommand of above, with the closest match as a suggestion.
-func unknown(name, above string, all Set) string {
+// unknownCommandMessage returns the error message for an unknown subcommand of above, with the closest match as a suggestion.
+func unknownCommandMessage(name, above string, all Set) string {
 	if strings.HasPrefix(name, "-") {
 		return fmt.Sprintf("Error: `holdfast %s` has no option %s: options must follow the subcommand\n", above, name)
 	}
 	text := fmt.Sprintf("Error: unknown command `%s`", strings.TrimSpace("holdfast "+above)+" "+name)
 	var words []string
-	for _, n := range below(above, all) {
+	for _, n := range subcommands(above, all) {
 		words = append(words, lastWord(n))
 	}
 	if meant := nearest.Of(name, words); meant != "" {

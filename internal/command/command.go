@@ -49,11 +49,11 @@ func NewSet(groups ...Set) Set {
 func (s Set) Run(ctx context.Context, args []string, env Env) int {
 	env.commands = s
 	if env.Name == ConsulName {
-		env.likeConsul()
+		env.useConsulVariables()
 	}
 	out := &output{Writer: env.Stdout}
 	env.Stdout = out
-	return out.complete(env.Stderr, env.run(ctx, args))
+	return out.exitCode(env.Stderr, env.run(ctx, args))
 }
 
 func (env *Env) run(ctx context.Context, args []string) int {
@@ -72,20 +72,20 @@ func (env *Env) run(ctx context.Context, args []string) int {
 		return ExitOK
 	case !known:
 		if asked.name != "" {
-			fmt.Fprintln(env.Stderr, unknown(asked.name, "", all))
+			fmt.Fprintln(env.Stderr, unknownCommandMessage(asked.name, "", all))
 		}
 		fmt.Fprintln(env.Stderr, overview(all))
 		return exitUsage
 	case asked.help:
 		fmt.Fprintln(env.Stdout, helpOf(env, asked.name, all))
 		return ExitOK
-	case asked.early:
+	case asked.flagsBeforeName:
 		fmt.Fprintf(env.Stderr, "Invalid flags before the subcommand. If these flags are for\nthe subcommand, please put them after the subcommand.\n\n%s\n",
 			helpOf(env, asked.name, all))
 		return ExitFailed
 	case c.Define == nil:
 		if len(asked.args) > 0 {
-			fmt.Fprintln(env.Stderr, unknown(asked.args[0], asked.name, all))
+			fmt.Fprintln(env.Stderr, unknownCommandMessage(asked.args[0], asked.name, all))
 		}
 		fmt.Fprintln(env.Stderr, helpOf(env, asked.name, all))
 		return ExitFailed

@@ -84,7 +84,7 @@ func candidates(env *Env, words []string, all Set) []candidate {
 		add("--help", "list the commands")
 		add("--version", "print the version")
 	case len(asked.args) == 0:
-		for _, name := range below(asked.name, all) {
+		for _, name := range subcommands(asked.name, all) {
 			add(lastWord(name), all[name].Synopsis)
 		}
 	}

@@ -28,8 +28,8 @@ var consulVariables = map[string]string{
 	"HOLDFAST_TLS_SERVER_NAME": "CONSUL_TLS_SERVER_NAME",
 }
 
-// likeConsul gives the environment variables of Consul's client precedence over Holdfast's.
-func (env *Env) likeConsul() {
+// useConsulVariables gives the environment variables of Consul's client precedence over Holdfast's.
+func (env *Env) useConsulVariables() {
 	own := env.Getenv
 	env.Getenv = func(name string) string {
 		if theirs := consulVariables[name]; theirs != "" {

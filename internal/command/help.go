@@ -13,13 +13,13 @@ import (
 
 // overview returns the top-level help.
 func overview(all Set) string {
-	return "Usage: holdfast [--version] [--help] <command> [<args>]\n\nAvailable commands are:" + list(below("", all), all) + "\n"
+	return "Usage: holdfast [--version] [--help] <command> [<args>]\n\nAvailable commands are:" + list(subcommands("", all), all) + "\n"
 }
 
 // helpOf returns the help of a command, followed by the list of its subcommands.
 func helpOf(env *Env, name string, all Set) string {
 	text := all[name].describe(env, name)
-	if names := below(name, all); len(names) > 0 {
+	if names := subcommands(name, all); len(names) > 0 {
 		text += "\n\nSubcommands:" + list(names, all)
 	}
 	return text
@@ -55,8 +55,8 @@ func (c Command) flags(env *Env, name string) *flag.FlagSet {
 	return listed
 }
 
-// below returns the sorted full names of the direct subcommands of name.
-func below(name string, all Set) []string {
+// subcommands returns the sorted full names of the direct subcommands of name.
+func subcommands(name string, all Set) []string {
 	prefix := ""
 	if name != "" {
 		prefix = name + " "

@@ -30,9 +30,9 @@ func (o *output) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// complete returns the final exit code of a command that returned code. It turns success into failure if a write
+// exitCode returns the final exit code of a command that returned code. It turns success into failure if a write
 // failed.
-func (o *output) complete(stderr io.Writer, code int) int {
+func (o *output) exitCode(stderr io.Writer, code int) int {
 	if o.err == nil || code != ExitOK {
 		return code
 	}

@@ -14,8 +14,8 @@ type call struct {
 	name string
 	args []string // the words after the name
 	// help is set by a help option anywhere before "--", and version by a version option before the name.
-	help, version bool
-	early         bool // other options precede the name
+	help, version   bool
+	flagsBeforeName bool // other options precede the name
 }
 
 // parse finds the command in a command line. The longest matching name wins.
@@ -31,7 +31,7 @@ func parse(args []string, all Set) call {
 		case arg == "-v", arg == "-version", arg == "--version":
 			c.version = true
 		case arg[0] == '-':
-			c.early = true
+			c.flagsBeforeName = true
 		case strings.Contains(arg, " "):
 			c.name = strconv.Quote(arg) // quoted, so that a word with a space cannot match a two-word command
 		default:

@@ -29,7 +29,7 @@ func TestParse(t *testing.T) {
 		{"kv|-v", call{name: "kv", args: []string{"-v"}}},
 		{"kv|put|k|-h", call{name: "kv put", args: []string{"k", "-h"}, help: true}},
 		{"kv|put|--|k|-h", call{name: "kv put", args: []string{"--", "k", "-h"}}},
-		{"-x|kv|get", call{name: "kv get", early: true}},
+		{"-x|kv|get", call{name: "kv get", flagsBeforeName: true}},
 		{"--|kv", call{}},
 	} {
 		var args []string

@@ -47,7 +47,7 @@ func (t *table) Flush() error {
 	for line := range strings.Lines(t.text.String()) {
 		rows = append(rows, strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
 	}
-	for i, columns := range broken(rows, t.width) {
+	for i, columns := range splitColumns(rows, t.width) {
 		w := tabwriter.NewWriter(t.out, 0, 0, gap, ' ', 0)
 		if i > 0 {
 			_, _ = io.WriteString(w, "\n") // Flush returns any error
@@ -68,9 +68,9 @@ func (t *table) Flush() error {
 	return nil
 }
 
-// broken splits the columns into tables that each fit the width, and returns the column indexes of each table. A width
+// splitColumns splits the columns into tables that each fit the width, and returns the column indexes of each table. A width
 // of 0 yields a single table.
-func broken(rows [][]string, width int) (tables [][]int) {
+func splitColumns(rows [][]string, width int) (tables [][]int) {
 	var widths []int
 	for _, row := range rows {
 		for i, cell := range row {

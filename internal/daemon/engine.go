@@ -37,9 +37,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
 )
 
-// shutdownBound limits the engine's graceful shutdown. The host agent waits longer than this before it kills the
+// shutdownTimeout limits the engine's graceful shutdown. The host agent waits longer than this before it kills the
 // engine.
-const shutdownBound = 8 * time.Second
+const shutdownTimeout = 8 * time.Second
 
 var engineCommand = command.Command{
 	Synopsis: "Run an engine from configuration files",
@@ -248,7 +248,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	name := c.Node
 	reloads := startReloader(func() nextConfig { return readNext(name, p.load) })
 	defer reloads.stop()
-	cfg.Reload = reloads.ask
+	cfg.Reload = reloads.request
 	stop := make(chan struct{}, 1) // signaled when a client makes the node leave; never closed
 	cfg.Stop = func() {
 		select {
@@ -300,7 +300,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 			return nil
 		case sig := <-signals:
 			if sig == syscall.SIGHUP {
-				reloads.hangUp()
+				reloads.requestAsync()
 				continue
 			}
 			log.Info("stopping", "signal", sig.String())
@@ -327,8 +327,8 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	}
 }
 
-// running is a started server or client node.
-type running interface {
+// runningNode is a started server or client node.
+type runningNode interface {
 	Done() <-chan struct{}
 	Wait() error
 	Leave(ctx context.Context) error
@@ -340,7 +340,7 @@ type running interface {
 // defaultServerPort is used for a server address without a port.
 const defaultServerPort = 8300
 
-func startNode(ctx context.Context, c *config.Config, cfg node.Config) (running, error) {
+func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningNode, error) {
 	if c.Client == nil {
 		return node.Start(ctx, cfg)
 	}
@@ -356,8 +356,8 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (running,
 
 // shutdown stops the engine gracefully. It returns early with an error after a timeout, or on a second SIGINT or
 // SIGTERM.
-func shutdown(n running, signals <-chan os.Signal) error {
-	ctx, cancel := context.WithTimeout(context.Background(), shutdownBound)
+func shutdown(n runningNode, signals <-chan os.Signal) error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	done := make(chan error, 1) // buffered, so that the goroutine can exit after an early return
 	go func() { done <- n.Shutdown(ctx) }()
@@ -372,8 +372,8 @@ func shutdown(n running, signals <-chan os.Signal) error {
 			if sig != syscall.SIGHUP {
 				return fmt.Errorf("terminated by a second signal (%v) before the engine had stopped", sig)
 			}
-		case <-time.After(shutdownBound + time.Second):
-			return fmt.Errorf("the engine did not stop within %v: a disk may be stalled", shutdownBound)
+		case <-time.After(shutdownTimeout + time.Second):
+			return fmt.Errorf("the engine did not stop within %v: a disk may be stalled", shutdownTimeout)
 		}
 	}
 }
@@ -392,7 +392,7 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 	sinks.Reload(read.sinks) // reopens every file
 	log.SetLevel(hclog.LevelFromString(next.Log.Level))
 	var refused []error
-	if server, ok := n.running.(*node.Node); ok && next.Client == nil {
+	if server, ok := n.runningNode.(*node.Node); ok && next.Client == nil {
 		refused = reloadServer(server, next, log)
 	}
 	refused = append(refused, reloadLocal(ctx, c, next, n, log))
@@ -450,12 +450,12 @@ func reloadServer(n *node.Node, next *config.Config, log hclog.Logger) (refused 
 	return refused
 }
 
-// leaveBound is how long a node may take to leave, as in Consul.
-const leaveBound = 15 * time.Second
+// leaveTimeout is how long a node may take to leave, as in Consul.
+const leaveTimeout = 15 * time.Second
 
 // leave removes the node from its cluster before shutdown. A second SIGINT or SIGTERM abandons the wait.
-func leave(ctx context.Context, n running, log hclog.Logger, signals <-chan os.Signal) error {
-	ctx, cancel := context.WithTimeout(ctx, leaveBound)
+func leave(ctx context.Context, n runningNode, log hclog.Logger, signals <-chan os.Signal) error {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	done := make(chan error, 1) // buffered, so that the goroutine can exit after an early return
 	go func() { done <- n.Leave(ctx) }()
@@ -493,9 +493,9 @@ func keepID(c *config.Config) {
 	}
 }
 
-// identify initializes each empty store that has no configured ID, and creates the side disk's directory. Stores with
+// initStores initializes each empty store that has no configured ID, and creates the side disk's directory. Stores with
 // an ID are skipped: the agent assigns IDs, and under an agent an empty directory means that the disk is not mounted.
-func identify(c *config.Config, log hclog.Logger) error {
+func initStores(c *config.Config, log hclog.Logger) error {
 	if c.SideDisk != nil && len(c.StoreIDs) == 0 {
 		if err := os.MkdirAll(c.SideDisk.Path, 0o700); err != nil {
 			return err

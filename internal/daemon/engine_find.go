@@ -82,7 +82,7 @@ func findServers(ctx context.Context, c, listed *config.Config, cfg *node.Config
 	cfg.ClusterID, cfg.Servers, cfg.Joins = founding.ClusterID, founding.Servers, founding.Joins
 	made, spec := *c, *c.Spec // copied, because a reload compares the files with the unmodified c
 	made.Spec, spec.Cluster.ID = &spec, founding.ClusterID
-	if err := identify(&made, log); err != nil {
+	if err := initStores(&made, log); err != nil {
 		return err
 	}
 	if err := node.SaveServers(path, node.KnownServers{Servers: founding.Servers, Joins: founding.Joins}); err != nil {

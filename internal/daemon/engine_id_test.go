@@ -25,7 +25,7 @@ func TestMovedServerKeepsItsCluster(t *testing.T) {
 		return c
 	}
 	c := load("127.0.0.2:8300")
-	if err := identify(c, hclog.NewNullLogger()); err != nil {
+	if err := initStores(c, hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
 	}
 	moved := load("127.0.0.3:8300")

@@ -26,7 +26,7 @@ const listedRetry = 500 * time.Millisecond
 // that takes until an operator acts.
 func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, signals <-chan os.Signal, waiting func(), log hclog.Logger) error {
 	if !c.DerivedID || len(c.Servers) < 2 {
-		return identify(c, log)
+		return initStores(c, log)
 	}
 	var stored []store.Identity
 	for _, s := range c.Stores {
@@ -34,7 +34,7 @@ func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, sig
 		if err == nil {
 			stored = append(stored, id)
 		} else if !errors.Is(err, store.ErrNoIdentity) {
-			return identify(c, log) // node.Start reports the error
+			return initStores(c, log) // node.Start reports the error
 		}
 	}
 	var err error
@@ -46,7 +46,7 @@ func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, sig
 	if err != nil {
 		return err
 	}
-	return identify(c, log)
+	return initStores(c, log)
 }
 
 // adoptID sets the cluster's ID to that of the listed servers. It waits while their configuration contradicts this one.

@@ -56,7 +56,7 @@ func defineEngine(defaults config.Defaults) func(*command.Env, *flag.FlagSet) fu
 				}
 				defer func() { err = errors.Join(err, os.RemoveAll(l.devDir)) }()
 			}
-			return runEngine(ctx, env, ownerTokenBeside(l.input.Files), l.load)
+			return runEngine(ctx, env, ownerTokenChecker(l.input.Files), l.load)
 		}
 	}
 }

@@ -21,14 +21,14 @@ import (
 
 // withWatches is a node and the watches of its configuration.
 type withWatches struct {
-	running
+	runningNode
 	watches *watcher.Set
 }
 
 // Shutdown stops the watches first, which would report errors otherwise.
 func (n withWatches) Shutdown(ctx context.Context) error {
 	n.watches.Close()
-	return n.running.Shutdown(ctx)
+	return n.runningNode.Shutdown(ctx)
 }
 
 func (n withWatches) setWatches(c *config.Config) error {

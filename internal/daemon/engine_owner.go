@@ -29,15 +29,15 @@ type ownerToken struct {
 }
 
 const (
-	// ownerAgain is the minimum interval between rereads of the file, which a mismatched secret triggers.
-	ownerAgain = time.Second
+	// ownerRereadInterval is the minimum interval between rereads of the file, which a mismatched secret triggers.
+	ownerRereadInterval = time.Second
 	// ownerWait limits how long a request waits for a reread, because the file's disk may hang.
 	ownerWait = 200 * time.Millisecond
 )
 
-// ownerTokenBeside returns a function that checks a secret against the token file in the directory of the first
+// ownerTokenChecker returns a function that checks a secret against the token file in the directory of the first
 // configuration file. It returns nil if files is empty.
-func ownerTokenBeside(files []string) func(secret string) bool {
+func ownerTokenChecker(files []string) func(secret string) bool {
 	if len(files) == 0 {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (t *ownerToken) is(secret string) bool {
 func (t *ownerToken) refresh() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.busy || time.Since(t.mu.read) < ownerAgain {
+	if t.mu.busy || time.Since(t.mu.read) < ownerRereadInterval {
 		return nil
 	}
 	t.mu.busy = true

@@ -18,7 +18,7 @@ func TestOwnerToken(t *testing.T) {
 	if err := os.WriteFile(path, []byte("FIRST\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	is := ownerTokenBeside([]string{filepath.Join(dir, "engine.json")})
+	is := ownerTokenChecker([]string{filepath.Join(dir, "engine.json")})
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}

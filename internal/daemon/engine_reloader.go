@@ -71,16 +71,16 @@ func (r *reloader) run(read func() nextConfig) {
 	}
 }
 
-// hangUp requests a reload without waiting. The result is only logged.
-func (r *reloader) hangUp() {
+// requestAsync requests a reload without waiting. The result is only logged.
+func (r *reloader) requestAsync() {
 	select {
 	case r.requests <- make(chan error, 1):
 	default: // the queued request has not read the files yet
 	}
 }
 
-// ask requests a reload, and returns its result.
-func (r *reloader) ask(ctx context.Context) error {
+// request requests a reload, and returns its result.
+func (r *reloader) request(ctx context.Context) error {
 	answer := make(chan error, 1)
 	for requests := r.requests; ; {
 		select {

@@ -15,7 +15,7 @@ func TestReloaderOnStalledDisk(t *testing.T) {
 		defer close(disk)
 		r := startReloader(func() nextConfig { return <-disk })
 		for range 5 {
-			r.hangUp()
+			r.requestAsync()
 			synctest.Wait()
 		}
 		// The blocked read may be outdated, so exactly one more follows it.
@@ -25,7 +25,7 @@ func TestReloaderOnStalledDisk(t *testing.T) {
 		}
 
 		result, invalid := make(chan error), errors.New("invalid")
-		go func() { result <- r.ask(t.Context()) }()
+		go func() { result <- r.request(t.Context()) }()
 		disk <- nextConfig{err: invalid}
 		pending := <-r.ready
 		pending.answer <- pending.next.err
@@ -33,7 +33,7 @@ func TestReloaderOnStalledDisk(t *testing.T) {
 			t.Errorf("a client got %v, want the result of its reload", err)
 		}
 
-		go func() { result <- r.ask(t.Context()) }()
+		go func() { result <- r.request(t.Context()) }()
 		synctest.Wait()
 		r.stop()
 		if err := <-result; !errors.Is(err, errStopping) {

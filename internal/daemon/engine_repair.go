@@ -41,8 +41,8 @@ func startFailed(c *config.Config, err error) error {
 // restartAfter stops an engine that has failed because of a corrupt file, so that it can start again. Raft cannot stop while
 // it waits for a write that the corrupt log will never complete. The process then exits if it has an agent, and otherwise
 // replaces itself.
-func restartAfter(cause error, c *config.Config, n running, signals <-chan os.Signal) error {
-	ctx, cancel := context.WithTimeout(context.Background(), shutdownBound)
+func restartAfter(cause error, c *config.Config, n runningNode, signals <-chan os.Signal) error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	if n.Shutdown(ctx) == nil {
 		return restartError{cause}

@@ -53,7 +53,7 @@ func (c *hastyCluster) start(i int) {
 	}
 	read, err := complete(source.File)
 	log := hclog.NewNullLogger()
-	if err != nil || identify(read, log) != nil {
+	if err != nil || initStores(read, log) != nil {
 		c.Fatalf("creating server %d: %v", i, err)
 	}
 	cfg := nodeConfig(read, "test", log)

@@ -21,9 +21,9 @@ import (
 
 const logMaxSyncVariable = "HOLDFAST_LOG_MAX_SYNC_DURATION"
 
-// logsBound is how long an exiting engine waits for its log sinks to flush. After that, it abandons a hung disk or a
+// logFlushTimeout is how long an exiting engine waits for its log sinks to flush. After that, it abandons a hung disk or a
 // blocked standard error.
-const logsBound = time.Second
+const logFlushTimeout = time.Second
 
 // logsHelp is appended to the help of the commands that run an engine.
 const logsHelp = `Logs go to standard error, or to the sinks in logs.yaml, which uses CockroachDB's keys:
@@ -79,7 +79,7 @@ func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs
 		Name: "holdfast", Level: hclog.LevelFromString(c.Log.Level), Stderr: env.Stderr, Metrics: telemetry.Process(),
 		MaxSync: limit, Tolerate: policy.tolerate, Fatal: func(err error) {
 			stalled <- err
-			time.AfterFunc(shutdownBound+2*time.Second, func() { os.Exit(command.ExitFailed) })
+			time.AfterFunc(shutdownTimeout+2*time.Second, func() { os.Exit(command.ExitFailed) })
 		},
 	})
 	if err != nil {
@@ -88,7 +88,7 @@ func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs
 	l.Capture()
 	env.Stderr = l.Stderr()
 	env.FlushLogs = func() {
-		ctx, cancel := context.WithTimeout(context.Background(), logsBound)
+		ctx, cancel := context.WithTimeout(context.Background(), logFlushTimeout)
 		defer cancel()
 		_ = l.Close(ctx) // no log remains to report the error
 	}

@@ -16,8 +16,8 @@ import (
 // high GC percentage trades memory for throughput. A heap of several gigabytes must not grow fourfold between
 // collections, because the kernel would kill the engine first.
 const (
-	mostGCPercent  = 300
-	leastGCPercent = 50
+	maxGCPercent = 300
+	minGCPercent = 50
 	// garbageBytes is the target amount of garbage per collection, within those two limits.
 	garbageBytes = 512 << 20
 )
@@ -25,7 +25,7 @@ const (
 // gcPercent returns the GOGC value for a live heap of the given size in bytes.
 func gcPercent(live uint64) int {
 	const step = 25 // coarse, because each change briefly stops the world
-	return int(min(max(100*garbageBytes/max(live, 1)/step*step, leastGCPercent), mostGCPercent))
+	return int(min(max(100*garbageBytes/max(live, 1)/step*step, minGCPercent), maxGCPercent))
 }
 
 // softLimit returns the memory limit for Go's runtime, which leaves a margin for what the runtime does not count. It stays

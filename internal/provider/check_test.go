@@ -34,22 +34,22 @@ resource "holdfast_cluster" "c" {
 `, s.dir, nodes, body)
 }
 
-// differs checks that a plan updates an attribute from one given value to another.
-type differs struct {
+// expectChange checks that a plan updates an attribute from one given value to another.
+type expectChange struct {
 	at       tfjsonpath.Path
 	from, to any
 }
 
-// differ returns a check that the plan changes an attribute in a node's "effective" object between the given values.
-func differ(node, attribute string, from, to any, deeper ...string) differs {
+// expectEffectiveChange returns a check that the plan changes an attribute in a node's "effective" object between the given values.
+func expectEffectiveChange(node, attribute string, from, to any, deeper ...string) expectChange {
 	at := tfjsonpath.New("effective").AtMapKey(node).AtMapKey(attribute)
 	for _, name := range deeper {
 		at = at.AtMapKey(name)
 	}
-	return differs{at: at, from: from, to: to}
+	return expectChange{at: at, from: from, to: to}
 }
 
-func (d differs) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, resp *plancheck.CheckPlanResponse) {
+func (d expectChange) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, resp *plancheck.CheckPlanResponse) {
 	for _, rc := range req.Plan.ResourceChanges {
 		if rc.Address != address {
 			continue
@@ -64,13 +64,13 @@ func (d differs) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, re
 	resp.Error = fmt.Errorf("the plan does not name %s", address)
 }
 
-// stands checks a value in the plan's prior state.
-type stands struct {
+// expectPriorValue checks a value in the plan's prior state.
+type expectPriorValue struct {
 	at   tfjsonpath.Path
 	want any
 }
 
-func (s stands) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, resp *plancheck.CheckPlanResponse) {
+func (s expectPriorValue) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, resp *plancheck.CheckPlanResponse) {
 	for _, rc := range req.Plan.ResourceChanges {
 		if rc.Address != address {
 			continue
@@ -85,7 +85,7 @@ func (s stands) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, res
 	resp.Error = fmt.Errorf("the plan does not name %s", address)
 }
 
-func (d differs) compare(c *tfjson.Change) error {
+func (d expectChange) compare(c *tfjson.Change) error {
 	from, err := tfjsonpath.Traverse(c.Before, d.at)
 	if err != nil {
 		return fmt.Errorf("before: %w", err)

@@ -52,7 +52,7 @@ func TestAccClient(t *testing.T) {
 		CheckDestroy:             func(*terraform.State) error { return s.goneWithoutTrace() },
 		Steps: []resource.TestStep{{
 			Config: cfg,
-			Check: resource.ComposeAggregateTestCheckFunc(through("first"), s.vote(3), alive(true),
+			Check: resource.ComposeAggregateTestCheckFunc(through("first"), s.hasVoters(3), alive(true),
 				resource.TestCheckResourceAttr(address, "ready_nodes.#", "4"), resource.TestCheckResourceAttr(address, "endpoints.%", "4"),
 				resource.TestCheckResourceAttr(address, "nodes.d.voter", "false")),
 		}, {
@@ -60,7 +60,7 @@ func TestAccClient(t *testing.T) {
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),
 		}, {
 			PreConfig: func() {
-				s.remember()
+				s.recordPIDs()
 				st := s.status("d")
 				s.kill(st.Agent.PID)
 				s.kill(st.Engine.PID)
@@ -71,10 +71,10 @@ func TestAccClient(t *testing.T) {
 			Check:            through("second"),
 		}, {
 			Config:      s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {} }", ""),
-			ExpectError: says("nodes.d.server: false → true"),
+			ExpectError: errorPattern("nodes.d.server: false → true"),
 		}, {
 			Config: s.config(""),
-			Check:  resource.ComposeAggregateTestCheckFunc(alive(false), s.vote(3), s.sameEngines, s.readsEverywhere("k", "second")),
+			Check:  resource.ComposeAggregateTestCheckFunc(alive(false), s.hasVoters(3), s.sameEngines, s.readsEverywhere("k", "second")),
 		}, {
 			Config:           s.config(""),
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),

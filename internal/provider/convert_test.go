@@ -32,22 +32,22 @@ settings = { "storage.wal_failover.unhealthy_op_threshold" = "20s" }`
 		CheckDestroy:             func(*terraform.State) error { return s.goneWithoutTrace() },
 		Steps: []resource.TestStep{{
 			Config: s.config(failover),
-			Check:  s.kept(map[string]string{"a": "wal", "b": "wal", "c": "wal"}),
+			Check:  s.usesBackends(map[string]string{"a": "wal", "b": "wal", "c": "wal"}),
 		}, {
 			PreConfig:        toCanary,
 			Config:           s.withNodes(canary("boltdb"), failover),
-			ConfigPlanChecks: before(differ("c", "raft_logstore", "wal", "boltdb", "backend")),
-			Check:            resource.ComposeAggregateTestCheckFunc(canaryWrites, s.kept(map[string]string{"a": "wal", "b": "wal", "c": "boltdb"})),
+			ConfigPlanChecks: before(expectEffectiveChange("c", "raft_logstore", "wal", "boltdb", "backend")),
+			Check:            resource.ComposeAggregateTestCheckFunc(canaryWrites, s.usesBackends(map[string]string{"a": "wal", "b": "wal", "c": "boltdb"})),
 		}, {
 			PreConfig:        toAll,
 			Config:           s.config(failover + "\n" + `raft_logstore = { backend = "boltdb" }`),
-			ConfigPlanChecks: before(differ("a", "raft_logstore", "wal", "boltdb", "backend")),
-			Check:            resource.ComposeAggregateTestCheckFunc(allWrites, s.kept(map[string]string{"a": "boltdb", "b": "boltdb", "c": "boltdb"})),
+			ConfigPlanChecks: before(expectEffectiveChange("a", "raft_logstore", "wal", "boltdb", "backend")),
+			Check:            resource.ComposeAggregateTestCheckFunc(allWrites, s.usesBackends(map[string]string{"a": "boltdb", "b": "boltdb", "c": "boltdb"})),
 		}, {
 			PreConfig:        back,
 			Config:           s.config(failover),
-			ConfigPlanChecks: before(differ("b", "raft_logstore", "boltdb", "wal", "backend")),
-			Check:            resource.ComposeAggregateTestCheckFunc(backWrites, s.kept(map[string]string{"a": "wal", "b": "wal", "c": "wal"})),
+			ConfigPlanChecks: before(expectEffectiveChange("b", "raft_logstore", "boltdb", "wal", "backend")),
+			Check:            resource.ComposeAggregateTestCheckFunc(backWrites, s.usesBackends(map[string]string{"a": "wal", "b": "wal", "c": "wal"})),
 		}, {
 			Config:           s.config(failover),
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),
@@ -55,8 +55,8 @@ settings = { "storage.wal_failover.unhealthy_op_threshold" = "20s" }`
 	})
 }
 
-// kept checks the log backend of each node.
-func (s *site) kept(backends map[string]string) resource.TestCheckFunc {
+// usesBackends checks the log backend of each node.
+func (s *site) usesBackends(backends map[string]string) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		var errs []error
 		for name, n := range s.nodes() {

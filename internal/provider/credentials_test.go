@@ -154,7 +154,7 @@ func (a *application) refused(change func(*workdir), flags []string, words ...st
 	tf, before := *a.team, resources()
 	tf.env = slices.Clone(tf.env)
 	change(&tf)
-	tf.says(tf.must(1, append([]string{"apply", "-auto-approve"}, flags...)...), words...)
+	tf.requireOutput(tf.must(1, append([]string{"apply", "-auto-approve"}, flags...)...), words...)
 	if diff := cmp.Diff(before, resources()); diff != "" || len(before) == 0 {
 		a.t.Errorf("the state of %d resources has changed:\n%s", len(before), diff)
 	}
@@ -228,7 +228,7 @@ resource "holdfast_acl_token" "t" {
 
 	old := a.connection
 	a.platform.variable("ca_rotation", "2")
-	a.platform.says(a.applyPlatform(), "holdfast_client_certificate.team will be updated in-place")
+	a.platform.requireOutput(a.applyPlatform(), "holdfast_client_certificate.team will be updated in-place")
 	a.platform.must(0, "plan", "-detailed-exitcode")
 	a.refused(func(*workdir) {}, nil, "The server's certificate is not trusted", "may have been rotated", "Set api.ca_certificate")
 	old.CACertificate = a.connection.CACertificate
@@ -261,7 +261,7 @@ func TestAccCredentialsLifecycle(t *testing.T) {
 	a.apply(team)
 	a.holds("orders/password", firstPassword)
 	put("orders/password", "foreign-s3cret-value")
-	team.says(a.apply(team), "value_wo_version = 0 -> 1")
+	team.requireOutput(a.apply(team), "value_wo_version = 0 -> 1")
 	a.holds("orders/password", secondPassword)
 
 	cmd, out := team.command("state", "rm", "holdfast_kv.limit", "holdfast_kv.password")
@@ -270,7 +270,7 @@ func TestAccCredentialsLifecycle(t *testing.T) {
 	}
 	team.must(0, "import", "holdfast_kv.limit", "api#orders/config/limit")
 	team.must(0, "import", "holdfast_kv.password", "write-only:api#orders/password")
-	team.says(a.apply(team), "0 to add, 1 to change, 0 to destroy")
+	team.requireOutput(a.apply(team), "0 to add, 1 to change, 0 to destroy")
 
 	// A prefix is read completely or not at all.
 	put("orders/config/hidden/x", "\xff")
@@ -313,7 +313,7 @@ output "read" {
 		t.Errorf("the data sources have %q", read)
 	}
 	due := a.connection.Certificate
-	a.platform.says(a.applyPlatform(), `renewal_reason = "it expires at`)
+	a.platform.requireOutput(a.applyPlatform(), `renewal_reason = "it expires at`)
 	certs, err := pki.ParseCerts([]byte(a.connection.Certificate))
 	if err != nil || a.connection.Certificate == due || certs[0].NotAfter.After(time.Now().Add(time.Hour)) {
 		t.Errorf("the certificate was not renewed for an hour: %v", err)
@@ -324,7 +324,7 @@ output "read" {
 	a.applyPlatform()
 	a.platform.variable("ca_rotation", "2")
 	a.applyPlatform()
-	a.platform.says(a.applyPlatform(), `renewal_reason = "the cluster has a new CA"`)
+	a.platform.requireOutput(a.applyPlatform(), `renewal_reason = "the cluster has a new CA"`)
 	a.platform.must(0, "plan", "-detailed-exitcode")
 
 	// What an apply issues during a held rotation works before and after its completion.
@@ -340,7 +340,7 @@ output "read" {
 		}
 	}
 	rotate(true)
-	a.platform.says(a.applyPlatform(), "0 to add, 1 to change, 0 to destroy")
+	a.platform.requireOutput(a.applyPlatform(), "0 to add, 1 to change, 0 to destroy")
 	team.connect(a.connection)
 	team.must(0, "plan", "-target=holdfast_kv.limit", "-detailed-exitcode")
 	rotate(false)
@@ -383,5 +383,5 @@ ephemeral "holdfast_client_certificate" "app" {
   location = holdfast_cluster.c.location
   name     = "app"
 }`)
-	tf.says(tf.must(1, "plan"), "The cluster uses an external CA", "Issue client certificates with that CA")
+	tf.requireOutput(tf.must(1, "plan"), "The cluster uses an external CA", "Issue client certificates with that CA")
 }

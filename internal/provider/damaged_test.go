@@ -31,7 +31,7 @@ func TestAccDamagedStoreRepairsItself(t *testing.T) {
 		if kept, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "b", "data1", "store", "corrupt", "*", "default", "wal", "*.wal")); len(kept) == 0 {
 			return errors.New("the corrupt log was not set aside")
 		}
-		return errors.Join(s.vote(3)(nil), s.readsEverywhere("acked/49", "value 49")(nil))
+		return errors.Join(s.hasVoters(3)(nil), s.readsEverywhere("acked/49", "value 49")(nil))
 	})
 	tf.must(0, "plan", "-detailed-exitcode")
 	tf.must(0, "destroy", "-auto-approve")
@@ -65,7 +65,7 @@ func TestAccDamagedStore(t *testing.T) {
 		t.Errorf("the steps are %v", steps)
 	}
 	tf.must(0, "apply", "-auto-approve")
-	if err := errors.Join(s.vote(3)(nil), s.readsEverywhere("acked/49", "value 49")(nil)); err != nil {
+	if err := errors.Join(s.hasVoters(3)(nil), s.readsEverywhere("acked/49", "value 49")(nil)); err != nil {
 		t.Error(err)
 	}
 	if now := s.status("b").Stores[0].ID; now == id || now == "" {

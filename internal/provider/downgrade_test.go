@@ -36,7 +36,7 @@ func TestAccRefusedBinary(t *testing.T) {
 				write("a binary that is not recognized")
 			},
 			Config:      config,
-			ExpectError: says("The binary cannot be checked"),
+			ExpectError: errorPattern("The binary cannot be checked"),
 		}, {
 			PreConfig: func() {
 				f.with("a", func(m *machine) {

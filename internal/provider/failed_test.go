@@ -46,22 +46,22 @@ func TestAccFailedCreationIsReplaced(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)
-	tf.of("acc", guarded+tf.failing())
-	tf.says(tf.must(1, "apply", "-auto-approve"), "The restore failed", "the next apply replaces it")
+	tf.configureSingleNode("acc", guarded+tf.failing())
+	tf.requireOutput(tf.must(1, "apply", "-auto-approve"), "The restore failed", "the next apply replaces it")
 	tf.expectTainted(true)
 	tf.must(0, "destroy", "-auto-approve")
 	s.nothingLeft()
 
 	tf.must(1, "apply", "-auto-approve")
 	failed := s.clusterID()
-	tf.of("renamed", guarded)
+	tf.configureSingleNode("renamed", guarded)
 	tf.must(0, "apply", "-auto-approve")
 	tf.must(0, "plan", "-detailed-exitcode")
 	if s.clusterID() == failed {
 		t.Error("the cluster was not replaced")
 	}
 	s.write(1)
-	tf.says(tf.must(1, "destroy", "-auto-approve"), "The cluster is protected")
+	tf.requireOutput(tf.must(1, "destroy", "-auto-approve"), "The cluster is protected")
 	tf.ok(destroy(s.dir))
 }
 
@@ -72,7 +72,7 @@ func TestAccFailedCreationIsResumed(t *testing.T) {
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)
 	for _, lifecycle := range []string{"", createFirst} {
-		tf.of("acc", open+lifecycle+tf.failing())
+		tf.configureSingleNode("acc", open+lifecycle+tf.failing())
 		tf.must(1, "apply", "-auto-approve")
 		failed := s.clusterID()
 		if lifecycle == "" {
@@ -83,7 +83,7 @@ func TestAccFailedCreationIsResumed(t *testing.T) {
 		} else {
 			tf.must(1, "apply", "-auto-approve") // the state now has a deposed object too
 		}
-		tf.of("acc", open+lifecycle)
+		tf.configureSingleNode("acc", open+lifecycle)
 		tf.must(0, "apply", "-auto-approve")
 		tf.must(0, "plan", "-detailed-exitcode")
 		if s.clusterID() != failed {
@@ -101,23 +101,23 @@ func TestAccFailedCreationKeepsData(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	first, second, third := newWorkdir(s), newWorkdir(s), newWorkdir(s)
-	first.of("acc", open+first.failing())
+	first.configureSingleNode("acc", open+first.failing())
 	first.must(1, "apply", "-auto-approve")
-	second.of("acc", open)
+	second.configureSingleNode("acc", open)
 	second.must(0, "apply", "-auto-approve")
 
-	third.of("acc", open+third.failing())
-	third.says(third.must(1, "apply", "-auto-approve"), "left out of the state")
+	third.configureSingleNode("acc", open+third.failing())
+	third.requireOutput(third.must(1, "apply", "-auto-approve"), "left out of the state")
 	third.expectTainted(false)
 	s.write(4)
 	third.must(0, "destroy", "-auto-approve")
 
-	first.of("acc", open)
+	first.configureSingleNode("acc", open)
 	tainted, err := os.ReadFile(filepath.Join(first.dir, "terraform.tfstate"))
 	first.ok(err)
-	first.says(first.must(0, "destroy", "-auto-approve"), "The cluster is not destroyed")
+	first.requireOutput(first.must(0, "destroy", "-auto-approve"), "The cluster is not destroyed")
 	first.file("terraform.tfstate", string(tainted))
-	first.says(first.must(0, "apply", "-auto-approve"), "is tainted", "The cluster is not destroyed")
+	first.requireOutput(first.must(0, "apply", "-auto-approve"), "is tainted", "The cluster is not destroyed")
 	first.must(0, "plan", "-detailed-exitcode")
 	s.read("a", 4)
 	first.must(0, "destroy", "-auto-approve")
@@ -137,7 +137,7 @@ func TestAccFailedCreationOfFile(t *testing.T) {
 		if err := <-tf.start(cmd); (err == nil) != succeeds {
 			t.Fatalf("%s: %v\n%s", command, err, out)
 		}
-		tf.says(out.String(), words)
+		tf.requireOutput(out.String(), words)
 	}
 	run("apply", false, "The restore failed")
 	run("destroy", true, "Destroyed the cluster")
@@ -157,7 +157,7 @@ func TestAccBootstrapIsRestricted(t *testing.T) {
 	s := newSite(t, os.Geteuid() != 0)
 	d := &disaster{workdir: newWorkdir(s)}
 	const deny, warning = "\n" + `settings = { "acl.enabled" = "true", "acl.default_policy" = "deny"%s }`, "ACL bootstrap is open"
-	d.of("acc", open+fmt.Sprintf(deny, ""))
+	d.configureSingleNode("acc", open+fmt.Sprintf(deny, ""))
 	if out := d.must(0, "apply", "-auto-approve") + d.must(0, "plan", "-detailed-exitcode"); strings.Contains(out, warning) {
 		t.Errorf("a new cluster warns:\n%s", out)
 	}
@@ -170,9 +170,9 @@ func TestAccBootstrapIsRestricted(t *testing.T) {
 	d.must(0, "plan", "-detailed-exitcode")
 
 	// An earlier release leaves the setting false.
-	d.of("acc", open+fmt.Sprintf(deny, `, "acl.restrict_bootstrap" = "false"`))
-	d.says(d.must(0, "apply", "-auto-approve"), warning, "set acl.restrict_bootstrap")
-	d.of("acc", open+fmt.Sprintf(deny, `, "acl.restrict_bootstrap" = "true"`))
+	d.configureSingleNode("acc", open+fmt.Sprintf(deny, `, "acl.restrict_bootstrap" = "false"`))
+	d.requireOutput(d.must(0, "apply", "-auto-approve"), warning, "set acl.restrict_bootstrap")
+	d.configureSingleNode("acc", open+fmt.Sprintf(deny, `, "acl.restrict_bootstrap" = "true"`))
 	d.must(0, "apply", "-auto-approve")
 
 	d.binary = os.Getenv("HOLDFAST_BINARY")

@@ -35,17 +35,17 @@ func TestAccSideDisk(t *testing.T) {
 	s := newSite(t, os.Geteuid() != 0)
 	const keys = 64
 	with := func(mode string) string { return s.config(fmt.Sprintf(`wal_failover = { mode = %q }`, mode)) }
-	offNote, offCheck := s.inTurn()
-	onNote, onCheck := s.inTurn()
+	offNote, offCheck := s.rollingRestart()
+	onNote, onCheck := s.rollingRestart()
 	side := func(node string) string { return filepath.Join(s.dir, "nodes", node, "side", "store") }
 
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: s.providers(),
 		CheckDestroy:             func(*terraform.State) error { return s.goneWithoutTrace() },
 		Steps: []resource.TestStep{{
-			Config: with("side-disk") + fmt.Sprintf(around, "hello"),
+			Config: with("side-disk") + fmt.Sprintf(keyAndDataSources, "hello"),
 			Check: resource.ComposeAggregateTestCheckFunc(s.armed,
-				s.fails("side-disk", map[string][]string{"a": {side("a")}, "b": {side("b")}, "c": {side("c")}}),
+				s.failsOverTo("side-disk", map[string][]string{"a": {side("a")}, "b": {side("b")}, "c": {side("c")}}),
 				resource.TestCheckResourceAttrSet("data.holdfast_cluster_status.s", "on_secondary.#"),
 				resource.TestCheckResourceAttr("data.holdfast_stores.s", "stores.0.failover.mode", "side-disk"),
 				resource.TestMatchResourceAttr("data.holdfast_stores.s", "stores.0.failover.active", regexp.MustCompile("^(primary|secondary)$")),
@@ -60,7 +60,7 @@ func TestAccSideDisk(t *testing.T) {
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionCreate)),
 		}, {
 			// Disabling and enabling failover through settings restarts no engine.
-			PreConfig: s.remember,
+			PreConfig: s.recordPIDs,
 			Config: s.config(`
 				wal_failover = { mode = "side-disk" }
 				settings     = { "storage.wal_failover.unhealthy_op_threshold" = "41s" }`),
@@ -75,20 +75,20 @@ func TestAccSideDisk(t *testing.T) {
 			PreConfig: func() { s.write(keys); offNote() },
 			Config:    with("disabled"),
 			ConfigPlanChecks: before(
-				differ("a", "wal_failover", "side-disk", "disabled", "mode"),
-				differ("c", "wal_failover", "["+side("c")+"]", "[]", "sides"),
+				expectEffectiveChange("a", "wal_failover", "side-disk", "disabled", "mode"),
+				expectEffectiveChange("c", "wal_failover", "["+side("c")+"]", "[]", "sides"),
 			),
-			Check: resource.ComposeAggregateTestCheckFunc(offCheck, s.fails("disabled", nil), s.keeps(keys)),
+			Check: resource.ComposeAggregateTestCheckFunc(offCheck, s.failsOverTo("disabled", nil), s.hasKeys(keys)),
 		}, {
 			// Enable it again.
 			PreConfig: onNote,
 			Config:    with("side-disk"),
 			ConfigPlanChecks: before(
-				differ("b", "wal_failover", "disabled", "side-disk", "mode"),
-				differ("b", "wal_failover", "[]", "["+side("b")+"]", "sides"),
+				expectEffectiveChange("b", "wal_failover", "disabled", "side-disk", "mode"),
+				expectEffectiveChange("b", "wal_failover", "[]", "["+side("b")+"]", "sides"),
 			),
 			Check: resource.ComposeAggregateTestCheckFunc(onCheck, s.armed,
-				s.fails("side-disk", map[string][]string{"a": {side("a")}, "b": {side("b")}, "c": {side("c")}}), s.keeps(keys)),
+				s.failsOverTo("side-disk", map[string][]string{"a": {side("a")}, "b": {side("b")}, "c": {side("c")}}), s.hasKeys(keys)),
 		}, {
 			// An operator disables failover on one node without restarting it. The plan shows both values.
 			PreConfig: func() {
@@ -99,10 +99,10 @@ func TestAccSideDisk(t *testing.T) {
 			},
 			Config: with("side-disk"),
 			ConfigPlanChecks: before(
-				differ("b", "wal_failover", "disabled", "side-disk", "mode"),
-				differ("b", "wal_failover", "[]", "["+side("b")+"]", "sides"),
+				expectEffectiveChange("b", "wal_failover", "disabled", "side-disk", "mode"),
+				expectEffectiveChange("b", "wal_failover", "[]", "["+side("b")+"]", "sides"),
 			),
-			Check: s.keeps(keys),
+			Check: s.hasKeys(keys),
 		}, {
 			// The side disk is moved to a path that the configuration does not specify.
 			PreConfig: func() {
@@ -115,9 +115,9 @@ func TestAccSideDisk(t *testing.T) {
 				s.serves(20 * time.Second)
 			},
 			Config:           with("side-disk"),
-			ConfigPlanChecks: before(differ("c", "wal_failover", "["+filepath.Join(s.dir, "nodes", "c", "elsewhere")+"]", "["+side("c")+"]", "sides")),
-			Check: resource.ComposeAggregateTestCheckFunc(s.keeps(keys),
-				s.fails("side-disk", map[string][]string{"a": {side("a")}, "b": {side("b")}, "c": {side("c")}})),
+			ConfigPlanChecks: before(expectEffectiveChange("c", "wal_failover", "["+filepath.Join(s.dir, "nodes", "c", "elsewhere")+"]", "["+side("c")+"]", "sides")),
+			Check: resource.ComposeAggregateTestCheckFunc(s.hasKeys(keys),
+				s.failsOverTo("side-disk", map[string][]string{"a": {side("a")}, "b": {side("b")}, "c": {side("c")}})),
 		}},
 	})
 }
@@ -134,14 +134,14 @@ func TestAccAmongStores(t *testing.T) {
 	dirs := func(node string) []string {
 		return []string{filepath.Join(s.dir, "nodes", node, "data1", "store"), filepath.Join(s.dir, "nodes", node, "data2", "store")}
 	}
-	offNote, offCheck := s.inTurn()
-	onNote, onCheck := s.inTurn()
-	among := s.fails("among-stores", map[string][]string{"a": dirs("a"), "b": dirs("b"), "c": dirs("c")})
+	offNote, offCheck := s.rollingRestart()
+	onNote, onCheck := s.rollingRestart()
+	among := s.failsOverTo("among-stores", map[string][]string{"a": dirs("a"), "b": dirs("b"), "c": dirs("c")})
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: s.providers(),
 		CheckDestroy:             func(*terraform.State) error { return s.goneWithoutTrace() },
 		Steps: []resource.TestStep{{
-			Config: with("among-stores") + fmt.Sprintf(around, "hello"),
+			Config: with("among-stores") + fmt.Sprintf(keyAndDataSources, "hello"),
 			Check: resource.ComposeAggregateTestCheckFunc(among, s.armed, s.writePartitions,
 				resource.TestCheckResourceAttr("data.holdfast_stores.s", "stores.#", "6"),
 				resource.TestCheckResourceAttr("data.holdfast_stores.s", "stores.1.partitions.0.name", "p2"),
@@ -152,12 +152,12 @@ func TestAccAmongStores(t *testing.T) {
 		}, {
 			PreConfig:        offNote,
 			Config:           with("disabled"),
-			ConfigPlanChecks: before(differ("a", "wal_failover", "among-stores", "disabled", "mode")),
-			Check:            resource.ComposeAggregateTestCheckFunc(offCheck, s.fails("disabled", nil), s.readPartitions),
+			ConfigPlanChecks: before(expectEffectiveChange("a", "wal_failover", "among-stores", "disabled", "mode")),
+			Check:            resource.ComposeAggregateTestCheckFunc(offCheck, s.failsOverTo("disabled", nil), s.readPartitions),
 		}, {
 			PreConfig:        onNote,
 			Config:           with("among-stores"),
-			ConfigPlanChecks: before(differ("c", "wal_failover", "[]", fmt.Sprint(dirs("c")), "sides")),
+			ConfigPlanChecks: before(expectEffectiveChange("c", "wal_failover", "[]", fmt.Sprint(dirs("c")), "sides")),
 			Check:            resource.ComposeAggregateTestCheckFunc(onCheck, among, s.armed, s.readPartitions),
 		}, {
 			// A side disk requires a single store, and this cluster has two.
@@ -170,9 +170,9 @@ func TestAccAmongStores(t *testing.T) {
 	})
 }
 
-// fails checks the failover mode and targets of every node in its spec and in the running engine. It also checks that
+// failsOverTo checks the failover mode and targets of every node in its spec and in the running engine. It also checks that
 // the next engine's configuration has no prev_path left.
-func (s *site) fails(mode string, sides map[string][]string) resource.TestCheckFunc {
+func (s *site) failsOverTo(mode string, sides map[string][]string) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		var errs []error
 		for name, n := range s.nodes() {
@@ -230,8 +230,8 @@ func (s *site) engineFile(node string) string {
 	return f.WALFailover
 }
 
-// keeps checks that every node returns the first n keys that site.write wrote.
-func (s *site) keeps(n int) resource.TestCheckFunc {
+// hasKeys checks that every node returns the first n keys that site.write wrote.
+func (s *site) hasKeys(n int) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		for name := range s.nodes() {
 			s.read(name, n)
@@ -240,13 +240,13 @@ func (s *site) keeps(n int) resource.TestCheckFunc {
 	}
 }
 
-// inTurn returns a function that records the engines before an apply, and a check that each engine has since restarted,
+// rollingRestart returns a function that records the engines before an apply, and a check that each engine has since restarted,
 // with the leader of the most partitions last. The rollout's gate ensures that no two engines are down simultaneously,
 // and has its own test.
-func (s *site) inTurn() (note func(), check resource.TestCheckFunc) {
+func (s *site) rollingRestart() (note func(), check resource.TestCheckFunc) {
 	var leader string // of the most partitions
 	note = func() {
-		s.remember()
+		s.recordPIDs()
 		nodes := s.nodes()
 		led := map[string]int{}
 		for _, p := range nodes.Partitions() {

@@ -50,7 +50,7 @@ type farm struct {
 	made      int   // number of CAs created
 	ensures   error // what Ensure returns after its work
 	dying     bool  // destruction has started
-	hold      *platform.Hold
+	hold      *platform.Ownership
 }
 
 // machine is a fake agent and its engine. It is guarded by the farm's lock.
@@ -87,7 +87,7 @@ func (f *farm) providers() map[string]func() (tfprotov6.ProviderServer, error) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.access, f.opened = a, machines
-			return &overFarm{farm: f, machines: machines}, nil
+			return &farmPlatform{farm: f, machines: machines}, nil
 		})())),
 	}
 }
@@ -99,34 +99,34 @@ func (f *farm) with(name string, do func(*machine)) {
 	do(f.machines[name])
 }
 
-// overFarm is the platform for one location in the farm.
-type overFarm struct {
+// farmPlatform is the platform for one location in the farm.
+type farmPlatform struct {
 	*farm
 	machines map[string]spec.Machine
 }
 
-func (p *overFarm) Preflight(context.Context, platform.Cluster) error { return p.preflight }
+func (p *farmPlatform) Preflight(context.Context, platform.Cluster) error { return p.preflight }
 
-func (p *overFarm) Adopt(context.Context) (name, id string, ok bool, err error) {
+func (p *farmPlatform) Adopt(context.Context) (name, id string, ok bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.cluster.Name, p.cluster.ID, p.cluster.ID != "" && !p.dying, p.outage
 }
 
-func (p *overFarm) Hold(context.Context, string) (*platform.Hold, error) {
+func (p *farmPlatform) Ownership(context.Context, string) (*platform.Ownership, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.hold, nil
 }
 
-func (p *overFarm) SetHold(_ context.Context, _ string, h platform.Hold) error {
+func (p *farmPlatform) SetOwnership(_ context.Context, _ string, h platform.Ownership) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.hold = &h
 	return nil
 }
 
-func (p *overFarm) Observe(context.Context) (map[string]platform.Machine, error) {
+func (p *farmPlatform) Observe(context.Context) (map[string]platform.Machine, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all := map[string]platform.Machine{}
@@ -145,11 +145,11 @@ func (p *overFarm) Observe(context.Context) (map[string]platform.Machine, error)
 	return all, nil
 }
 
-func (p *overFarm) Ensure(_ context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
+func (p *farmPlatform) Ensure(_ context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cluster.ID == "" {
-		p.hold = c.Hold
+		p.hold = c.Ownership
 	}
 	p.cluster = agentapi.Cluster{Name: c.Name, ID: c.ID}
 	all := map[string]platform.Machine{}
@@ -195,7 +195,7 @@ func directory(name string, d platform.Disk, on platform.Device) platform.Direct
 		Disk: &agentapi.Disk{Match: on.Match, Wipe: on.Wipe, FileSystem: d.FileSystem, Mount: mount, MinSizeBytes: d.SizeBytes}}
 }
 
-func (p *overFarm) Destroy(_ context.Context, id string, _ func(string)) error {
+func (p *farmPlatform) Destroy(_ context.Context, id string, _ func(string)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if id == p.cluster.ID {
@@ -204,22 +204,22 @@ func (p *overFarm) Destroy(_ context.Context, id string, _ func(string)) error {
 	return nil
 }
 
-func (p *overFarm) Remove(_ context.Context, _, node string, _ func(string)) error {
+func (p *farmPlatform) Remove(_ context.Context, _, node string, _ func(string)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.farm.machines, node)
 	return nil
 }
 
-func (p *overFarm) Node(name string) platform.Communicator {
+func (p *farmPlatform) Node(name string) platform.Communicator {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return wayTo{p.farm.machines[name]}
+	return farmCommunicator{p.farm.machines[name]}
 }
 
-type wayTo struct{ m *machine }
+type farmCommunicator struct{ m *machine }
 
-func (w wayTo) Agent() *agentapi.Client {
+func (w farmCommunicator) Agent() *agentapi.Client {
 	return agentapi.NewClientWithDialer(func(ctx context.Context) (net.Conn, error) {
 		if w.m == nil {
 			return nil, net.ErrClosed
@@ -234,7 +234,7 @@ func (w wayTo) Agent() *agentapi.Client {
 	})
 }
 
-func (w wayTo) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+func (w farmCommunicator) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if address != "127.0.0.1:8500" {
 		return nil, fmt.Errorf("%s is not where a plain API listens", address)
 	}
@@ -390,7 +390,7 @@ func (m *machine) Stop(context.Context) error  { return nil }
 // The fake engine.
 
 // serve implements the plain HTTP API. Like a real node, it accepts only requests for localhost.
-func (p *overFarm) serve(w http.ResponseWriter, r *http.Request) {
+func (p *farmPlatform) serve(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	body, err := io.ReadAll(r.Body)

@@ -87,10 +87,10 @@ func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gc
 	if env := os.Getenv(credentialsVariable); text == "" && env != "" {
 		text, from = env, credentialsVariable
 		if !strings.HasPrefix(strings.TrimSpace(env), "{") {
-			text, from = fileOf(env, ds), "the file of "+credentialsVariable
+			text, from = readCredentialsFromEnv(env, ds), "the file of "+credentialsVariable
 		}
 	}
-	api.Credentials = textfile.Unmarked([]byte(text))
+	api.Credentials = textfile.Normalize([]byte(text))
 	if _, err := textfile.ParseJSON(api.Credentials); err != nil && text != "" {
 		p := problem.Error{Field: "gce.credentials", What: "Invalid credentials", Why: from + " is not valid JSON", Next: "Use the JSON that gcloud or the console generated, such as a service account key."}
 		if at, ok := errors.AsType[*textfile.Error](err); ok { // the error text quotes a character of what may be a secret
@@ -105,9 +105,9 @@ func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gc
 // maxCredentials is the maximum size of a credentials file in bytes.
 const maxCredentials = 1 << 20
 
-// fileOf reads the file that GOOGLE_CREDENTIALS names. Errors omit the variable's value, because it may be a malformed
+// readCredentialsFromEnv reads the file that GOOGLE_CREDENTIALS names. Errors omit the variable's value, because it may be a malformed
 // secret.
-func fileOf(value string, ds *diag.Diagnostics) string {
+func readCredentialsFromEnv(value string, ds *diag.Diagnostics) string {
 	b, err := textfile.ReadKeys(value, maxCredentials)
 	if err != nil {
 		if of, ok := errors.AsType[*fs.PathError](err); ok {

@@ -94,7 +94,7 @@ func TestAccNotObserved(t *testing.T) {
 		ProtoV6ProviderFactories: f.providers(),
 		Steps: []resource.TestStep{
 			{Config: checked, Check: resource.TestCheckResourceAttr("data.holdfast_cluster_status.drift_check.0", "failure_tolerance", "1")},
-			{PreConfig: outage(problem.NoAnswer("no machine responds")), Config: checked, PlanOnly: true, ExpectError: says("status could not be read", "no machine responds")},
+			{PreConfig: outage(problem.NoAnswer("no machine responds")), Config: checked, PlanOnly: true, ExpectError: errorPattern("status could not be read", "no machine responds")},
 			{PreConfig: outage(nil), Config: checked, PlanOnly: true},
 		},
 	})

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// of writes the configuration of a one-node cluster in the site's directory, with the given name and extra attributes.
-func (tf *workdir) of(name, more string) {
+// configureSingleNode writes the configuration of a one-node cluster in the site's directory, with the given name and extra attributes.
+func (tf *workdir) configureSingleNode(name, more string) {
 	tf.t.Helper()
 	tf.file("main.tf", fmt.Sprintf(`
 terraform {
@@ -29,8 +29,8 @@ resource "holdfast_cluster" "c" {
 `, name, tf.site.dir, more))
 }
 
-// says fails the test unless out contains all the phrases, ignoring Terraform's line breaks.
-func (tf *workdir) says(out string, words ...string) {
+// requireOutput fails the test unless out contains all the phrases, ignoring Terraform's line breaks.
+func (tf *workdir) requireOutput(out string, words ...string) {
 	tf.t.Helper()
 	line := strings.Join(strings.Fields(out), " ")
 	for _, w := range words {
@@ -51,30 +51,30 @@ func TestAccTwoStates(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	first, second := newWorkdir(s), newWorkdir(s)
-	first.of("acc", guarded)
+	first.configureSingleNode("acc", guarded)
 	first.must(0, "apply", "-auto-approve")
 	s.write(16)
 
-	second.of("acc", open)
-	second.says(second.must(1, "plan"), "A protected cluster already exists at this location", "set deletion_protection = true")
-	second.of("other", open)
-	second.says(second.must(1, "plan"), "The location belongs to another cluster")
+	second.configureSingleNode("acc", open)
+	second.requireOutput(second.must(1, "plan"), "A protected cluster already exists at this location", "set deletion_protection = true")
+	second.configureSingleNode("other", open)
+	second.requireOutput(second.must(1, "plan"), "The location belongs to another cluster")
 
-	second.of("acc", guarded)
-	second.says(second.must(0, "plan"), "This change adopts an existing cluster", `the cluster "acc"`)
+	second.configureSingleNode("acc", guarded)
+	second.requireOutput(second.must(0, "plan"), "This change adopts an existing cluster", `the cluster "acc"`)
 	second.must(0, "apply", "-auto-approve")
 	second.must(0, "plan", "-detailed-exitcode")
 	second.must(1, "destroy", "-auto-approve")
 
-	first.says(first.must(0, "plan", "-detailed-exitcode"), "The cluster was adopted by another state")
-	first.of("acc", open)
+	first.requireOutput(first.must(0, "plan", "-detailed-exitcode"), "The cluster was adopted by another state")
+	first.configureSingleNode("acc", open)
 	first.must(0, "apply", "-auto-approve")
 	second.must(0, "plan", "-detailed-exitcode") // the first state did not lift the protection
-	first.says(first.must(1, "destroy", "-auto-approve"), "The cluster is not destroyed")
+	first.requireOutput(first.must(1, "destroy", "-auto-approve"), "The cluster is not destroyed")
 	first.must(0, "destroy", "-auto-approve") // the first state no longer has the cluster
 	s.read("a", 16)
 
-	second.of("acc", open)
+	second.configureSingleNode("acc", open)
 	second.must(0, "apply", "-auto-approve")
 	second.must(0, "destroy", "-auto-approve")
 }
@@ -93,11 +93,11 @@ func TestAccReplaced(t *testing.T) {
 		}
 		return id
 	}
-	tf.of("acc", open+"\nlifecycle { create_before_destroy = true }")
+	tf.configureSingleNode("acc", open+"\nlifecycle { create_before_destroy = true }")
 	tf.must(0, "apply", "-auto-approve")
 	s.write(16)
 	old := id()
-	tf.says(tf.must(1, "apply", "-auto-approve", "-replace=holdfast_cluster.c"), "The cluster is not destroyed", "Remove create_before_destroy")
+	tf.requireOutput(tf.must(1, "apply", "-auto-approve", "-replace=holdfast_cluster.c"), "The cluster is not destroyed", "Remove create_before_destroy")
 	s.read("a", 16)
 	tf.must(0, "apply", "-auto-approve")
 	tf.must(0, "plan", "-detailed-exitcode")
@@ -106,10 +106,10 @@ func TestAccReplaced(t *testing.T) {
 		t.Errorf("the cluster was %s, and is %s", old, id())
 	}
 
-	tf.of("acc", guarded)
+	tf.configureSingleNode("acc", guarded)
 	tf.must(0, "apply", "-auto-approve")
-	tf.says(tf.must(1, "plan", "-replace=holdfast_cluster.c"), "The cluster is protected")
-	tf.of("acc", open)
+	tf.requireOutput(tf.must(1, "plan", "-replace=holdfast_cluster.c"), "The cluster is protected")
+	tf.configureSingleNode("acc", open)
 	tf.must(0, "apply", "-auto-approve")
 	tf.must(0, "apply", "-auto-approve", "-replace=holdfast_cluster.c")
 	tf.must(0, "plan", "-detailed-exitcode")
@@ -125,7 +125,7 @@ func TestAccOnePlace(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)
-	tf.of("acc", open)
+	tf.configureSingleNode("acc", open)
 	tf.file("other.tf", fmt.Sprintf(`
 resource "holdfast_cluster" "other" {
   name  = "other"
@@ -134,7 +134,7 @@ resource "holdfast_cluster" "other" {
   %s
 }
 `, s.dir, open))
-	tf.says(tf.must(1, "apply", "-auto-approve"), "Two clusters at one location")
+	tf.requireOutput(tf.must(1, "apply", "-auto-approve"), "Two clusters at one location")
 	state, err := os.ReadFile(filepath.Join(tf.dir, "terraform.tfstate"))
 	if err != nil || strings.Count(string(state), `"type": "holdfast_cluster"`) != 1 {
 		t.Errorf("%v, the state has\n%s", err, state)

@@ -141,11 +141,11 @@ func (tf *workdir) must(code int, args ...string) string {
 // provider, which otherwise exits on its own.
 func (tf *workdir) killAt(words string, group bool, args ...string) {
 	tf.t.Helper()
-	tf.endAt(words, syscall.SIGKILL, group, args...)
+	tf.signalAt(words, syscall.SIGKILL, group, args...)
 }
 
-// endAt is like killAt, but sends the given signal. It returns the command's output.
-func (tf *workdir) endAt(words string, signal syscall.Signal, group bool, args ...string) string {
+// signalAt is like killAt, but sends the given signal. It returns the command's output.
+func (tf *workdir) signalAt(words string, signal syscall.Signal, group bool, args ...string) string {
 	tf.t.Helper()
 	if err := os.Remove(tf.progress); err != nil && !errors.Is(err, os.ErrNotExist) {
 		tf.t.Fatal(err)

@@ -61,14 +61,14 @@ func TestAccKilled(t *testing.T) {
 			PlanOnly: true,
 		}, {
 			PreConfig: func() {
-				s.remember()
+				s.recordPIDs()
 				s.kill(s.status("a").Agent.PID)
 				s.read("a", keys) // the engine serves without its agent
 			},
 			Config: cfg,
 			ConfigPlanChecks: before(
-				differ("a", "agent", "unreachable", "running"),
-				differs{tfjsonpath.New("ready_nodes"), "[b c]", "[a b c]"},
+				expectEffectiveChange("a", "agent", "unreachable", "running"),
+				expectChange{tfjsonpath.New("ready_nodes"), "[b c]", "[a b c]"},
 			),
 			Check: s.sameEngines,
 		}, {
@@ -83,9 +83,9 @@ func TestAccKilled(t *testing.T) {
 			},
 			Config: cfg,
 			ConfigPlanChecks: before(
-				differ("a", "agent", "unreachable", "running"),
-				differ("b", "agent", "unreachable", "running"),
-				differ("c", "agent", "unreachable", "running"),
+				expectEffectiveChange("a", "agent", "unreachable", "running"),
+				expectEffectiveChange("b", "agent", "unreachable", "running"),
+				expectEffectiveChange("c", "agent", "unreachable", "running"),
 				plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate),
 			),
 			Check: func(*terraform.State) error {

@@ -24,8 +24,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// around configures a key and the status and stores data sources for the cluster.
-const around = `
+// keyAndDataSources configures a key and the status and stores data sources for the cluster.
+const keyAndDataSources = `
 resource "holdfast_kv" "k" {
   local      = holdfast_cluster.c.local
   cluster_id = holdfast_cluster.c.id
@@ -60,7 +60,7 @@ func TestAccLifePlain(t *testing.T) {
 
 func life(t *testing.T, s *site) {
 	t.Parallel()
-	greet := func(value string) string { return fmt.Sprintf(around, value) }
+	greet := func(value string) string { return fmt.Sprintf(keyAndDataSources, value) }
 	var id string // the cluster ID, which no later step may change
 	sameID := func(st *terraform.State) error {
 		now := st.RootModule().Resources[address].Primary.ID
@@ -99,7 +99,7 @@ func life(t *testing.T, s *site) {
 			),
 		}, {
 			// Changes to settings, backups and logging take effect without a restart.
-			PreConfig: s.remember,
+			PreConfig: s.recordPIDs,
 			Config: s.config(`
 				settings = { "storage.max_sync_duration" = "30s" }
 				backup   = { destination = "file://`+backups+`" }
@@ -120,8 +120,8 @@ func life(t *testing.T, s *site) {
 			// Disabling the log cache needs a rolling restart, which loses no data.
 			Config: s.config(`raft_logstore = { disable_log_cache = true }`) + greet("hello again"),
 			ConfigPlanChecks: before(
-				differ("a", "raft_logstore", false, true, "disable_log_cache"),
-				differ("c", "raft_logstore", false, true, "disable_log_cache"),
+				expectEffectiveChange("a", "raft_logstore", false, true, "disable_log_cache"),
+				expectEffectiveChange("c", "raft_logstore", false, true, "disable_log_cache"),
 				plancheck.ExpectResourceAction("holdfast_kv.k", plancheck.ResourceActionUpdate),
 			),
 			Check: resource.ComposeAggregateTestCheckFunc(sameID,
@@ -215,8 +215,8 @@ func (s *site) setting(name, want string) resource.TestCheckFunc {
 	}
 }
 
-// remember records the engines' PIDs for sameEngines.
-func (s *site) remember() {
+// recordPIDs records the engines' PIDs for sameEngines.
+func (s *site) recordPIDs() {
 	s.pids = map[string]int{}
 	for name, n := range s.nodes() {
 		s.pids[name] = n.Status.Engine.PID

@@ -64,7 +64,7 @@ func TestAccLostDisk(t *testing.T) {
 			Check:  s.readsEverywhere("acked/7", "value 7"),
 		}, {
 			PreConfig: func() {
-				load.GoesOn(t, "with the new disk")
+				load.AwaitProgress(t, "with the new disk")
 				load.Stop()
 				load.NothingLost(t)
 				st := s.status("b")

@@ -163,14 +163,14 @@ output "leader" { value = data.holdfast_cluster_status.s.leader }
 			ResourceName:  address,
 			ImportState:   true,
 			ImportStateId: "ssh:a=10.0.0.1",
-			ExpectError:   says(`it specifies no user: write`),
+			ExpectError:   errorPattern(`it specifies no user: write`),
 		}, {
 			Config:      strings.NewReplacer(`cluster_address = "10.0.0.3"`, `cluster_address = "10.0.0.4"`, `cluster_address = "10.0.0.2"`, `cluster_address = "10.0.0.5"`).Replace(own),
-			ExpectError: says("Several servers would move in one apply", "b, c get new addresses"),
+			ExpectError: errorPattern("Several servers would move in one apply", "b, c get new addresses"),
 		}, {
 			Config: strings.Replace(own, `size_gb = 30 }`, `size_gb = 30 }
   ports = { https = 9501 }`, 1),
-			ExpectError: says(`ports.https: "8501" → "9501"`),
+			ExpectError: errorPattern(`ports.https: "8501" → "9501"`),
 		}, {
 			Config: `
 resource "holdfast_cluster" "c" {
@@ -179,7 +179,7 @@ resource "holdfast_cluster" "c" {
   nodes = { a = {}, b = {}, c = {} }
 }
 `,
-			ExpectError: says(`local.directory: "" → "/srv/orders"`),
+			ExpectError: errorPattern(`local.directory: "" → "/srv/orders"`),
 		}, {
 			Config: own + uses,
 		}},
@@ -205,10 +205,10 @@ func TestAccDrifted(t *testing.T) {
 			},
 			Config: overSSH(""),
 			ConfigPlanChecks: before(
-				differ("b", "pending", []any{grow.String()}, []any{}),
-				differ("c", "pending", []any{unit.String()}, []any{}),
+				expectEffectiveChange("b", "pending", []any{grow.String()}, []any{}),
+				expectEffectiveChange("c", "pending", []any{unit.String()}, []any{}),
 				plancheck.ExpectUnknownValue(address, tfjsonpath.New("effective").AtMapKey("b").AtMapKey("stores").AtSliceIndex(0).AtMapKey("size_bytes")),
-				differ("c", "stores", []any{map[string]any{"path": "/srv/holdfast/data1/store", "device": "/dev/nvme1n1", "size_bytes": 10 << 30}},
+				expectEffectiveChange("c", "stores", []any{map[string]any{"path": "/srv/holdfast/data1/store", "device": "/dev/nvme1n1", "size_bytes": 10 << 30}},
 					[]any{map[string]any{"path": "/srv/holdfast/data1/store", "device": "/dev/nvme1n1", "size_bytes": 10 << 30}}),
 			),
 			ConfigStateChecks: []statecheck.StateCheck{
@@ -234,7 +234,7 @@ func TestAccDrifted(t *testing.T) {
 				delete(f.machines, "c")
 			},
 			Config:      overSSH(""),
-			ExpectError: says(`A machine is not the expected node`, `node c: nothing at 10.0.0.3 belongs to this cluster`),
+			ExpectError: errorPattern(`A machine is not the expected node`, `node c: nothing at 10.0.0.3 belongs to this cluster`),
 		}, {
 			PreConfig: func() {
 				f.mu.Lock()
@@ -273,14 +273,14 @@ func TestAccMachinesFail(t *testing.T) {
 				f.with("c", func(m *machine) { m.silent = true })
 			},
 			Config:      overSSH(larger),
-			ExpectError: says(`The plan could not be applied to the cluster`, `the connection broke`),
+			ExpectError: errorPattern(`The plan could not be applied to the cluster`, `the connection broke`),
 		}, {
 			// Planned values are not recorded as observations of a node that has been unreachable since the plan.
 			Config:      overSSH(larger),
-			ExpectError: says(`The plan could not be applied to the cluster`, `the connection broke`),
+			ExpectError: errorPattern(`The plan could not be applied to the cluster`, `the connection broke`),
 			ConfigPlanChecks: resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{
-				stands{of("agent_version"), "test"}, stands{of("agent"), "unreachable"},
-				differs{tfjsonpath.New("side_disk").AtMapKey("size_gb"), 25, 40},
+				expectPriorValue{of("agent_version"), "test"}, expectPriorValue{of("agent"), "unreachable"},
+				expectChange{tfjsonpath.New("side_disk").AtMapKey("size_gb"), 25, 40},
 			}},
 		}, {
 			PreConfig: func() {
@@ -288,7 +288,7 @@ func TestAccMachinesFail(t *testing.T) {
 				f.with("c", func(m *machine) { m.silent = false })
 			},
 			Config:           overSSH(larger),
-			ConfigPlanChecks: before(differs{tfjsonpath.New("side_disk").AtMapKey("size_gb"), 25, 40}),
+			ConfigPlanChecks: before(expectChange{tfjsonpath.New("side_disk").AtMapKey("size_gb"), 25, 40}),
 			Check: func(*terraform.State) (err error) {
 				f.with("c", func(m *machine) {
 					if got := m.spec.SideDisk.Disk.MinSizeBytes; got != 40<<30 {
@@ -301,7 +301,7 @@ func TestAccMachinesFail(t *testing.T) {
 			// A booting machine does not respond during the plan, so the apply checks its identity.
 			PreConfig:   func() { f.with("c", func(m *machine) { m.blank, m.silent = true, true }) },
 			Config:      overSSH(""),
-			ExpectError: says(`node c: nothing there belongs to this cluster`),
+			ExpectError: errorPattern(`node c: nothing there belongs to this cluster`),
 		}, {
 			PreConfig: func() { f.with("c", func(m *machine) { m.blank, m.silent = false, false }) },
 			Config:    overSSH(larger),
@@ -309,7 +309,7 @@ func TestAccMachinesFail(t *testing.T) {
 			// The plan refuses a machine of another cluster.
 			Config:      strings.Replace(overSSH(larger), `address = "10.0.0.3"`, `address = "elsewhere", cluster_address = "10.0.0.3"`, 1),
 			PlanOnly:    true,
-			ExpectError: says(`The machines cannot be used for the cluster`, `the machines belong to different clusters`),
+			ExpectError: errorPattern(`The machines cannot be used for the cluster`, `the machines belong to different clusters`),
 		}, {
 			// A partly destroyed cluster is planned as a replacement. The plan must succeed, because Terraform plans
 			// before it destroys.
@@ -343,7 +343,7 @@ func TestAccCreateFailsOnceOpen(t *testing.T) {
 		Steps: []resource.TestStep{{
 			PreConfig:   take(true),
 			Config:      overSSH(set),
-			ExpectError: says(`The cluster could not be created`, `left out of the state`),
+			ExpectError: errorPattern(`The cluster could not be created`, `left out of the state`),
 		}, {
 			PreConfig:        take(false),
 			Config:           overSSH(set),
@@ -369,7 +369,7 @@ func TestAccCreateFailsOnMachines(t *testing.T) {
 		Steps: []resource.TestStep{{
 			PreConfig:   ends(errors.New("the disk of c is not blank")),
 			Config:      overSSH(""),
-			ExpectError: says(`The cluster could not be created`, `the disk of c is not blank`),
+			ExpectError: errorPattern(`The cluster could not be created`, `the disk of c is not blank`),
 		}, {
 			PreConfig:         ends(nil),
 			Config:            overSSH(""),
@@ -385,9 +385,9 @@ func TestAccAdopt(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
 	of := agentapi.Cluster{Name: "acc", ID: "11111111-2222-4333-8444-555555555555"}
-	p := &overFarm{farm: f, machines: map[string]spec.Machine{"a": {Address: "10.0.0.1"}, "b": {Address: "10.0.0.2"}, "c": {Address: "10.0.0.3"}}}
+	p := &farmPlatform{farm: f, machines: map[string]spec.Machine{"a": {Address: "10.0.0.1"}, "b": {Address: "10.0.0.2"}, "c": {Address: "10.0.0.3"}}}
 	disk := platform.Disk{SizeBytes: 10 << 30, FileSystem: "ext4"}
-	asked := platform.Cluster{Name: of.Name, ID: of.ID, Hold: &platform.Hold{Word: "lost"}, Stores: []platform.Disk{disk}, SideDisk: platform.Disk{SizeBytes: 25 << 30, FileSystem: "ext4"}}
+	asked := platform.Cluster{Name: of.Name, ID: of.ID, Ownership: &platform.Ownership{OwnerID: "lost"}, Stores: []platform.Disk{disk}, SideDisk: platform.Disk{SizeBytes: 25 << 30, FileSystem: "ext4"}}
 	var servers []agentapi.Server
 	for _, name := range []string{"a", "b", "c"} {
 		asked.Nodes = append(asked.Nodes, platform.Node{Name: name, Stores: make([]platform.Device, 1)})
@@ -403,7 +403,7 @@ func TestAccAdopt(t *testing.T) {
 			SideDisk: &agentapi.SideDisk{Path: m.SideDisk.Path, Disk: m.SideDisk.Disk}}).WithDefaults()
 		f.machines[name].silent = true
 	}
-	refused := says(`The existing cluster does not match the configuration`, `node c: voter is false, not true`)
+	refused := errorPattern(`The existing cluster does not match the configuration`, `node c: voter is false, not true`)
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: f.providers(),
 		Steps: []resource.TestStep{{
@@ -494,7 +494,7 @@ provider "holdfast" {
 				f.with("c", func(m *machine) { m.refuses = &agentapi.Error{What: "not today"} })
 			},
 			Config:      strings.Replace(config(`provision_secrets_version = 3`), `address = "10.0.0.3"`, `address = "c.example.com", cluster_address = "10.0.0.3"`, 1),
-			ExpectError: says(`node c: not today`),
+			ExpectError: errorPattern(`node c: not today`),
 		}, {
 			// The failed apply does not record the machine's new address.
 			RefreshState:       true,
@@ -514,7 +514,7 @@ provider "holdfast" {
 			Check:            told(4),
 		}, {
 			Config:      config(`tls = { ca_certificates = "the CA" }`),
-			ExpectError: says(`tls_certificates has no entry for a, b, c`),
+			ExpectError: errorPattern(`tls_certificates has no entry for a, b, c`),
 		}, {
 			Config: config(`tls = { ca_certificates = "the CA" }
   tls_certificates = { for n in ["a", "b", "c"] : n => { certificate = "for ${n}", private_key = "${var.token} ${n}" } }`),
@@ -601,7 +601,7 @@ func TestAccMachinesInTheWay(t *testing.T) {
 			PreConfig:   fail(node("a", wrongKey), node("c", unreachable)),
 			Config:      overSSH(""),
 			PlanOnly:    true,
-			ExpectError: says(`The cluster cannot be created here`, `node a:`, `the host key is not the expected one`),
+			ExpectError: errorPattern(`The cluster cannot be created here`, `node a:`, `the host key is not the expected one`),
 		}, {
 			PreConfig:          fail(node("c", unreachable)),
 			Config:             overSSH(""),
@@ -609,17 +609,17 @@ func TestAccMachinesInTheWay(t *testing.T) {
 			ExpectNonEmptyPlan: true,
 		}, {
 			Config:      overSSH(""),
-			ExpectError: says(`The cluster cannot be created here`, `node c:`, `no SSH server responds`),
+			ExpectError: errorPattern(`The cluster cannot be created here`, `node c:`, `no SSH server responds`),
 		}, {
 			PreConfig:   func() { f.preflight = nil },
 			Config:      overSSH(`binary = "/nowhere/holdfast"`),
 			PlanOnly:    true,
-			ExpectError: says(`The holdfast binary is not usable`),
+			ExpectError: errorPattern(`The holdfast binary is not usable`),
 		}, {
 			PreConfig:   func() { f.cluster = agentapi.Cluster{Name: "carts", ID: "11111111-2222-4333-8444-555555555555"} },
 			Config:      overSSH(""),
 			PlanOnly:    true,
-			ExpectError: says(`The location belongs to another cluster`, `holds the cluster "carts"`),
+			ExpectError: errorPattern(`The location belongs to another cluster`, `holds the cluster "carts"`),
 		}},
 	})
 }
@@ -724,11 +724,11 @@ resource "holdfast_cluster" "c" {
 		Steps: []resource.TestStep{{
 			Config:      config(s.Port, pinned),
 			PlanOnly:    true,
-			ExpectError: says(`The cluster cannot be created here`, s.HostKeys[0].Fingerprint(), pinned),
+			ExpectError: errorPattern(`The cluster cannot be created here`, s.HostKeys[0].Fingerprint(), pinned),
 		}, {
 			Config:      config(s.Port, s.HostKeys[0].Fingerprint()),
 			PlanOnly:    true,
-			ExpectError: says(`The cluster cannot be created here`, `node a:`),
+			ExpectError: errorPattern(`The cluster cannot be created here`, `node a:`),
 		}, {
 			Config:             config(silent, pinned),
 			PlanOnly:           true,

@@ -39,7 +39,7 @@ nodes = {
 		}
 		return &manage.Cluster{Want: c.Spec, Secrets: c.Secrets, Binary: "/bin/sh", Open: func(l spec.Location) (platform.Platform, error) {
 			asked = l
-			return &overFarm{farm: f, machines: l.Machines}, nil
+			return &farmPlatform{farm: f, machines: l.Machines}, nil
 		}}
 	}
 	apply := func(c *manage.Cluster, want ...string) {
@@ -103,17 +103,17 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 
 	// A Terraform state adopts the cluster. The file can no longer destroy it, and a plan announces that it adopts the
 	// cluster back.
-	f.hold.Word = "another"
+	f.hold.OwnerID = "another"
 	c := read("deletion_protection = false")
-	seen, err := c.Look(t.Context())
+	seen, err := c.Observe(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p := c.Spared(seen); p == nil || !strings.Contains(p.What, "managed by Terraform") {
+	if p := c.CheckDestroy(seen); p == nil || !strings.Contains(p.What, "managed by Terraform") {
 		t.Errorf("%v", p)
 	}
 	apply(c, "adopt the cluster from the Terraform state that manages it")
-	if seen, err = c.Look(t.Context()); err != nil {
+	if seen, err = c.Observe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Destroy(t.Context(), seen, t.Logf); err != nil || f.cluster.ID != "" {

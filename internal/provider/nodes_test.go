@@ -45,23 +45,23 @@ resource "terraform_data" "application" {
 		Steps: []resource.TestStep{{
 			Config: three,
 		}, {
-			PreConfig: func() { s.remember(); begin() },
+			PreConfig: func() { s.recordPIDs(); begin() },
 			Config:    five,
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate), undisturbed,
 				plancheck.ExpectUnknownValue(address, tfjsonpath.New("endpoints").AtMapKey("d"))),
-			Check: resource.ComposeAggregateTestCheckFunc(writes, s.vote(5), same, resource.TestCheckResourceAttr(address, "ready_nodes.#", "5")),
+			Check: resource.ComposeAggregateTestCheckFunc(writes, s.hasVoters(5), same, resource.TestCheckResourceAttr(address, "ready_nodes.#", "5")),
 		}, {
 			Config:           five,
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),
 		}, {
 			Config: s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {}, e = { voter = false } }", "") + application,
-			Check:  resource.ComposeAggregateTestCheckFunc(s.vote(4), same),
+			Check:  resource.ComposeAggregateTestCheckFunc(s.hasVoters(4), same),
 		}, {
 			Config: five,
-			Check:  resource.ComposeAggregateTestCheckFunc(s.vote(5), same),
+			Check:  resource.ComposeAggregateTestCheckFunc(s.hasVoters(5), same),
 		}, {
 			Config:      s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {}, f = {} }", ""),
-			ExpectError: says("f would be added in the same apply"),
+			ExpectError: errorPattern("f would be added in the same apply"),
 		}, {
 			PreConfig: func() { // one of the nodes to remove is dead
 				st := s.status("e")
@@ -71,7 +71,7 @@ resource "terraform_data" "application" {
 			},
 			Config:           three,
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate), undisturbed),
-			Check: resource.ComposeAggregateTestCheckFunc(moreWrites, s.vote(3), same, resource.TestCheckResourceAttr(address, "endpoints.%", "3"),
+			Check: resource.ComposeAggregateTestCheckFunc(moreWrites, s.hasVoters(3), same, resource.TestCheckResourceAttr(address, "endpoints.%", "3"),
 				func(*terraform.State) error {
 					left, err := os.ReadDir(filepath.Join(s.dir, "nodes"))
 					if err == nil && len(left) != 3 {
@@ -86,8 +86,8 @@ resource "terraform_data" "application" {
 	})
 }
 
-// vote checks the number of voters.
-func (s *site) vote(want int) resource.TestCheckFunc {
+// hasVoters checks the number of voters.
+func (s *site) hasVoters(want int) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		c, err := s.client().RaftConfiguration(s.t.Context(), observe.DefaultPartition)
 		if err != nil {

@@ -122,11 +122,11 @@ func TestAccOptions(t *testing.T) {
 			},
 			Config: changed,
 			ConfigPlanChecks: before(
-				differ("b", "restart_required", "[domain: edited → kv.internal raft_logstore.verification.interval: 5m → 60s]", "[]"),
-				differ("b", "raft_logstore", "5m", "60s", "verification", "interval"),
-				differ("c", "pending", "[engine: reload the configuration (log.level: debug → error)]", "[]"),
-				differ("c", "restart_required", "[]", "[]"),
-				differ("a", "pending", "[engine: restore "+s.fileOf("a", "engine.json")+" (performance.rpc_hold_timeout: 1s → 9s)]", "[]"),
+				expectEffectiveChange("b", "restart_required", "[domain: edited → kv.internal raft_logstore.verification.interval: 5m → 60s]", "[]"),
+				expectEffectiveChange("b", "raft_logstore", "5m", "60s", "verification", "interval"),
+				expectEffectiveChange("c", "pending", "[engine: reload the configuration (log.level: debug → error)]", "[]"),
+				expectEffectiveChange("c", "restart_required", "[]", "[]"),
+				expectEffectiveChange("a", "pending", "[engine: restore "+s.fileOf("a", "engine.json")+" (performance.rpc_hold_timeout: 1s → 9s)]", "[]"),
 			),
 			Check: s.resolves("consul.service.kv.internal."),
 		}, {

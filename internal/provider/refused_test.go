@@ -19,8 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// says returns a pattern that matches the phrases in order, wherever Terraform breaks the lines.
-func says(all ...string) *regexp.Regexp {
+// errorPattern returns a pattern that matches the phrases in order, wherever Terraform breaks the lines.
+func errorPattern(all ...string) *regexp.Regexp {
 	var patterns []string
 	for _, words := range all {
 		var quoted []string
@@ -51,20 +51,20 @@ resource "holdfast_kv" "k" {
 		config string
 		error  *regexp.Regexp
 	}{
-		{s.config(`side_disk = { size_gb = 30 }`), says(`side_disk.size_gb: "25" → "30": disks cannot be resized yet`)},
-		{s.config(`stores = [{ disk = { size_gb = 11 } }]`), says(`stores.0.disk.size_gb: "10" → "11"`)},
-		{s.config(`stores = [{}, {}]`), says(`stores: "1" → "2"`)},
-		{s.config(`ports = { http = 8600 }`), says(`ports.http: "8500" → "8600"`)},
-		{strings.Replace(cfg, `"acc"`, `"other"`, 1), says(`name: "acc" → "other"`)},
-		{strings.Replace(cfg, s.dir, s.dir+"-other", 1), says(`local.directory:`, `it contains the disks`)},
-		{strings.Replace(cfg, `c = {} }`, `d = {} }`, 1), says(`d would be added in the same apply`, `a renamed node is a new node with empty disks`)},
-		{cfg + strings.Replace(key, `"k"`, `"twice"`, 1), says(`The key already exists`, `Import it to manage it`)},
-		{cfg + strings.NewReplacer(`"k"`, `"lost"`, "holdfast_cluster.c.id", `"00000000-0000-4000-8000-000000000000"`).Replace(key), says(`Another cluster exists at this location`)},
+		{s.config(`side_disk = { size_gb = 30 }`), errorPattern(`side_disk.size_gb: "25" → "30": disks cannot be resized yet`)},
+		{s.config(`stores = [{ disk = { size_gb = 11 } }]`), errorPattern(`stores.0.disk.size_gb: "10" → "11"`)},
+		{s.config(`stores = [{}, {}]`), errorPattern(`stores: "1" → "2"`)},
+		{s.config(`ports = { http = 8600 }`), errorPattern(`ports.http: "8500" → "8600"`)},
+		{strings.Replace(cfg, `"acc"`, `"other"`, 1), errorPattern(`name: "acc" → "other"`)},
+		{strings.Replace(cfg, s.dir, s.dir+"-other", 1), errorPattern(`local.directory:`, `it contains the disks`)},
+		{strings.Replace(cfg, `c = {} }`, `d = {} }`, 1), errorPattern(`d would be added in the same apply`, `a renamed node is a new node with empty disks`)},
+		{cfg + strings.Replace(key, `"k"`, `"twice"`, 1), errorPattern(`The key already exists`, `Import it to manage it`)},
+		{cfg + strings.NewReplacer(`"k"`, `"lost"`, "holdfast_cluster.c.id", `"00000000-0000-4000-8000-000000000000"`).Replace(key), errorPattern(`Another cluster exists at this location`)},
 	} {
 		steps = append(steps, resource.TestStep{Config: refused.config, ExpectError: refused.error})
 	}
 	steps = append(steps, resource.TestStep{
-		PreConfig: s.remember,
+		PreConfig: s.recordPIDs,
 		Config:    cfg,
 		PlanOnly:  true,
 	}, resource.TestStep{
@@ -74,8 +74,8 @@ resource "holdfast_kv" "k" {
 	resource.Test(t, resource.TestCase{ProtoV6ProviderFactories: s.providers(), Steps: steps})
 }
 
-// TestAccNotMade tries to create clusters where that is impossible, and checks that nothing is left behind.
-func TestAccNotMade(t *testing.T) {
+// TestAccCreateRefused tries to create clusters where that is impossible, and checks that nothing is left behind.
+func TestAccCreateRefused(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
 	own := filepath.Join(s.dir, "thesis.txt")
@@ -97,7 +97,7 @@ func TestAccNotMade(t *testing.T) {
 				}
 			},
 			Config:      s.config(""),
-			ExpectError: says(`The cluster cannot be created here`, `the directory contains other files`, `thesis.txt`, `Set local.directory to an empty or a new directory; nothing was changed in this one.`),
+			ExpectError: errorPattern(`The cluster cannot be created here`, `the directory contains other files`, `thesis.txt`, `Set local.directory to an empty or a new directory; nothing was changed in this one.`),
 		}, {
 			PreConfig: func() {
 				if b, err := os.ReadFile(own); err != nil || string(b) != "years of work" {
@@ -111,10 +111,10 @@ func TestAccNotMade(t *testing.T) {
 				}
 			},
 			Config:      s.config("ports = { http = " + port + " }"),
-			ExpectError: says(`The cluster cannot be created here`, `a node cannot listen on 127.0.`, `:`+port, `the port is in use`, fmt.Sprintf("by pid %d", os.Getpid())),
+			ExpectError: errorPattern(`The cluster cannot be created here`, `a node cannot listen on 127.0.`, `:`+port, `the port is in use`, fmt.Sprintf("by pid %d", os.Getpid())),
 		}, {
 			Config:      s.config(`binary = "/nowhere/holdfast"`),
-			ExpectError: says(`the resource's binary is "/nowhere/holdfast"`, "releases"),
+			ExpectError: errorPattern(`the resource's binary is "/nowhere/holdfast"`, "releases"),
 		}, {
 			// The failed attempts created nothing, so a valid configuration succeeds.
 			Config: s.config(""),
@@ -122,7 +122,7 @@ func TestAccNotMade(t *testing.T) {
 		}, {
 			// A second resource for the same directory.
 			Config:      s.config("") + strings.NewReplacer(`"c"`, `"second"`, `"acc"`, `"second"`).Replace(s.config("")),
-			ExpectError: says(`The location belongs to another cluster`, `holds the cluster "acc", but the configuration specifies "second"`),
+			ExpectError: errorPattern(`The location belongs to another cluster`, `holds the cluster "acc", but the configuration specifies "second"`),
 		}},
 	})
 }
@@ -159,7 +159,7 @@ func TestAccBrokenNode(t *testing.T) {
 				rename(storeOf("a"), aside)
 			},
 			Config:      cfg,
-			ExpectError: says(`node a:`, `is now missing or empty: its disk is not mounted, or was wiped`, `holdfast agent replace-store`),
+			ExpectError: errorPattern(`node a:`, `is now missing or empty: its disk is not mounted, or was wiped`, `holdfast agent replace-store`),
 		}, {
 			// Another node's store is in its place.
 			PreConfig: func() {
@@ -168,7 +168,7 @@ func TestAccBrokenNode(t *testing.T) {
 				rename(storeOf("b"), storeOf("a"))
 			},
 			Config:      cfg,
-			ExpectError: says(`the store has node "b", but this node has "a"`),
+			ExpectError: errorPattern(`the store has node "b", but this node has "a"`),
 		}, {
 			PreConfig: func() {
 				rename(storeOf("a"), storeOf("b"))
@@ -191,7 +191,7 @@ func TestAccBrokenNode(t *testing.T) {
 				}
 			},
 			Config:      cfg,
-			ExpectError: says(`a node cannot listen on 127.0.`, `the port is in use, by pid`, `Stop that process`),
+			ExpectError: errorPattern(`a node cannot listen on 127.0.`, `the port is in use, by pid`, `Stop that process`),
 		}, {
 			PreConfig: func() {
 				if err := listener.Close(); err != nil {

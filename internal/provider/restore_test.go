@@ -74,7 +74,7 @@ settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }
 	tf.must(0, "destroy", "-auto-approve")
 
 	from(filepath.Join(tf.dir, "tokens.snap"), protected)
-	tf.says(tf.must(1, "plan"), "Set restore_identity")
+	tf.requireOutput(tf.must(1, "plan"), "Set restore_identity")
 	from(filepath.Join(tf.dir, "tokens.snap"), protected+"restore_keep_acls = true"+tf.restoreIdentity(secret))
 	if out := tf.must(0, "apply", "-auto-approve"); !strings.Contains(out, "without its ACL tokens") {
 		t.Errorf("the plan does not mention tokens:\n%s", out)

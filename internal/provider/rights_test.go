@@ -17,9 +17,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestAccRights covers the lifecycle of a cluster with ACLs. Policies, roles and tokens are created and repaired after
+// TestAccACL covers the lifecycle of a cluster with ACLs. Policies, roles and tokens are created and repaired after
 // drift, the cluster is updated and destroyed as usual, and no secret appears in a plan or state.
-func TestAccRights(t *testing.T) {
+func TestAccACL(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
 	tf := newWorkdir(s)

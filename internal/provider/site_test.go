@@ -29,13 +29,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
 )
 
-// places is the parent directory of all acceptance test clusters. Each run has a subdirectory, which it keeps locked.
+// runsDir is the parent directory of all acceptance test clusters. Each run has a subdirectory, which it keeps locked.
 // The next run destroys any clusters that a killed run left behind.
-var places = filepath.Join(os.TempDir(), fmt.Sprintf("holdfast-acc-%d", os.Geteuid()))
+var runsDir = filepath.Join(os.TempDir(), fmt.Sprintf("holdfast-acc-%d", os.Geteuid()))
 
 // run is the directory of this run. It contains Terraform's working directories and the clusters, whose directory names
 // start with sitePrefix.
-var run = filepath.Join(places, strconv.Itoa(os.Getpid()))
+var run = filepath.Join(runsDir, strconv.Itoa(os.Getpid()))
 
 const sitePrefix = "site-"
 
@@ -56,8 +56,8 @@ func accept(m *testing.M) (int, error) {
 	if os.Getenv("HOLDFAST_BINARY") == "" {
 		return 1, errors.New("HOLDFAST_BINARY is not set: run them by `make testacc`, which builds what they need")
 	}
-	if err := sweep(places); err != nil {
-		return 1, fmt.Errorf("clear what a killed run left in %s: %w", places, err)
+	if err := sweep(runsDir); err != nil {
+		return 1, fmt.Errorf("clear what a killed run left in %s: %w", runsDir, err)
 	}
 	lock, err := lockRun(run)
 	if err != nil {
@@ -158,7 +158,7 @@ func newSite(t *testing.T, plain bool) *site {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			s.tellLogs()
+			s.printLogs()
 		}
 		if err := destroy(dir); err != nil {
 			t.Errorf("clear %s: %v", dir, err)
@@ -192,8 +192,8 @@ func served(p terraformprovider.Provider) func() (tfprotov6.ProviderServer, erro
 	return func() (tfprotov6.ProviderServer, error) { return protocol.New(p), nil }
 }
 
-// tellLogs prints the end of every log of the cluster.
-func (s *site) tellLogs() {
+// printLogs prints the end of every log of the cluster.
+func (s *site) printLogs() {
 	logs, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "*", "*.log")) // the pattern is valid
 	for _, path := range logs {
 		b, err := os.ReadFile(path)

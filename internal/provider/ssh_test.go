@@ -48,7 +48,7 @@ func TestAccess(t *testing.T) {
 	t.Setenv("HOME", home)
 	own := filepath.Join(home, ".ssh", "known_hosts")
 
-	if diff := cmp.Diff(Access{Key: sshhost.Key{PEM: []byte{}}, KnownHosts: sshhost.OwnKnownHosts(false)}, accessOf(t, `null`)); diff != "" {
+	if diff := cmp.Diff(Access{Key: sshhost.Key{PEM: []byte{}}, KnownHosts: sshhost.DefaultKnownHosts(false)}, accessOf(t, `null`)); diff != "" {
 		t.Errorf("with a null attribute: %s", diff)
 	}
 	if a := accessOf(t, `{"record_host_keys": true}`); a.KnownHosts[0] != own || !a.Record {
@@ -60,7 +60,7 @@ func TestAccess(t *testing.T) {
 	if err := os.WriteFile(own, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	files := sshhost.OwnKnownHosts(false)
+	files := sshhost.DefaultKnownHosts(false)
 	if len(files) == 0 || files[0] != own {
 		t.Errorf("the user's files are %q", files)
 	}

@@ -39,7 +39,7 @@ func TestAccStall(t *testing.T) {
 	s := newSite(t, false)
 	const keys = 64
 	const node = "b"
-	cfg := s.config(`wal_failover = { mode = "side-disk" }`) + fmt.Sprintf(around, "hello")
+	cfg := s.config(`wal_failover = { mode = "side-disk" }`) + fmt.Sprintf(keyAndDataSources, "hello")
 	log := func(node string) (f api.Failover) {
 		s.eventually(30*time.Second, func() error {
 			stores := s.status(node).Engine.Stores
@@ -101,7 +101,7 @@ func TestAccStall(t *testing.T) {
 			},
 			Config:           cfg,
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),
-			Check:            s.keeps(keys),
+			Check:            s.hasKeys(keys),
 		}, {
 			PreConfig: func() {
 				s.putSpec(node, func(spec *agentapi.Spec) { spec.WALFailover.Mode = "disabled" })
@@ -133,8 +133,8 @@ func TestAccStall(t *testing.T) {
 				}
 			},
 			Config:           cfg,
-			ConfigPlanChecks: before(differ(node, "wal_failover", "disabled", "side-disk", "mode")),
-			Check:            resource.ComposeAggregateTestCheckFunc(s.keeps(keys), s.armed),
+			ConfigPlanChecks: before(expectEffectiveChange(node, "wal_failover", "disabled", "side-disk", "mode")),
+			Check:            resource.ComposeAggregateTestCheckFunc(s.hasKeys(keys), s.armed),
 		}},
 	})
 }

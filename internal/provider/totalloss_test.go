@@ -54,10 +54,10 @@ func TestAccTotalLoss(t *testing.T) {
 
 	c.diskGone()
 	c.configured(restoring)
-	c.says(c.must(2, "plan", "-detailed-exitcode"), "This change recreates and restores the cluster")
+	c.requireOutput(c.must(2, "plan", "-detailed-exitcode"), "This change recreates and restores the cluster")
 	c.killAt("spec: initial", true, "apply", "-auto-approve")
 	c.configured(guarded) // the half-created cluster is empty, and is not mistaken for the old one
-	c.says(c.must(1, "apply", "-auto-approve"), "Set restore_from")
+	c.requireOutput(c.must(1, "apply", "-auto-approve"), "Set restore_from")
 	c.configured(restoring)
 	recovered("the loss of the data disk")
 
@@ -81,7 +81,7 @@ func TestAccTotalLoss(t *testing.T) {
 		}
 	}
 
-	c.says(c.must(1, "destroy", "-auto-approve"), "The cluster is protected")
+	c.requireOutput(c.must(1, "destroy", "-auto-approve"), "The cluster is protected")
 	lose()
 	c.must(0, "destroy", "-auto-approve")
 	for _, left := range leftovers(s.dir) {

@@ -50,7 +50,7 @@ func TestAccUpgrade(t *testing.T) {
 		Steps: []resource.TestStep{{
 			Config: s.config(""),
 		}, {
-			PreConfig: func() { s.remember(); begin() },
+			PreConfig: func() { s.recordPIDs(); begin() },
 			Config:    config,
 			Check:     resource.ComposeAggregateTestCheckFunc(writes, upgraded),
 		}, {

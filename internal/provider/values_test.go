@@ -121,7 +121,7 @@ func newValues(t *testing.T) *values {
 			return local.New(local.Config{Directory: directory, Root: new(bool)})
 		},
 		func(_ provider.Access, machines map[string]spec.Machine) (platform.Platform, error) {
-			return &overFarm{farm: f, machines: machines}, nil
+			return &farmPlatform{farm: f, machines: machines}, nil
 		})())
 	all, err := server.GetProviderSchema(t.Context(), &tfprotov6.GetProviderSchemaRequest{})
 	if err != nil || len(all.Diagnostics) > 0 {
@@ -242,7 +242,7 @@ func (v *values) attribute(name string, kind tftypes.Type, a *tfprotov6.SchemaAt
 
 // values tests all values of one attribute. It returns false if the attribute belongs to another platform.
 func (v *values) values(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, is tftypes.Type, in func(tftypes.Value) tftypes.Value) bool {
-	all := brought(is)
+	all := testValues(is)
 	without := v.check(name, kind, a, at, in, all[0], "")
 	for _, b := range all[1:] {
 		if said := v.check(name, kind, a, at, in, b, without); strings.Contains(said, "applies to another platform") || strings.Contains(said, "Exactly one of local, ssh or gce is required") {
@@ -263,8 +263,8 @@ type value struct {
 
 const huge = 1 << 13 // exceeds the provider's limit for collections
 
-// brought returns the test values for an attribute type.
-func brought(kind tftypes.Type) []value {
+// testValues returns the test values for an attribute type.
+func testValues(kind tftypes.Type) []value {
 	all := []value{{what: "null", is: tftypes.NewValue(kind, nil)}, {what: "unknown", is: tftypes.NewValue(kind, tftypes.UnknownValue)}}
 	add := func(what string, refused bool, says string, is any) {
 		all = append(all, value{what: what, is: tftypes.NewValue(kind, is), refused: refused, says: says})

@@ -65,7 +65,7 @@ func TestAccWayOut(t *testing.T) {
 			t.Run(d.name, func(t *testing.T) {
 				s := newSite(t, false)
 				c, state := &damaged{workdir: newWorkdir(s)}, newWorkdir(s)
-				state.of("acc", guarded)
+				state.configureSingleNode("acc", guarded)
 				c.configured(guarded)
 				c.must(0, "apply", "-auto-approve")
 				d.damage(c)
@@ -79,7 +79,7 @@ func TestAccWayOut(t *testing.T) {
 					if code != min(len(refusal), 1) {
 						t.Errorf("%s: exit code %d:\n%s", command, code, out)
 					}
-					c.says(out, refusal)
+					c.requireOutput(out, refusal)
 				}
 				check("plan", d.plan, "plan")
 				check("import", d.imports, "import", "holdfast_cluster.c", "local:"+s.dir)
@@ -109,7 +109,7 @@ type damaged struct {
 }
 
 func (d *damaged) configured(protection string) {
-	d.of("acc", protection)
+	d.configureSingleNode("acc", protection)
 	if d.keyless {
 		d.file("key.tf", "")
 		return
@@ -188,8 +188,8 @@ func (d *damaged) interrupted() {
 	}
 	d.keyless = true // the key would be a second resource to apply
 	d.configured(guarded)
-	out := d.endAt("formatting disk", syscall.SIGINT, false, "apply", "-auto-approve")
-	d.says(out, "it was interrupted", "the next apply replaces it")
+	out := d.signalAt("formatting disk", syscall.SIGINT, false, "apply", "-auto-approve")
+	d.requireOutput(out, "it was interrupted", "the next apply replaces it")
 	if strings.Contains(out, "choose another size") {
 		d.t.Errorf("an interruption is reported as a bad disk:\n%s", out)
 	}
@@ -199,7 +199,7 @@ func (d *damaged) replaced() {
 	d.t.Helper()
 	d.configured(open + "\nlifecycle { create_before_destroy = true }")
 	d.must(0, "apply", "-auto-approve")
-	d.says(d.must(1, "apply", "-auto-approve", "-replace=holdfast_cluster.c"), "Remove create_before_destroy")
+	d.requireOutput(d.must(1, "apply", "-auto-approve", "-replace=holdfast_cluster.c"), "Remove create_before_destroy")
 	d.configured(guarded)
 }
 
@@ -208,7 +208,7 @@ func (d *damaged) another() {
 	d.t.Helper()
 	d.cleared("")
 	other := newWorkdir(d.site)
-	other.of("acc", open)
+	other.configureSingleNode("acc", open)
 	other.must(0, "apply", "-auto-approve")
 }
 
@@ -220,5 +220,5 @@ func (d *damaged) forget() {
 		d.t.Fatalf("%v: %s", err, out)
 	}
 	d.configured(guarded)
-	d.says(d.must(0, "plan"), "This change adopts an existing cluster")
+	d.requireOutput(d.must(0, "plan"), "This change adopts an existing cluster")
 }

@@ -31,7 +31,7 @@ func TestACLBlock(t *testing.T) {
 		const root, reader = "?token=root", "6f1b0c52-0000-4000-8000-000000000001"
 		c := New(t, Options{Configure: gossiping})
 		c.Put("b", "k", "v")
-		c.atLevel("b", kv.LatestLevel())
+		c.awaitLevel("b", kv.LatestLevel())
 		c.Stop("a")
 
 		strict := c.clientOn(c.net.base, "strict", "b", withACLBlock(httpapi.ACLConfig{DefaultToken: reader}))
@@ -74,7 +74,7 @@ func TestACLBlock(t *testing.T) {
 		c.expectResponse(a, "DELETE /v1/acl/token/"+initial.AccessorID+"?token="+reader, "", http.StatusOK, "")
 		Eventually(t, "all servers to refuse the token", func() error {
 			for _, name := range c.Names() {
-				if status, text := c.ask(c.Node(name), http.MethodGet, "/v1/kv/k"+root, ""); status != http.StatusForbidden {
+				if status, text := c.request(c.Node(name), http.MethodGet, "/v1/kv/k"+root, ""); status != http.StatusForbidden {
 					return fmt.Errorf("%s: %d %s", name, status, text)
 				}
 			}

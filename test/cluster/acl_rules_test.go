@@ -47,7 +47,7 @@ func TestACLSettingsReachClientNodes(t *testing.T) {
 
 		ended := make(chan int, 1)
 		go func() {
-			status, _ := c.ask(web, http.MethodGet, "/v1/kv/app/"+token+"&keys&index=1000000", "")
+			status, _ := c.request(web, http.MethodGet, "/v1/kv/app/"+token+"&keys&index=1000000", "")
 			ended <- status
 		}()
 		time.Sleep(time.Second) // virtual: the query reaches the server

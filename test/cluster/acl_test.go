@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// as returns an API client for the given nodes that authenticates with token. An empty token is anonymous.
-func (c *Cluster) as(token string, nodes ...string) *api.Client {
+// apiClientWithToken returns an API client for the given nodes that authenticates with token. An empty token is anonymous.
+func (c *Cluster) apiClientWithToken(token string, nodes ...string) *api.Client {
 	c.tb.Helper()
 	cfg := api.Config{Header: http.Header{}}
 	for _, name := range nodes {
@@ -41,7 +41,7 @@ func TestSwitchACLsOn(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})
 		c.Put("a", "k", "v")
 		var writer atomic.Pointer[api.Client]
-		writer.Store(c.as("", c.Names()...))
+		writer.Store(c.apiClientWithToken("", c.Names()...))
 		ctx, stop := context.WithCancel(t.Context())
 		failed := make(chan error, 1)
 		go func() {
@@ -61,13 +61,13 @@ func TestSwitchACLsOn(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		set(c.as("", "a"), map[string]*string{"acl.enabled": new("true")})
+		set(c.apiClientWithToken("", "a"), map[string]*string{"acl.enabled": new("true")})
 		var first api.ACLToken
 		Eventually(t, "a first token", func() (err error) { // node b may not have applied the setting yet
-			first, err = c.as("", "b").BootstrapACLs(t.Context(), "")
+			first, err = c.apiClientWithToken("", "b").BootstrapACLs(t.Context(), "")
 			return err
 		})
-		owner := c.as(first.SecretID, c.Names()...)
+		owner := c.apiClientWithToken(first.SecretID, c.Names()...)
 		if _, err := owner.SetACLPolicy(t.Context(), api.ACLPolicy{Name: "k", Rules: `key "k" { policy = "write" }`}); err != nil {
 			t.Fatal(err)
 		}
@@ -75,13 +75,13 @@ func TestSwitchACLsOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		writer.Store(c.as(token.SecretID, c.Names()...))
+		writer.Store(c.apiClientWithToken(token.SecretID, c.Names()...))
 		away := c.Follower("default")
-		writer.Store(c.as(token.SecretID, c.LeaderOther("default", away)))
+		writer.Store(c.apiClientWithToken(token.SecretID, c.LeaderOther("default", away)))
 		c.Stop(away)
 		set(owner, map[string]*string{"acl.default_policy": new("deny")})
 		c.Start(away)
-		anybody, allowed := c.as("", away), c.as(token.SecretID, away)
+		anybody, allowed := c.apiClientWithToken("", away), c.apiClientWithToken(token.SecretID, away)
 		Eventually(t, "the restarted server to deny an anonymous write", func() error {
 			err := anybody.Put(t.Context(), "k", []byte("anybody's"), api.Write{})
 			if err == nil {
@@ -121,7 +121,7 @@ func TestSwitchACLsOn(t *testing.T) {
 
 		for _, name := range c.Names() {
 			Eventually(t, name+" to deny an anonymous read", func() error {
-				if _, err := c.as("", name).GetValue(t.Context(), "k", api.Read{}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
+				if _, err := c.apiClientWithToken("", name).GetValue(t.Context(), "k", api.Read{}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
 					return fmt.Errorf("got %w", err)
 				}
 				return nil

@@ -111,7 +111,7 @@ func TestArchiveWithoutLeader(t *testing.T) {
 		for i := range 5 {
 			c.Put(alone, fmt.Sprint("k", i), "v")
 		}
-		c.settle()
+		c.awaitFailback()
 		for _, name := range c.Names() {
 			if name != alone {
 				c.Stop(name)

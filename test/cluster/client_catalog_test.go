@@ -25,17 +25,17 @@ func TestForgottenClientIsReaped(t *testing.T) {
 		c.expectResponse(cl, "PUT /v1/session/create", "", 200, "ID")
 		c.Kill("a")
 		Eventually(t, "the client node to report that it is not ready", func() error {
-			if status, text := c.ask(cl, http.MethodGet, "/_status/ready", ""); status != http.StatusServiceUnavailable {
+			if status, text := c.request(cl, http.MethodGet, "/_status/ready", ""); status != http.StatusServiceUnavailable {
 				return fmt.Errorf("%d %s", status, text)
 			}
 			return nil
 		})
-		c.shut(cl)
+		c.stopClient(cl)
 		probe = 10 * time.Millisecond
 		a := c.Start("a")
 		Eventually(t, "the node and its session to be removed", func() error {
 			for _, path := range []string{"/v1/session/list", "/v1/health/node/web"} {
-				if _, text := c.ask(a, http.MethodGet, path, ""); text != "[]" {
+				if _, text := c.request(a, http.MethodGet, path, ""); text != "[]" {
 					return fmt.Errorf("%s: %s", path, text)
 				}
 			}

@@ -20,21 +20,21 @@ func TestClientServices(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})
 		c.Leader("default")
 		cl := c.client("web", "a")
-		if status, text := c.ask(cl, http.MethodPut, "/v1/agent/service/register", `{"Name": "shop", "Port": 80, "Check": {"TTL": "10m", "Status": "passing"}}`); status != http.StatusOK {
+		if status, text := c.request(cl, http.MethodPut, "/v1/agent/service/register", `{"Name": "shop", "Port": 80, "Check": {"TTL": "10m", "Status": "passing"}}`); status != http.StatusOK {
 			t.Fatal(status, text)
 		}
 		Eventually(t, "the service in the catalog", func() error {
-			status, text := c.ask(cl, http.MethodGet, "/v1/health/service/shop?passing", "")
+			status, text := c.request(cl, http.MethodGet, "/v1/health/service/shop?passing", "")
 			if status != http.StatusOK || !strings.Contains(text, `"Node":"web"`) {
 				return fmt.Errorf("%d %s", status, text)
 			}
 			return nil
 		})
-		if status, text := c.ask(cl, http.MethodPut, "/v1/agent/service/deregister/shop", ""); status != http.StatusOK {
+		if status, text := c.request(cl, http.MethodPut, "/v1/agent/service/deregister/shop", ""); status != http.StatusOK {
 			t.Fatal(status, text)
 		}
 		Eventually(t, "the service to be removed from the catalog", func() error {
-			if _, text := c.ask(cl, http.MethodGet, "/v1/health/service/shop", ""); text != "[]" {
+			if _, text := c.request(cl, http.MethodGet, "/v1/health/service/shop", ""); text != "[]" {
 				return errors.New(text)
 			}
 			return nil

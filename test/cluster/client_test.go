@@ -42,12 +42,12 @@ func (c *Cluster) clientOn(network node.Network, name, knows string, configure .
 	if err != nil {
 		c.tb.Fatal(err)
 	}
-	c.tb.Cleanup(func() { c.shut(cl) })
+	c.tb.Cleanup(func() { c.stopClient(cl) })
 	return cl
 }
 
-func (c *Cluster) shut(cl *node.Client) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (c *Cluster) stopClient(cl *node.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := cl.Shutdown(ctx); err != nil {
 		c.tb.Error(err)
@@ -67,7 +67,7 @@ func (c *Cluster) address(name string) string {
 // health returns the status of a node's serfHealth check, or "" if the node is not in the catalog.
 func (c *Cluster) health(cl *node.Client, name string) string {
 	c.tb.Helper()
-	_, text := c.ask(cl, http.MethodGet, "/v1/health/node/"+name, "")
+	_, text := c.request(cl, http.MethodGet, "/v1/health/node/"+name, "")
 	var checks []struct{ Status string }
 	if err := json.Unmarshal([]byte(text), &checks); err != nil || len(checks) == 0 {
 		return ""
@@ -81,10 +81,10 @@ func TestClientNode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})
 		cl := c.client("web", "a")
-		if status, text := c.ask(cl, http.MethodPut, "/v1/kv/k", "v"); status != http.StatusOK || text != "true" {
+		if status, text := c.request(cl, http.MethodPut, "/v1/kv/k", "v"); status != http.StatusOK || text != "true" {
 			t.Fatalf("%d %s", status, text)
 		}
-		c.sees("b", "a:alive b:alive c:alive web:alive")
+		c.awaitMembers("b", "a:alive b:alive c:alive web:alive")
 
 		// Every check-and-set is applied exactly once, even if the leader is killed while it is in flight.
 		writes := 300
@@ -94,16 +94,16 @@ func TestClientNode(t *testing.T) {
 				leader := c.Leader("default")
 				killed := make(chan struct{})
 				go func() { defer close(killed); c.Kill(leader) }()
-				status, text := c.ask(cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i))
+				status, text := c.request(cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i))
 				if status != http.StatusOK || text != "true" {
 					t.Errorf("write %d while %s is killed: %d %s", i, leader, status, text)
 				}
 				<-killed
 				c.Start(leader)
-			} else if status, text := c.ask(cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i)); status != http.StatusOK || text != "true" {
+			} else if status, text := c.request(cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i)); status != http.StatusOK || text != "true" {
 				t.Fatalf("write %d: %d %s", i, status, text)
 			}
-			_, text := c.ask(cl, http.MethodGet, "/v1/kv/n", "")
+			_, text := c.request(cl, http.MethodGet, "/v1/kv/n", "")
 			var entries []struct{ ModifyIndex uint64 }
 			if err := json.Unmarshal([]byte(text), &entries); err != nil || len(entries) != 1 {
 				t.Fatalf("%s: %v", text, err)
@@ -118,27 +118,27 @@ func TestClientNode(t *testing.T) {
 			}
 			return nil
 		})
-		_, text := c.ask(cl, http.MethodPut, "/v1/session/create", `{"Name": "s"}`)
+		_, text := c.request(cl, http.MethodPut, "/v1/session/create", `{"Name": "s"}`)
 		var session struct{ ID string }
 		if err := json.Unmarshal([]byte(text), &session); err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if _, text := c.ask(cl, http.MethodGet, "/v1/session/info/"+session.ID, ""); !strings.Contains(text, `"Node":"web"`) {
+		if _, text := c.request(cl, http.MethodGet, "/v1/session/info/"+session.ID, ""); !strings.Contains(text, `"Node":"web"`) {
 			t.Errorf("the session is %s", text)
 		}
-		if _, text := c.ask(cl, http.MethodGet, "/v1/agent/self", ""); !strings.Contains(text, `"NodeName":"web"`) || !strings.Contains(text, `"Server":false`) {
+		if _, text := c.request(cl, http.MethodGet, "/v1/agent/self", ""); !strings.Contains(text, `"NodeName":"web"`) || !strings.Contains(text, `"Server":false`) {
 			t.Errorf("/v1/agent/self returned %s", text)
 		}
 	})
 }
 
 // A client node that fails stays in the catalog with a critical check. A client node that leaves is removed.
-func TestClientsThatGo(t *testing.T) {
+func TestClientNodesFailAndLeave(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})
 		fails, leaves, stays := c.client("fails", "a"), c.client("leaves", "b"), c.client("stays", "c")
-		c.sees("a", "a:alive b:alive c:alive fails:alive leaves:alive stays:alive")
+		c.awaitMembers("a", "a:alive b:alive c:alive fails:alive leaves:alive stays:alive")
 		await := func(name, wanted string) {
 			t.Helper()
 			Eventually(t, fmt.Sprintf("serfHealth of %s to be %q", name, wanted), func() error {
@@ -150,13 +150,13 @@ func TestClientsThatGo(t *testing.T) {
 		}
 		await("fails", "passing")
 		await("leaves", "passing")
-		c.shut(fails)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		c.stopClient(fails)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		if err := leaves.Leave(ctx); err != nil {
 			t.Error(err)
 		}
-		c.shut(leaves)
+		c.stopClient(leaves)
 		await("fails", "critical")
 		await("leaves", "")
 	})
@@ -175,11 +175,11 @@ func TestClientOfAnotherCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer c.shut(cl)
+		defer c.stopClient(cl)
 		if _, err := node.StartClient(node.Config{Node: "web"}, ""); !errors.Is(err, node.ErrConfig) {
 			t.Errorf("starting a client node without a join address: got %v, want ErrConfig", err)
 		}
-		if status, text := c.ask(cl, http.MethodGet, "/v1/kv/k", ""); status == http.StatusOK {
+		if status, text := c.request(cl, http.MethodGet, "/v1/kv/k", ""); status == http.StatusOK {
 			t.Errorf("the client node serves another cluster's keys: %d %s", status, text)
 		}
 		if got := cl.Gossip(); got != nil {

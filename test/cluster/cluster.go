@@ -229,7 +229,7 @@ func (c *Cluster) TryStart(name string) (*node.Node, error) {
 	return n, nil
 }
 
-const patience = 20 * time.Second
+const waitTimeout = 20 * time.Second
 
 // Stop shuts a node down gracefully. It does nothing if the node is not running.
 func (c *Cluster) Stop(name string) {
@@ -238,7 +238,7 @@ func (c *Cluster) Stop(name string) {
 	if m.node == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := m.node.Shutdown(ctx); err != nil {
 		c.tb.Errorf("stopping node %s: %v", name, err)
@@ -349,7 +349,7 @@ func State(n *node.Node, partition string) string {
 // Put writes a key through a node.
 func (c *Cluster) Put(name, key, value string) kv.Result {
 	c.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	res, err := c.Node(name).Apply(ctx, "default", kv.Command{Op: kv.OpPut, Key: key, Value: []byte(value)})
 	if err != nil {
@@ -361,7 +361,7 @@ func (c *Cluster) Put(name, key, value string) kv.Result {
 // Get reads a key through a node. It returns "" if the key does not exist.
 func (c *Cluster) Get(name, key string, consistency httpapi.Consistency) string {
 	c.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	a, _, err := c.Node(name).Read(ctx, "default", kv.Query{Kind: kv.QueryGet, Key: key}, consistency)
 	if err != nil {
@@ -377,7 +377,7 @@ func (c *Cluster) Get(name, key string, consistency httpapi.Consistency) string 
 // error if that takes too long.
 func Eventually(tb testing.TB, what string, check func() error) {
 	tb.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -386,7 +386,7 @@ func Eventually(tb testing.TB, what string, check func() error) {
 			return
 		}
 		if time.Now().After(deadline) {
-			tb.Fatalf("waited %v for %s: %v", patience, what, err)
+			tb.Fatalf("waited %v for %s: %v", waitTimeout, what, err)
 		}
 		<-tick.C
 	}

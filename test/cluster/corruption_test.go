@@ -643,7 +643,7 @@ func TestRepairWithTLSAndACLs(t *testing.T) {
 		c.awaitRepair("b")
 		c.corruptBeyondRepair("a")
 		c.awaitRepair("a")
-		if status, body := c.ask(c.Node("a"), "GET", "/v1/kv/account?raw&stale", ""); status != 403 {
+		if status, body := c.request(c.Node("a"), "GET", "/v1/kv/account?raw&stale", ""); status != 403 {
 			t.Errorf("without a token, the repaired server responds with %d %s", status, body)
 		}
 		if s, err := ca.client("root", c).Stores(t.Context()); err != nil || s.Stores[0].Integrity.LastScrub.IsZero() {

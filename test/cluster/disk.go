@@ -161,7 +161,7 @@ func (ds *disks) OpenLog(dir string, o logstore.Options) (logstore.Store, string
 	if !ok {
 		return nil, warning, errors.Join(fmt.Errorf("%T lacks an optional interface of logstore", s), s.Close())
 	}
-	return &heldLog{backendLog: backend, disk: ds.of(dir), syncTime: ds.syncTime}, warning, nil
+	return &stallableLog{backendLog: backend, disk: ds.of(dir), syncTime: ds.syncTime}, warning, nil
 }
 
 // ConvertLog implements node.Converter.
@@ -177,8 +177,8 @@ type backendLog interface {
 	logstore.TailReporter
 }
 
-// heldLog wraps a log so that its writes are subject to the stalls, delays and errors of a Disk.
-type heldLog struct {
+// stallableLog wraps a log so that its writes are subject to the stalls, delays and errors of a Disk.
+type stallableLog struct {
 	backendLog
 	disk     *Disk
 	syncTime time.Duration
@@ -188,7 +188,7 @@ type heldLog struct {
 // segments.
 const commitFlushes = 2
 
-func (l *heldLog) do(flushes int, f func() error) error {
+func (l *stallableLog) do(flushes int, f func() error) error {
 	time.Sleep(l.syncTime)
 	for range flushes {
 		time.Sleep(l.disk.queueFlush())
@@ -199,9 +199,9 @@ func (l *heldLog) do(flushes int, f func() error) error {
 	return f()
 }
 
-func (l *heldLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+func (l *stallableLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-func (l *heldLog) StoreLogs(es []*raft.Log) error {
+func (l *stallableLog) StoreLogs(es []*raft.Log) error {
 	flushes := 1
 	if l.Backend() == logstore.BoltDB {
 		flushes = commitFlushes
@@ -209,25 +209,25 @@ func (l *heldLog) StoreLogs(es []*raft.Log) error {
 	return l.do(flushes, func() error { return l.backendLog.StoreLogs(es) })
 }
 
-func (l *heldLog) DeleteRange(low, high uint64) error {
+func (l *stallableLog) DeleteRange(low, high uint64) error {
 	return l.do(commitFlushes, func() error { return l.backendLog.DeleteRange(low, high) })
 }
 
-func (l *heldLog) Set(k, v []byte) error {
+func (l *stallableLog) Set(k, v []byte) error {
 	return l.do(commitFlushes, func() error { return l.backendLog.Set(k, v) })
 }
 
-func (l *heldLog) SetUint64(k []byte, n uint64) error {
+func (l *stallableLog) SetUint64(k []byte, n uint64) error {
 	return l.do(commitFlushes, func() error { return l.backendLog.SetUint64(k, n) })
 }
 
 // SetAll implements logstore.BatchSetter.
-func (l *heldLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
+func (l *stallableLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
 	return l.do(commitFlushes, func() error { return l.backendLog.SetAll(values, numbers) })
 }
 
 // ForgetDroppedTail implements logstore.TailReporter.
-func (l *heldLog) ForgetDroppedTail() error {
+func (l *stallableLog) ForgetDroppedTail() error {
 	if _, dropped := l.DroppedTail(); !dropped {
 		return nil
 	}

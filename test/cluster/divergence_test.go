@@ -85,7 +85,7 @@ func TestDivergedServer(t *testing.T) {
 			t.Parallel()
 			dnsAddress := map[string]string{}
 			c := New(t, Options{Configure: func(cfg *node.Config) {
-				soon(cfg)
+				fastReplacement(cfg)
 				gossiping(cfg)
 				cfg.DNSAddress = fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
 				dnsAddress[cfg.Node] = cfg.DNSAddress
@@ -103,13 +103,13 @@ func TestDivergedServer(t *testing.T) {
 			if got := c.Get(good, "k", httpapi.Consistent); got != "good" {
 				t.Errorf("the cluster serves %q", got)
 			}
-			if status, body := c.ask(client, "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
+			if status, body := c.request(client, "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
 				t.Errorf("the client node serves %d %s", status, body)
 			}
 			reportsBad := func(h *api.StateHash) bool { return h.Current && slices.Equal(h.Diverged, []string{bad}) }
 			c.awaitHash(good, 0, "the diverged server", reportsBad)
 			Eventually(t, "autopilot to report the cluster unhealthy", func() error { // the leader may have changed
-				if status, body := c.ask(c.Node(good), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
+				if status, body := c.request(c.Node(good), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
 					return fmt.Errorf("%d %s", status, body)
 				}
 				return nil
@@ -138,7 +138,7 @@ func TestDivergedServer(t *testing.T) {
 			c.Start(bad)
 			c.awaitEqualHashes()
 			Eventually(t, "the repaired server to serve", func() error {
-				if _, body := c.ask(c.Node(bad), "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
+				if _, body := c.request(c.Node(bad), "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
 					return errors.New(body)
 				}
 				return nil
@@ -155,16 +155,16 @@ func checkQuarantined(t *testing.T, c *Cluster, name, dnsAddress string) {
 		"GET /v1/catalog/nodes?stale", "GET /v1/health/service/consul?stale", "GET /v1/session/list?stale", "GET /v1/query?stale", "GET /_status/ready",
 	} {
 		method, path, _ := strings.Cut(request, " ")
-		if status, body := c.ask(c.Node(name), method, path, ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "quarantined") {
+		if status, body := c.request(c.Node(name), method, path, ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "quarantined") {
 			t.Errorf("%s: %d %s", request, status, body)
 		}
 	}
 	for path, want := range map[string]string{"/_status/stores": `these tables differ: keys"`, "/v1/agent/metrics": "Gauges", "/ui/node": "quarantined", "/_status/cluster": `"kind":"quarantined"`} {
-		if status, body := c.ask(c.Node(name), "GET", path, ""); status != http.StatusOK || !strings.Contains(body, want) {
+		if status, body := c.request(c.Node(name), "GET", path, ""); status != http.StatusOK || !strings.Contains(body, want) {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
 	}
-	m, _, err := (&dns.Client{Timeout: patience}).Exchange(new(dns.Msg).SetQuestion("consul.service.consul.", dns.TypeSRV), dnsAddress)
+	m, _, err := (&dns.Client{Timeout: waitTimeout}).Exchange(new(dns.Msg).SetQuestion("consul.service.consul.", dns.TypeSRV), dnsAddress)
 	if err != nil || m.Rcode != dns.RcodeServerFailure {
 		t.Errorf("DNS: %v, %v", m, err)
 	}
@@ -228,7 +228,7 @@ func TestDivergedWithoutMajority(t *testing.T) {
 				t.Errorf("problems of %s: %s", name, problems)
 			}
 		}
-		if status, body := c.ask(c.Node("a"), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
+		if status, body := c.request(c.Node("a"), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
 			t.Errorf("autopilot health: %d %s", status, body)
 		}
 		c.restore("a", mustSave(t, c, "a"))
@@ -249,12 +249,12 @@ func TestNoFalseDivergence(t *testing.T) {
 		}
 		write("first")
 		c.apply("a", kv.Command{Op: kv.OpDeleteTree, Key: "state/1"})
-		c.atLevel("a", kv.FirstLevel)
+		c.awaitLevel("a", kv.FirstLevel)
 		c.Start("c")
 		c.awaitEqualHashes() // with the default settings
 
 		Eventually(t, "the level raise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
-		c.atLevel("a", kv.LatestLevel())
+		c.awaitLevel("a", kv.LatestLevel())
 		c.hashEvery("1ms")
 		archive := mustSave(t, c, "a")
 		c.Stop("b")

@@ -59,9 +59,9 @@ func newEnrolling(t *testing.T) *enrolling {
 }
 
 func (e *enrolling) enableACLs(policy string) {
-	e.check(e.as("", "a").SetSettings(e.t.Context(), map[string]*string{"acl.enabled": new("true"), "acl.default_policy": &policy}))
+	e.check(e.apiClientWithToken("", "a").SetSettings(e.t.Context(), map[string]*string{"acl.enabled": new("true"), "acl.default_policy": &policy}))
 	Eventually(e.t, "the first token", func() error {
-		root, err := e.as("", "a").BootstrapACLs(e.t.Context(), "")
+		root, err := e.apiClientWithToken("", "a").BootstrapACLs(e.t.Context(), "")
 		e.root = root.SecretID
 		return err
 	})
@@ -92,7 +92,7 @@ func (e *enrolling) rotate(rotation string) {
 
 func (e *enrolling) token(name, rules string) api.ACLToken {
 	e.t.Helper()
-	root := e.as(e.root, "a")
+	root := e.apiClientWithToken(e.root, "a")
 	policy, err := root.SetACLPolicy(e.t.Context(), api.ACLPolicy{Name: name, Rules: rules})
 	e.check(err)
 	token, err := root.CreateACLToken(e.t.Context(), api.ACLToken{Policies: []api.ACLLink{{ID: policy.ID}}})
@@ -165,7 +165,7 @@ func TestEnrollment(t *testing.T) {
 		for _, r := range [][3]string{
 			{http.MethodGet, "/v1/kv/k"}, {http.MethodPut, "/v1/catalog/register", `{"Node": "web-9", "Address": "127.0.0.9"}`}, {http.MethodGet, "/v1/agent/self"},
 		} {
-			if status, text := e.ask(cl, r[0], r[1]+"?token="+token, r[2]); status != http.StatusForbidden {
+			if status, text := e.request(cl, r[0], r[1]+"?token="+token, r[2]); status != http.StatusForbidden {
 				t.Errorf("%s with the enrollment token: %d %s", r[1], status, text)
 			}
 		}
@@ -178,13 +178,13 @@ func TestEnrollment(t *testing.T) {
 		for _, name := range e.Names() {
 			e.Start(name)
 		}
-		if status, text := e.ask(cl, http.MethodGet, "/v1/kv/k?raw&token="+e.root, ""); status != http.StatusOK || text != "v" {
+		if status, text := e.request(cl, http.MethodGet, "/v1/kv/k?raw&token="+e.root, ""); status != http.StatusOK || text != "v" {
 			t.Errorf("after the rotation: %d %s", status, text)
 		}
 		e.start("web-2", token)
-		e.sees("a", "a:alive b:alive c:alive web-1:alive web-2:alive")
+		e.awaitMembers("a", "a:alive b:alive c:alive web-1:alive web-2:alive")
 
-		e.shut(cl) // without leaving
+		e.stopClient(cl) // without leaving
 		e.expect("web-1", "critical")
 		e.expect("web-1", "")
 		e.start("web-1", token)
@@ -203,7 +203,7 @@ func TestEnrollmentIsRefused(t *testing.T) {
 		e.refused("web-1", e.token("nodes", `node_prefix "" { policy = "write" }`).SecretID, "lacks permission 'enroll:write'")
 		e.refused("b.7c1e90d2", e.root, "the node name is invalid") // the ID of a server
 		e.refused("B", e.root, "is the name of a server")
-		e.check(e.as(e.root, "a").DeleteACLToken(t.Context(), web.AccessorID))
+		e.check(e.apiClientWithToken(e.root, "a").DeleteACLToken(t.Context(), web.AccessorID))
 		e.refused("web-1", web.SecretID, "does not exist or has expired. Create a token")
 	})
 }
@@ -215,9 +215,9 @@ func TestPrunedNodeLeavesCatalog(t *testing.T) {
 		e := &enrolling{Cluster: New(t, Options{Configure: gossiping}), t: t}
 		cl := e.client("web", "a")
 		e.expect("web", "passing")
-		e.shut(cl)
+		e.stopClient(cl)
 		e.expect("web", "critical")
-		e.sees("a", "a:alive b:alive c:alive web:failed")
+		e.awaitMembers("a", "a:alive b:alive c:alive web:failed")
 		e.check(e.Node("a").Gossip().ForceLeave("web", true))
 		e.expect("web", "")
 	})

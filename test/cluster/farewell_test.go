@@ -13,10 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestFarewell checks that a stopping node drains its connections. Clients that fail over to the next node must not see
+// TestStopDrainsConnections checks that a stopping node drains its connections. Clients that fail over to the next node must not see
 // a failed write, even though their connections alternate between idle and busy. If the node closes its connections
 // immediately, the test fails with "the outcome of the write is unknown: EOF".
-func TestFarewell(t *testing.T) {
+func TestStopDrainsConnections(t *testing.T) {
 	t.Parallel() // in real time: it depends on how the kernel closes connections
 	c := New(t, Options{})
 	c.Leader("default")

@@ -24,8 +24,8 @@ import (
 // gossiping enables gossip with a fifth of the default probe interval.
 func gossiping(cfg *node.Config) { cfg.Gossip = &node.Gossip{Probe: 200 * time.Millisecond} }
 
-// sees waits until a node's member list equals wanted, for example "a:alive b:failed".
-func (c *Cluster) sees(name, wanted string) {
+// awaitMembers waits until a node's member list equals wanted, for example "a:alive b:failed".
+func (c *Cluster) awaitMembers(name, wanted string) {
 	c.tb.Helper()
 	Eventually(c.tb, fmt.Sprintf("node %s to see %s", name, wanted), func() error {
 		var is []string
@@ -44,28 +44,28 @@ func TestGossip(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})
 		for _, name := range c.Names() {
-			c.sees(name, "a:alive b:alive c:alive")
+			c.awaitMembers(name, "a:alive b:alive c:alive")
 		}
 		if tags := c.Node("a").Gossip().Members()[1].Tags; tags["role"] != "consul" || tags["id"] != "node-b" {
 			t.Errorf("node b has the tags %v", tags)
 		}
 
 		c.Kill("b")
-		c.sees("a", "a:alive b:failed c:alive")
+		c.awaitMembers("a", "a:alive b:failed c:alive")
 		if err := c.Node("a").Gossip().ForceLeave("b", false); err != nil {
 			t.Error(err)
 		}
-		c.sees("c", "a:alive b:left c:alive")
+		c.awaitMembers("c", "a:alive b:left c:alive")
 		if err := c.Node("a").Gossip().ForceLeave("b", true); err != nil {
 			t.Error(err)
 		}
-		c.sees("c", "a:alive c:alive")
-		if status, text := c.ask(c.Node("a"), http.MethodPut, "/v1/agent/force-leave/x", ""); status != http.StatusInternalServerError || text != "agent: No node found with name 'x'" {
+		c.awaitMembers("c", "a:alive c:alive")
+		if status, text := c.request(c.Node("a"), http.MethodPut, "/v1/agent/force-leave/x", ""); status != http.StatusInternalServerError || text != "agent: No node found with name 'x'" {
 			t.Errorf("force-leave of an unknown node: got %d %s, want 500", status, text)
 		}
 		c.Start("b") // b refutes the report that it left
 		for _, name := range c.Names() {
-			c.sees(name, "a:alive b:alive c:alive")
+			c.awaitMembers(name, "a:alive b:alive c:alive")
 		}
 	})
 }
@@ -75,7 +75,7 @@ func TestGossipAroundACutLink(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{Probe: 500 * time.Millisecond} }})
-		c.sees("a", "a:alive b:alive c:alive")
+		c.awaitMembers("a", "a:alive b:alive c:alive")
 		c.Cut("a", "b", true)
 		for range 30 { // three seconds of probes
 			time.Sleep(100 * time.Millisecond)
@@ -86,7 +86,7 @@ func TestGossipAroundACutLink(t *testing.T) {
 			}
 		}
 		c.Cut("a", "b", false)
-		c.sees("a", "a:alive b:alive c:alive")
+		c.awaitMembers("a", "a:alive b:alive c:alive")
 	})
 }
 
@@ -96,16 +96,16 @@ func TestEvents(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})
 		c.Leader("default") // by then all joins are complete; a node ignores events that are older than its join
 		for _, name := range c.Names() {
-			c.sees(name, "a:alive b:alive c:alive")
+			c.awaitMembers(name, "a:alive b:alive c:alive")
 		}
-		status, fired := c.ask(c.Node("a"), http.MethodPut, "/v1/event/fire/deploy?node="+url.QueryEscape("^[ab]$"), "v2")
+		status, fired := c.request(c.Node("a"), http.MethodPut, "/v1/event/fire/deploy?node="+url.QueryEscape("^[ab]$"), "v2")
 		if status != http.StatusOK {
 			t.Fatalf("%d %s", status, fired)
 		}
 		heard := func(name, wanted string) {
 			t.Helper()
 			Eventually(t, "node "+name+" to receive "+wanted, func() error {
-				_, text := c.ask(c.Node(name), http.MethodGet, "/v1/event/list", "")
+				_, text := c.request(c.Node(name), http.MethodGet, "/v1/event/list", "")
 				var events []struct{ Name, Payload string }
 				if err := json.Unmarshal([]byte(text), &events); err != nil {
 					return err
@@ -118,10 +118,10 @@ func TestEvents(t *testing.T) {
 		}
 		heard("a", "[{deploy djI=}]")
 		heard("b", "[{deploy djI=}]")
-		if status, text := c.ask(c.Node("a"), http.MethodPut, "/v1/event/fire/big", strings.Repeat("x", 512)); status != http.StatusInternalServerError || !strings.Contains(text, "exceeds configured limit") {
+		if status, text := c.request(c.Node("a"), http.MethodPut, "/v1/event/fire/big", strings.Repeat("x", 512)); status != http.StatusInternalServerError || !strings.Contains(text, "exceeds configured limit") {
 			t.Errorf("a large event: %d %s", status, text)
 		}
-		c.ask(c.Node("b"), http.MethodPut, "/v1/event/fire/all", "")
+		c.request(c.Node("b"), http.MethodPut, "/v1/event/fire/all", "")
 		heard("c", "[{all }]")
 	})
 }
@@ -185,7 +185,7 @@ func TestAllLeaveAtOnce(t *testing.T) {
 			}
 			return nil
 		})
-		c.sees("a", "a:alive b:alive c:alive d:alive e:alive")
+		c.awaitMembers("a", "a:alive b:alive c:alive d:alive e:alive")
 	})
 }
 
@@ -195,8 +195,8 @@ func TestLeave(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 5, Configure: gossiping})
 		leader := c.Leader("default")
-		c.sees(leader, "a:alive b:alive c:alive d:alive e:alive")
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		c.awaitMembers(leader, "a:alive b:alive c:alive d:alive e:alive")
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		if err := c.Node(leader).Leave(ctx); err != nil {
 			t.Fatal(err)
@@ -206,6 +206,6 @@ func TestLeave(t *testing.T) {
 		if v := voters(c, next); len(v) != 4 || slices.Contains(v, leader) {
 			t.Errorf("the voters are %v after %s left", v, leader)
 		}
-		c.sees(next, strings.Replace("a:alive b:alive c:alive d:alive e:alive", leader+":alive", leader+":left", 1))
+		c.awaitMembers(next, strings.Replace("a:alive b:alive c:alive d:alive e:alive", leader+":alive", leader+":left", 1))
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // The HTTP API accepts the host names in HTTPHosts, such as the name of a proxy, and rejects unknown names.
-func TestNamesOfTheHTTPAPI(t *testing.T) {
+func TestAllowedHTTPHosts(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.HTTPHosts = []string{"kv.example.com"} }})

@@ -44,10 +44,10 @@ func (c *Cluster) http() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: c.dial, DisableKeepAlives: true}}
 }
 
-// ask sends a request to a node's HTTP API and returns the response's status and body.
-func (c *Cluster) ask(cl interface{ HTTPAddr() string }, method, path, body string) (int, string) {
+// request sends a request to a node's HTTP API and returns the response's status and body.
+func (c *Cluster) request(cl interface{ HTTPAddr() string }, method, path, body string) (int, string) {
 	c.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, "http://"+cl.HTTPAddr()+path, strings.NewReader(body))
 	if err != nil {
@@ -69,7 +69,7 @@ func (c *Cluster) ask(cl interface{ HTTPAddr() string }, method, path, body stri
 func (c *Cluster) awaitResponse(at interface{ HTTPAddr() string }, path, want string) {
 	c.tb.Helper()
 	Eventually(c.tb, path+" to contain "+want, func() error {
-		if status, text := c.ask(at, http.MethodGet, path, ""); status != http.StatusOK || !strings.Contains(text, want) {
+		if status, text := c.request(at, http.MethodGet, path, ""); status != http.StatusOK || !strings.Contains(text, want) {
 			return fmt.Errorf("%d %s", status, text)
 		}
 		return nil
@@ -79,7 +79,7 @@ func (c *Cluster) awaitResponse(at interface{ HTTPAddr() string }, path, want st
 func (c *Cluster) expectResponse(at interface{ HTTPAddr() string }, request, body string, status int, want string) string {
 	c.tb.Helper()
 	method, path, _ := strings.Cut(request, " ")
-	got, text := c.ask(at, method, path, body)
+	got, text := c.request(at, method, path, body)
 	if got != status || !strings.Contains(text, want) {
 		c.tb.Fatalf("%s: got %d %s, want %d with %q", request, got, text, status, want)
 	}

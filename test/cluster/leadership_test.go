@@ -216,7 +216,7 @@ func TestHungLeaderIsReplacedPromptly(t *testing.T) {
 				t.Errorf("%s was replaced after %v", leader, time.Since(start))
 			}
 			c.Thaw()
-			c.settle()
+			c.awaitFailback()
 			time.Sleep(3 * time.Second)
 		}
 	})

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// atLevel waits until a node has applied the level.
-func (c *Cluster) atLevel(name string, want uint64) {
+// awaitLevel waits until a node has applied the level.
+func (c *Cluster) awaitLevel(name string, want uint64) {
 	c.tb.Helper()
 	Eventually(c.tb, fmt.Sprintf("%s to reach level %d", name, want), func() error {
 		l, err := c.Node(name).Level(c.tb.Context(), "default")
@@ -36,7 +36,7 @@ func TestNewLevel(t *testing.T) {
 			t.Errorf("the first write has index %d", got)
 		}
 		for _, name := range c.Names() {
-			c.atLevel(name, kv.LatestLevel())
+			c.awaitLevel(name, kv.LatestLevel())
 		}
 	})
 }
@@ -48,7 +48,7 @@ func TestRaiseLevel(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Unused: true, Absent: "c"}) // Unused lets a and b bootstrap without c
 		c.Put("a", "k", "v")
-		c.atLevel("a", kv.FirstLevel)
+		c.awaitLevel("a", kv.FirstLevel)
 		follower := c.Follower("default")
 		err := c.Node(follower).RaiseLevel(t.Context(), "default")
 		if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "c does not respond") {
@@ -60,13 +60,13 @@ func TestRaiseLevel(t *testing.T) {
 		c.Start("c")
 		Eventually(t, "the level to be raised through a follower", func() error { return c.Node(follower).RaiseLevel(t.Context(), "default") })
 		for _, name := range c.Names() {
-			c.atLevel(name, kv.LatestLevel())
+			c.awaitLevel(name, kv.LatestLevel())
 		}
 		if err := c.Node("a").RaiseLevel(t.Context(), "default"); err != nil {
 			t.Errorf("raising the level again: %v", err)
 		}
 		c.Stop("b") // the level is in its log
 		c.Start("b")
-		c.atLevel("b", kv.LatestLevel())
+		c.awaitLevel("b", kv.LatestLevel())
 	})
 }

@@ -120,7 +120,7 @@ func TestStoreAboveItsQuota(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var limits node.Limits
 		c := New(t, Options{Servers: 1, Configure: limitedTo(&limits)})
-		c.atLevel(c.Leader("default"), kv.LatestLevel())
+		c.awaitLevel(c.Leader("default"), kv.LatestLevel())
 		value := strings.Repeat("v", 400_000)
 		c.Put("a", "k", value)
 		small := c.expectResponse(c.Node("a"), "GET /v1/snapshot", "", http.StatusOK, "")
@@ -156,7 +156,7 @@ func TestWritesAreFair(t *testing.T) {
 		var writers sync.WaitGroup
 		put := func(at interface{ HTTPAddr() string }, key, value string) {
 			writers.Go(func() {
-				if status, text := c.ask(at, http.MethodPut, "/v1/kv/"+key, value); status != http.StatusOK {
+				if status, text := c.request(at, http.MethodPut, "/v1/kv/"+key, value); status != http.StatusOK {
 					t.Errorf("%s: %d %s", key, status, text)
 				}
 			})
@@ -172,7 +172,7 @@ func TestWritesAreFair(t *testing.T) {
 		writers.Wait()
 
 		for key, want := range map[string]uint64{"small": 2, "large": 6} {
-			pair, _, err := c.as("", "a").Get(t.Context(), key, api.Read{})
+			pair, _, err := c.apiClientWithToken("", "a").Get(t.Context(), key, api.Read{})
 			if err != nil || pair.ModifyIndex-before != want {
 				t.Errorf("%s was write number %d, want %d: %v", key, pair.ModifyIndex-before, want, err)
 			}
@@ -192,7 +192,7 @@ func TestBodyTimeout(t *testing.T) {
 			for _, path := range []string{"/v1/kv/k", "/v1/catalog/register"} {
 				conn := c.connect(at.HTTPAddr())
 				_, _ = fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\n1234", path)
-				_ = conn.SetReadDeadline(time.Now().Add(patience))
+				_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 				resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 				if err != nil {
 					t.Fatal(err)
@@ -220,7 +220,7 @@ func TestWatchesThroughAClientNode(t *testing.T) {
 		statuses := make(chan int, flood+1)
 		start := func(at interface{ HTTPAddr() string }) {
 			go func() {
-				status, _ := c.ask(at, http.MethodGet, watch, "")
+				status, _ := c.request(at, http.MethodGet, watch, "")
 				statuses <- status
 			}()
 			time.Sleep(10 * time.Millisecond) // virtual

@@ -20,8 +20,8 @@ import (
 
 // patient has lost servers replaced soon, and requests wait for a recovery.
 func patient(cfg *node.Config) {
-	soon(cfg)
-	cfg.RetryWindow = patience
+	fastReplacement(cfg)
+	cfg.RetryWindow = waitTimeout
 }
 
 // peers returns a peers.json that lists the named servers.

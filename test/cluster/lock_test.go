@@ -19,7 +19,7 @@ func TestLockSurvivesElection(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
 		leader := c.Leader("default")
-		c.atLevel(leader, kv.LatestLevel())
+		c.awaitLevel(leader, kv.LatestLevel())
 		addresses := []string{c.Node(leader).HTTPAddr()}
 		for _, name := range c.Names() {
 			if name != leader {

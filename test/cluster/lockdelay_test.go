@@ -17,7 +17,7 @@ func TestLockDelaysAfterRestart(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
-		c.atLevel("a", kv.LatestLevel())
+		c.awaitLevel("a", kv.LatestLevel())
 		c.apply("a", kv.NewSession(&kv.Session{ID: "next"}))
 		for id, delay := range map[string]time.Duration{"short": 500 * time.Millisecond, "long": time.Minute} {
 			c.apply("a", kv.NewSession(&kv.Session{ID: id, LockDelay: delay}))
@@ -30,7 +30,7 @@ func TestLockDelaysAfterRestart(t *testing.T) {
 		for _, name := range c.Names() {
 			c.Start(name)
 		}
-		c.atLevel("a", kv.LatestLevel())
+		c.awaitLevel("a", kv.LatestLevel())
 		Eventually(t, "the short delay to expire", func() error {
 			if !c.apply("a", kv.Command{Op: kv.OpLock, Key: "short", Session: "next"}).OK {
 				return errors.New("the key cannot be locked")

@@ -97,7 +97,7 @@ func TestOperatorCallsThroughAnyNode(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 4, Configure: func(cfg *node.Config) {
-			soon(cfg)
+			fastReplacement(cfg)
 			gossiping(cfg)
 			cfg.ServersByNodeID = true
 		}})
@@ -126,7 +126,7 @@ func TestAutopilotConfiguration(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const path = "/v1/operator/autopilot/configuration"
 		c := New(t, Options{Servers: 4, Configure: func(cfg *node.Config) {
-			soon(cfg)
+			fastReplacement(cfg)
 			cfg.Timing.DemoteAfter = 300 * time.Millisecond
 		}})
 		leader := c.Leader("default")

@@ -89,7 +89,7 @@ func TestAllDataDisksStall(t *testing.T) {
 
 		c.Thaw()
 		write(10 * time.Second)
-		c.settle()
+		c.awaitFailback()
 		for _, name := range c.Names() {
 			Eventually(t, "a small journal on node "+name, func() error {
 				files, err := filepath.Glob(filepath.Join(c.Config(name).Failover.Path, "side/*/*/*.jnl"))

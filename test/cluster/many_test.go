@@ -77,14 +77,14 @@ func BenchmarkClients(b *testing.B) {
 		failed := time.Now()
 		var wg sync.WaitGroup
 		for _, cl := range gone {
-			wg.Go(func() { c.shut(cl) })
+			wg.Go(func() { c.stopClient(cl) })
 		}
 		wg.Wait()
 		b.ReportMetric(time.Since(failed).Seconds(), "s/stopped")
 		await(many/2 + 3)
 		b.ReportMetric(time.Since(failed).Seconds(), "s/failures-known")
 		for _, cl := range clients {
-			wg.Go(func() { c.shut(cl) })
+			wg.Go(func() { c.stopClient(cl) })
 		}
 		wg.Wait()
 	}

@@ -25,8 +25,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// soon shortens the timeouts so that lost servers are replaced quickly.
-func soon(c *node.Config) {
+// fastReplacement shortens the timeouts so that lost servers are replaced quickly.
+func fastReplacement(c *node.Config) {
 	c.Timing.ReplaceAfter, c.Timing.SettleFor = 300*time.Millisecond, 100*time.Millisecond
 }
 
@@ -64,9 +64,9 @@ func (c *Cluster) voters(name string) string {
 	return strings.Join(ids, " ")
 }
 
-// noMajority fails the test if a consistent read through a node succeeds within two seconds, which is enough for many
+// wantNoQuorum fails the test if a consistent read through a node succeeds within two seconds, which is enough for many
 // elections.
-func (c *Cluster) noMajority(name string) {
+func (c *Cluster) wantNoQuorum(name string) {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -82,7 +82,7 @@ func TestDemotedWhileAway(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
-			soon(cfg)
+			fastReplacement(cfg)
 			cfg.Timing.DemoteAfter = 300 * time.Millisecond
 		}})
 		c.Put(c.Leader("default"), "k", "v1")
@@ -120,7 +120,7 @@ func TestNewNode(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, _, _ := secure(t, Options{Servers: 4, Absent: "d"}, func(cfg *node.Config) {
-			soon(cfg)
+			fastReplacement(cfg)
 			if cfg.Node != "d" {
 				cfg.Servers = cfg.Servers[:3]
 			}
@@ -128,7 +128,7 @@ func TestNewNode(t *testing.T) {
 		leader := c.Leader("default")
 		c.Put(leader, "k", "v")
 		c.Start("d")
-		c.noMajority("d")
+		c.wantNoQuorum("d")
 		if voters := c.voters(leader); voters != "a b c" {
 			t.Fatalf("voters before d is listed: got %s, want a b c", voters)
 		}
@@ -157,7 +157,7 @@ func TestNewNode(t *testing.T) {
 func TestVotesChange(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Servers: 4, Configure: soon})
+		c := New(t, Options{Servers: 4, Configure: fastReplacement})
 		for range 2 {
 			leader := c.Leader("default")
 			c.Put(leader, "k", "v")
@@ -189,7 +189,7 @@ func TestVotesChange(t *testing.T) {
 func TestRemoveServer(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Servers: 4, Configure: soon})
+		c := New(t, Options{Servers: 4, Configure: fastReplacement})
 		leader := c.Leader("default")
 		c.Put(leader, "k", "v")
 		gone := c.Follower("default")
@@ -212,7 +212,7 @@ func TestRemoveServer(t *testing.T) {
 		}
 		select {
 		case <-c.Node(gone).Done():
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Error("the removed server's engine did not exit")
 		}
 		if voters := c.voters(leader); strings.Contains(voters, gone) || strings.Count(voters, " ") != 2 {
@@ -253,7 +253,7 @@ func TestLostDisk(t *testing.T) {
 
 func lostDisk(t *testing.T, lose func(c *Cluster, name string)) {
 	c := New(t, Options{Stores: 2, Configure: func(cfg *node.Config) {
-		soon(cfg)
+		fastReplacement(cfg)
 		cfg.Timing.SnapshotThreshold, cfg.Timing.SnapshotInterval = 10, 20*time.Millisecond
 	}})
 	leader := c.Leader("default")
@@ -305,7 +305,7 @@ func lostDisk(t *testing.T, lose func(c *Cluster, name string)) {
 func TestFoundDisk(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Configure: soon})
+		c := New(t, Options{Configure: fastReplacement})
 		leader := c.Leader("default")
 		lost := c.Follower("default")
 		c.Stop(lost)
@@ -326,7 +326,7 @@ func TestFoundDisk(t *testing.T) {
 			select {
 			case <-n.Done():
 				err = n.Wait()
-			case <-time.After(patience):
+			case <-time.After(waitTimeout):
 			}
 		}
 		if err == nil || !strings.Contains(err.Error(), "was replaced by server "+lost+".") {
@@ -362,7 +362,7 @@ func TestNewClusterWithoutOne(t *testing.T) {
 func TestBlankServerDoesNotVote(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Configure: soon})
+		c := New(t, Options{Configure: fastReplacement})
 		leader := c.Leader("default")
 		forgets := c.Follower("default")
 		behind := ""
@@ -384,7 +384,7 @@ func TestBlankServerDoesNotVote(t *testing.T) {
 			}
 			return nil
 		})
-		c.noMajority(behind)
+		c.wantNoQuorum(behind)
 		c.Start(leader)
 		if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
 			t.Errorf("k is %q", got)
@@ -434,7 +434,7 @@ func TestOlderCopy(t *testing.T) {
 		c.Stop(leader)
 		c.HelloOnly(leader, older, false)
 		c.Start(behind)
-		c.noMajority(behind)
+		c.wantNoQuorum(behind)
 		c.Start(leader)
 		if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
 			t.Errorf("k is %q", got)
@@ -450,7 +450,7 @@ func TestOlderCopy(t *testing.T) {
 
 // A server crashed during its first bootstrap, after writing raft's term but before the first entry. If the term were
 // mistaken for an existing log, the cluster would never elect a leader.
-func TestInterruptedBeginning(t *testing.T) {
+func TestInterruptedBootstrap(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		first := true
@@ -477,7 +477,7 @@ func TestInterruptedBeginning(t *testing.T) {
 
 // All servers change their addresses together, so no leader can replicate the change. They find each other through
 // their new server lists, and the raft configuration is then updated.
-func TestEverybodyMoves(t *testing.T) {
+func TestAllAddressesChange(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
@@ -517,12 +517,12 @@ func TestEverybodyMoves(t *testing.T) {
 
 // Unless its store is marked as new, a server waits for all listed servers before it bootstraps. It can be stopped
 // while it waits, and bootstraps after the missing server is removed from the list.
-func TestBeginning(t *testing.T) {
+func TestBootstrapWaitsForAllServers(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		late := true
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
-			soon(cfg)
+			fastReplacement(cfg)
 			if late {
 				cfg.Servers = append(slices.Clone(cfg.Servers), node.Server{Name: "b", Address: "127.0.0.1:1", Voter: true})
 			}
@@ -545,7 +545,7 @@ func TestBeginning(t *testing.T) {
 func TestTransferLeader(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Servers: 3, Configure: soon})
+		c := New(t, Options{Servers: 3, Configure: fastReplacement})
 		leader := c.Leader("default")
 		c.Put(leader, "k", "v")
 		to := c.Follower("default")

@@ -53,7 +53,7 @@ func TestMigrationClosesTheCluster(t *testing.T) {
 			t.Helper()
 			for _, at := range []interface{ HTTPAddr() string }{c.Node("a"), c.Node("b"), c.Node("c"), cl} {
 				Eventually(t, "the node knows of the migration", func() error {
-					if _, text := c.ask(at, http.MethodGet, "/v1/kv/missing?stale", ""); !strings.Contains(text, migratingText) {
+					if _, text := c.request(at, http.MethodGet, "/v1/kv/missing?stale", ""); !strings.Contains(text, migratingText) {
 						return errors.New(text)
 					}
 					return nil
@@ -76,7 +76,7 @@ func TestMigrationClosesTheCluster(t *testing.T) {
 		for _, name := range c.Names() { // one of them leads
 			c.Kill(name)
 			c.Start(name)
-			if status, text := c.ask(c.Node(name), http.MethodGet, "/v1/kv/missing", ""); status < 500 {
+			if status, text := c.request(c.Node(name), http.MethodGet, "/v1/kv/missing", ""); status < 500 {
 				t.Errorf("%s after its restart: %d %s", name, status, text)
 			}
 			c.Leader("default")

@@ -16,7 +16,7 @@ import (
 )
 
 // The servers are registered in the catalog, so DNS resolves them.
-func TestNames(t *testing.T) {
+func TestDNS(t *testing.T) {
 	t.Parallel() // in real time: DNS needs a real socket
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
 	c := New(t, Options{Configure: func(cfg *node.Config) {
@@ -37,8 +37,8 @@ func TestNames(t *testing.T) {
 	})
 }
 
-// TestNamesThroughClientNode resolves the same names on a server and on a client node, which reads the catalog over HTTP.
-func TestNamesThroughClientNode(t *testing.T) {
+// TestDNSThroughClientNode resolves the same names on a server and on a client node, which reads the catalog over HTTP.
+func TestDNSThroughClientNode(t *testing.T) {
 	t.Parallel() // in real time: DNS needs a real socket
 	ports := freeport.GetN(t, 2)
 	addresses := []string{fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("127.0.0.1:", ports[1])}

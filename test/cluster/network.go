@@ -34,8 +34,8 @@ type network struct {
 	conns map[*conn]struct{}
 	// hello holds the pairs of nodes between which only hello connections are allowed.
 	hello map[[2]string]bool
-	// deaf holds the nodes that will lose the response to their next forwarded request, along with the connection.
-	deaf map[string]bool
+	// dropResponse holds the nodes that will lose the response to their next forwarded request, along with the connection.
+	dropResponse map[string]bool
 }
 
 // hop is the one-way delay of the network in memory.
@@ -43,7 +43,7 @@ const hop = 500 * time.Microsecond
 
 func newNetwork(tb testing.TB) *network {
 	n := &network{base: node.TCP{}, lastPort: 10000, names: make(map[string]string), cut: make(map[[2]string]bool),
-		hello: make(map[[2]string]bool), conns: make(map[*conn]struct{}), deaf: make(map[string]bool)}
+		hello: make(map[[2]string]bool), conns: make(map[*conn]struct{}), dropResponse: make(map[string]bool)}
 	if virtual.Active(tb) {
 		n.base = virtual.NewNetwork(hop, map[string]string{"localhost": "127.0.0.1"}).Attach("localhost")
 		n.listenHTTP = n.base.Listen
@@ -95,11 +95,11 @@ func (n *network) onlyHello(a, b string, only bool) {
 	n.cut[pair(a, b)], n.hello[pair(a, b)] = false, only
 }
 
-// loseAnswer makes a node lose the response to its next forwarded request.
-func (n *network) loseAnswer(node string) {
+// dropNextResponse makes a node lose the response to its next forwarded request.
+func (n *network) dropNextResponse(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.deaf[node] = true
+	n.dropResponse[node] = true
 }
 
 // silenceForwarding discards all further writes to a node's established forwarding connections.
@@ -113,11 +113,11 @@ func (n *network) silenceForwarding(node string) {
 	}
 }
 
-// isDeaf reports whether the loss requested by loseAnswer is still pending.
-func (n *network) isDeaf(node string) bool {
+// dropPending reports whether the loss requested by dropNextResponse is still pending.
+func (n *network) dropPending(node string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.deaf[node]
+	return n.dropResponse[node]
 }
 
 // view is one node's access to the network. It implements node.Network.
@@ -201,8 +201,8 @@ func (c *conn) Read(b []byte) (int, error) {
 		return n, err
 	}
 	c.net.mu.Lock()
-	lose := c.net.deaf[c.node]
-	delete(c.net.deaf, c.node)
+	lose := c.net.dropResponse[c.node]
+	delete(c.net.dropResponse, c.node)
 	c.net.mu.Unlock()
 	if lose {
 		_ = c.Conn.Close()

@@ -78,7 +78,7 @@ func TestPartialPartitionWithACLs(t *testing.T) {
 		index := c.Put(follower, "watched", "old").Index
 		watched := make(chan string, 1)
 		go func() {
-			_, body := c.ask(client, http.MethodGet, fmt.Sprintf("/v1/kv/watched?raw&index=%d&%s", index, root), "")
+			_, body := c.request(client, http.MethodGet, fmt.Sprintf("/v1/kv/watched?raw&index=%d&%s", index, root), "")
 			watched <- body
 		}()
 		time.Sleep(time.Second)

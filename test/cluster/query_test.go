@@ -27,19 +27,19 @@ func TestQueryOfClientNode(t *testing.T) {
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
 	cl := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", func(cfg *node.Config) { cfg.DNSAddress = address })
 	for _, name := range c.Names() {
-		c.atLevel(name, kv.LatestLevel())
+		c.awaitLevel(name, kv.LatestLevel())
 	}
 	for i, on := range []interface{ HTTPAddr() string }{c.Node("a"), c.Node("b"), c.Node("c"), cl} {
 		c.expectResponse(on, "PUT /v1/agent/service/register", fmt.Sprintf(`{"Name": "db", "Address": "10.0.0.%d"}`, i+1), http.StatusOK, "")
 		c.awaitResponse(cl, "/v1/health/service/db?passing", fmt.Sprintf(`"10.0.0.%d"`, i+1))
 	}
-	if status, text := c.ask(cl, http.MethodPost, "/v1/query", `{"Name": "db", "Service": {"Service": "db", "Near": "_agent"}, "DNS": {"TTL": "7s"}}`); status != http.StatusOK {
+	if status, text := c.request(cl, http.MethodPost, "/v1/query", `{"Name": "db", "Service": {"Service": "db", "Near": "_agent"}, "DNS": {"TTL": "7s"}}`); status != http.StatusOK {
 		t.Fatal(text)
 	}
 	for _, near := range []string{"", "?near=_ip"} {
 		Eventually(t, "the query to find every instance", func() error { // gossip may briefly declare a paused node failed
 			var found api.QueryResult
-			_, text := c.ask(cl, http.MethodGet, "/v1/query/db/execute"+near, "")
+			_, text := c.request(cl, http.MethodGet, "/v1/query/db/execute"+near, "")
 			if err := json.Unmarshal([]byte(text), &found); err != nil || len(found.Nodes) != 4 || near == "" && found.Nodes[0].Node.Node != "web" {
 				return fmt.Errorf("%s: %s", near, text)
 			}
@@ -47,7 +47,7 @@ func TestQueryOfClientNode(t *testing.T) {
 		})
 	}
 	Eventually(t, "a server to have the client node's coordinate", func() error {
-		if status, text := c.ask(cl, http.MethodGet, "/v1/coordinate/node/WEB", ""); status != http.StatusOK || !strings.Contains(text, `"Vec":[`) {
+		if status, text := c.request(cl, http.MethodGet, "/v1/coordinate/node/WEB", ""); status != http.StatusOK || !strings.Contains(text, `"Vec":[`) {
 			return fmt.Errorf("%d %s", status, text)
 		}
 		return nil
@@ -62,7 +62,7 @@ func TestQueryOfClientNode(t *testing.T) {
 		}
 		return nil
 	})
-	if m, _, err := (&dns.Client{Timeout: patience}).Exchange(new(dns.Msg).SetQuestion("none.query.consul.", dns.TypeA), address); err != nil || m.Rcode != dns.RcodeNameError {
+	if m, _, err := (&dns.Client{Timeout: waitTimeout}).Exchange(new(dns.Msg).SetQuestion("none.query.consul.", dns.TypeA), address); err != nil || m.Rcode != dns.RcodeNameError {
 		t.Errorf("%v, %v", m, err)
 	}
 }
@@ -74,7 +74,7 @@ func TestQueryBelowItsLevel(t *testing.T) {
 		c := New(t, Options{Unused: true, Absent: "c"})
 		c.Leader("default")
 		for _, r := range []struct{ method, path string }{{http.MethodGet, ""}, {http.MethodPost, ""}, {http.MethodGet, "/q/execute"}, {http.MethodPut, "/q"}, {http.MethodDelete, "/q"}} {
-			status, text := c.ask(c.Node("a"), r.method, "/v1/query"+r.path, `{"Name": "q", "Service": {"Service": "db"}}`)
+			status, text := c.request(c.Node("a"), r.method, "/v1/query"+r.path, `{"Name": "q", "Service": {"Service": "db"}}`)
 			if status != http.StatusConflict || !strings.Contains(text, "requires level 5: once all servers are upgraded, run `holdfast operator level -raise`") {
 				t.Errorf("%s %s: %d %s", r.method, r.path, status, text)
 			}

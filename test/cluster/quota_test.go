@@ -25,7 +25,7 @@ func TestRestoreAboveTheQuota(t *testing.T) {
 		value := strings.Repeat("v", 500_000)
 		c := New(t, Options{Configure: limitedTo(&node.Limits{DataQuota: quota})})
 		leader := c.Leader("default")
-		c.atLevel(leader, kv.LatestLevel())
+		c.awaitLevel(leader, kv.LatestLevel())
 		for i := range 3 {
 			c.Put(leader, fmt.Sprint("k", i), value)
 		}
@@ -48,7 +48,7 @@ func TestRestoreAboveTheQuota(t *testing.T) {
 
 		for quota, status := range map[int64]int{quota: http.StatusOK, quota / 2: http.StatusInsufficientStorage} {
 			other := New(t, Options{Servers: 1, ID: uuid.NewString(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
-			other.atLevel(other.Leader("default"), kv.LatestLevel())
+			other.awaitLevel(other.Leader("default"), kv.LatestLevel())
 			restore(other, other.Node("a"), "&other-cluster", status)
 		}
 	})
@@ -59,7 +59,7 @@ func TestACLsAtTheQuota(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{DataQuota: 64 << 10})})
-		c.atLevel(c.Leader("default"), kv.LatestLevel())
+		c.awaitLevel(c.Leader("default"), kv.LatestLevel())
 		n, root, cleaner := c.Node("a"), uuid.NewString(), uuid.NewString()
 		c.Put("a", "ballast", strings.Repeat("v", 64<<10))
 		c.expectResponse(n, "PUT /v1/operator/settings", `{"settings": {"acl.enabled": "true"}}`, http.StatusOK, "")
@@ -72,7 +72,7 @@ func TestACLsAtTheQuota(t *testing.T) {
 			if status != http.StatusOK || i > 40 {
 				t.Fatalf("policy %d: status %d", i, status)
 			}
-			status, _ = c.ask(n, http.MethodPut, "/v1/acl/policy?token="+root, fmt.Sprintf(`{"Name": "p%d", "Rules": "#%s"}`, i, strings.Repeat("x", 32<<10)))
+			status, _ = c.request(n, http.MethodPut, "/v1/acl/policy?token="+root, fmt.Sprintf(`{"Name": "p%d", "Rules": "#%s"}`, i, strings.Repeat("x", 32<<10)))
 		}
 		c.expectResponse(n, "DELETE /v1/kv/ballast?token="+cleaner, "", http.StatusOK, "true")
 	})

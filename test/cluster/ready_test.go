@@ -106,7 +106,7 @@ func (c *Cluster) verdict(clients ...*node.Client) health.Verdict {
 // ready returns the names of the nodes whose readiness check passes.
 func (s *site) ready() (names string) {
 	for _, name := range []string{"a", "b", "c", "x"} {
-		if status, _ := s.ask(s.api(name), http.MethodGet, "/_status/ready", ""); status == http.StatusOK {
+		if status, _ := s.request(s.api(name), http.MethodGet, "/_status/ready", ""); status == http.StatusOK {
 			names += name
 		}
 	}
@@ -267,7 +267,7 @@ func TestLargeWriteDeposesLeader(t *testing.T) {
 		s := newSite(t)
 		dropsLarge(1500, "ab ac")(s)
 		start := time.Now()
-		s.ask(s.api("a"), http.MethodPut, "/v1/kv/k?token=root", strings.Repeat("v", 4000))
+		s.request(s.api("a"), http.MethodPut, "/v1/kv/k?token=root", strings.Repeat("v", 4000))
 		time.Sleep(clientBound - time.Since(start))
 		if got := s.ready(); got != "bcx" {
 			t.Errorf("%q are ready", got)

@@ -63,7 +63,7 @@ func TestMajorityGone(t *testing.T) {
 					}
 				}
 				for range 2 { // the first attempt must not leave the store locked
-					if err := c.startGivenUp("b"); err == nil || !strings.Contains(err.Error(), "the cluster was recovered without this server") {
+					if err := c.startExcluded("b"); err == nil || !strings.Contains(err.Error(), "the cluster was recovered without this server") {
 						t.Errorf("starting a server that the recovery excluded: %v", err)
 					}
 				}
@@ -72,16 +72,16 @@ func TestMajorityGone(t *testing.T) {
 	}
 }
 
-// startGivenUp starts a server that a recovery excluded, and returns the error with which it refuses to start or later
+// startExcluded starts a server that a recovery excluded, and returns the error with which it refuses to start or later
 // exits.
-func (c *Cluster) startGivenUp(name string) error {
+func (c *Cluster) startExcluded(name string) error {
 	old, err := c.TryStart(name)
 	if err != nil {
 		return err
 	}
 	err = old.Wait()
 	c.nodes[name].node = nil
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	_ = old.Shutdown(ctx) // the node has already failed
 	return err

@@ -206,7 +206,7 @@ func TestForeignCluster(t *testing.T) {
 		c := New(t, Options{Servers: 1})
 		leader := c.Leader("default")
 		conn := c.connect(c.servers[0].Address)
-		if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		// "HFRP", version 1, kind raft, length, cluster id, partition, from, to.

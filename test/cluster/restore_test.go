@@ -94,7 +94,7 @@ func onBothBackends(t *testing.T, o Options, test func(*testing.T, *Cluster)) {
 
 // During a restore, readers on every node see either all the old keys or all the new ones, and the index never
 // decreases. Settings are preserved. The test fails if the parts of a restore are applied directly to the live keys.
-func TestRestoreIsSeenWhole(t *testing.T) {
+func TestRestoreIsAtomic(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, Options{}, func(t *testing.T, c *Cluster) {
 		leader, follower := c.Leader("default"), c.Follower("default")
@@ -138,7 +138,7 @@ func TestRestoreIsSeenWhole(t *testing.T) {
 // This test covers three bugs that Consul 1.15 had with restores on its WAL: a follower that never catches up,
 // replication that stops, and a leader that panics. A follower is down during the restores and then needs a raft
 // snapshot. Snapshots are frequent enough to be taken in the middle of a restore.
-func TestClusterGoesOnAfterRestore(t *testing.T) {
+func TestReplicationAfterRestore(t *testing.T) {
 	t.Parallel()
 	o := Options{Configure: func(c *node.Config) {
 		c.Timing.SnapshotThreshold, c.Timing.TrailingLogs, c.Timing.SnapshotInterval = 4, 2, 5*time.Millisecond
@@ -178,13 +178,13 @@ func TestClusterGoesOnAfterRestore(t *testing.T) {
 	})
 }
 
-// stepper reads an archive in small chunks and calls between once, after half of it has been read.
-type stepper struct {
+// midpointReader reads an archive in small chunks and calls between once, after half of it has been read.
+type midpointReader struct {
 	r       *bytes.Reader
 	between func()
 }
 
-func (s *stepper) Read(b []byte) (int, error) {
+func (s *midpointReader) Read(b []byte) (int, error) {
 	if s.between != nil && s.r.Len() < int(s.r.Size())/2 {
 		s.between()
 		s.between = nil
@@ -200,7 +200,7 @@ func TestRestoreAcrossElection(t *testing.T) {
 		c.putState(leader, "saved")
 		archive := mustSave(t, c, leader)
 		c.putState(leader, "newer")
-		r := &stepper{r: bytes.NewReader(archive), between: func() { c.Kill(leader) }}
+		r := &midpointReader{r: bytes.NewReader(archive), between: func() { c.Kill(leader) }}
 		if err := c.Node(through).Restore(t.Context(), r, httpapi.RestoreOptions{}); err != nil {
 			t.Fatal(err)
 		}

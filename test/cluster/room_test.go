@@ -38,26 +38,26 @@ func small(opts Options) (Options, *atomic.Int64) {
 	return opts, free
 }
 
-// weighing is a smallDisks that tracks the size of its log.
-type weighing struct {
+// sizedLogDisks is a smallDisks that tracks the size of its log.
+type sizedLogDisks struct {
 	smallDisks
-	log *weighed
+	log *sizedLog
 }
 
-func (d weighing) OpenLog(dir string, o logstore.Options) (logstore.Store, string, error) {
+func (d sizedLogDisks) OpenLog(dir string, o logstore.Options) (logstore.Store, string, error) {
 	s, warning, err := d.smallDisks.OpenLog(dir, o)
 	d.log.Store = s
 	return d.log, warning, err
 }
 
-// weighed is a log that tracks the size of its entries.
-type weighed struct {
+// sizedLog is a log that tracks the size of its entries.
+type sizedLog struct {
 	logstore.Store
 	mu   sync.Mutex
 	size map[uint64]int // by index
 }
 
-func (w *weighed) StoreLogs(logs []*raft.Log) error {
+func (w *sizedLog) StoreLogs(logs []*raft.Log) error {
 	w.mu.Lock()
 	for _, l := range logs {
 		w.size[l.Index] = len(l.Data)
@@ -66,7 +66,7 @@ func (w *weighed) StoreLogs(logs []*raft.Log) error {
 	return w.Store.StoreLogs(logs)
 }
 
-func (w *weighed) DeleteRange(low, high uint64) error {
+func (w *sizedLog) DeleteRange(low, high uint64) error {
 	w.mu.Lock()
 	for i := low; i <= high; i++ {
 		delete(w.size, i)
@@ -75,7 +75,7 @@ func (w *weighed) DeleteRange(low, high uint64) error {
 	return w.Store.DeleteRange(low, high)
 }
 
-func (w *weighed) bytes() (n int) {
+func (w *sizedLog) bytes() (n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, size := range w.size {
@@ -90,10 +90,10 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		opts, _ := small(Options{Servers: 1})
-		log, disks := &weighed{size: make(map[uint64]int)}, opts.Configure
+		log, disks := &sizedLog{size: make(map[uint64]int)}, opts.Configure
 		opts.Configure = func(cfg *node.Config) {
 			disks(cfg)
-			cfg.Disks = weighing{cfg.Disks.(smallDisks), log} //nolint:forcetypeassert // small made it
+			cfg.Disks = sizedLogDisks{cfg.Disks.(smallDisks), log} //nolint:forcetypeassert // small made it
 		}
 		c := New(t, opts)
 		c.Leader("default")
@@ -135,7 +135,7 @@ func TestNearlyFullDisk(t *testing.T) {
 				t.Errorf("a write on %s: %v", on, err)
 			}
 		}
-		c.atLevel(other, kv.LatestLevel())
+		c.awaitLevel(other, kv.LatestLevel())
 		txn := kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, []kv.TxnOp{{Verb: kv.VerbSet, Key: "more"}})}
 		if _, err := c.Node(other).Apply(t.Context(), "", txn); err == nil || !strings.Contains(err.Error(), "takes no new data") {
 			t.Errorf("a transaction: %v", err)
@@ -152,7 +152,7 @@ func TestNearlyFullDisk(t *testing.T) {
 }
 
 // A server that is killed while writing a snapshot leaves a partial one, which the next start removes.
-func TestHalfSnapshotsAreRemoved(t *testing.T) {
+func TestPartialSnapshotsAreRemoved(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1})

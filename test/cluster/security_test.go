@@ -207,10 +207,10 @@ func TestSecurityModel(t *testing.T) {
 		c.Put("a", "k", value)
 		check(c.Node("a").Register(t.Context(), api.CatalogRegistration{Node: "other", Address: "127.0.0.9", Service: &api.NodeService{ID: "db", Service: "db"},
 			Check: &api.HealthCheck{CheckID: "db", Name: "db", ServiceID: "db"}}))
-		check(c.as("", "a").SetSettings(t.Context(), map[string]*string{"acl.enabled": new("true"), "acl.default_policy": new("deny")}))
+		check(c.apiClientWithToken("", "a").SetSettings(t.Context(), map[string]*string{"acl.enabled": new("true"), "acl.default_policy": new("deny")}))
 		var root api.ACLToken
 		Eventually(t, "the first token", func() (err error) {
-			root, err = c.as("", "a").BootstrapACLs(t.Context(), "")
+			root, err = c.apiClientWithToken("", "a").BootstrapACLs(t.Context(), "")
 			return err
 		})
 		resp, err := c.http().Get("http://" + c.Node("a").HTTPAddr() + "/v1/snapshot?token=" + root.SecretID)
@@ -309,9 +309,9 @@ func TestGossipGrantsNoRole(t *testing.T) {
 			c.Config(name).Servers = []node.Server{c.servers[0], self}
 			c.Start(name)
 		}
-		c.sees("a", "a:alive b:alive web:alive")
+		c.awaitMembers("a", "a:alive b:alive web:alive")
 		Eventually(t, "b to join", func() error {
-			config, err := c.as("", "a").RaftConfiguration(t.Context(), "")
+			config, err := c.apiClientWithToken("", "a").RaftConfiguration(t.Context(), "")
 			if err != nil || len(config.Servers) != 2 || config.Servers[1].Node != "b" {
 				return fmt.Errorf("servers %+v: %w", config.Servers, err)
 			}
@@ -329,7 +329,7 @@ func TestGossipGrantsNoRole(t *testing.T) {
 		misled := clientNode("misled", fmt.Sprint("127.0.0.1:", ports[0]))
 		c.awaitResponse(clientNode("app", c.address("a")), "/v1/kv/k?raw", "v")
 		time.Sleep(10 * time.Second) // virtual time
-		if _, members := c.ask(misled, http.MethodGet, "/v1/agent/members", ""); strings.Contains(members, `"web"`) {
+		if _, members := c.request(misled, http.MethodGet, "/v1/agent/members", ""); strings.Contains(members, `"web"`) {
 			t.Errorf("a client node mistook web for a server: %s", members)
 		}
 	})

@@ -42,7 +42,7 @@ func (c *Cluster) awaitInstances(service string, want ...string) {
 	c.tb.Helper()
 	Eventually(c.tb, fmt.Sprint(service, " to run on ", want), func() error {
 		var entries []api.ServiceEntry
-		_, text := c.ask(c.Node("a"), http.MethodGet, "/v1/health/service/"+service+asRoot+"&passing", "")
+		_, text := c.request(c.Node("a"), http.MethodGet, "/v1/health/service/"+service+asRoot+"&passing", "")
 		if err := json.Unmarshal([]byte(text), &entries); err != nil {
 			return fmt.Errorf("%w: %s", err, text)
 		}
@@ -60,7 +60,7 @@ func (c *Cluster) awaitInstances(service string, want ...string) {
 func (c *Cluster) awaitNoProblem(at endpoint, about string) {
 	c.tb.Helper()
 	Eventually(c.tb, "no problem about "+about, func() error {
-		if _, text := c.ask(at, http.MethodGet, "/_status/stores", ""); strings.Contains(text, about) {
+		if _, text := c.request(at, http.MethodGet, "/_status/stores", ""); strings.Contains(text, about) {
 			return fmt.Errorf("the status is %s", text)
 		}
 		return nil
@@ -190,7 +190,7 @@ func TestNodeWithoutTokens(t *testing.T) {
 		a, old := c.Node("a"), credential{c: c, name: "n", certs: issue(clientNodeRole, "n")}
 		enforce := func(value string) {
 			t.Helper()
-			if err := c.as("root", "a").SetSettings(t.Context(), map[string]*string{kv.SettingEnforceAgentTokens: &value}); err != nil {
+			if err := c.apiClientWithToken("root", "a").SetSettings(t.Context(), map[string]*string{kv.SettingEnforceAgentTokens: &value}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -61,7 +61,7 @@ func TestDuplicateNodeName(t *testing.T) {
 		c.expectResponse(a, "GET /v1/health/service/shop?passing", "", 200, `"web"`)
 		c.expectResponse(a, "GET /v1/session/list", "", 200, "held")
 
-		c.shut(first)
+		c.stopClient(first)
 		c.awaitResponse(clone, "/_status/ready", "ready")
 		c.expectResponse(clone, "PUT /v1/agent/service/register", `{"Name": "other"}`, 200, "")
 		c.awaitResponse(a, "/v1/health/service/other?passing", `"web"`)

@@ -22,7 +22,7 @@ import (
 // apply applies a command through a node.
 func (c *Cluster) apply(name string, cmd kv.Command) kv.Result {
 	c.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	res, err := c.Node(name).Apply(ctx, "default", cmd)
 	if err != nil {
@@ -31,15 +31,15 @@ func (c *Cluster) apply(name string, cmd kv.Command) kv.Result {
 	return res
 }
 
-// TestSessionEnds checks that the leader expires a session that is not renewed, even if it was created under a previous
+// TestSessionExpires checks that the leader expires a session that is not renewed, even if it was created under a previous
 // leader.
-func TestSessionEnds(t *testing.T) {
+func TestSessionExpires(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
 		leader := c.Leader("default")
 		follower := c.Follower("default")
-		c.atLevel(follower, kv.LatestLevel())
+		c.awaitLevel(follower, kv.LatestLevel())
 		cmd := kv.NewSession(&kv.Session{ID: "s", Node: follower, TTLValue: time.Second})
 		c.apply(follower, cmd)
 		c.apply(follower, kv.Command{Op: kv.OpLock, Key: "k", Session: "s"})
@@ -79,7 +79,7 @@ func TestElectionsDoNotExtendSessions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{})
-				c.atLevel("a", kv.LatestLevel())
+				c.awaitLevel("a", kv.LatestLevel())
 				for _, s := range []kv.Session{{ID: "dead", TTLValue: ttl}, {ID: "live", TTLValue: ttl}, {ID: "on a", Node: "a"}, {ID: "on a failed node", Node: "gone"}} {
 					if s.Node != "" {
 						s.NodeChecks = []string{"serfHealth"}
@@ -130,7 +130,7 @@ func TestSessionOutlastsOutage(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const ttl = 10 * time.Second
 		c := New(t, Options{})
-		c.atLevel("a", kv.LatestLevel())
+		c.awaitLevel("a", kv.LatestLevel())
 		c.apply("a", kv.NewSession(&kv.Session{ID: "s", TTLValue: ttl}))
 		for range 2 {
 			c.Isolate("a", true)
@@ -164,7 +164,7 @@ func TestRenewalOverLongRoundTrips(t *testing.T) {
 		w := newWAN(t, 3, func(cfg *node.Config) {
 			cfg.Timing = node.Timing{HeartbeatTimeout: 3 * time.Second, ElectionTimeout: 3 * time.Second, LeaderLeaseTimeout: 1500 * time.Millisecond}
 		})
-		w.atLevel("a", kv.LatestLevel())
+		w.awaitLevel("a", kv.LatestLevel())
 		w.apply("a", kv.NewSession(&kv.Session{ID: "s", TTLValue: time.Minute}))
 		w.links.Delay(func(virtual.Way) time.Duration { return 300 * time.Millisecond })
 		time.Sleep(15 * time.Second)

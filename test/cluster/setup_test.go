@@ -52,7 +52,7 @@ func awaitingSetup(t *testing.T, o Options, dir string) *Cluster {
 func (c *Cluster) saveBackup(dir, name string) []byte {
 	c.tb.Helper()
 	var b bytes.Buffer
-	if err := errors.Join(c.as("", "a").SaveSnapshot(c.tb.Context(), &b, api.Read{}), os.WriteFile(filepath.Join(dir, name), b.Bytes(), 0o600)); err != nil {
+	if err := errors.Join(c.apiClientWithToken("", "a").SaveSnapshot(c.tb.Context(), &b, api.Read{}), os.WriteFile(filepath.Join(dir, name), b.Bytes(), 0o600)); err != nil {
 		c.tb.Fatal(err)
 	}
 	return b.Bytes()
@@ -107,7 +107,7 @@ func TestSetupRestoresAndOpens(t *testing.T) {
 		closed()
 
 		for range 2 { // an apply that was killed repeats it
-			done, err := c.as(ownerToken, c.Follower("default")).RestoreBackup(ctx, api.BackupRestore{From: "file://" + dir})
+			done, err := c.apiClientWithToken(ownerToken, c.Follower("default")).RestoreBackup(ctx, api.BackupRestore{From: "file://" + dir})
 			if err != nil || done.Archive.Name != good || len(done.Skipped) != 1 || done.Skipped[0].Name != damaged {
 				t.Fatalf("restore: %+v, %v", done, err)
 			}
@@ -116,7 +116,7 @@ func TestSetupRestoresAndOpens(t *testing.T) {
 			closed()
 		}
 
-		owner := c.as(ownerToken, "b")
+		owner := c.apiClientWithToken(ownerToken, "b")
 		if err := owner.CompleteSetup(ctx, map[string]*string{"acl.enabled": new("maybe")}); err == nil {
 			t.Error("an invalid setting was accepted")
 		}
@@ -174,7 +174,7 @@ func TestSetupDoesNotGuess(t *testing.T) {
 		dir := t.TempDir()
 		c := awaitingSetup(t, Options{Servers: 1}, "")
 		restore := func(from string) (api.BackupRestored, error) {
-			return c.as(ownerToken, "a").RestoreBackup(t.Context(), api.BackupRestore{From: "file://" + dir + from})
+			return c.apiClientWithToken(ownerToken, "a").RestoreBackup(t.Context(), api.BackupRestore{From: "file://" + dir + from})
 		}
 		refused := func(from, want string) {
 			t.Helper()
@@ -200,7 +200,7 @@ func TestSetupDoesNotGuess(t *testing.T) {
 		if _, err := restore("/test-5f1d3c52-91b04c7a-*"); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.as(ownerToken, "a").CompleteSetup(t.Context(), nil); err != nil {
+		if err := c.apiClientWithToken(ownerToken, "a").CompleteSetup(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 		c.expectResponse(c.Node("a"), "GET /v1/kv/k?raw", "", http.StatusOK, "production")
@@ -220,7 +220,7 @@ func TestSetupClosesDNS(t *testing.T) {
 			return err
 		}
 	}
-	owner := c.as(ownerToken, "a")
+	owner := c.apiClientWithToken(ownerToken, "a")
 	if _, err := owner.Setup(t.Context()); err != nil { // the server has caught up
 		t.Fatal(err)
 	}
@@ -264,7 +264,7 @@ func TestManagementTokenClosesBootstrap(t *testing.T) {
 					}
 				}
 				c := awaitingSetup(t, Options{Servers: 1}, "")
-				owner := c.as(ownerToken, "a")
+				owner := c.apiClientWithToken(ownerToken, "a")
 				must(owner.CompleteSetup(ctx, map[string]*string{"acl.enabled": new("true")}))
 				role, err := owner.SetACLRole(ctx, api.ACLRole{Name: "r"})
 				must(err)
@@ -309,7 +309,7 @@ func TestSetupRestrictsBootstrap(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				ctx := t.Context()
 				c := awaitingSetup(t, Options{}, "")
-				owner := c.as(ownerToken, "a")
+				owner := c.apiClientWithToken(ownerToken, "a")
 				tc.settings["acl.enabled"] = new("true")
 				if err := owner.CompleteSetup(ctx, tc.settings); err != nil {
 					t.Fatal(err)
@@ -323,7 +323,7 @@ func TestSetupRestrictsBootstrap(t *testing.T) {
 				}
 				for _, node := range []string{"c", "b", "a"} {
 					Eventually(t, node+" accepts clients", func() error {
-						_, err := c.as("", node).BootstrapACLs(ctx, "")
+						_, err := c.apiClientWithToken("", node).BootstrapACLs(ctx, "")
 						if err == nil {
 							t.Fatalf("node %s created a management token", node)
 						}
@@ -333,7 +333,7 @@ func TestSetupRestrictsBootstrap(t *testing.T) {
 						return err
 					})
 				}
-				if _, err := c.as(ownerToken, "b").BootstrapACLs(ctx, ""); err != nil {
+				if _, err := c.apiClientWithToken(ownerToken, "b").BootstrapACLs(ctx, ""); err != nil {
 					t.Errorf("with the owner token: %v", err)
 				}
 				c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap?token="+ownerToken, "", http.StatusForbidden, "no longer allowed")

@@ -88,7 +88,7 @@ func TestSharedCluster(t *testing.T) {
 		c.expectResponse(web, "GET /v1/kv/app/k?"+app, "", http.StatusOK, "app/k")
 		watch := make(chan string, 1)
 		go func() {
-			status, text := c.ask(web, http.MethodGet, "/v1/kv/app/k?index=1000000&"+app, "")
+			status, text := c.request(web, http.MethodGet, "/v1/kv/app/k?index=1000000&"+app, "")
 			watch <- fmt.Sprint(status, " ", text)
 		}()
 		time.Sleep(time.Second) // virtual: the watch reaches a server

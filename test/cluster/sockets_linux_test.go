@@ -19,7 +19,7 @@ import (
 // A process with a thread blocked on a hung disk keeps its sockets open after it exits. A node that fails because of
 // its disk must therefore close every socket, idle or busy, plain or TLS, before it reports that it is done. If the
 // HTTP servers are closed concurrently with that report, the test finds dozens of connections still open.
-func TestEndsWithSocketsClosed(t *testing.T) {
+func TestExitClosesSockets(t *testing.T) {
 	t.Parallel() // in real time: it counts kernel sockets
 	c, _, _ := secureCluster(t, func(cfg *node.Config) { cfg.MaxSyncDefault = time.Second })
 	sick := c.Leader("default")
@@ -41,7 +41,7 @@ func TestEndsWithSocketsClosed(t *testing.T) {
 	}()
 	select {
 	case <-n.Done():
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the node did not exit")
 	}
 	for _, a := range addresses {

@@ -27,8 +27,8 @@ func (c *Cluster) failoverOf(name string) api.Failover {
 	return c.Node(name).Stores().Stores[0].Failover
 }
 
-// settle waits until every node's log writes to its primary and has no pending operations.
-func (c *Cluster) settle() {
+// awaitFailback waits until every node's log writes to its primary and has no pending operations.
+func (c *Cluster) awaitFailback() {
 	c.tb.Helper()
 	Eventually(c.tb, "every log back on its primary", func() error {
 		for _, name := range c.names {
@@ -40,8 +40,8 @@ func (c *Cluster) settle() {
 	})
 }
 
-// everywhere checks that every node has the keys k0 to k<n-1> with their values.
-func (c *Cluster) everywhere(n int) {
+// awaitKeysOnAllNodes checks that every node has the keys k0 to k<n-1> with their values.
+func (c *Cluster) awaitKeysOnAllNodes(n int) {
 	c.tb.Helper()
 	for _, name := range c.names {
 		Eventually(c.tb, "every acknowledged key on node "+name, func() error {
@@ -58,7 +58,7 @@ func (c *Cluster) everywhere(n int) {
 // set changes a cluster setting.
 func (c *Cluster) set(name, value string) {
 	c.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	res, err := c.Node(c.Leader("default")).Apply(ctx, "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{name: &value}})
 	if err != nil || res.Code != kv.CodeOK {
@@ -96,12 +96,12 @@ func TestDataDiskHangs(t *testing.T) {
 						t.Errorf("while it hangs: %+v", got)
 					}
 					c.Data(sick).Thaw()
-					c.settle()
+					c.awaitFailback()
 					if got := c.failoverOf(sick); got.SwitchCount != before.SwitchCount+2 || got.SecondaryDurationNS == 0 {
 						t.Errorf("afterwards: %+v", got)
 					}
 				}
-				c.everywhere(written)
+				c.awaitKeysOnAllNodes(written)
 				for _, name := range c.Names() {
 					c.Stop(name)
 				}
@@ -109,7 +109,7 @@ func TestDataDiskHangs(t *testing.T) {
 					c.Start(name)
 				}
 				c.Leader("default")
-				c.everywhere(written)
+				c.awaitKeysOnAllNodes(written)
 			})
 		})
 	}
@@ -147,14 +147,14 @@ func TestBothDisksHang(t *testing.T) {
 		}
 		put(next)
 		c.Thaw()
-		c.settle()
+		c.awaitFailback()
 		Eventually(t, "the stalled node to become a follower", func() error {
 			if s := State(c.Node(sick), "default"); s != "Follower" {
 				return fmt.Errorf("its state is %s", s)
 			}
 			return nil
 		})
-		c.everywhere(written)
+		c.awaitKeysOnAllNodes(written)
 	})
 }
 
@@ -174,8 +174,8 @@ func TestOnlyDiskHangs(t *testing.T) {
 				next := c.LeaderOther("default", sick)
 				c.Put(next, "k2", "v2")
 				c.Thaw()
-				c.settle()
-				c.everywhere(3)
+				c.awaitFailback()
+				c.awaitKeysOnAllNodes(3)
 			})
 		})
 	}
@@ -214,14 +214,14 @@ func TestLeadersDiskIsNotWaitedFor(t *testing.T) {
 			t.Error(err)
 		}
 		c.Start(stopped)
-		c.everywhere(21)
+		c.awaitKeysOnAllNodes(21)
 	})
 }
 
 // A leader whose only disk hangs keeps committing through its followers until it has to step down. Its successor must
 // be as up to date as the other follower, even though writes never stop, so that it wins the first election. The test
 // usually fails if the successor starts its election while entries are still being replicated to the others.
-func TestLeaderLeavesWhileWritesGoOn(t *testing.T) {
+func TestStalledLeaderStepsDownUnderLoad(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
@@ -270,8 +270,8 @@ func TestHandOver(t *testing.T) {
 		}
 		c.Put(next, "k2", "v2")
 		c.Thaw()
-		c.settle()
-		c.everywhere(3)
+		c.awaitFailback()
+		c.awaitKeysOnAllNodes(3)
 	})
 }
 
@@ -292,8 +292,8 @@ func TestFollowersLogFails(t *testing.T) {
 			}
 			// A log fails back only after several seconds in which no call takes half the threshold.
 			c.set(kv.SettingUnhealthyOpThreshold, "4s")
-			c.settle()
-			c.everywhere(30)
+			c.awaitFailback()
+			c.awaitKeysOnAllNodes(30)
 		})
 	}
 }
@@ -339,12 +339,12 @@ func TestFailoverOffAndOn(t *testing.T) {
 		c.Data(leader).Freeze()
 		c.Put(leader, "k1", "v1")
 		c.Thaw()
-		c.everywhere(2)
+		c.awaitKeysOnAllNodes(2)
 	})
 }
 
 // With a hedge of 0s, every write goes to both disks, so either disk may hang without delaying writes.
-func TestBothDisksAtOnce(t *testing.T) {
+func TestZeroHedgeWritesBothDisks(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: func(cfg *node.Config) { cfg.Timing.HandOverAfter = time.Hour }})
@@ -371,13 +371,13 @@ func TestBothDisksAtOnce(t *testing.T) {
 			}
 			return nil
 		})
-		c.everywhere(2)
+		c.awaitKeysOnAllNodes(2)
 	})
 }
 
 // A node starts despite a dead or missing side disk, provided that it left no data on that disk. Its log runs without
 // failover and reports this, and failover is armed again when the disk returns.
-func TestSideIsGone(t *testing.T) {
+func TestMissingSideDisk(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true})
@@ -403,7 +403,7 @@ func TestSideIsGone(t *testing.T) {
 			}
 			return nil
 		})
-		c.everywhere(2)
+		c.awaitKeysOnAllNodes(2)
 	})
 }
 

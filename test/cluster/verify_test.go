@@ -28,8 +28,8 @@ func verification(c *Cluster, name string) *api.Verification {
 	return c.Node(name).Stores().Stores[0].Verification
 }
 
-// healthy waits until a node has verified a range that ends above index. It fails the test if any verification failed.
-func healthy(t *testing.T, c *Cluster, name string, index uint64) {
+// awaitVerified waits until a node has verified a range that ends above index. It fails the test if any verification failed.
+func awaitVerified(t *testing.T, c *Cluster, name string, index uint64) {
 	t.Helper()
 	Eventually(t, fmt.Sprintf("node %s to verify what is above entry %d", name, index), func() error {
 		v := verification(c, name)
@@ -68,10 +68,10 @@ func TestVerification(t *testing.T) {
 					c.Put(leader, fmt.Sprint("k", i), strings.Repeat("v", i*100))
 				}
 				for _, name := range c.Names() {
-					healthy(t, c, name, lastIndex(c, leader))
+					awaitVerified(t, c, name, lastIndex(c, leader))
 				}
 				before := c.Put(leader, "last", "one").Index
-				healthy(t, c, leader, lastIndex(c, leader))
+				awaitVerified(t, c, leader, lastIndex(c, leader))
 				if got := c.Put(leader, "next", "one").Index; got != before+1 {
 					t.Errorf("the index went from %d to %d over checkpoints", before, got)
 				}
@@ -83,7 +83,7 @@ func TestVerification(t *testing.T) {
 				c.Isolate(leader, false)
 				c.Leader("default")
 				for _, name := range c.Names() {
-					healthy(t, c, name, lastIndex(c, next))
+					awaitVerified(t, c, name, lastIndex(c, next))
 				}
 				if last := verification(c, leader).LastReport; last.WriteChecksum == "" {
 					t.Errorf("node %s reports no write checksum: %+v", leader, *last)
@@ -99,7 +99,7 @@ func TestVerification(t *testing.T) {
 				leader = c.Leader("default")
 				c.Put(leader, "after", "the restart")
 				for _, name := range c.Names() {
-					healthy(t, c, name, lastIndex(c, leader))
+					awaitVerified(t, c, name, lastIndex(c, leader))
 				}
 				if got := c.Get(leader, "next", httpapi.Consistent); got != "one" {
 					t.Errorf("after the restart: %q", got)
@@ -132,7 +132,7 @@ func TestVerificationThroughSnapshots(t *testing.T) {
 				c.Start(behind)
 				c.Leader("default")
 				for _, name := range c.Names() {
-					healthy(t, c, name, lastIndex(c, leader))
+					awaitVerified(t, c, name, lastIndex(c, leader))
 				}
 			})
 		})
@@ -182,7 +182,7 @@ func TestVerificationFindsDamage(t *testing.T) {
 				}
 				for _, name := range c.Names() {
 					if name != victim {
-						healthy(t, c, name, v.LastFailure.RangeEnd-1)
+						awaitVerified(t, c, name, v.LastFailure.RangeEnd-1)
 					}
 				}
 				for _, want := range []string{

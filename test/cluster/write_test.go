@@ -172,23 +172,23 @@ func TestNoLeader(t *testing.T) {
 	})
 }
 
-// TestLostAnswer loses the response to a write that the leader has applied. The node retries the write, and the client
+// TestLostResponse loses the response to a write that the leader has applied. The node retries the write, and the client
 // must receive the result of the first attempt. Without the state machine's lookup of earlier results, the
 // check-and-set returns false and the put advances the index twice.
-func TestLostAnswer(t *testing.T) {
+func TestLostResponse(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
 		via := c.Follower("default")
 		before := c.Put(via, "warm", "") // establishes the forwarding connection
-		c.net.loseAnswer(via)
+		c.net.dropNextResponse(via)
 		res, err := c.Node(via).Apply(t.Context(), "default", kv.Command{Op: kv.OpCAS, Key: "once", Value: []byte("v")})
 		if err != nil || !res.OK {
 			t.Errorf("a cas whose first response was lost: %+v, %v", res, err)
 		}
-		c.net.loseAnswer(via)
+		c.net.dropNextResponse(via)
 		res = c.Put(via, "k", "v")
-		if c.net.isDeaf(via) {
+		if c.net.dropPending(via) {
 			t.Fatal("no response was lost")
 		}
 		if want := before.Index + 2; res.Index != want {
@@ -250,7 +250,7 @@ func TestSharedEntry(t *testing.T) {
 
 // A setting that is changed through a node is visible on that node when the call returns. The test fails if a follower
 // does not wait until it has applied the change.
-func TestSettingsAreThere(t *testing.T) {
+func TestSettingsReadYourWrites(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})

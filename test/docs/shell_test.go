@@ -23,8 +23,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// patience is the timeout for a command or for a condition to become true.
-const patience = 3 * time.Minute
+// waitTimeout is the timeout for a command or for a condition to become true.
+const waitTimeout = 3 * time.Minute
 
 // A shell simulates the terminal of a user who follows the documentation. Its variables and umask carry over from one
 // command to the next.
@@ -80,7 +80,7 @@ func (s *shell) command(ctx context.Context, line, state string) *exec.Cmd {
 // try runs a command line and returns its standard output. It also works during the test's cleanup.
 func (s *shell) try(line string) (string, error) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.t.Context()), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.t.Context()), waitTimeout)
 	defer cancel()
 	state := filepath.Join(s.dir, ".variables")
 	cmd := s.command(ctx, line, state)
@@ -162,7 +162,7 @@ func (s *shell) fails(line string) {
 func (s *shell) until(line string) {
 	s.t.Helper()
 	var why string
-	wait.Within(s.t, patience, line, func() bool {
+	wait.Within(s.t, waitTimeout, line, func() bool {
 		_, err := s.try(line)
 		why = fmt.Sprint(err)
 		return err == nil

@@ -30,8 +30,8 @@ const (
 // armTime is the time that a server is allowed, after a start or a fault, to become able to fail over.
 const armTime = 20 * time.Second
 
-// suffer applies a condition to the server's disks, and returns a function that removes it.
-func (s *server) suffer(e effect, begin func(*disks) (end func())) (end func()) {
+// addCondition applies a condition to the server's disks, and returns a function that removes it.
+func (s *server) addCondition(e effect, begin func(*disks) (end func())) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := &condition{effect: e, began: time.Now(), begin: begin, end: begin(s.mu.now.disks)}
@@ -81,16 +81,16 @@ func (s *server) downSince(t time.Time) bool {
 	return s.mu.now.program == nil && !s.mu.now.since.After(t)
 }
 
-// sick reports whether the disks have a fault now.
-func (s *server) sick() bool {
+// hasDiskFault reports whether the disks have a fault now.
+func (s *server) hasDiskFault() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.mu.conditions) > 0
 }
 
-// blames reports whether the disks have a fault or had one in the last minute, so that the engine may still be
+// hadRecentDiskFault reports whether the disks have a fault or had one in the last minute, so that the engine may still be
 // affected.
-func (s *server) blames() bool {
+func (s *server) hadRecentDiskFault() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.mu.conditions) > 0 || time.Since(s.mu.well) < time.Minute

@@ -126,8 +126,8 @@ func (ds *disks) fail(faults ...vfstest.Fault) (release func()) {
 	}
 }
 
-// drag makes flushes slower until release is called.
-func (ds *disks) drag(s slowness) (release func()) {
+// slowFlushes makes flushes slower until release is called.
+func (ds *disks) slowFlushes(s slowness) (release func()) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	ds.slow[&s] = struct{}{}

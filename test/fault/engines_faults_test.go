@@ -87,12 +87,12 @@ func (es *engines) kinds(ctx context.Context) []kind {
 // down signals processes and keeps them from restarting.
 func (es *engines) down(s syscall.Signal, all ...*engine) (end func()) {
 	for _, e := range all {
-		e.want(1)
+		e.addDownFaults(1)
 		e.signal(s)
 	}
 	return func() {
 		for _, e := range all {
-			e.want(-1)
+			e.addDownFaults(-1)
 		}
 	}
 }
@@ -136,8 +136,8 @@ func (es *engines) drag(flush time.Duration, points ...string) (end func()) {
 // stall blocks reads and writes of the data disk. It ends on its own timer, because a fault that freezes or fills the same
 // disk blocks the schedule until then.
 func (e *engine) stall(ctx context.Context, rnd *rand.Rand) {
-	e.suffer(1)
-	defer e.suffer(-1)
+	e.addDiskFaults(1)
+	defer e.addDiskFaults(-1)
 	defer e.in.impair(e.data, faultdisk.Fault{Stall: true})()
 	sleepUnlessDone(ctx, upTo(rnd, 20*time.Second))
 }

@@ -44,8 +44,8 @@ func runHoldfast(args []string) int {
 	return cli.Run(context.Background(), args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Version: "test"})
 }
 
-// places manages the scratch directories of clusters that run as real processes.
-var places = scratch.Kind{Prefix: "holdfast-fault-", Release: release}
+// scratchDirs manages the scratch directories of clusters that run as real processes.
+var scratchDirs = scratch.Kind{Prefix: "holdfast-fault-", Release: release}
 
 // release kills the processes and removes the mounts that a killed test run left in dir.
 func release(dir string) error {
@@ -100,7 +100,7 @@ func TestProcesses(t *testing.T) {
 	long := duration(t)
 	t.Parallel()
 	seed := number(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))
-	if err := places.Sweep(); err != nil {
+	if err := scratchDirs.Sweep(); err != nil {
 		t.Log(err) // leftovers of earlier runs do not affect this one
 	}
 	binaries := []string{os.Getenv("HOLDFAST_RELEASED_BINARY"), ""}
@@ -112,7 +112,7 @@ func TestProcesses(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			es := startEngines(t, seed, binaries[i%2])
 			for n := range uint64(historiesPerCluster) {
-				es.live(seed + n)
+				es.runHistory(seed + n)
 				sum.take(es.journal)
 				es.report(t, seed+n)
 				t.Logf("%v left: %d histories of processes", max(0, time.Until(end).Round(time.Second)), sum.Histories)
@@ -127,7 +127,7 @@ func TestProcesses(t *testing.T) {
 
 // startEngines starts a cluster that runs until the test finishes.
 func startEngines(t *testing.T, seed uint64, released string) *engines {
-	place, err := places.Make()
+	place, err := scratchDirs.Make()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func startEngines(t *testing.T, seed uint64, released string) *engines {
 	}
 	for _, e := range es.all {
 		t.Cleanup(both(e.api.Close, e.anonymous.Close))
-		running.Go(func() { e.keep(t.Context()) })
+		running.Go(func() { e.supervise(t.Context()) })
 	}
 	es.setUp()
 	if released != "" {
@@ -184,8 +184,8 @@ func (es *engines) report(t *testing.T, seed uint64) {
 	t.Fatalf("seed %d: %s\njournal and logs: %s", seed, findings, file)
 }
 
-// live runs one history.
-func (es *engines) live(seed uint64) {
+// runHistory runs one history.
+func (es *engines) runHistory(seed uint64) {
 	rnd, name := rand.New(rand.NewPCG(seed, 2)), fmt.Sprint(seed)
 	if hop := time.Duration(pick(rnd, 0, 1, 10, 30, 60)) * time.Millisecond; es.network != nil {
 		es.network.SetDelay(hop)

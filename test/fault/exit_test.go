@@ -56,7 +56,7 @@ func (w *world) judgeStalls() {
 		if !s.stalledSince(since) || !s.healthySince(since) || w.failed() {
 			continue
 		}
-		impaired := func(o *server) bool { return o.blames() || !o.healthySince(since) }
+		impaired := func(o *server) bool { return o.hadRecentDiskFault() || !o.healthySince(since) }
 		if !slices.ContainsFunc(without(members, s), impaired) && w.connectedSince(members, since) && len(members) >= minServers && w.sameMembers(members) == nil {
 			w.fail("the data disk of %s has hung for %v while all others were healthy, and its engine has not exited", s.name, time.Since(since))
 		}

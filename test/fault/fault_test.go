@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	// aloud prints each journal line as it is added. Otherwise, a panic would lose the journal.
-	aloud = os.Getenv("HOLDFAST_FAULT_TRACE") != ""
+	// traceJournal prints each journal line as it is added. Otherwise, a panic would lose the journal.
+	traceJournal = os.Getenv("HOLDFAST_FAULT_TRACE") != ""
 	// verbose adds all log output of the servers to the journal.
 	verbose = os.Getenv("HOLDFAST_FAULT_TRACE") == "debug"
 	// onlyPhase restricts histories to one kind of phase.
@@ -85,7 +85,7 @@ func TestLostSyncsAreFound(t *testing.T) {
 	}
 	for seed := uint64(1); seed <= 10; seed++ { // the first seed usually suffices
 		var sum Summary
-		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: virtual.LocalHop, liars: true}, &sum); found != "" {
+		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: virtual.LocalHop, skipSyncs: true}, &sum); found != "" {
 			t.Logf("seed %d: %s", seed, found[:strings.IndexByte(found, '\n')])
 			return
 		}
@@ -106,7 +106,7 @@ func TestStallsAreFound(t *testing.T) {
 			var running sync.WaitGroup
 			end := make(chan struct{})
 			for _, s := range w.members() {
-				running.Go(func() { s.keep(end) })
+				running.Go(func() { s.supervise(end) })
 			}
 			w.setUp()
 			stop := w.monitor()
@@ -114,7 +114,7 @@ func TestStallsAreFound(t *testing.T) {
 			for _, s := range w.members()[:cutOff] {
 				w.isolate(s.name)
 			}
-			w.separate([]string{people}, namesOf(w.all)) // no probe arrives, for a reason that the monitor does not consider
+			w.separate([]string{clientMachine}, namesOf(w.all)) // no probe arrives, for a reason that the monitor does not consider
 			time.Sleep(w.progressTime() + 2*time.Second)
 			stop()
 			if found := w.found(); strings.Contains(found, "connected majority") != want {
@@ -142,7 +142,7 @@ func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 			t.Fatal(err)
 		}
 		at.Store(w)
-		w.live(seed, long)
+		w.runHistory(seed, long)
 		sum.take(w.journal)
 	})
 	w := at.Load()
@@ -159,18 +159,18 @@ const (
 	thinkTime = 400 * time.Millisecond
 )
 
-// stillTime is the real time that one second of virtual time may take. It allows for a heavily loaded machine.
-const stillTime = 2 * time.Minute
+// watchdogTimeout is the real time that one second of virtual time may take. It allows for a heavily loaded machine.
+const watchdogTimeout = 2 * time.Minute
 
-// stands is the first line of the output of watch.
-const stands = "virtual time stands still"
+// timeStoppedMessage is the first line of the output of watch.
+const timeStoppedMessage = "virtual time stands still"
 
 // watch prints all goroutine stacks and exits the process if virtual time stops advancing. That happens when a
 // goroutine waits for a mutex whose holder is waiting for time to pass.
 func watch(at *atomic.Pointer[world]) (end func()) {
 	stop := make(chan struct{})
 	go func() {
-		tick := time.NewTicker(stillTime)
+		tick := time.NewTicker(watchdogTimeout)
 		defer tick.Stop()
 		for last := int64(-1); ; {
 			select {
@@ -184,7 +184,7 @@ func watch(at *atomic.Pointer[world]) (end func()) {
 			}
 			if now == last {
 				b := make([]byte, 64<<20)
-				fmt.Fprintf(os.Stderr, "%s\n%s\n", stands, b[:runtime.Stack(b, true)])
+				fmt.Fprintf(os.Stderr, "%s\n%s\n", timeStoppedMessage, b[:runtime.Stack(b, true)])
 				os.Exit(2)
 			}
 			last = now

@@ -12,13 +12,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// forgetting returns the faults that erase a server's log. Data that a majority has lost cannot be recovered, so such a
+// dataLossKinds returns the faults that erase a server's log. Data that a majority has lost cannot be recovered, so such a
 // fault takes effect only after the previously erased server has been replaced.
-func (w *world) forgetting() []kind {
+func (w *world) dataLossKinds() []kind {
 	forget := func(lose func(*server)) func(*rand.Rand, string, string) func() func() {
 		return func(_ *rand.Rand, a, _ string) func() func() {
 			return func() func() {
-				if err := w.mayForget(w.byName[a]); err != nil {
+				if err := w.mayEraseLog(w.byName[a]); err != nil {
 					w.note("%s forgets nothing now: %v", a, err)
 					return func() {}
 				}
@@ -33,8 +33,8 @@ func (w *world) forgetting() []kind {
 	}
 }
 
-// mayForget returns nil if every member is a voter in a committed configuration.
-func (w *world) mayForget(s *server) error {
+// mayEraseLog returns nil if every member is a voter in a committed configuration.
+func (w *world) mayEraseLog(s *server) error {
 	if err := w.sameMembers(w.members()); err != nil {
 		return err
 	}

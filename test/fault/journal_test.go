@@ -35,19 +35,19 @@ func (j *journal) note(format string, args ...any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.lines = append(j.lines, line)
-	if aloud {
+	if traceJournal {
 		fmt.Println(line)
 	}
 }
 
-// mustNot is the prefix of a finding in the journal.
-const mustNot = "MUST NOT BE"
+// findingPrefix is the prefix of a finding in the journal.
+const findingPrefix = "MUST NOT BE"
 
 // fail records a finding.
 func (j *journal) fail(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	first, _, _ := strings.Cut(text, "\n")
-	j.note("%s: %s", mustNot, first)
+	j.note("%s: %s", findingPrefix, first)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.findings = append(j.findings, text)

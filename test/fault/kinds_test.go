@@ -21,14 +21,14 @@ import (
 func (w *world) onDisk(server string, begin func(s *server, ds *disks) func()) func() func() {
 	return func() func() {
 		s := w.byName[server]
-		return s.suffer(disables, func(ds *disks) func() { return begin(s, ds) })
+		return s.addCondition(disables, func(ds *disks) func() { return begin(s, ds) })
 	}
 }
 
-// loseAhead isolates all servers except leader and follower, and hangs both of the leader's disks, so that new entries
+// loseUnsyncedLeaderEntries isolates all servers except leader and follower, and hangs both of the leader's disks, so that new entries
 // reach only the follower's disk. When the fault ends, the leader loses power and its unsynced entries, and restarts
 // while the follower is isolated. Any of those entries that was acknowledged would then be lost.
-func (w *world) loseAhead(leader, follower string) (end func()) {
+func (w *world) loseUnsyncedLeaderEntries(leader, follower string) (end func()) {
 	var back []func()
 	for _, s := range w.members() {
 		if s.name != leader && s.name != follower {
@@ -77,14 +77,14 @@ func policy(rnd *rand.Rand) vfstest.Policy {
 // down keeps servers down until the fault ends.
 func down(servers []*server, kill func(*server)) func() {
 	for _, s := range servers {
-		s.want(1)
+		s.addDownFaults(1)
 	}
 	for _, s := range servers {
 		kill(s)
 	}
 	return func() {
 		for _, s := range servers {
-			s.want(-1)
+			s.addDownFaults(-1)
 		}
 	}
 }
@@ -190,7 +190,7 @@ func (w *world) kinds() []kind {
 			}
 		}},
 		{"leader lost with what it was ahead", 5, func(_ *rand.Rand, a, b string) func() func() {
-			return func() func() { return w.loseAhead(a, b) }
+			return func() func() { return w.loseUnsyncedLeaderEntries(a, b) }
 		}},
 		{"stopped in order", 3, func(_ *rand.Rand, a, _ string) func() func() {
 			return func() func() { return down([]*server{w.byName[a]}, (*server).terminate) }
@@ -223,7 +223,7 @@ func (w *world) pause(name string) (end func()) {
 	thaw := w.onDisk(name, func(s *server, ds *disks) func() {
 		return both(ds.hang(s.dataDir(), vfstest.Before), ds.hang(s.sideDir(), vfstest.Before))
 	})()
-	return both(both(thaw, w.separate([]string{name}, append(namesOf(w.all), people))), resumed)
+	return both(both(thaw, w.separate([]string{name}, append(namesOf(w.all), clientMachine))), resumed)
 }
 
 // interruptSnapshot cuts the power when the server next takes or receives a raft snapshot, with the given

@@ -51,7 +51,7 @@ func (w *world) slowKinds() []kind {
 				w.note("flushes take %v (period %v)", flush, period)
 				return both(w.expectFlushes(flush), onEach(servers(a), func(s *server) func() {
 					how := slowness{dir: dir(s), flush: flush, period: period, began: time.Now().Add(-period * time.Duration(s.index) / 2)}
-					return s.suffer(slows, func(ds *disks) func() { return ds.drag(how) })
+					return s.addCondition(slows, func(ds *disks) func() { return ds.slowFlushes(how) })
 				}))
 			}
 		}}
@@ -72,7 +72,7 @@ func (w *world) stallKinds() []kind {
 	stall := func(rnd *rand.Rand) func(*server) func() {
 		at := moment(rnd)
 		return func(s *server) func() {
-			return s.suffer(stalls, func(ds *disks) func() { return ds.hang(s.dataDir(), at) })
+			return s.addCondition(stalls, func(ds *disks) func() { return ds.hang(s.dataDir(), at) })
 		}
 	}
 	return []kind{

@@ -23,7 +23,7 @@ const segmentSize = 128 << 10
 
 // OpenLog implements node.Disks.
 func (ds *disks) OpenLog(dir string, _ logstore.Options) (logstore.Store, string, error) {
-	l := &heldLog{disks: ds, dir: filepath.Join(dir, walstore.DirName)}
+	l := &stallableLog{disks: ds, dir: filepath.Join(dir, walstore.DirName)}
 	files := vfstest.NewStall(ds.wal)
 	files.Latency = l.charge
 	l.pass(reading)
@@ -41,9 +41,9 @@ func (ds *disks) OpenLog(dir string, _ logstore.Options) (logstore.Store, string
 	return l, "", nil
 }
 
-// heldLog is a log on one of the disks. Each write takes as long as all flushes that it causes: one for an append, two
+// stallableLog is a log on one of the disks. Each write takes as long as all flushes that it causes: one for an append, two
 // for a commit of the metadata, and several for a new segment.
-type heldLog struct {
+type stallableLog struct {
 	*walstore.Store
 	disks *disks
 	dir   string
@@ -54,16 +54,16 @@ type heldLog struct {
 }
 
 // Backend implements logstore.Store.
-func (l *heldLog) Backend() logstore.Backend { return logstore.WAL }
+func (l *stallableLog) Backend() logstore.Backend { return logstore.WAL }
 
-func (l *heldLog) flushTime() time.Duration {
+func (l *stallableLog) flushTime() time.Duration {
 	return l.disks.latency(vfstest.Op{Kind: vfstest.SyncData, Path: l.dir})
 }
 
 // charge accounts for the flush time of a file system call by the log, without delaying the call. Creating or renaming
 // a file is charged for the directory flush that follows it. Spare segments are prepared in the background and are not
 // charged.
-func (l *heldLog) charge(op vfstest.Op) time.Duration {
+func (l *stallableLog) charge(op vfstest.Op) time.Duration {
 	name := filepath.Base(cmp.Or(op.To, op.Path))
 	segment, meta := strings.HasSuffix(name, ".wal"), strings.HasPrefix(name, "wal-meta")
 	if flushes := segment && op.Kind == vfstest.Create || (segment || meta) && op.Kind&(vfstest.SyncData|vfstest.Rename) != 0; !flushes {
@@ -79,27 +79,27 @@ func (l *heldLog) charge(op vfstest.Op) time.Duration {
 }
 
 // backlog returns how long the disk is still busy.
-func (l *heldLog) backlog() time.Duration {
+func (l *stallableLog) backlog() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return max(0, time.Until(l.busy))
 }
 
-func (l *heldLog) setPrepaid(prepaid bool) {
+func (l *stallableLog) setPrepaid(prepaid bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.prepaid = prepaid
 }
 
 // pass blocks while the disk hangs at the given gate prefix.
-func (l *heldLog) pass(gate string) {
+func (l *stallableLog) pass(gate string) {
 	if l.disks.hangs.Load() > 0 {
 		_ = l.disks.gate.MkdirAll(gate + l.dir) // cannot fail
 	}
 }
 
 // write waits for one flush, calls f, and then waits for any further flushes that f caused.
-func (l *heldLog) write(f func() error) error {
+func (l *stallableLog) write(f func() error) error {
 	time.Sleep(l.backlog() + l.flushTime())
 	l.pass(before)
 	l.setPrepaid(true)
@@ -110,34 +110,36 @@ func (l *heldLog) write(f func() error) error {
 	return err
 }
 
-func (l *heldLog) GetLog(index uint64, e *raft.Log) error {
+func (l *stallableLog) GetLog(index uint64, e *raft.Log) error {
 	l.pass(reading)
 	return l.Store.GetLog(index, e)
 }
 
-func (l *heldLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+func (l *stallableLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-func (l *heldLog) StoreLogs(es []*raft.Log) error {
+func (l *stallableLog) StoreLogs(es []*raft.Log) error {
 	return l.write(func() error { return l.Store.StoreLogs(es) })
 }
 
-func (l *heldLog) DeleteRange(low, high uint64) error {
+func (l *stallableLog) DeleteRange(low, high uint64) error {
 	return l.write(func() error { return l.Store.DeleteRange(low, high) })
 }
 
-func (l *heldLog) Set(k, v []byte) error { return l.write(func() error { return l.Store.Set(k, v) }) }
+func (l *stallableLog) Set(k, v []byte) error {
+	return l.write(func() error { return l.Store.Set(k, v) })
+}
 
-func (l *heldLog) SetUint64(k []byte, n uint64) error {
+func (l *stallableLog) SetUint64(k []byte, n uint64) error {
 	return l.write(func() error { return l.Store.SetUint64(k, n) })
 }
 
-func (l *heldLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
+func (l *stallableLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
 	return l.write(func() error { return l.Store.SetAll(values, numbers) })
 }
 
-func (l *heldLog) ForgetDroppedTail() error { return l.write(l.Store.ForgetDroppedTail) }
+func (l *stallableLog) ForgetDroppedTail() error { return l.write(l.Store.ForgetDroppedTail) }
 
-func (l *heldLog) Scrub(ctx context.Context, pace func(bytes int) error) error {
+func (l *stallableLog) Scrub(ctx context.Context, pace func(bytes int) error) error {
 	return l.Store.Scrub(ctx, func(bytes int) error {
 		l.pass(reading)
 		return pace(bytes)

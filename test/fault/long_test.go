@@ -130,7 +130,7 @@ func child(dir string, seed uint64) (sum Summary, err error) {
 	}
 	var why []string
 	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, mustNot) || strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, stands) {
+		if strings.Contains(line, findingPrefix) || strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, timeStoppedMessage) {
 			why = append(why, "  "+strings.TrimSpace(line))
 		}
 	}

@@ -44,7 +44,7 @@ func (w *world) changeMembers(rnd *rand.Rand) {
 	if oneIn(rnd, 4) {
 		own := rand.New(rand.NewPCG(rnd.Uint64(), 0))
 		faults.Go(func() { w.randomFaults(own, 20*time.Second) })
-		time.Sleep(calm)
+		time.Sleep(quietPeriod)
 	}
 	grow := len(members) == minServers || len(members) < maxServers && oneIn(rnd, 2)
 	for range pick(rnd, 1, 2, 2, 3) {
@@ -132,7 +132,7 @@ func (w *world) add(s *server) {
 	s.reset()
 	s.recoveries.Store(w.members()[0].recoveries.Load())
 	w.setMembers(append(w.members(), s))
-	s.want(-1)
+	s.addDownFaults(-1)
 }
 
 // remove makes one attempt to remove a server from every partition. If that succeeds, the server becomes a spare.
@@ -159,7 +159,7 @@ func (w *world) remove(ctx context.Context, s *server) error {
 	}
 	w.note("%s is removed", s.name)
 	w.count("servers removed")
-	s.want(1)
+	s.addDownFaults(1)
 	s.crash()
 	w.setMembers(without(w.members(), s))
 	return nil

@@ -17,7 +17,7 @@ func (w *world) runPhases(seed uint64, length time.Duration) {
 	for i := uint64(0); time.Now().Before(end) && !w.failed(); i++ {
 		rnd := rand.New(rand.NewPCG(seed, 1000+i))
 		name := pick(rnd, "random", "random", "random", "lasting", "lasting", "lasting", "lasting", "damage", "damage", "membership", "membership", "membership", "recovery")
-		if name = cmp.Or(onlyPhase, name); w.liars {
+		if name = cmp.Or(onlyPhase, name); w.skipSyncs {
 			name = "random"
 		}
 		if name != "random" && !w.awaitMembers(w.members()) {
@@ -27,7 +27,7 @@ func (w *world) runPhases(seed uint64, length time.Duration) {
 		w.count("phases: " + name)
 		switch name {
 		case "random":
-			w.randomFaults(rnd, min(30*time.Second+upTo(rnd, 90*time.Second), time.Until(end)+calm), w.forgetting()...)
+			w.randomFaults(rnd, min(30*time.Second+upTo(rnd, 90*time.Second), time.Until(end)+quietPeriod), w.dataLossKinds()...)
 		case "lasting":
 			w.lastingFault(rnd)
 		case "damage":

@@ -40,7 +40,7 @@ type kind struct {
 func draw(rnd *rand.Rand, kinds []kind, names []string, long time.Duration) plan {
 	var p plan
 	pause := []time.Duration{2 * time.Second, 8 * time.Second, 30 * time.Second}[rnd.IntN(3)] // mean time between faults
-	for at := calm; at < long; at += time.Duration(rnd.ExpFloat64() * float64(pause)) {
+	for at := quietPeriod; at < long; at += time.Duration(rnd.ExpFloat64() * float64(pause)) {
 		// Durations are log-uniform between 30 ms and 60 s.
 		lasts := time.Duration(30 * math.Pow(2000, rnd.Float64()) * float64(time.Millisecond))
 		p = append(p, drawEvent(rnd, kinds, names, at, min(lasts, long-at)))
@@ -58,8 +58,8 @@ func drawEvent(rnd *rand.Rand, kinds []kind, names []string, at, lasts time.Dura
 	return event{at: at.Round(time.Millisecond), lasts: lasts.Round(time.Millisecond), name: k.name, on: on, begin: k.draw(rnd, on[0], on[1])}
 }
 
-// calm is the fault-free period at the start of a plan.
-const calm = 5 * time.Second
+// quietPeriod is the fault-free period at the start of a plan.
+const quietPeriod = 5 * time.Second
 
 // follow executes a plan. It returns after every fault has ended.
 func (j *journal) follow(p plan) {

@@ -186,33 +186,33 @@ func (es *engines) endpoints() (nodes []workload.Node) {
 	return nodes
 }
 
-// keep runs the engine and restarts it after every exit, until ctx is done.
-func (e *engine) keep(ctx context.Context) {
+// supervise runs the engine and restarts it after every exit, until ctx is done.
+func (e *engine) supervise(ctx context.Context) {
 	runtime.LockOSThread() // Pdeathsig watches the thread that starts a process
 	delay := minDelay
-	for e.wanted(ctx) {
+	for e.awaitStartAllowed(ctx) {
 		began := time.Now()
 		err := e.run(ctx)
 		e.mu.Lock()
 		killed, sick := e.mu.killed, e.mu.sick > 0 || time.Since(e.mu.well) < time.Minute
 		e.mu.process, e.mu.killed = nil, false
-		named := e.mu.damaged.namedIn(e.last())
+		named := e.mu.damaged.namedIn(e.logTail())
 		e.mu.Unlock()
 		switch {
 		case ctx.Err() != nil:
 			return
 		case killed:
 		case named != nil:
-			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.last())
+			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.logTail())
 			e.in.count("exits that name a damaged file")
 			if err := named.restore(writeFile); err != nil {
 				e.in.fail("%s: %v", e.name, err)
 			}
 		case sick:
-			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.last())
+			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.logTail())
 			e.in.count("engines that exited")
 		default:
-			e.in.fail("the engine of %s exited without a disk fault: %v: %s", e.name, err, e.last())
+			e.in.fail("the engine of %s exited without a disk fault: %v: %s", e.name, err, e.logTail())
 		}
 		if killed || time.Since(began) > longRun {
 			delay = minDelay
@@ -225,7 +225,7 @@ func (e *engine) keep(ctx context.Context) {
 	}
 }
 
-func (e *engine) wanted(ctx context.Context) bool {
+func (e *engine) awaitStartAllowed(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		e.mu.Lock()
 		down, changed := e.mu.down, e.mu.changed
@@ -321,8 +321,8 @@ func (e *engine) judgeLog() {
 	}
 }
 
-// last returns the tail of the engine's log.
-func (e *engine) last() string {
+// logTail returns the tail of the engine's log.
+func (e *engine) logTail() string {
 	b, err := os.ReadFile(e.log)
 	if err != nil {
 		return err.Error()
@@ -343,8 +343,8 @@ func (e *engine) signal(s syscall.Signal) {
 	_ = e.mu.process.Signal(s) // it may have exited
 }
 
-// want adds down to the number of faults that keep the engine down.
-func (e *engine) want(down int) {
+// addDownFaults adds down to the number of faults that keep the engine down.
+func (e *engine) addDownFaults(down int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.mu.down += down
@@ -352,8 +352,8 @@ func (e *engine) want(down int) {
 	e.mu.changed = make(chan struct{})
 }
 
-// suffer adjusts the number of active disk faults: 1 when a fault starts, and -1 when it ends.
-func (e *engine) suffer(by int) {
+// addDiskFaults adjusts the number of active disk faults: 1 when a fault starts, and -1 when it ends.
+func (e *engine) addDiskFaults(by int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.mu.sick += by
@@ -374,8 +374,8 @@ func (e *engine) pause() (end func()) {
 	}
 	resumed := e.in.load.Load().Paused(e.name)
 	if !e.upgraded.Load() {
-		e.suffer(1)
-		resumed = both(resumed, func() { e.suffer(-1) })
+		e.addDiskFaults(1)
+		resumed = both(resumed, func() { e.addDiskFaults(-1) })
 	}
 	change(1, 1, syscall.SIGSTOP)
 	return func() {
@@ -402,25 +402,25 @@ func (e *engine) hang(points ...string) (end func()) {
 			e.in.fail("%s: %v", e.name, err)
 		}
 	}
-	e.suffer(1)
+	e.addDiskFaults(1)
 	return func() {
 		for _, h := range hangs {
 			if err := h.Release(); err != nil {
 				e.in.fail("%s: %v", e.name, err)
 			}
 		}
-		e.suffer(-1)
+		e.addDiskFaults(-1)
 	}
 }
 
 // fill consumes all free space of a file system. It works in the background because the file system may be frozen, and
 // end does not wait for the space to be released.
 func (e *engine) fill(point string) (end func()) {
-	e.suffer(1)
+	e.addDiskFaults(1)
 	name := filepath.Join(point, "filler")
 	over := make(chan struct{}) // closed by end
 	e.in.background.Go(func() {
-		defer e.suffer(-1)
+		defer e.addDiskFaults(-1)
 		if err := fill(name); err != nil {
 			e.in.note("%s: filling %s: %v", e.name, point, err)
 		}

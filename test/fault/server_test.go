@@ -170,7 +170,7 @@ func (s *server) emptyDisks() *vfstest.Mem {
 const clusterID = "5f1d3c52-0000-4000-8000-000000000001"
 
 func (s *server) newProcess(mem *vfstest.Mem) *process {
-	return &process{server: s, disks: newDisks(mem, s.w.liars), port: s.w.net.Attach(s.name), since: time.Now(), asked: make(chan bool, 1), dead: make(chan struct{})}
+	return &process{server: s, disks: newDisks(mem, s.w.skipSyncs), port: s.w.net.Attach(s.name), since: time.Now(), asked: make(chan bool, 1), dead: make(chan struct{})}
 }
 
 func (s *server) config(p *process) node.Config {
@@ -280,7 +280,7 @@ func (s *server) run(stop <-chan struct{}) {
 	p := s.launch()
 	n, err := s.start(p)
 	if err == nil {
-		defer s.bury(n)
+		defer s.shutDownDead(n)
 		s.w.note("%s: runs", s.name)
 		s.setProgram(p, n)
 		select {
@@ -300,9 +300,9 @@ func (s *server) run(stop <-chan struct{}) {
 	}
 }
 
-// keep keeps an engine running, as an agent does, until stop is closed.
-func (s *server) keep(stop <-chan struct{}) {
-	for delay := minDelay; s.wanted(stop); {
+// supervise keeps an engine running, as an agent does, until stop is closed.
+func (s *server) supervise(stop <-chan struct{}) {
+	for delay := minDelay; s.awaitStartAllowed(stop); {
 		began := time.Now()
 		s.run(stop)
 		if time.Since(began) > longRun {
@@ -326,12 +326,12 @@ func (s *server) stop(n program, leave bool) {
 		defer cancel()
 		s.w.note("%s: has left: %v", s.name, n.Leave(ctx))
 	}
-	if s.sick() {
+	if s.hasDiskFault() {
 		time.Sleep(stopTime)
 	} else {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 		defer cancel()
-		if err := n.Shutdown(ctx); err != nil && !s.blames() {
+		if err := n.Shutdown(ctx); err != nil && !s.hadRecentDiskFault() {
 			s.w.fail("%s did not stop gracefully: %v", s.name, err)
 		}
 	}
@@ -349,8 +349,8 @@ const (
 	stopTime = 8 * time.Second
 )
 
-// wanted waits until no fault keeps the server down. It returns false if stop is closed.
-func (s *server) wanted(stop <-chan struct{}) bool {
+// awaitStartAllowed waits until no fault keeps the server down. It returns false if stop is closed.
+func (s *server) awaitStartAllowed(stop <-chan struct{}) bool {
 	for {
 		s.mu.Lock()
 		down, changed := s.mu.down, s.mu.changed
@@ -371,9 +371,9 @@ func (s *server) wanted(stop <-chan struct{}) bool {
 	}
 }
 
-// bury shuts down the goroutines of a dead simulated process, which cannot be killed like a real one. They can write
+// shutDownDead shuts down the goroutines of a dead simulated process, which cannot be killed like a real one. They can write
 // only to disks that are no longer in use.
-func (s *server) bury(n program) {
+func (s *server) shutDownDead(n program) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	if err := n.Shutdown(ctx); err != nil {
@@ -415,12 +415,12 @@ func (s *server) end(keep func(*vfstest.Mem) *vfstest.Mem, power bool) {
 }
 
 // terminate requests a graceful stop of the process.
-func (s *server) terminate() { s.ask(false) }
+func (s *server) terminate() { s.requestStop(false) }
 
 // leave requests that the node leave the cluster and then stop gracefully.
-func (s *server) leave() { s.ask(true) }
+func (s *server) leave() { s.requestStop(true) }
 
-func (s *server) ask(leave bool) {
+func (s *server) requestStop(leave bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.mu.now; p.launched && len(p.asked) == 0 {
@@ -435,8 +435,8 @@ func (s *server) stopped() bool {
 	return !s.mu.now.launched
 }
 
-// want adds down to the number of faults that keep the server down.
-func (s *server) want(down int) {
+// addDownFaults adds down to the number of faults that keep the server down.
+func (s *server) addDownFaults(down int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.down += down

@@ -30,7 +30,7 @@ func TestServicesSurviveAStall(t *testing.T) {
 				if tc.sideHangs {
 					hung = s.dir
 				}
-				release := s.suffer(disables, func(ds *disks) func() { return ds.hang(hung, vfstest.Before) })
+				release := s.addCondition(disables, func(ds *disks) func() { return ds.hang(hung, vfstest.Before) })
 				err := s.api.RegisterService(t.Context(), api.ServiceRegistration{Name: "web"})
 				tc.end(s)
 				time.Sleep(5 * time.Second)
@@ -64,7 +64,7 @@ func inWorld(t *testing.T, sh shape, test func(*testing.T, *world)) {
 		end := make(chan struct{})
 		defer close(end)
 		for _, s := range w.nodes() {
-			running.Go(func() { s.keep(end) })
+			running.Go(func() { s.supervise(end) })
 		}
 		w.setUp()
 		test(t, w)

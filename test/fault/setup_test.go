@@ -105,7 +105,7 @@ func (w *world) token() string {
 
 // endpoint returns the configuration with which applications reach a node's HTTP API.
 func (w *world) endpoint(name string) api.Config {
-	from := w.net.Attach(people)
+	from := w.net.Attach(clientMachine)
 	return api.Config{
 		Addresses: []string{host(name) + ":8500"}, Host: "localhost",
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },

@@ -34,7 +34,7 @@ type shape struct {
 
 	preferred string // the locality in which leaders are placed
 
-	liars bool // data disks skip syncs of log segments
+	skipSyncs bool // data disks skip syncs of log segments
 }
 
 // The operator keeps the number of servers in this range.

@@ -34,7 +34,7 @@ func TestWatchAtStalledFollower(t *testing.T) {
 				end := make(chan struct{})
 				defer close(end)
 				for _, s := range w.members() {
-					running.Go(func() { s.keep(end) })
+					running.Go(func() { s.supervise(end) })
 					defer s.api.Close()
 				}
 				if w.setUp(); w.failed() {

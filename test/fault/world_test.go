@@ -44,8 +44,8 @@ type world struct {
 // raftID identifies a server in one partition. A node gets a new ID when it loses its log.
 type raftID struct{ partition, node, id string }
 
-// people is the machine of the applications and the operator. It has no faults.
-const people = "clients"
+// clientMachine is the machine of the applications and the operator. It has no faults.
+const clientMachine = "clients"
 
 func newWorld(dir string, sh shape) (*world, error) {
 	w := &world{journal: newJournal(), shape: sh, dir: dir, net: newNetwork(sh.hop), byName: map[string]*server{}, still: make(chan struct{}, 1)}
@@ -60,7 +60,7 @@ func newWorld(dir string, sh shape) (*world, error) {
 	}
 	w.state.members = w.all[:sh.servers]
 	for _, spare := range w.all[sh.servers:maxServers] {
-		spare.want(1) // until it is added
+		spare.addDownFaults(1) // until it is added
 	}
 	if err := os.Mkdir(w.backupDir(), 0o700); err != nil || !sh.tls {
 		return w, err
@@ -111,8 +111,8 @@ func (w *world) separate(these, those []string) (end func()) {
 // isolate cuts a node off from all other nodes. Applications still reach it.
 func (w *world) isolate(name string) (end func()) { return w.separate([]string{name}, namesOf(w.all)) }
 
-// live runs one history.
-func (w *world) live(seed uint64, length time.Duration) {
+// runHistory runs one history.
+func (w *world) runHistory(seed uint64, length time.Duration) {
 	w.note("cluster with %s; raft_multiplier %v", strings.Join(w.features(), ", "), w.multipliers)
 	for _, f := range w.features() {
 		w.count("clusters with " + f)
@@ -121,7 +121,7 @@ func (w *world) live(seed uint64, length time.Duration) {
 	end := make(chan struct{})
 	running.Go(func() { every(time.Second, end, func() { w.seconds.Add(1) }) })
 	for _, s := range w.all {
-		running.Go(func() { s.keep(end) })
+		running.Go(func() { s.supervise(end) })
 	}
 	if w.setUp(); !w.failed() {
 		w.exercise(seed, length)

@@ -100,7 +100,7 @@ func TestAutoscaledClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	const readCA = "sudo cat /var/lib/holdfast/pki/ca.crt"
-	image := c.packImage(t, packer, c.sees(t, "a", readCA))
+	image := c.packImage(t, packer, c.output(t, "a", readCA))
 
 	var web []string
 	grow := func(n int) {
@@ -112,7 +112,7 @@ func TestAutoscaledClients(t *testing.T) {
 		for _, name := range web[first:] {
 			client, why := c.admin(t, name), ""
 			wait.Within(t, 3*time.Minute, name+" registers a service", func() bool {
-				ctx, cancel := context.WithTimeout(t.Context(), askMax)
+				ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
 				defer cancel()
 				out, err := client.shell.Run(ctx, "HOLDFAST_HTTP_TOKEN="+adminSecret+" holdfast services register -name web -port 80 || { sudo journalctl --no-pager -n 20 -u holdfast-client; false; }")
 				why = fmt.Sprint(err, out)
@@ -123,7 +123,7 @@ func TestAutoscaledClients(t *testing.T) {
 		t.Logf("%d machines were in DNS after %v", n, time.Since(start).Round(time.Second))
 	}
 	grow(10)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 
 	t.Run("refused", func(t *testing.T) {
 		other, err := pki.NewCA("5f1d3c52-0000-4000-8000-0000000000bb", time.Now(), time.Hour)
@@ -131,13 +131,13 @@ func TestAutoscaledClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		wait.Within(t, 2*time.Minute, "the token expires", func() bool { return time.Now().After(*expiring.ExpirationTime) })
-		ca := c.sees(t, "a", readCA)
+		ca := c.output(t, "a", readCA)
 		for _, tc := range []struct{ ca, token, cause, remedy string }{
 			{string(pki.EncodeCerts(other.Cert)), enrollSecret, "not signed by a CA that this node trusts", "Put the CA certificate of the cluster in"},
 			{ca, expiring.SecretID, "does not exist or has expired", "Create a token with an enroll_prefix rule"},
 			{ca, adminSecret, "lacks permission 'enroll:write'", "Add enroll_prefix"},
 		} {
-			out := c.sees(t, "web0", fmt.Sprintf(`umask 077; cd "$(mktemp -d)"; echo '%s' >ca.crt; echo %s >token
+			out := c.output(t, "web0", fmt.Sprintf(`umask 077; cd "$(mktemp -d)"; echo '%s' >ca.crt; echo %s >token
 printf 'ca_file = "%%s/ca.crt"\nauto_encrypt { token_file = "%%s/token" }\n' $PWD $PWD >other.hcl
 timeout 60 holdfast engine -config-file /etc/holdfast-client/client.json -config-file other.hcl -node %s-web99 -data-dir $PWD 2>&1; echo "exit $?"; find tls -name node.crt`, tc.ca, tc.token, c.name))
 			if text := strings.Join(strings.Fields(out), " "); !strings.Contains(text, tc.cause) || !strings.Contains(text, tc.remedy) || !strings.HasSuffix(text, "exit 1") {
@@ -147,18 +147,18 @@ timeout 60 holdfast engine -config-file /etc/holdfast-client/client.json -config
 	})
 
 	const readPID = "systemctl show --property=MainPID holdfast-client"
-	pid := c.sees(t, "web0", readPID)
+	pid := c.output(t, "web0", readPID)
 	c.tf.File(t, "enroll_override.tf", fmt.Sprintf(enrollingCluster, "second"))
 	c.tf.Apply(t)
-	ca, start := c.sees(t, "a", readCA), time.Now()
+	ca, start := c.output(t, "a", readCA), time.Now()
 	for _, name := range web {
 		wait.Within(t, 3*time.Minute, name+" follows the CA rotation", func() bool {
-			return c.sees(t, name, "sudo cat /var/lib/holdfast-client/tls/ca.crt") == ca
+			return c.output(t, name, "sudo cat /var/lib/holdfast-client/tls/ca.crt") == ca
 		})
 	}
 	t.Logf("all nodes had only the new CA %v after the apply", time.Since(start).Round(time.Second))
 	c.expectNodes(t, c.admin(t, "web0"), web)
-	if now := c.sees(t, "web0", readPID); now != pid {
+	if now := c.output(t, "web0", readPID); now != pid {
 		t.Errorf("the node restarted: %s, and was %s", now, pid)
 	}
 
@@ -176,7 +176,7 @@ timeout 60 holdfast engine -config-file /etc/holdfast-client/client.json -config
 	t.Logf("and the catalog after %v", time.Since(start).Round(time.Second))
 
 	grow(1) // with the name of a deleted machine, and the first CA
-	c.tf.Settles(t)
+	c.tf.AwaitEmptyPlan(t)
 }
 
 // admin returns a machine whose API client has the token that manages ACLs.
@@ -303,7 +303,7 @@ func expectSet(t *testing.T, what string, want []string, get func(context.Contex
 	slices.Sort(want)
 	why := ""
 	wait.Within(t, 3*time.Minute, fmt.Sprint(what, " are ", want), func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), askMax)
+		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
 		defer cancel()
 		got, err := get(ctx)
 		slices.Sort(got)

@@ -64,7 +64,7 @@ func TestLoadBalancer(t *testing.T) {
 	must(t, err)
 	c.tf.File(t, "app.csr", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: request})))
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 
 	var out outputs
 	must(t, json.Unmarshal([]byte(c.tf.Must(t, 0, "output", "-json")), &out))
@@ -97,7 +97,7 @@ func TestLoadBalancer(t *testing.T) {
 			t.Errorf("%s: the plan shows %d drains, want %d:\n%s", what, n, times, applied)
 		}
 		if t.Logf("%s: %d writes", what, app.written.Load()-before); t.Failed() {
-			t.Fatal(c.tf.Told())
+			t.Fatal(c.tf.Progress())
 		}
 	}
 	binary, err := os.ReadFile(terraform.Built(t))
@@ -118,7 +118,7 @@ func TestLoadBalancer(t *testing.T) {
 			t.Errorf("node %s was not replaced, or its group has %d members", node, members(node))
 		}
 	}
-	c.tf.Settles(t)
+	c.tf.AwaitEmptyPlan(t)
 
 	c.configure("nodes", `["a", "b"]`)
 	delete(c.zones, "c")
@@ -167,8 +167,8 @@ func (c *cloud) createGroups(t *testing.T) func(node string) int32 {
 // testPassthrough delivers packets for the load balancer's address to a server, as Google does. The local route, which
 // the guest agent would add, appears after the engine has started.
 func (c *cloud) testPassthrough(t *testing.T, app *application) {
-	c.sees(t, "a", "sudo ip route add local "+balancerAddress+" dev host0")
-	defer c.sees(t, "a", "sudo ip route del local "+balancerAddress+" dev host0")
+	c.output(t, "a", "sudo ip route add local "+balancerAddress+" dev host0")
+	defer c.output(t, "a", "sudo ip route del local "+balancerAddress+" dev host0")
 	ip(t, "route", "add", balancerAddress, "via", c.instance("a").GetNetworkInterfaces()[0].GetNetworkIP())
 	defer ip(t, "route", "del", balancerAddress)
 	if err := app.put(t.Context(), "passthrough", false); err != nil {

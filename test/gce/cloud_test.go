@@ -181,15 +181,15 @@ func (c *cloud) emulate(k kind) string {
 	})
 	c.t.Cleanup(func() { // runs first, while the machines are still up
 		if c.t.Failed() && c.machines != nil {
-			c.tell()
+			c.logDiagnostics()
 		}
 	})
 	c.endpoint = web.URL
 	return web.URL
 }
 
-// tell logs diagnostics from the machines after a failure.
-func (c *cloud) tell() {
+// logDiagnostics logs diagnostics from the machines after a failure.
+func (c *cloud) logDiagnostics() {
 	const ask = `sudo journalctl --no-pager --lines=60 --unit=holdfast-agent --unit=holdfast-engine; ls -l /dev/disk/by-id; lsblk -f; findmnt -t ext4,xfs`
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.t.Context()), time.Minute)
 	defer cancel()

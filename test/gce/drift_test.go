@@ -34,7 +34,7 @@ func TestMachineDrift(t *testing.T) {
 		dropIn = unit + ".d/extra.conf"
 	)
 	onMachine := func(script string) func() {
-		return func() { c.sees(t, "a", "sudo sh -ec '"+script+"'") }
+		return func() { c.output(t, "a", "sudo sh -ec '"+script+"'") }
 	}
 	for _, tc := range []struct {
 		name   string
@@ -78,7 +78,7 @@ func TestMachineDrift(t *testing.T) {
 	} {
 		tc.change()
 		_, out := c.tf.Run(t, "plan", "-input=false")
-		if tc.unless != "" && strings.Contains(c.sees(t, "a", tc.unless+" && echo repaired || true"), "repaired") {
+		if tc.unless != "" && strings.Contains(c.output(t, "a", tc.unless+" && echo repaired || true"), "repaired") {
 			t.Logf("%s: the agent repaired it", tc.name)
 			tc.shows = nil
 		}
@@ -91,7 +91,7 @@ func TestMachineDrift(t *testing.T) {
 			tc.undo()
 		}
 		c.tf.Apply(t)
-		c.tf.Settles(t)
+		c.tf.AwaitEmptyPlan(t)
 	}
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 }

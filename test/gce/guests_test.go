@@ -34,8 +34,8 @@ func TestGuests(t *testing.T) {
 	c.tf.File(t, "slow_override.tf", slow)
 	began := time.Now()
 	c.tf.Apply(t)
-	t.Logf("a leader %s after the apply began; progress:\n%s", time.Since(began).Round(time.Second), c.tf.Told())
-	c.tf.Settles(t)
+	t.Logf("a leader %s after the apply began; progress:\n%s", time.Since(began).Round(time.Second), c.tf.Progress())
+	c.tf.AwaitEmptyPlan(t)
 
 	nodes := c.nodes()
 	n := leader(t, nodes)
@@ -58,7 +58,7 @@ func TestGuests(t *testing.T) {
 	walkthrough.Flips(t, stalls, samples, survived)
 	l.NothingLost(t)
 
-	c.tf.Settles(t)
+	c.tf.AwaitEmptyPlan(t)
 	c.tf.Must(t, 0, "apply", "-refresh-only", "-auto-approve", "-input=false")
 	out := c.tf.Must(t, 0, "show")
 	t.Log(out)

@@ -62,10 +62,10 @@ func TestImage(t *testing.T) {
 		t.Errorf("the plan does not name the image:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
-	first := c.isOfImage(t, "first")
+	c.tf.RequireEmptyPlan(t)
+	first := c.checkBootImage(t, "first")
 	disks, machine := c.ids(), c.instance("a").GetId()
-	if seen := c.sees(t, "a", "cat /etc/token-length; stat -c %s /etc/machine-id; ls /run/holdfast-image 2>&1 | wc -l; sudo systemctl is-active holdfast-engine"); seen != fmt.Sprintf("%d\n33\n1\nactive\n", len(secret)) {
+	if seen := c.output(t, "a", "cat /etc/token-length; stat -c %s /etc/machine-id; ls /run/holdfast-image 2>&1 | wc -l; sudo systemctl is-active holdfast-engine"); seen != fmt.Sprintf("%d\n33\n1\nactive\n", len(secret)) {
 		t.Errorf("the machine: %q", seen)
 	}
 
@@ -76,42 +76,42 @@ func TestImage(t *testing.T) {
 			t.Errorf("the plan for a label:\n%s", out)
 		}
 		c.tf.Apply(t)
-		c.tf.NothingDiffers(t)
-		if again := c.isOfImage(t, "first"); again != first {
+		c.tf.RequireEmptyPlan(t)
+		if again := c.checkBootImage(t, "first"); again != first {
 			t.Errorf("the image is %s, and was %s", again, first)
 		}
 	})
 
 	const readCA = "sudo cat /var/lib/holdfast/pki/ca.crt"
-	ca := c.sees(t, "a", readCA)
+	ca := c.output(t, "a", readCA)
 	c.configure("content", "second")
 	if out := c.plan(); !strings.Contains(out, "must be replaced") || !strings.Contains(out, "# forces replacement") || !strings.Contains(out, "All machines may be replaced") {
 		t.Errorf("the plan for another content:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.Settles(t)
-	if second := c.isOfImage(t, "second"); second == first || c.instance("a").GetId() == machine {
+	c.tf.AwaitEmptyPlan(t)
+	if second := c.checkBootImage(t, "second"); second == first || c.instance("a").GetId() == machine {
 		t.Errorf("image %s, and was %s; machine %d, and was %d", second, first, c.instance("a").GetId(), machine)
 	}
 	if now := c.ids(); fmt.Sprint(now) != fmt.Sprint(disks) {
 		t.Errorf("disks are %v, and were %v", now, disks)
 	}
 
-	if now := c.sees(t, "a", readCA); now != ca {
+	if now := c.output(t, "a", readCA); now != ca {
 		t.Errorf("the CA did not outlive the only machine: it is\n%s\nand was\n%s", now, ca)
 	}
 
 	t.Run("import", func(t *testing.T) {
 		nightly(t)
 		c.tf.Must(t, 0, "state", "rm", "holdfast_image.base")
-		c.tf.Must(t, 0, "import", "-input=false", "holdfast_image.base", c.project+"/"+c.isOfImage(t, "second"))
+		c.tf.Must(t, 0, "import", "-input=false", "holdfast_image.base", c.project+"/"+c.checkBootImage(t, "second"))
 		if out := c.plan(); !strings.Contains(out, "0 to add, 1 to change, 0 to destroy") {
 			t.Errorf("the plan after an import:\n%s", out)
 		}
 		c.tf.Apply(t)
-		c.tf.NothingDiffers(t)
+		c.tf.RequireEmptyPlan(t)
 	})
-	c.nowhere(t, secret)
+	c.checkNoSecret(t, secret)
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	if left := append(c.left(), c.baked()...); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
@@ -129,8 +129,8 @@ func (c *cloud) bakedNode(t *testing.T) {
 	c.tf.File(t, "kept.tf", kept)
 }
 
-// sees runs a command on a node's machine and returns its output.
-func (c *cloud) sees(t *testing.T, node, command string) string {
+// output runs a command on a node's machine and returns its output.
+func (c *cloud) output(t *testing.T, node, command string) string {
 	t.Helper()
 	shell := c.newShell(node)
 	defer shell.Drop()
@@ -141,16 +141,16 @@ func (c *cloud) sees(t *testing.T, node, command string) string {
 	return out
 }
 
-// isOfImage checks that exactly one image exists, that node a booted from it, and that it has the given content. It
+// checkBootImage checks that exactly one image exists, that node a booted from it, and that it has the given content. It
 // returns the image's name.
-func (c *cloud) isOfImage(t *testing.T, content string) string {
+func (c *cloud) checkBootImage(t *testing.T, content string) string {
 	t.Helper()
 	all := c.baked()
 	if len(all) != 1 {
 		t.Fatalf("images and build machines: got %v, want one image", all)
 	}
 	image := strings.TrimPrefix(all[0], "image ")
-	if got := c.sees(t, "a", "cat /etc/baked"); got != content {
+	if got := c.output(t, "a", "cat /etc/baked"); got != content {
 		t.Errorf("/etc/baked has %q", got)
 	}
 	disk, err := c.disks.Get(t.Context(), &computepb.GetDiskRequest{Project: c.project, Zone: c.zones["a"], Disk: c.name + "-a"})
@@ -186,9 +186,9 @@ func (c *cloud) baked() (all []string) {
 	}
 }
 
-// nowhere checks that the secret is in no file that Terraform or the provider wrote. It skips the configuration file
+// checkNoSecret checks that the secret is in no file that Terraform or the provider wrote. It skips the configuration file
 // that defines the secret.
-func (c *cloud) nowhere(t *testing.T, secret string) {
+func (c *cloud) checkNoSecret(t *testing.T, secret string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(c.tf.Path, "*"))
 	if err != nil {

@@ -38,7 +38,7 @@ func TestLife(t *testing.T) {
 		c.tf.File(t, "account_override.tf", withAccount)
 	}
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 	if out := c.tf.Must(t, 0, "show"); strings.Count(out, `engine           = "running"`) != 3 || !strings.Contains(out, `location            = "gce:`+c.project+"/"+c.name+`"`) {
 		t.Errorf("unexpected output of terraform show:\n%s", out)
 	}
@@ -94,7 +94,7 @@ func (c *cloud) testDrift(t *testing.T) {
 			}
 		}
 		c.tf.Apply(t)
-		c.tf.Settles(t)
+		c.tf.AwaitEmptyPlan(t)
 	}
 }
 
@@ -113,7 +113,7 @@ func (c *cloud) testInPlace(t *testing.T) {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 	if i := c.instance("a"); i.GetLabels()["team"] != "orders" || i.GetLastStartTimestamp() != before {
 		t.Errorf("labels %v, started %s and before %s", i.GetLabels(), i.GetLastStartTimestamp(), before)
 	}
@@ -137,7 +137,7 @@ func (c *cloud) testMachineType(t *testing.T) {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.Settles(t)
+	c.tf.AwaitEmptyPlan(t)
 	for node := range c.zones {
 		i, is := c.instance(node), "n2-standard-4"
 		if node == "b" {
@@ -162,7 +162,7 @@ func (c *cloud) testImage(t *testing.T) {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.Settles(t)
+	c.tf.AwaitEmptyPlan(t)
 	for node, id := range before {
 		if c.instance(node).GetId() == id {
 			t.Errorf("the machine of node %s is the same", node)
@@ -228,7 +228,7 @@ func TestGrow(t *testing.T) {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.Settles(t)
+	c.tf.AwaitEmptyPlan(t)
 	const gib = 1 << 30
 	for _, size := range c.sizes(t) {
 		if size < 115*gib {
@@ -258,15 +258,15 @@ func (c *cloud) testRefused(t *testing.T) {
 		{"external_addresses", fmt.Sprint(c.server != nil), fmt.Sprint(c.server == nil), []string{"an external address cannot be added to or removed from a machine"}},
 	} {
 		c.configure(tc.name, tc.value)
-		c.tf.Refused(t, tc.words...)
+		c.tf.RequireApplyError(t, tc.words...)
 		c.configure(tc.name, tc.back)
 	}
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 }
 
 // testImport checks that an import reconstructs the whole state from the project and the agents.
 func (c *cloud) testImport(t *testing.T) {
 	c.tf.Must(t, 0, "state", "rm", "holdfast_cluster.this")
 	c.tf.Must(t, 0, "import", "-input=false", "holdfast_cluster.this", c.project+"/"+c.name)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 }

@@ -41,7 +41,7 @@ func TestLocalSSD(t *testing.T) {
 		t.Errorf("the plan does not warn about local SSDs:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 	if disks := c.ids(); len(disks) != 5 || disks[c.name+"-b-data-1"] != 0 {
 		t.Errorf("disks: %v", disks)
 	}
@@ -54,7 +54,7 @@ func TestLocalSSD(t *testing.T) {
 		t.Fatalf("b does not vote: %+v", was)
 	}
 	c.done(c.instances.Stop(t.Context(), &computepb.StopInstanceRequest{Project: c.project, Zone: c.zones["b"], Instance: c.name + "-b", DiscardLocalSsd: new(true)}))
-	l.GoesOn(t, "while the machine of b is stopped")
+	l.AwaitProgress(t, "while the machine of b is stopped")
 	c.done(c.instances.Start(t.Context(), &computepb.StartInstanceRequest{Project: c.project, Zone: c.zones["b"], Instance: c.name + "-b"}))
 	const silence = 5 * time.Minute // the old server is removed after a minute, and the new one must then catch up
 	wait.Within(t, silence, "b votes again, as another server", func() bool {
@@ -62,7 +62,7 @@ func TestLocalSSD(t *testing.T) {
 		return is.Voter && is.ID != was.ID
 	})
 	l.NothingLost(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	if left := c.left(); len(left) > 0 {
 		t.Errorf("left behind: %v", left)

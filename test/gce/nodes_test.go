@@ -86,12 +86,12 @@ func drive(t *testing.T, nodes []*node) *traffic.Traffic {
 	return traffic.Drive(t, ways, "writes/")
 }
 
-// askMax is the timeout of one request.
-const askMax = 15 * time.Second
+// requestTimeout is the timeout of one request.
+const requestTimeout = 15 * time.Second
 
 // store returns the engine's report on the node's only store.
 func (n *node) store(ctx context.Context) (api.Store, error) {
-	ctx, cancel := context.WithTimeout(ctx, askMax)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	s, err := n.api.Stores(ctx)
 	if ctx.Err() != nil {

@@ -73,7 +73,7 @@ func TestPrivateProject(t *testing.T) {
 	refused := func(words ...string) {
 		t.Helper()
 		before := c.mutations()
-		c.tf.Refused(t, words...)
+		c.tf.RequireApplyError(t, words...)
 		if n := c.mutations() - before; n > 0 {
 			t.Errorf("%d calls changed something", n)
 		}
@@ -89,7 +89,7 @@ func TestPrivateProject(t *testing.T) {
 	refused("compute.firewalls.create on projects/"+host, "gce.manage_firewall = false")
 	c.server.Deny(host)
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 
 	c.label("orders")
 	c.proxy("sh", "-c", `echo "4033: not authorized for $0" >&2; exit 1`, "{zone}/{instance}")

@@ -84,7 +84,7 @@ func (c *cloud) prepareDisaster(t *testing.T) *disaster {
 	c.tf.File(t, "app.tf", app)
 	d.set(t, "")
 	c.tf.Apply(t)
-	c.sees(t, "a", "HOLDFAST_HTTP_TOKEN="+appToken+" holdfast kv put unmanaged saved")
+	c.output(t, "a", "HOLDFAST_HTTP_TOKEN="+appToken+" holdfast kv put unmanaged saved")
 	d.set(t, d.backup)
 	c.tf.Apply(t)
 	wait.Within(t, time.Minute, "the bucket has a backup", b.hasBackup)
@@ -122,13 +122,13 @@ func (d *disaster) strike(t *testing.T) {
 func (d *disaster) recovered(t *testing.T) {
 	t.Helper()
 	const get = "HOLDFAST_HTTP_TOKEN=" + appToken + " holdfast kv get"
-	if got := d.sees(t, "a", get+" unmanaged; "+get+" kept; holdfast kv get kept >/dev/null 2>&1 || echo denied"); got != "saved\nhere\ndenied\n" {
+	if got := d.output(t, "a", get+" unmanaged; "+get+" kept; holdfast kv get kept >/dev/null 2>&1 || echo denied"); got != "saved\nhere\ndenied\n" {
 		t.Errorf("the unmanaged key, the managed one, and a read without a token: %q", got)
 	}
 	if diff := cmp.Diff(d.addresses, d.internalAddresses()); diff != "" {
 		t.Errorf("addresses (-before +after): %s", diff)
 	}
-	d.tf.NothingDiffers(t)
+	d.tf.RequireEmptyPlan(t)
 }
 
 // testDisaster loses all machines and disks twice. One edit and one apply restore the cluster the first time; the second
@@ -137,7 +137,7 @@ func (c *cloud) testDisaster(t *testing.T) {
 	d := c.prepareDisaster(t)
 	d.strike(t)
 	calls := len(c.server.Calls())
-	c.tf.Refused(t, "All data of the cluster is lost", "Set restore_from")
+	c.tf.RequireApplyError(t, "All data of the cluster is lost", "Set restore_from")
 	if disks := c.ids(); len(disks) > 0 {
 		t.Fatalf("an apply without restore_from created %v", disks)
 	}
@@ -167,13 +167,13 @@ func TestKilledRecovery(t *testing.T) {
 	c.bakedNode(t)
 	c.tf.File(t, "account_override.tf", withAccount)
 	c.tf.Apply(t)
-	image := c.isOfImage(t, "first")
+	image := c.checkBootImage(t, "first")
 	d := c.prepareDisaster(t)
 	d.strike(t)
 	d.set(t, d.backup+d.restore)
 	c.tf.Apply(t)
-	steps := strings.Count(c.tf.Told(), "\n")
-	t.Logf("the steps:\n%s", c.tf.Told())
+	steps := strings.Count(c.tf.Progress(), "\n")
+	t.Logf("the steps:\n%s", c.tf.Progress())
 	d.recovered(t)
 	for step := 1; step <= steps && !t.Failed(); step++ {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
@@ -181,7 +181,7 @@ func TestKilledRecovery(t *testing.T) {
 			apply := c.tf.Start(t, "apply", "-auto-approve", "-input=false")
 			tick := time.NewTicker(2 * time.Millisecond)
 			defer tick.Stop()
-			for ended := false; !ended && strings.Count(c.tf.Told(), "\n") < step; {
+			for ended := false; !ended && strings.Count(c.tf.Progress(), "\n") < step; {
 				select {
 				case <-apply.Ended:
 					ended = true
@@ -190,12 +190,12 @@ func TestKilledRecovery(t *testing.T) {
 			}
 			apply.Kill()
 			apply.Wait(t)
-			t.Log("killed after:", terraform.Tail(strings.TrimSpace(c.tf.Told()), 1))
+			t.Log("killed after:", terraform.Tail(strings.TrimSpace(c.tf.Progress()), 1))
 			c.tf.Apply(t)
 			d.recovered(t)
 		})
 	}
-	if now := c.isOfImage(t, "first"); now != image {
+	if now := c.checkBootImage(t, "first"); now != image {
 		t.Errorf("the image is %s, and was %s", now, image)
 	}
 }

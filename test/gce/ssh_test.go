@@ -69,20 +69,20 @@ func TestRecoveryOverSSH(t *testing.T) {
 	c.tf.File(t, "certified.tf", fmt.Sprintf(certified, request))
 	c.tf.Apply(t)
 	const readCA = "sudo cat /var/lib/holdfast/pki/ca.crt"
-	ca := c.sees(t, "a", readCA)
-	if files := c.sees(t, "web", "sudo ls /var/lib/holdfast/pki"); strings.Contains(files, "ca.key") {
+	ca := c.output(t, "a", readCA)
+	if files := c.output(t, "web", "sudo ls /var/lib/holdfast/pki"); strings.Contains(files, "ca.key") {
 		t.Errorf("the client node has %s", files)
 	}
-	c.tf.File(t, "backup.snap", c.sees(t, "a", "holdfast kv put unmanaged saved >/dev/null && holdfast snapshot save /tmp/b.snap >/dev/null && cat /tmp/b.snap"))
+	c.tf.File(t, "backup.snap", c.output(t, "a", "holdfast kv put unmanaged saved >/dev/null && holdfast snapshot save /tmp/b.snap >/dev/null && cat /tmp/b.snap"))
 	restored := func() {
 		t.Helper()
 		configure(fmt.Sprintf("%q", filepath.Join(c.tf.Path, "backup.snap")))
 		c.tf.Apply(t)
-		if got := c.sees(t, "web", "holdfast kv get unmanaged; holdfast kv get kept"); got != "saved\nhere\n" {
+		if got := c.output(t, "web", "holdfast kv get unmanaged; holdfast kv get kept"); got != "saved\nhere\n" {
 			t.Errorf("the keys, read through the client: %q", got)
 		}
-		c.tf.NothingDiffers(t)
-		chain, err := pki.ParseCerts([]byte(c.tf.Must(t, 0, "output") + c.sees(t, "a", readCA)))
+		c.tf.RequireEmptyPlan(t)
+		chain, err := pki.ParseCerts([]byte(c.tf.Must(t, 0, "output") + c.output(t, "a", readCA)))
 		if err != nil || len(chain) != 3 || !chain[1].Equal(chain[2]) || chain[0].CheckSignatureFrom(chain[2]) != nil {
 			t.Errorf("ca_certificate and the client certificate are not those of the new CA: %v", err)
 		}
@@ -94,9 +94,9 @@ func TestRecoveryOverSSH(t *testing.T) {
 
 	server = replace("a")
 	configure("null")
-	c.tf.Refused(t, "restore_from")
+	c.tf.RequireApplyError(t, "restore_from")
 	restored()
-	if c.sees(t, "a", readCA) == ca {
+	if c.output(t, "a", readCA) == ca {
 		t.Error("the CA survived on the client node")
 	}
 

@@ -62,7 +62,7 @@ func TestZones(t *testing.T) {
 		t.Errorf("three voters are not spread:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 	c.zones = map[string]string{"a": "us-east4-a", "b": "us-west2-b", "c": "us-central1-a"}
 	for name := range c.zones {
 		c.instance(name) // fails if it is in another zone
@@ -81,7 +81,7 @@ func TestZones(t *testing.T) {
 		t.Errorf("omitting the zones changes machines:\n%s", out)
 	}
 	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+	c.tf.RequireEmptyPlan(t)
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	if left := c.left(); len(left) > 0 {
 		t.Errorf("left behind: %v", left)

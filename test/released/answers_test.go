@@ -55,13 +55,13 @@ var engineRequests = []request{
 	{"GET", "/_status/stores", ""},
 }
 
-// TestEngineAnswers sends engineRequests to an engine, and expects the status, headers and JSON fields that the release
+// TestEngineResponses sends engineRequests to an engine, and expects the status, headers and JSON fields that the release
 // returned.
-func TestEngineAnswers(t *testing.T) {
+func TestEngineResponses(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
 	p.engine(t, "store-wal.tar.gz", "wal")
-	sameAnswers(t, "engine.txt", "What an engine answers: status, headers, and fields of JSON.", http.DefaultClient, "http://"+p.addr, engineRequests)
+	sameResponses(t, "engine.txt", "What an engine answers: status, headers, and fields of JSON.", http.DefaultClient, "http://"+p.addr, engineRequests)
 	p.sameExits(t, "exits-engine.txt", "Exit codes of holdfast with these arguments, where an engine runs.", engineCalls)
 }
 
@@ -114,21 +114,21 @@ var laterAgentRequests = []request{
 	{"POST", "/v1/engine/convert", ""},
 }
 
-// TestAgentAnswers compares an agent's responses with those of the release, from its first spec until its engine is
+// TestAgentResponses compares an agent's responses with those of the release, from its first spec until its engine is
 // stopped.
-func TestAgentAnswers(t *testing.T) {
+func TestAgentResponses(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
 	dir := filepath.Join(p.dir, "node")
 	socket := filepath.Join(dir, "agent.sock")
 	cmd := exec.Command(p.path, "agent", "-dir="+dir)
 	cmd.Env = []string{"HOME=" + p.dir, "PATH=" + os.Getenv("PATH")}
-	terminate := begin(t, cmd)
+	terminate := startProcess(t, cmd)
 	agent := agentapi.NewClient(socket)
 	t.Cleanup(func() {
 		if _, err := agent.Stop(context.Background()); err != nil { // the engine would outlive its agent
 			t.Error(err)
-			defer endRecorded(t, dir, "engine")
+			defer terminateRecorded(t, dir, "engine")
 		}
 		if err := terminate(); err != nil {
 			t.Errorf("the agent: %v", err)
@@ -151,17 +151,17 @@ func TestAgentAnswers(t *testing.T) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}}}
 	defer client.CloseIdleConnections()
-	sameAnswers(t, "agent.txt", "What an agent answers: status, headers, and fields of JSON.", client, "http://agent", requests)
+	sameResponses(t, "agent.txt", "What an agent answers: status, headers, and fields of JSON.", client, "http://agent", requests)
 }
 
-// sameAnswers sends the requests in order, and checks that every status, header and field recorded in file is still
+// sameResponses sends the requests in order, and checks that every status, header and field recorded in file is still
 // present.
-func sameAnswers(t *testing.T, file, comment string, client *http.Client, base string, requests []request) {
+func sameResponses(t *testing.T, file, comment string, client *http.Client, base string, requests []request) {
 	t.Helper()
 	now := map[string]bool{}
 	for _, r := range requests {
 		for _, line := range answer(t, client, base, r) {
-			if !byChance(r, line) {
+			if !isNondeterministic(r, line) {
 				now[r.method+" "+r.path+": "+line] = true
 			}
 		}
@@ -173,8 +173,8 @@ func sameAnswers(t *testing.T, file, comment string, client *http.Client, base s
 	}
 }
 
-// byChance reports whether line describes a field whose presence depends on the machine or on timing.
-func byChance(r request, line string) bool {
+// isNondeterministic reports whether line describes a field whose presence depends on the machine or on timing.
+func isNondeterministic(r request, line string) bool {
 	return strings.Contains(line, " .engine.last_exit ") || strings.Contains(line, " .CPU") || r.path == "/v1/devices" && strings.Contains(line, "[]")
 }
 

@@ -17,9 +17,9 @@ import (
 	"testing"
 )
 
-// here is the placeholder in an archive for the directory that it is unpacked into. It is needed because stored records
+// dirPlaceholder is the placeholder in an archive for the directory that it is unpacked into. It is needed because stored records
 // contain absolute paths.
-const here = "@DIRECTORY@"
+const dirPlaceholder = "@DIRECTORY@"
 
 // pack writes directories to an archive in the release's folder. The keys of dirs are their names in the archive. Only
 // regular files for which keep returns true are included.
@@ -46,7 +46,7 @@ func pack(t *testing.T, archive string, dirs map[string]string, keep func(name s
 			return err
 		}
 		for name, dir := range dirs {
-			b = moved(b, dir, filepath.Join(here, name))
+			b = rewritePaths(b, dir, filepath.Join(dirPlaceholder, name))
 		}
 		err = w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o600, Size: int64(len(b))})
 		if err == nil {
@@ -103,7 +103,7 @@ func unpack(t *testing.T, archive, dir string) {
 		case h.PAXRecords[offsetRecord] != "":
 			err = unpackImage(path, h, b)
 		default:
-			err = os.WriteFile(path, moved(b, here, dir), 0o600)
+			err = os.WriteFile(path, rewritePaths(b, dirPlaceholder, dir), 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -114,9 +114,9 @@ func unpack(t *testing.T, archive, dir string) {
 // sealed matches a record and its checksum.
 var sealed = regexp.MustCompile(`"crc32c":\d+,"record":(\{.*\})\}\s*$`)
 
-// moved returns the file content b with the path from replaced by to, and updates the checksum of a record. Binary
+// rewritePaths returns the file content b with the path from replaced by to, and updates the checksum of a record. Binary
 // files such as logs, recognized by a zero byte, are returned unchanged.
-func moved(b []byte, from, to string) []byte {
+func rewritePaths(b []byte, from, to string) []byte {
 	if bytes.IndexByte(b, 0) >= 0 || !bytes.Contains(b, []byte(from)) {
 		return b
 	}

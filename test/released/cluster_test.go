@@ -56,7 +56,7 @@ func TestCluster(t *testing.T) {
 	unpack(t, clusterArchive, tf.Path)
 	defer tf.Must(t, 0, "destroy", "-refresh=false", "-auto-approve", "-input=false")
 	tf.Apply(t)
-	tf.NothingDiffers(t)
+	tf.RequireEmptyPlan(t)
 	if got := greeting(t, tf); got != "hello" {
 		t.Errorf("the key is %q", got)
 	}
@@ -89,8 +89,8 @@ func writeCluster(t *testing.T) {
 	tf.Apply(t)
 	dir := filepath.Join(tf.Path, "cluster")
 	node := filepath.Join(dir, "nodes", "a")
-	endRecorded(t, node, "agent")
-	endRecorded(t, node, "engine")
+	terminateRecorded(t, node, "agent")
+	terminateRecorded(t, node, "engine")
 	for _, disk := range []string{"data1", "side"} {
 		image := filepath.Join(dir, "disks", "a-"+disk+".img")
 		disk = filepath.Join(node, disk)

@@ -170,7 +170,7 @@ func (p *process) start(t *testing.T, binary string, overrides map[string]any) {
 	defer log.Close()
 	cmd := exec.Command(binary, "engine", "-config-file="+file)
 	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"HOME=" + p.files}, log, log
-	p.terminate = begin(t, cmd)
+	p.terminate = startProcess(t, cmd)
 }
 
 func (p *process) stop(t *testing.T) {

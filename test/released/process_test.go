@@ -16,9 +16,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// begin starts a process that is killed if the test binary exits. The returned function sends it SIGTERM and returns
+// startProcess starts a process that is killed if the test binary exits. The returned function sends it SIGTERM and returns
 // the result of Wait.
-func begin(t *testing.T, cmd *exec.Cmd) (terminate func() error) {
+func startProcess(t *testing.T, cmd *exec.Cmd) (terminate func() error) {
 	t.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	began := make(chan error)    // result of Start
@@ -40,8 +40,8 @@ func begin(t *testing.T, cmd *exec.Cmd) (terminate func() error) {
 	}
 }
 
-// endRecorded terminates the agent or engine whose PID is recorded in a node's directory, and waits for it to exit.
-func endRecorded(t *testing.T, node, name string) {
+// terminateRecorded terminates the agent or engine whose PID is recorded in a node's directory, and waits for it to exit.
+func terminateRecorded(t *testing.T, node, name string) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(node, name+"-process.json"))
 	var process struct{ PID int }

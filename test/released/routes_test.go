@@ -144,8 +144,8 @@ func checkRoutes(t *testing.T, d *deployment, binary string) {
 		ids = append(ids, "RULE", p.create(t, "PUT", "/v1/acl/binding-rule", `{"AuthMethod": "routes", "BindType": "service", "BindName": "routes"}`))
 	}
 	client := &http.Client{Transport: authorized{p.http.Transport, strings.NewReplacer(ids...)}}
-	sameAnswers(t, "server.txt", "Responses of a server with TLS and ACLs: status, headers and JSON fields.", client, p.url, requests)
-	sameAnswers(t, "client.txt", "Responses of a client node: status, headers and JSON fields.", client, d.client.url, nodeRequests)
+	sameResponses(t, "server.txt", "Responses of a server with TLS and ACLs: status, headers and JSON fields.", client, p.url, requests)
+	sameResponses(t, "client.txt", "Responses of a client node: status, headers and JSON fields.", client, d.client.url, nodeRequests)
 
 	for _, file := range files {
 		if err := os.Symlink(recordedPath(t, file), filepath.Join(d.dir, file)); err != nil {

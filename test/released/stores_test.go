@@ -97,7 +97,7 @@ func (p *program) engine(t *testing.T, archive, backend string) *api.Client {
 	}
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	terminate := begin(t, cmd)
+	terminate := startProcess(t, cmd)
 	leads := false
 	t.Cleanup(func() {
 		err := terminate()

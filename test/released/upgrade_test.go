@@ -54,7 +54,7 @@ func (s *server) start(t *testing.T, program string) {
 	t.Helper()
 	cmd := exec.Command(program, s.args...)
 	cmd.Stdout, cmd.Stderr = &s.log, &s.log
-	s.terminate = begin(t, cmd)
+	s.terminate = startProcess(t, cmd)
 }
 
 // end stops the server if it is running, and returns its exit error.

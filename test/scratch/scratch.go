@@ -111,7 +111,7 @@ func (k Kind) Sweep() error {
 	}
 	dirs, err := filepath.Glob(filepath.Join(place, k.Prefix+"*"))
 	for _, dir := range dirs {
-		held, lockErr := lockLeft(dir)
+		held, lockErr := lockAbandoned(dir)
 		if lockErr != nil {
 			continue // in use, being created or swept, or owned by another user
 		}
@@ -123,8 +123,8 @@ func (k Kind) Sweep() error {
 	return nil
 }
 
-// lockLeft acquires the lock of an abandoned directory.
-func lockLeft(dir string) (*os.File, error) {
+// lockAbandoned acquires the lock of an abandoned directory.
+func lockAbandoned(dir string) (*os.File, error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(dir, &st); err != nil {
 		return nil, err

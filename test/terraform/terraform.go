@@ -101,8 +101,8 @@ func (tf *Dir) JSON(t testing.TB, name string, value any) {
 	tf.File(t, name, string(b))
 }
 
-// terraformMax is the timeout of one command.
-const terraformMax = 8 * time.Minute
+// commandTimeout is the timeout of one command.
+const commandTimeout = 8 * time.Minute
 
 // Command is a running terraform command.
 type Command struct {
@@ -144,14 +144,14 @@ func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 // Wait waits for the command and returns its exit code and output.
 func (b *Command) Wait(t testing.TB) (code int, out string) {
 	t.Helper()
-	timer := time.NewTimer(terraformMax)
+	timer := time.NewTimer(commandTimeout)
 	defer timer.Stop()
 	select {
 	case <-b.Ended:
 	case <-timer.C:
 		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // not yet reaped, so the PID is still valid
 		<-b.Ended
-		t.Fatalf("terraform %s: timed out after %s:\n%s", b.args[0], terraformMax, b.out.String())
+		t.Fatalf("terraform %s: timed out after %s:\n%s", b.args[0], commandTimeout, b.out.String())
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](b.err); ok {
 		return exit.ExitCode(), b.out.String()
@@ -198,13 +198,13 @@ func (tf *Dir) Must(t testing.TB, code int, args ...string) string {
 	t.Helper()
 	got, out := tf.Run(t, args...)
 	if got != code {
-		t.Fatalf("terraform %s: exit code %d, want %d:\n%s\nprogress:\n%s", strings.Join(args, " "), got, code, Tail(out, 60), Tail(tf.Told(), 60))
+		t.Fatalf("terraform %s: exit code %d, want %d:\n%s\nprogress:\n%s", strings.Join(args, " "), got, code, Tail(out, 60), Tail(tf.Progress(), 60))
 	}
 	return out
 }
 
-// Told returns the progress log of the most recent command.
-func (tf *Dir) Told() string {
+// Progress returns the progress log of the most recent command.
+func (tf *Dir) Progress() string {
 	b, err := os.ReadFile(tf.progress)
 	if err != nil {
 		return err.Error()
@@ -218,15 +218,15 @@ func (tf *Dir) Apply(t testing.TB) {
 	tf.Must(t, 0, "apply", "-auto-approve", "-input=false")
 }
 
-// NothingDiffers fails the test unless the plan is empty.
-func (tf *Dir) NothingDiffers(t testing.TB) {
+// RequireEmptyPlan fails the test unless the plan is empty.
+func (tf *Dir) RequireEmptyPlan(t testing.TB) {
 	t.Helper()
 	tf.Must(t, 0, "plan", "-detailed-exitcode", "-input=false")
 }
 
-// Settles is like NothingDiffers, but tries up to three times, because an engine on a busy machine may not be ready
+// AwaitEmptyPlan is like RequireEmptyPlan, but tries up to three times, because an engine on a busy machine may not be ready
 // soon after a reboot.
-func (tf *Dir) Settles(t testing.TB) {
+func (tf *Dir) AwaitEmptyPlan(t testing.TB) {
 	t.Helper()
 	const plans = 3
 	for range plans - 1 {
@@ -236,11 +236,11 @@ func (tf *Dir) Settles(t testing.TB) {
 		}
 		t.Log(Tail(out, 40))
 	}
-	tf.NothingDiffers(t)
+	tf.RequireEmptyPlan(t)
 }
 
-// Refused runs an apply that must fail with an error that contains all of words.
-func (tf *Dir) Refused(t testing.TB, words ...string) {
+// RequireApplyError runs an apply that must fail with an error that contains all of words.
+func (tf *Dir) RequireApplyError(t testing.TB, words ...string) {
 	t.Helper()
 	code, out := tf.Run(t, "apply", "-auto-approve", "-input=false")
 	if code != 1 {

@@ -26,7 +26,7 @@ type Node struct {
 
 // put writes a key with itself as the value.
 func (n Node) put(ctx context.Context, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, writeMax)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	err := n.API.Put(ctx, key, []byte(key), api.Write{})
 	if ctx.Err() != nil && n.Unanswered != nil {
@@ -55,11 +55,11 @@ type Traffic struct {
 const (
 	// paceOfWrites is the interval between a client's writes. It leaves the emulated CPUs time for other work.
 	paceOfWrites = 100 * time.Millisecond
-	// writeMax is the timeout of one write. It exceeds the time for which an engine retries.
-	writeMax = 30 * time.Second
-	// askMax is the timeout of one read, and driveMax the timeout for the first write through every node.
-	askMax   = 15 * time.Second
-	driveMax = 2 * time.Minute
+	// writeTimeout is the timeout of one write. It exceeds the time for which an engine retries.
+	writeTimeout = 30 * time.Second
+	// readTimeout is the timeout of one read, and firstWriteTimeout the timeout for the first write through every node.
+	readTimeout       = 15 * time.Second
+	firstWriteTimeout = 2 * time.Minute
 )
 
 // Drive starts one writer through each node.
@@ -72,7 +72,7 @@ func Drive(t *testing.T, nodes []Node, prefix string) *Traffic {
 	for i := range nodes {
 		l.writers.Go(func() { l.write(ctx, i) })
 	}
-	wait.Within(t, driveMax, "writes through every node are acknowledged", func() bool {
+	wait.Within(t, firstWriteTimeout, "writes through every node are acknowledged", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return len(l.mu.through) == len(nodes)
@@ -115,19 +115,19 @@ func (l *Traffic) record(n Node, key string, err error) {
 	l.mu.gap, l.mu.last = max(l.mu.gap, now.Sub(l.mu.last)), now
 }
 
-// Arrived returns the number of acknowledged writes.
-func (l *Traffic) Arrived() int {
+// Acknowledged returns the number of acknowledged writes.
+func (l *Traffic) Acknowledged() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.mu.acked)
 }
 
-// GoesOn waits until more than 30 further writes are acknowledged.
-func (l *Traffic) GoesOn(t *testing.T, when string) {
+// AwaitProgress waits until more than 30 further writes are acknowledged.
+func (l *Traffic) AwaitProgress(t *testing.T, when string) {
 	t.Helper()
 	const many = 30
-	before := l.Arrived()
-	wait.Within(t, time.Minute, "writes continue "+when, func() bool { return l.Arrived() > before+many })
+	before := l.Acknowledged()
+	wait.Within(t, time.Minute, "writes continue "+when, func() bool { return l.Acknowledged() > before+many })
 }
 
 // Stop stops the writers and waits for them.
@@ -154,7 +154,7 @@ func (l *Traffic) NothingLost(t *testing.T) {
 		var missing string
 		wait.Within(t, time.Minute, fmt.Sprintf("%s has all %d, read %s", n.Name, len(l.mu.acked), how), func() bool {
 			there := map[string]bool{}
-			ctx, cancel := context.WithTimeout(t.Context(), askMax)
+			ctx, cancel := context.WithTimeout(t.Context(), readTimeout)
 			defer cancel()
 			pairs, _, err := n.API.List(ctx, l.prefix, api.Read{Consistency: how})
 			for _, p := range pairs {

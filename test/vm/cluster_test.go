@@ -27,7 +27,7 @@ import (
 // Every other subtest leaves a healthy cluster with all acknowledged writes and an empty plan.
 func TestCluster(t *testing.T) {
 	s := newSite(t)
-	s.admit(t)
+	s.authorizeKey(t)
 	s.configure(t, nil)
 	s.override(t, "1")
 	before := s.files(t)
@@ -36,11 +36,11 @@ func TestCluster(t *testing.T) {
 	t.Run("connection cut", func(t *testing.T) { s.testConnectionCut(t) })
 	began := time.Now()
 	s.tf.Apply(t)
-	t.Logf("progress:\n%s", s.tf.Told())
-	s.well(t)
+	t.Logf("progress:\n%s", s.tf.Progress())
+	s.awaitHealthy(t)
 	t.Logf("a leader %s after the apply began", time.Since(began).Round(time.Second))
 	t.Run("plan", func(t *testing.T) {
-		s.tf.NothingDiffers(t)
+		s.tf.RequireEmptyPlan(t)
 		t.Log(s.tf.Must(t, 0, "show"))
 	})
 	t.Run("devices", func(t *testing.T) {
@@ -81,9 +81,9 @@ type nodeVars struct {
 	Side           string   `json:"side_serial,omitempty"`
 }
 
-// admit authorizes the first machine's key on all machines. It uses authorized_keys2, because every boot rewrites
+// authorizeKey authorizes the first machine's key on all machines. It uses authorized_keys2, because every boot rewrites
 // authorized_keys.
-func (s *site) admit(t *testing.T) {
+func (s *site) authorizeKey(t *testing.T) {
 	t.Helper()
 	for _, n := range s.nodes {
 		key := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(s.nodes[0].seed.client.public)))
@@ -132,9 +132,9 @@ func (s *site) override(t *testing.T, caRotation string) {
 	}}}})
 }
 
-// ours is a script that lists the traces of a node on a machine. It excludes the engine's user, its logs and the empty
+// nodeTracesScript is a script that lists the traces of a node on a machine. It excludes the engine's user, its logs and the empty
 // mount points, which remain after a destroy.
-const ours = `sudo find / -xdev \( -path /proc -o -path /sys -o -path /var/log/journal -o -path /var/log/holdfast -o -path /srv/holdfast \) -prune -o -iname '*holdfast*' -print | sort
+const nodeTracesScript = `sudo find / -xdev \( -path /proc -o -path /sys -o -path /var/log/journal -o -path /var/log/holdfast -o -path /srv/holdfast \) -prune -o -iname '*holdfast*' -print | sort
 systemctl list-units --all --plain --no-legend 'holdfast*' 'srv-*'
 systemctl list-unit-files --no-legend 'holdfast*' 'srv-*'
 findmnt -rno TARGET,SOURCE -t ext4,xfs
@@ -147,7 +147,7 @@ func (s *site) files(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for _, n := range s.nodes {
-		all[n.Name] = sh(t, n.Machine, ours)
+		all[n.Name] = sh(t, n.Machine, nodeTracesScript)
 	}
 	return all
 }
@@ -214,7 +214,7 @@ func (s *site) testRotation(t *testing.T) {
 	s.tf.Must(t, 0, "plan", "-input=false", "-out=rotation.plan")
 	s.noSecrets(t, s.tf.Must(t, 0, "show", "-json", "rotation.plan"))
 	s.tf.Must(t, 0, "apply", "-input=false", "rotation.plan")
-	l.GoesOn(t, "after the rotation")
+	l.AwaitProgress(t, "after the rotation")
 	for name, after := range issuers() {
 		if after == before[name] || after == "" {
 			t.Errorf("%s still has the old CA: %s", name, after)
@@ -222,8 +222,8 @@ func (s *site) testRotation(t *testing.T) {
 	}
 	l.NoneFailed(t)
 	l.NothingLost(t)
-	s.tf.NothingDiffers(t)
-	s.noSecrets(t, s.tf.Told())
+	s.tf.RequireEmptyPlan(t)
+	s.noSecrets(t, s.tf.Progress())
 }
 
 // noSecrets checks that neither text nor the state contains a private key.
@@ -260,7 +260,7 @@ func (s *site) testConnectionCut(t *testing.T) {
 		case <-b.Ended:
 			under = false
 		case <-tick.C:
-			if now := s.tf.Told(); now != told {
+			if now := s.tf.Progress(); now != told {
 				told = now
 				s.nodes[cuts%len(s.nodes)].cutSSH(t)
 				cuts++
@@ -268,7 +268,7 @@ func (s *site) testConnectionCut(t *testing.T) {
 		}
 	}
 	code, out := b.Wait(t)
-	t.Logf("exit code %d after %d cuts:\n%s\n%s", code, cuts, tail(out, 25), s.tf.Told())
+	t.Logf("exit code %d after %d cuts:\n%s\n%s", code, cuts, tail(out, 25), s.tf.Progress())
 	if cuts == 0 {
 		t.Error("nothing was cut")
 	}
@@ -339,7 +339,7 @@ func (s *site) testBadInput(t *testing.T) {
 			if tc.binary != "" {
 				s.tf.Env = append(env[:len(env):len(env)], "HOLDFAST_BINARY="+tc.binary)
 			}
-			s.tf.Refused(t, tc.words...)
+			s.tf.RequireApplyError(t, tc.words...)
 		})
 	}
 	s.configure(t, nil)

@@ -124,7 +124,7 @@ func (s *site) testRefusedDisks(t *testing.T) {
 		}
 		cancel()
 	}
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }
 
 // dryRun submits a changed spec to the agent as a dry run, and returns the reasons for its refusal.
@@ -162,7 +162,7 @@ func (s *site) testForeignDisk(t *testing.T) {
 	sh(t, n.Machine, "sudo mkfs.ext4 -q -F -L photos "+dev)
 	defer sh(t, n.Machine, "sudo wipefs -qa "+dev)
 	before := n.digest(t, dataSerial)
-	s.tf.Refused(t, "stores", "photos")
+	s.tf.RequireApplyError(t, "stores", "photos")
 	if after := n.digest(t, dataSerial); after != before {
 		t.Error("something was written to the disk")
 	}
@@ -194,7 +194,7 @@ func (s *site) testSwappedDisks(t *testing.T) {
 	for _, n := range []*node{a, c} {
 		var said string
 		wait.Within(t, bootMax, "the agent of "+n.Name+" refuses the disk", func() bool {
-			ctx, cancel := context.WithTimeout(t.Context(), askMax)
+			ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
 			defer cancel()
 			st, err := n.agent.Status(ctx)
 			said = fmt.Sprintf("%+v, %v", st.Problems, err)
@@ -203,14 +203,14 @@ func (s *site) testSwappedDisks(t *testing.T) {
 		t.Log(said)
 	}
 	before := [2]string{a.digest(t, dataSerial), c.digest(t, dataSerial)}
-	s.tf.Refused(t, "stores", "node a", "node c")
+	s.tf.RequireApplyError(t, "stores", "node a", "node c")
 	if after := [2]string{a.digest(t, dataSerial), c.digest(t, dataSerial)}; after != before {
 		t.Error("something was written to the disks")
 	}
 	swap()
-	s.well(t)
+	s.awaitHealthy(t)
 	l.NothingLost(t)
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }
 
 // testGrow grows a data disk under a running engine. The plan must show the change, and the apply must grow the file
@@ -239,5 +239,5 @@ func (s *site) testGrow(t *testing.T) {
 	}
 	l.NoneFailed(t)
 	l.NothingLost(t)
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }

@@ -75,11 +75,11 @@ type engine struct {
 // explain logs diagnostics from the engine and from its machine. Each has its own timeout, because the engine may not
 // respond.
 func (e *engine) explain(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), askMax) // the test's context is canceled
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout) // the test's context is canceled
 	defer cancel()
 	s, err := e.Stores(ctx)
 	t.Logf("the engine's stores: %+v, %v", s.Stores, err)
-	ctx, cancel = context.WithTimeout(context.Background(), askMax)
+	ctx, cancel = context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	out, err := e.machine.SSH().Run(ctx, "sudo journalctl -u "+engineName+" --no-pager | tail -30; grep . /sys/fs/cgroup/system.slice/"+engineName+"/io.*")
 	t.Logf("%s %v", out, err)

@@ -115,7 +115,7 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 	if m.Runs() {
 		return fmt.Errorf("machine %s runs already", m.Name)
 	}
-	started, err := begin(ctx, m.launch, m.file("qemu.log"))
+	started, err := startQEMU(ctx, m.launch, m.file("qemu.log"))
 	if err != nil {
 		return m.wrap("starting QEMU", err)
 	}
@@ -175,7 +175,7 @@ func (m *Machine) WaitBoot(ctx context.Context, before string) error {
 		case <-tick.C:
 		case <-m.run.done:
 			said, _ := os.ReadFile(m.file("qemu.log"))
-			return m.wrap("waiting for SSH", fmt.Errorf("%w: %s: %s", errOver, m.run.cmd.ProcessState, tail(string(said), 5)))
+			return m.wrap("waiting for SSH", fmt.Errorf("%w: %s: %s", errQEMUExited, m.run.cmd.ProcessState, tail(string(said), 5)))
 		case <-ctx.Done():
 			return m.wrap("waiting for SSH", errors.Join(context.Cause(ctx), err))
 		}
@@ -190,7 +190,7 @@ const (
 
 // bootID returns the kernel's boot ID. The timeout starts once sshd responds.
 func (m *Machine) bootID(ctx context.Context, patience time.Duration) (string, error) {
-	if err := greeting(ctx, m.SSHAddr()); err != nil {
+	if err := awaitSSHBanner(ctx, m.SSHAddr()); err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -74,8 +74,8 @@ func (g *guest) spec(s *agentapi.Spec) {
 	}
 }
 
-// agentAsk sends a request to the agent through sudo, as the provider does.
-func agentAsk[T any](g *guest, method, path string) T {
+// agentRequest sends a request to the agent through sudo, as the provider does.
+func agentRequest[T any](g *guest, method, path string) T {
 	g.t.Helper()
 	// Keep stdin open, because the agent cancels the request of a client that has disconnected.
 	request := fmt.Sprintf(`printf "%s %s HTTP/1.0\r\nContent-Length: 0\r\n\r\n"`, method, path)
@@ -90,7 +90,7 @@ func agentAsk[T any](g *guest, method, path string) T {
 
 func (g *guest) engine() agentapi.Engine {
 	g.t.Helper()
-	return agentAsk[agentapi.Status](g, "GET", "/v1/status").Engine
+	return agentRequest[agentapi.Status](g, "GET", "/v1/status").Engine
 }
 
 // running waits until the engine is running and returns its status. On emulated CPUs, it may start later than the agent
@@ -141,7 +141,7 @@ func TestMachineAgent(t *testing.T) {
 	story("kill -9", testAgentKilled)
 	story("replugged", testReplugged)
 	story("stop is remembered", testStopped)
-	story("another number", testOtherNumber)
+	story("another number", testChangedUID)
 	story("another binary", testOtherBinary)
 	story("grow", testGrow)
 	story("held", testHeld)
@@ -239,7 +239,7 @@ func testAgentKilled(g *guest) {
 		g.t.Errorf("the engine was process %s, now %+v", pid, e)
 	}
 	// Wait for the agent to finish working on the disks, so that systemd and not the agent restarts the crashed engine.
-	g.until("the agent is idle", g.rests)
+	g.until("the agent is idle", g.idle)
 	g.must("sudo kill -9 " + pid)
 	g.until("another engine runs", func() bool {
 		e := g.engine()
@@ -274,7 +274,7 @@ func testReplugged(g *guest) {
 		g.until("it is mounted again", func() bool { _, err := g.run("findmnt " + point); return err == nil })
 	}
 	replug("data", "/srv/holdfast/data1", func() bool {
-		st := agentAsk[agentapi.Status](g, "GET", "/v1/status")
+		st := agentRequest[agentapi.Status](g, "GET", "/v1/status")
 		return st.Engine.State == agentapi.EngineFailed && len(st.Problems) > 0
 	}, func() {})
 	if e := g.running(); fmt.Sprint(e.PID) == pid {
@@ -284,7 +284,7 @@ func testReplugged(g *guest) {
 		g.t.Errorf("greeting is %q, want hello", got)
 	}
 	pid = g.unit("MainPID")
-	without := func() bool { return len(agentAsk[agentapi.Status](g, "GET", "/v1/status").Problems) > 0 }
+	without := func() bool { return len(agentRequest[agentapi.Status](g, "GET", "/v1/status").Problems) > 0 }
 	used := func() {
 		g.t.Helper()
 		g.until("its journal is on the disk that came back", func() bool {
@@ -304,16 +304,16 @@ func testReplugged(g *guest) {
 	used()
 	// An engine that started without its side disk also uses the disk when it returns.
 	replug("side", "/srv/holdfast/side", without, func() {
-		agentAsk[agentapi.Status](g, "POST", "/v1/engine/restart")
+		agentRequest[agentapi.Status](g, "POST", "/v1/engine/restart")
 		g.running()
 		pid = g.unit("MainPID")
 	})
 	used()
 }
 
-// rests reports whether the agent has nothing to do.
-func (g *guest) rests() bool {
-	return agentAsk[agentapi.Status](g, "GET", "/v1/status").Converging == nil
+// idle reports whether the agent has nothing to do.
+func (g *guest) idle() bool {
+	return agentRequest[agentapi.Status](g, "GET", "/v1/status").Converging == nil
 }
 
 // armed reports whether the engine's log can fail over to its side disk.
@@ -322,9 +322,9 @@ func (g *guest) armed() bool {
 	return s != nil && len(s.Stores) == 1 && len(s.Stores[0].Failover.Sides) == 1 && s.Stores[0].Failover.Sides[0].Armed
 }
 
-// testOtherNumber checks that the agent changes the owner of an existing store recursively. After a machine is
+// testChangedUID checks that the agent changes the owner of an existing store recursively. After a machine is
 // reinstalled, the engine's user may have a different UID.
-func testOtherNumber(g *guest) {
+func testChangedUID(g *guest) {
 	const store = "/srv/holdfast/data1/store"
 	g.must("sudo systemctl stop holdfast-agent holdfast-engine && sudo chown -R 4711:4711 " + store + " /srv/holdfast/side/store && sudo systemctl start holdfast-agent && sudo holdfast agent install -node a")
 	g.running()
@@ -349,11 +349,11 @@ func testOtherBinary(g *guest) {
 		g.t.Errorf("before: %v", got)
 	}
 	g.must("sudo cp /usr/local/bin/holdfast /usr/local/bin/holdfast.new && sudo mv /usr/local/bin/holdfast.new /usr/local/bin/holdfast && sudo holdfast agent install -node a")
-	g.until("the new agent is idle", g.rests)
+	g.until("the new agent is idle", g.idle)
 	if got := due(); len(got) != 1 || got[0] != "binary" || g.unit("MainPID") != pid {
 		g.t.Errorf("a restart is due for %v; process %s, before %s", got, g.unit("MainPID"), pid)
 	}
-	agentAsk[agentapi.Status](g, "POST", "/v1/engine/restart")
+	agentRequest[agentapi.Status](g, "POST", "/v1/engine/restart")
 	if got := due(); got != nil || g.unit("MainPID") == pid {
 		g.t.Errorf("after the restart: %v, process %s", got, g.unit("MainPID"))
 	}
@@ -361,15 +361,15 @@ func testOtherBinary(g *guest) {
 
 // testStopped checks that a restarted agent does not start an engine that an operator stopped.
 func testStopped(g *guest) {
-	if st := agentAsk[agentapi.Status](g, "POST", "/v1/engine/stop"); st.Engine.State != agentapi.EngineStopped || st.Engine.PID != 0 {
+	if st := agentRequest[agentapi.Status](g, "POST", "/v1/engine/stop"); st.Engine.State != agentapi.EngineStopped || st.Engine.PID != 0 {
 		g.t.Fatalf("%+v", st.Engine)
 	}
 	g.must("sudo systemctl restart holdfast-agent && sudo holdfast agent install -node a")
-	g.until("the new agent is idle", g.rests)
+	g.until("the new agent is idle", g.idle)
 	if out := g.must("systemctl is-active holdfast-engine; systemctl is-enabled holdfast-engine; true"); out != "inactive\ndisabled" {
 		g.t.Errorf("the unit is %q", out)
 	}
-	if e := agentAsk[agentapi.Status](g, "POST", "/v1/engine/start").Engine; e.PID == 0 || e.Wanted != agentapi.EngineRunning {
+	if e := agentRequest[agentapi.Status](g, "POST", "/v1/engine/start").Engine; e.PID == 0 || e.Wanted != agentapi.EngineRunning {
 		g.t.Errorf("%+v", e)
 	}
 	g.running()
@@ -387,8 +387,8 @@ func testGrow(g *guest) {
 	size, pid := "findmnt -bno SIZE /srv/holdfast/data1", g.unit("MainPID")
 	before := g.must(size)
 	g.must("sudo systemctl restart holdfast-agent && sudo holdfast agent install -node a")
-	g.until("the new agent is idle", g.rests)
-	p := agentAsk[agentapi.Pending](g, "GET", "/v1/pending")
+	g.until("the new agent is idle", g.idle)
+	p := agentRequest[agentapi.Pending](g, "GET", "/v1/pending")
 	if len(p.Operations) != 1 || p.Operations[0].Field != "stores.0" || !strings.HasPrefix(p.Operations[0].String(), "disks: grow the xfs of /dev/sd") || len(p.Problems) > 0 {
 		g.t.Errorf("pending: %+v", p)
 	}
@@ -401,7 +401,7 @@ func testGrow(g *guest) {
 	if now := g.must(size); now == before || g.unit("MainPID") != pid {
 		g.t.Errorf("size %s, before %s; process %s, before %s", now, before, g.unit("MainPID"), pid)
 	}
-	if p := agentAsk[agentapi.Pending](g, "GET", "/v1/pending"); len(p.Operations) > 0 {
+	if p := agentRequest[agentapi.Pending](g, "GET", "/v1/pending"); len(p.Operations) > 0 {
 		g.t.Errorf("pending: %+v", p)
 	}
 }
@@ -444,14 +444,14 @@ func testReboot(g *guest) {
 	}
 	g.until("the agent is idle", func() bool {
 		out, err := g.run("test -S /run/holdfast/agent.sock || sudo test -S /run/holdfast/agent.sock")
-		return err == nil && out == "" && agentAsk[agentapi.Status](g, "GET", "/v1/status").Converging == nil
+		return err == nil && out == "" && agentRequest[agentapi.Status](g, "GET", "/v1/status").Converging == nil
 	})
 	g.running()
-	st := agentAsk[agentapi.Status](g, "GET", "/v1/status")
+	st := agentRequest[agentapi.Status](g, "GET", "/v1/status")
 	if len(st.Problems) > 0 || len(st.Engine.RestartRequired) > 0 {
 		g.t.Errorf("%+v", st)
 	}
-	if p := agentAsk[agentapi.Pending](g, "GET", "/v1/pending"); len(p.Operations)+len(p.Problems) > 0 {
+	if p := agentRequest[agentapi.Pending](g, "GET", "/v1/pending"); len(p.Operations)+len(p.Problems) > 0 {
 		g.t.Errorf("pending: %+v", p)
 	}
 }

@@ -307,7 +307,7 @@ func testPowerCut(t *testing.T, m *Machine) {
 	if err := m.PowerOff(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.QMP().Status(t.Context()); !errors.Is(err, errOver) {
+	if _, err := m.QMP().Status(t.Context()); !errors.Is(err, errQEMUExited) {
 		t.Errorf("QMP status after the power cut: %v, want errOver", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bootMax)

@@ -17,7 +17,7 @@ func (s *site) testAgentKilled(t *testing.T) {
 	engine, killed := n.property(t, engineName, "MainPID"), n.property(t, agent, "MainPID")
 	sh(t, n.Machine, "sudo kill -9 "+killed)
 	until(t, "a new agent responds", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), askMax)
+		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
 		defer cancel()
 		st, err := n.agent.Status(ctx)
 		return err == nil && n.property(t, agent, "MainPID") != killed && st.Converging == nil
@@ -25,7 +25,7 @@ func (s *site) testAgentKilled(t *testing.T) {
 	if now := n.property(t, engineName, "MainPID"); now != engine {
 		t.Errorf("the engine's PID changed from %s to %s", engine, now)
 	}
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }
 
 // testReboot reboots the leader cleanly.
@@ -40,15 +40,15 @@ func (s *site) testReboot(t *testing.T) {
 	}
 	began := time.Now()
 	sh(t, n.Machine, "sudo systemctl reboot --no-block")
-	l.GoesOn(t, "while "+n.Name+" is away")
+	l.AwaitProgress(t, "while "+n.Name+" is away")
 	if err := n.WaitBoot(ctx, before); err != nil {
 		t.Fatal(err)
 	}
 	n.tunnel.Drop()
 	t.Logf("%s is back after %s", n.Name, time.Since(began).Round(time.Second))
-	s.well(t)
+	s.awaitHealthy(t)
 	l.NothingLost(t)
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }
 
 // testPowerCutOfOne cuts the power of the leader.
@@ -56,21 +56,21 @@ func (s *site) testPowerCutOfOne(t *testing.T) {
 	n := s.leader(t)
 	l := drive(t, s, "cut/")
 	n.cutPower(t)
-	l.GoesOn(t, "without "+n.Name)
+	l.AwaitProgress(t, "without "+n.Name)
 	n.boot(t)
-	s.well(t)
+	s.awaitHealthy(t)
 	l.NothingLost(t)
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }
 
 // testPowerCutOfAll cuts the power of all machines simultaneously, under load.
 func (s *site) testPowerCutOfAll(t *testing.T) {
 	l := drive(t, s, "dark/")
-	l.GoesOn(t, "before it")
+	l.AwaitProgress(t, "before it")
 	s.all(func(n *node) { n.cutPower(t) })
 	l.Stop()
 	s.all(func(n *node) { n.boot(t) })
-	s.well(t)
+	s.awaitHealthy(t)
 	l.NothingLost(t)
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }

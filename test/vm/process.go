@@ -23,8 +23,8 @@ type process struct {
 	done chan struct{} // closed when QEMU has exited
 }
 
-// begin starts QEMU, which is killed when this process exits.
-func begin(ctx context.Context, l launch, log string) (*process, error) {
+// startQEMU starts QEMU, which is killed when this process exits.
+func startQEMU(ctx context.Context, l launch, log string) (*process, error) {
 	out, err := os.OpenFile(log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err

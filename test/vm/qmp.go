@@ -44,8 +44,8 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.Desc }
 
-// errOver is returned once the connection to QEMU is closed.
-var errOver = errors.New("QEMU has ended")
+// errQEMUExited is returned once the connection to QEMU is closed.
+var errQEMUExited = errors.New("QEMU has ended")
 
 type answer struct {
 	Event
@@ -102,9 +102,9 @@ func (q *QMP) end(err error) {
 	_ = q.conn.Close()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.mu.err = errOver
+	q.mu.err = errQEMUExited
 	if !errors.Is(err, io.EOF) {
-		q.mu.err = fmt.Errorf("%w: %w", errOver, err)
+		q.mu.err = fmt.Errorf("%w: %w", errQEMUExited, err)
 	}
 	q.announceLocked()
 }
@@ -147,7 +147,7 @@ func (q *QMP) ask(ctx context.Context, command string, arguments object) (answer
 	_, err := io.WriteString(q.conn, line)
 	q.mu.Unlock()
 	if err != nil {
-		return answer{}, fmt.Errorf("%w: %w", errOver, err)
+		return answer{}, fmt.Errorf("%w: %w", errQEMUExited, err)
 	}
 	for {
 		q.mu.Lock()

@@ -76,14 +76,14 @@ func TestQMP(t *testing.T) {
 	if _, err := q.Await(ctx, mark, deleted); err != nil {
 		t.Errorf("waiting for an event that has already arrived: %v", err)
 	}
-	// After QEMU exits, a pending command, Await and later commands all return errOver.
-	if err := q.Execute(ctx, "end", nil, nil); !errors.Is(err, errOver) {
-		t.Errorf("error %v, want %v", err, errOver)
+	// After QEMU exits, a pending command, Await and later commands all return errQEMUExited.
+	if err := q.Execute(ctx, "end", nil, nil); !errors.Is(err, errQEMUExited) {
+		t.Errorf("error %v, want %v", err, errQEMUExited)
 	}
-	if _, err := q.Await(ctx, q.Mark(), deleted); !errors.Is(err, errOver) {
-		t.Errorf("error %v, want %v", err, errOver)
+	if _, err := q.Await(ctx, q.Mark(), deleted); !errors.Is(err, errQEMUExited) {
+		t.Errorf("error %v, want %v", err, errQEMUExited)
 	}
-	if _, err := q.Status(ctx); !errors.Is(err, errOver) {
-		t.Errorf("error %v, want %v", err, errOver)
+	if _, err := q.Status(ctx); !errors.Is(err, errQEMUExited) {
+		t.Errorf("error %v, want %v", err, errQEMUExited)
 	}
 }

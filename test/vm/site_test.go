@@ -67,7 +67,7 @@ func newSite(t *testing.T) *site {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			s.tell(t)
+			s.logDiagnostics(t)
 		}
 	})
 	return s
@@ -87,12 +87,12 @@ func newNode(t *testing.T, m *Machine) *node {
 	return n
 }
 
-// askMax is the timeout of one request.
-const askMax = 15 * time.Second
+// requestTimeout is the timeout of one request.
+const requestTimeout = 15 * time.Second
 
 // store returns the engine's status of the node's only store.
 func (n *node) store(ctx context.Context) (api.Store, error) {
-	ctx, cancel := context.WithTimeout(ctx, askMax)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	s, err := n.api.Stores(ctx)
 	if ctx.Err() != nil {
@@ -189,9 +189,9 @@ func (s *site) node(name string) *node {
 	return s.nodes[slices.IndexFunc(s.nodes, func(n *node) bool { return n.Name == name })]
 }
 
-// well waits until the cluster is healthy: one node is the leader, the others are followers, and every log writes to
+// awaitHealthy waits until the cluster is healthy: one node is the leader, the others are followers, and every log writes to
 // its data disk.
-func (s *site) well(t *testing.T) {
+func (s *site) awaitHealthy(t *testing.T) {
 	t.Helper()
 	why := ""
 	wait.Within(t, 3*time.Minute, "the cluster is healthy", func() bool {
@@ -254,8 +254,8 @@ func (n *node) property(t *testing.T, unit, name string) string {
 	return sh(t, n.Machine, "systemctl show -P "+name+" "+unit)
 }
 
-// tell logs the machines' units, mounts, journals and consoles, and terraform's progress.
-func (s *site) tell(t *testing.T) {
+// logDiagnostics logs the machines' units, mounts, journals and consoles, and terraform's progress.
+func (s *site) logDiagnostics(t *testing.T) {
 	const last = `sudo systemctl --no-pager --plain --no-legend list-units 'holdfast*' 'srv-*'
 findmnt -rn -t ext4,xfs
 for unit in holdfast-agent holdfast-engine; do sudo journalctl -b --no-pager -n 25 -u $unit; done`
@@ -265,5 +265,5 @@ for unit in holdfast-agent holdfast-engine; do sudo journalctl -b --no-pager -n 
 		cancel()
 		t.Logf("---- %s:\n%s\n%v\nconsole:\n%s", n.Name, out, err, tail(n.Console(), 5))
 	}
-	t.Logf("---- progress of the last terraform:\n%s", tail(s.tf.Told(), 60))
+	t.Logf("---- progress of the last terraform:\n%s", tail(s.tf.Progress(), 60))
 }

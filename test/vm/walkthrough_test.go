@@ -30,9 +30,9 @@ func (s *site) testTransientStalls(t *testing.T) {
 	survived := n.property(t, engineName, "MainPID") == pid
 	t.Logf("on %s; the engine survived the last stall: %v", n.Name, survived)
 	walkthrough.Flips(t, stalls, samples, survived)
-	s.well(t)
+	s.awaitHealthy(t)
 	l.NothingLost(t)
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }
 
 // testLongStall100 runs long-stall.sh on a follower. The node must go down after max_sync_duration and recover
@@ -43,7 +43,7 @@ func (s *site) testTransientStalls(t *testing.T) {
 func (s *site) testLongStall100(t *testing.T) {
 	n := s.follower(t)
 	sh(t, n.Machine, "sudo systemctl restart "+engineName)
-	s.well(t)
+	s.awaitHealthy(t)
 	l := drive(t, s, "long/")
 	before := n.property(t, engineName, "NRestarts")
 	stalls, samples := n.stalls(t, walkthrough.Long, l)
@@ -64,12 +64,12 @@ func (s *site) testLongStall100(t *testing.T) {
 		}
 	}
 	t.Logf("on %s, which did not answer from %s to %s after the stall began; %d writes", n.Name,
-		silent.From.Sub(stall.From).Round(time.Second), silent.To.Sub(stall.From).Round(time.Second), l.Arrived())
+		silent.From.Sub(stall.From).Round(time.Second), silent.To.Sub(stall.From).Round(time.Second), l.Acknowledged())
 	if walkthrough.WritesIn(samples, silent) == 0 {
 		t.Error("no write arrived while it was down")
 	}
-	l.GoesOn(t, "after the stall")
-	s.well(t)
+	l.AwaitProgress(t, "after the stall")
+	s.awaitHealthy(t)
 	l.NothingLost(t)
-	s.tf.Settles(t)
+	s.tf.AwaitEmptyPlan(t)
 }

@@ -96,22 +96,22 @@ type Node struct {
 
 func (n Node) sample(ctx context.Context, l *traffic.Traffic) Sample {
 	st, err := n.Store(ctx)
-	s := Sample{At: time.Now(), writes: l.Arrived()}
+	s := Sample{At: time.Now(), writes: l.Acknowledged()}
 	if err == nil {
 		s.Failover = &st.Failover
 	}
 	return s
 }
 
-// forgets is how long a log remembers a failover. If it fails over again within this time, it stays on the side disk
+// failoverMemory is how long a log remembers a failover. If it fails over again within this time, it stays on the side disk
 // twice as long as before.
-const forgets = time.Minute
+const failoverMemory = time.Minute
 
 // settle waits until the log has forgotten earlier failovers, so that its time on the side disk depends only on the
 // next stall.
 func (n Node) settle(t *testing.T) {
 	t.Helper()
-	wait.Within(t, 5*time.Minute, n.Name+" has not switched for "+forgets.String(), func() bool {
+	wait.Within(t, 5*time.Minute, n.Name+" has not switched for "+failoverMemory.String(), func() bool {
 		st, err := n.Store(t.Context())
 		if err != nil || st.Failover.LastSwitch == nil {
 			return err == nil
@@ -124,7 +124,7 @@ func (n Node) settle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return time.Unix(now, 0).Sub(st.Failover.LastSwitch.At) > forgets
+		return time.Unix(now, 0).Sub(st.Failover.LastSwitch.At) > failoverMemory
 	})
 }
 

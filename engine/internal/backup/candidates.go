@@ -34,7 +34,7 @@ var recoveryInName = regexp.MustCompile(`r[0-9a-f]{8}-$`)
 func Candidates(names []string, now time.Time) ([]string, error) {
 	age := map[string]time.Duration{}
 	for _, name := range names {
-		if at, ok := Begun("", name); ok {
+		if at, ok := StartTime("", name); ok {
 			age[name] = now.Sub(at)
 		}
 	}

@@ -49,12 +49,12 @@ func LineagePrefix(prefix, bootstrap, recovery string) string {
 
 var lineageInName = regexp.MustCompile(`^([0-9a-f]{8}-)?(r[0-9a-f]{8}-)?`)
 
-// BegunInAnyLineage is like Begun, but accepts every lineage of a NamePrefix.
-func BegunInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
+// StartTimeInAnyLineage is like Begun, but accepts every lineage of a NamePrefix.
+func StartTimeInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
 	if rest, ok := strings.CutPrefix(name, prefix); ok && prefix != "" {
 		prefix += lineageInName.FindString(rest)
 	}
-	return Begun(prefix, name)
+	return StartTime(prefix, name)
 }
 
 // Name returns the name of an archive that is started at the given time.
@@ -62,9 +62,9 @@ func Name(prefix string, begun time.Time) string {
 	return prefix + begun.UTC().Format(timeInName) + Suffix
 }
 
-// Begun returns the start time in an archive's name. ok is false if name is not that of an archive with the given
+// StartTime returns the start time in an archive's name. ok is false if name is not that of an archive with the given
 // prefix. An empty prefix matches any cluster.
-func Begun(prefix, name string) (begun time.Time, ok bool) {
+func StartTime(prefix, name string) (begun time.Time, ok bool) {
 	at, ok := strings.CutSuffix(strings.TrimSuffix(name, EncryptedSuffix), Suffix)
 	if !ok || !strings.HasPrefix(at, prefix) {
 		return time.Time{}, false

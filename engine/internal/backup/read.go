@@ -43,7 +43,7 @@ func Read(r io.Reader, v Visitor) (*Meta, error) {
 	u := checksum.NewReader(r)
 	zip, err := gzip.NewReader(u)
 	if err != nil {
-		return nil, why(u, err, ErrForeign)
+		return nil, classifyError(u, err, ErrForeign)
 	}
 	a := &unarchiver{tar: tar.NewReader(zip), end: u}
 	m, err := a.all(v)
@@ -55,7 +55,7 @@ func Read(r io.Reader, v Visitor) (*Meta, error) {
 	case n > 0:
 		return nil, fmt.Errorf("%w: unexpected data after its last file", ErrDamaged)
 	case !errors.Is(err, io.EOF):
-		return nil, why(u, err, ErrDamaged)
+		return nil, classifyError(u, err, ErrDamaged)
 	}
 	return m, nil
 }
@@ -78,13 +78,13 @@ func ReadFile(f io.ReadSeeker, v Visitor) (*Meta, error) {
 		return Read(f, v)
 	}
 	// A foreign or newer archive need not have a seal. Read the metadata to report those cases instead of truncation.
-	_, err := Read(f, Visitor{Meta: func(*Meta) error { return checksum.ErrCut }})
+	_, err := Read(f, Visitor{Meta: func(*Meta) error { return checksum.ErrTruncated }})
 	return nil, err
 }
 
-// why converts an error from decoding u to the error that Read returns. class is the error to wrap if no more specific
+// classifyError converts an error from decoding u to the error that Read returns. class is the error to wrap if no more specific
 // cause is known.
-func why(u *checksum.Reader, err, class error) error {
+func classifyError(u *checksum.Reader, err, class error) error {
 	switch {
 	case errors.Is(err, ErrDamaged), u.Failed() != nil:
 		return err
@@ -129,7 +129,7 @@ func (a *unarchiver) all(v Visitor) (*Meta, error) {
 	if h, err := a.tar.Next(); err == nil {
 		return nil, fmt.Errorf("%w: it has an unexpected file %.80q", ErrDamaged, h.Name)
 	} else if !errors.Is(err, io.EOF) {
-		return nil, why(a.end, err, ErrDamaged)
+		return nil, classifyError(a.end, err, ErrDamaged)
 	}
 	return &m, nil
 }
@@ -139,7 +139,7 @@ func (a *unarchiver) next(name string, class error) (int64, error) {
 	h, err := a.tar.Next()
 	switch {
 	case err != nil:
-		return 0, why(a.end, err, class)
+		return 0, classifyError(a.end, err, class)
 	case h.Name != name || h.Typeflag != tar.TypeReg:
 		return 0, fmt.Errorf("%w: it has %.80q where %s should be", class, h.Name, name)
 	}
@@ -156,7 +156,7 @@ func (a *unarchiver) small(name string, class error) ([]byte, error) {
 	}
 	b := make([]byte, size)
 	if _, err := io.ReadFull(a.tar, b); err != nil {
-		return nil, why(a.end, err, class)
+		return nil, classifyError(a.end, err, class)
 	}
 	sum := sha256.New()
 	sum.Write(b)
@@ -185,7 +185,7 @@ func (a *unarchiver) state(m *Meta, v Visitor) error {
 				break
 			}
 			if err != nil {
-				return why(a.end, err, ErrDamaged)
+				return classifyError(a.end, err, ErrDamaged)
 			}
 			if e.Key == "" {
 				rows++

@@ -23,8 +23,8 @@ const (
 	sumsName  = "SHA256SUMS"
 )
 
-// step is the number of bytes exported at a time.
-const step = 256 << 10
+// exportChunkSize is the number of bytes exported at a time.
+const exportChunkSize = 256 << 10
 
 // Write streams an archive with one export for each of m.Partitions, whose names and terms the caller must set. The
 // archive is complete only if Write returns nil. The caller is responsible for syncing it.
@@ -68,11 +68,11 @@ func Write(w io.Writer, m Meta, exports []*kv.Export) error {
 }
 
 func export(w io.Writer, exports []*kv.Export) error {
-	buf := make([]byte, 0, step+step/4)
+	buf := make([]byte, 0, exportChunkSize+exportChunkSize/4)
 	for _, e := range exports {
 		for more := true; more; {
 			var err error
-			if buf, more, err = e.Next(buf[:0], step); err != nil {
+			if buf, more, err = e.Next(buf[:0], exportChunkSize); err != nil {
 				return err
 			}
 			if _, err := w.Write(buf); err != nil {

@@ -103,9 +103,9 @@ func testModel(t *testing.T, h *harness) {
 	})
 }
 
-// testReadersBesideWriters checks that readers never see a partial entry during concurrent appends, truncations and
+// testConcurrentReadsAndWrites checks that readers never see a partial entry during concurrent appends, truncations and
 // votes. Run it with the race detector.
-func testReadersBesideWriters(t *testing.T, h *harness) {
+func testConcurrentReadsAndWrites(t *testing.T, h *harness) {
 	next, first := uint64(1), uint64(1)
 	for round := range uint64(40) {
 		var wg sync.WaitGroup
@@ -173,9 +173,9 @@ func readSome(t *testing.T, s logstore.Store, rng *rand.Rand) {
 	}
 }
 
-// testCloseBesideCalls closes the store during concurrent calls. Each call must succeed or return ErrClosed, and
+// testCloseDuringCalls closes the store during concurrent calls. Each call must succeed or return ErrClosed, and
 // acknowledged entries must survive.
-func testCloseBesideCalls(t *testing.T, h *harness) {
+func testCloseDuringCalls(t *testing.T, h *harness) {
 	acked := uint64(0)
 	for range 5 {
 		var wg sync.WaitGroup

@@ -39,8 +39,8 @@ func Run(t *testing.T, open Opener) {
 		{"Stable", testStable},
 		{"ReopenAfterEveryStep", testReopenAfterEveryStep},
 		{"Model", testModel},
-		{"ReadersBesideWriters", testReadersBesideWriters},
-		{"CloseBesideCalls", testCloseBesideCalls},
+		{"ReadersBesideWriters", testConcurrentReadsAndWrites},
+		{"CloseBesideCalls", testCloseDuringCalls},
 		{"Closed", testClosed},
 		{"RaftUsesIt", testRaft},
 	} {

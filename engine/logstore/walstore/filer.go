@@ -26,7 +26,7 @@ var _ types.SegmentFiler = (*filer)(nil)
 // The reduced SizeLimit is not stored, so a segment may be shorter than wal-meta.db records. RecoverTail takes the
 // length from the file.
 func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
-	if !f.files.keeper.hadSpare() {
+	if !f.files.preallocator.hadSpare() {
 		info.SizeLimit = min(info.SizeLimit, firstSegmentSize)
 	}
 	w, err := f.Filer.Create(info)
@@ -59,7 +59,7 @@ func (f *filer) createShort(info types.SegmentInfo) (types.SegmentWriter, error)
 	if err := removeIfExists(f.files.fs, f.files.path(segment.FileName(info))); err != nil {
 		return nil, err
 	}
-	if !f.files.keeper.makeRoom() {
+	if !f.files.preallocator.freeSpace() {
 		info.SizeLimit = min(info.SizeLimit, firstSegmentSize)
 	}
 	return f.Filer.Create(info)

@@ -29,11 +29,11 @@ const (
 // files implements types.VFS for the directory of one log. raft-wal calls it from one goroutine at a time, except that
 // any goroutine may open a reader of an old segment, or delete a file as its last reader.
 type files struct {
-	fs     vfs.FS
-	dir    string
-	keeper *keeper
-	marker *marker
-	log    hclog.Logger
+	fs           vfs.FS
+	dir          string
+	preallocator *preallocator
+	marker       *marker
+	log          hclog.Logger
 
 	// tail describes the tail segment from its repair until raft-wal opens it.
 	tail *survey
@@ -60,7 +60,7 @@ func (f *files) ListDir(dir string) ([]string, error) {
 // name from its committed state. No entry in such a file was ever acknowledged.
 func (f *files) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	path := filepath.Join(dir, name)
-	if f.keeper.takeSpare(int64(size), path) {
+	if f.preallocator.takeSpare(int64(size), path) {
 		file, err := f.fs.OpenReadWrite(path)
 		if err != nil {
 			return nil, err
@@ -68,7 +68,7 @@ func (f *files) Create(dir, name string, size uint64) (types.WritableFile, error
 		if err := f.fs.SyncDir(dir); err != nil {
 			return nil, errors.Join(err, file.Close())
 		}
-		f.keeper.prepare()
+		f.preallocator.prepare()
 		return segmentFile{file}, nil
 	}
 	file, err := f.fs.Create(path)
@@ -81,7 +81,7 @@ func (f *files) Create(dir, name string, size uint64) (types.WritableFile, error
 	if err := f.fs.SyncDir(dir); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	f.keeper.prepare()
+	f.preallocator.prepare()
 	return segmentFile{file}, nil
 }
 
@@ -104,7 +104,7 @@ func (f *files) fill(file vfs.File, size int64) error {
 // append, and raft-wal calls Delete under its write lock. wal-meta.db no longer lists the segment, so if a crash brings
 // the file back, the next open removes it.
 func (f *files) Delete(dir, name string) error {
-	f.keeper.remove(filepath.Join(dir, name))
+	f.preallocator.remove(filepath.Join(dir, name))
 	return nil
 }
 

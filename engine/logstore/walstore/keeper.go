@@ -22,9 +22,9 @@ const fillChunk = 1 << 20
 // spare is needed only once per segment.
 const fillPause = 4
 
-// keeper prepares the spare segment and removes dropped segments. It has one goroutine, which executes run until close
+// preallocator prepares the spare segment and removes dropped segments. It has one goroutine, which executes run until close
 // is called. Its failures affect speed but not data: they are logged, and the next segment is created without a spare.
-type keeper struct {
+type preallocator struct {
 	fs   vfs.FS
 	dir  string
 	size int64 // length of a spare
@@ -48,8 +48,8 @@ type keeper struct {
 	}
 }
 
-func newKeeper(fsys vfs.FS, dir string, size int64, log hclog.Logger) *keeper {
-	return &keeper{
+func newPreallocator(fsys vfs.FS, dir string, size int64, log hclog.Logger) *preallocator {
+	return &preallocator{
 		fs: fsys, dir: dir, size: size, log: log,
 		wake: make(chan struct{}, 1),
 		done: make(chan struct{}),
@@ -58,7 +58,7 @@ func newKeeper(fsys vfs.FS, dir string, size int64, log hclog.Logger) *keeper {
 
 // adopt keeps a spare that an earlier process left, if it has the right length. It removes any other spare, including
 // an unfinished one.
-func (k *keeper) adopt() error {
+func (k *preallocator) adopt() error {
 	if err := removeIfExists(k.fs, k.path(spareTmpName)); err != nil {
 		return err
 	}
@@ -77,17 +77,17 @@ func (k *keeper) adopt() error {
 	return nil
 }
 
-func (k *keeper) path(name string) string { return filepath.Join(k.dir, name) }
+func (k *preallocator) path(name string) string { return filepath.Join(k.dir, name) }
 
 // hadSpare reports whether a spare has been ready at any time since open.
-func (k *keeper) hadSpare() bool {
+func (k *preallocator) hadSpare() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.mu.ever
 }
 
 // hasSpare reports whether a spare is ready. It stays ready until takeSpare is called.
-func (k *keeper) hasSpare() bool {
+func (k *preallocator) hasSpare() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.mu.ready
@@ -95,7 +95,7 @@ func (k *keeper) hasSpare() bool {
 
 // takeSpare renames the spare to path if it is ready and has the given size. The caller must sync the directory. If the
 // rename fails, the spare is abandoned.
-func (k *keeper) takeSpare(size int64, path string) bool {
+func (k *preallocator) takeSpare(size int64, path string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.mu.ready || size != k.size {
@@ -109,9 +109,9 @@ func (k *keeper) takeSpare(size int64, path string) bool {
 	return true
 }
 
-// makeRoom discards the spare that is being filled, to free space for the next segment. It reports whether a finished
+// freeSpace discards the spare that is being filled, to free space for the next segment. It reports whether a finished
 // spare is ready instead. Creating the next segment requests a spare again.
-func (k *keeper) makeRoom() (spare bool) {
+func (k *preallocator) freeSpace() (spare bool) {
 	k.mu.Lock()
 	making := k.mu.making
 	k.mu.wanted, k.mu.yield = false, making != nil
@@ -124,7 +124,7 @@ func (k *keeper) makeRoom() (spare bool) {
 }
 
 // prepare requests a spare.
-func (k *keeper) prepare() {
+func (k *preallocator) prepare() {
 	k.mu.Lock()
 	k.mu.wanted = true
 	k.mu.Unlock()
@@ -132,18 +132,18 @@ func (k *keeper) prepare() {
 }
 
 // remove schedules the removal of a file.
-func (k *keeper) remove(path string) {
+func (k *preallocator) remove(path string) {
 	k.mu.Lock()
 	k.mu.doomed = append(k.mu.doomed, path)
 	k.mu.Unlock()
 	k.nudge()
 }
 
-func (k *keeper) nudge() { notify(k.wake) }
+func (k *preallocator) nudge() { notify(k.wake) }
 
 // close completes pending removals and stops the goroutine. It waits for a chunk that is being written, so it blocks
 // while the disk hangs.
-func (k *keeper) close() {
+func (k *preallocator) close() {
 	k.mu.Lock()
 	k.mu.stop = true
 	k.mu.Unlock()
@@ -152,10 +152,10 @@ func (k *keeper) close() {
 }
 
 // run is the background loop.
-func (k *keeper) run() {
+func (k *preallocator) run() {
 	defer close(k.done)
 	for range k.wake {
-		stop := k.removeDoomed()
+		stop := k.removeScheduled()
 		if stop {
 			return
 		}
@@ -182,7 +182,7 @@ func (k *keeper) run() {
 }
 
 // addSpare creates a spare, and removes the unfinished file on failure.
-func (k *keeper) addSpare() {
+func (k *preallocator) addSpare() {
 	ok, err := k.makeSpare()
 	if err != nil {
 		k.log.Warn("cannot prepare a spare segment; appends continue more slowly without it", "path", k.path(spareTmpName), "error", err)
@@ -200,8 +200,8 @@ func (k *keeper) addSpare() {
 	k.mu.making, k.mu.yield = nil, false
 }
 
-// removeDoomed removes the scheduled files, and reports whether close was called.
-func (k *keeper) removeDoomed() (stop bool) {
+// removeScheduled removes the scheduled files, and reports whether close was called.
+func (k *preallocator) removeScheduled() (stop bool) {
 	k.mu.Lock()
 	doomed := k.mu.doomed
 	k.mu.doomed = nil
@@ -217,7 +217,7 @@ func (k *keeper) removeDoomed() (stop bool) {
 
 // makeSpare fills spare.tmp in chunks, with pauses, and renames it. It returns false without an error if the store
 // closes or needs the space.
-func (k *keeper) makeSpare() (ok bool, err error) {
+func (k *preallocator) makeSpare() (ok bool, err error) {
 	tmp := k.path(spareTmpName)
 	if err := removeIfExists(k.fs, tmp); err != nil {
 		return false, err
@@ -242,7 +242,7 @@ func (k *keeper) makeSpare() (ok bool, err error) {
 		if err := f.SyncData(); err != nil {
 			return false, err
 		}
-		if k.rest(fillPause * time.Since(start)) {
+		if k.pause(fillPause * time.Since(start)) {
 			return false, nil
 		}
 	}
@@ -251,7 +251,7 @@ func (k *keeper) makeSpare() (ok bool, err error) {
 
 // warmSpare reads the spare into the page cache in chunks, with pauses. An append to an uncached page would have to
 // wait for the disk to read that page. It returns nil early if the store closes.
-func (k *keeper) warmSpare() (err error) {
+func (k *preallocator) warmSpare() (err error) {
 	f, err := k.fs.Open(k.path(spareName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // it became a segment meanwhile
@@ -266,35 +266,35 @@ func (k *keeper) warmSpare() (err error) {
 		if _, err := f.ReadAt(chunk[:min(fillChunk, k.size-off)], off); err != nil {
 			return err
 		}
-		if k.rest(fillPause * time.Since(start)) {
+		if k.pause(fillPause * time.Since(start)) {
 			return nil
 		}
 	}
 	return nil
 }
 
-// rest pauses for d, while continuing to remove files. It reports whether the caller should abort its work.
-func (k *keeper) rest(d time.Duration) (stop bool) {
+// pause pauses for d, while continuing to remove files. It reports whether the caller should abort its work.
+func (k *preallocator) pause(d time.Duration) (stop bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for {
 		select {
 		case <-timer.C:
-			return k.removeDoomed() || k.yields()
+			return k.removeScheduled() || k.shouldDiscard()
 		case <-k.wake:
-			if k.removeDoomed() {
+			if k.removeScheduled() {
 				k.nudge() // so that run wakes up and exits
 				return true
 			}
-			if k.yields() {
+			if k.shouldDiscard() {
 				return true
 			}
 		}
 	}
 }
 
-// yields reports whether the spare that is being filled should be discarded.
-func (k *keeper) yields() bool {
+// shouldDiscard reports whether the spare that is being filled should be discarded.
+func (k *preallocator) shouldDiscard() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.mu.yield

@@ -103,14 +103,14 @@ func open(c config) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Guard: guard.New(c.dir), dir: c.dir, metrics: c.metrics}
-	s.keeper = newKeeper(c.fs, c.dir, int64(c.segmentSize), c.log)
-	if err := s.keeper.adopt(); err != nil {
+	s.preallocator = newPreallocator(c.fs, c.dir, int64(c.segmentSize), c.log)
+	if err := s.preallocator.adopt(); err != nil {
 		return nil, err
 	}
-	f := &files{fs: c.fs, dir: c.dir, keeper: s.keeper, marker: newMarker(c.fs, c.dir, c.log), log: c.log}
+	f := &files{fs: c.fs, dir: c.dir, preallocator: s.preallocator, marker: newMarker(c.fs, c.dir, c.log), log: c.log}
 	s.meta = &meta{MetaStore: c.meta, files: f, segmentSize: uint32(c.segmentSize), fail: s.Fail}
 
-	go s.keeper.run()
+	go s.preallocator.run()
 	go f.marker.run()
 	w, err := wal.Open(c.dir,
 		wal.WithMetaStore(s.meta),
@@ -120,12 +120,12 @@ func open(c config) (*Store, error) {
 		wal.WithMetricsCollector(c.metrics),
 	)
 	if err != nil {
-		s.keeper.close()
+		s.preallocator.close()
 		f.marker.close()
 		// raft-wal leaves the meta database open, and locked, when it fails.
 		return nil, errors.Join(err, c.meta.Close())
 	}
 	s.wal = w
-	s.keeper.prepare()
+	s.preallocator.prepare()
 	return s, nil
 }

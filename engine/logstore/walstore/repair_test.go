@@ -190,9 +190,9 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestDamageIsNoTornTail checks that a bad batch before a valid one is reported as corruption, because it was
+// TestDamageIsNotATornTail checks that a bad batch before a valid one is reported as corruption, because it was
 // acknowledged.
-func TestDamageIsNoTornTail(t *testing.T) {
+func TestDamageIsNotATornTail(t *testing.T) {
 	dir := t.TempDir()
 	s := testOpen(t, dir, nil, 64<<10)
 	for i := uint64(1); i <= 3; i++ {
@@ -300,7 +300,7 @@ func TestDroppedSegmentsGo(t *testing.T) {
 
 func awaitSpare(t *testing.T, s *Store) {
 	t.Helper()
-	await(t, "a spare", s.keeper.hasSpare)
+	await(t, "a spare", s.preallocator.hasSpare)
 }
 
 func await(t *testing.T, what string, done func() bool) {

@@ -31,11 +31,11 @@ const maxBatchBytes = 1 << 30
 type Store struct {
 	*guard.Guard
 
-	dir     string
-	wal     *wal.WAL
-	meta    *meta
-	keeper  *keeper
-	metrics metrics.Collector
+	dir          string
+	wal          *wal.WAL
+	meta         *meta
+	preallocator *preallocator
+	metrics      metrics.Collector
 
 	// write serializes mutations of the log, so that each is validated against the state that it will modify. It is
 	// held during disk I/O.
@@ -236,7 +236,7 @@ func (s *Store) Close() error {
 	}
 	// Close raft-wal first, because it may still schedule segments for removal.
 	err := s.wal.Close()
-	s.keeper.close()
+	s.preallocator.close()
 	s.meta.files.marker.close()
 	return err
 }

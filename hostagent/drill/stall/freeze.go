@@ -40,8 +40,8 @@ const (
 	thawTries = 600
 )
 
-// thawForSure retries until the file system is not frozen, at most thawTries times.
-func thawForSure(dir *os.File) error {
+// thawWithRetries retries until the file system is not frozen, at most thawTries times.
+func thawWithRetries(dir *os.File) error {
 	var err error
 	for range thawTries {
 		if err = thaw(dir); err == nil || errors.Is(err, errNotFrozen) {

@@ -48,7 +48,7 @@ func (t *Thawer) Hang(ctx context.Context, dir *os.File, most time.Duration) (*H
 		answer: make(chan message, 1), hurry: make(chan struct{}), over: make(chan struct{}),
 	}
 	h.mu.began = time.Now()
-	if err := t.ask(h); err != nil {
+	if err := t.requestFreeze(h); err != nil {
 		_ = h.dir.Close() // nothing was done through it
 		return nil, fmt.Errorf("hang %s: %w", dir.Name(), err)
 	}
@@ -67,9 +67,9 @@ func (t *Thawer) Hang(ctx context.Context, dir *os.File, most time.Duration) (*H
 	}
 }
 
-// ask sends the freeze request. It starts the watchdog only if the send succeeds, because the thawer cannot have frozen
+// requestFreeze sends the freeze request. It starts the watchdog only if the send succeeds, because the thawer cannot have frozen
 // anything otherwise.
-func (t *Thawer) ask(h *Hang) error {
+func (t *Thawer) requestFreeze(h *Hang) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.next++
@@ -130,8 +130,8 @@ func (h *Hang) Times() (began, frozen, ended time.Time) {
 	return h.mu.began, h.mu.frozen, h.mu.ended
 }
 
-// told handles a message from the thawer.
-func (h *Hang) told(m message) {
+// handleMessage handles a message from the thawer.
+func (h *Hang) handleMessage(m message) {
 	switch m.Kind {
 	case kindFrozen:
 		h.mu.Lock()
@@ -173,7 +173,7 @@ func (h *Hang) watch() {
 			}
 			// The thawer can make no more system calls, so nothing else will thaw. If it died before it reported the
 			// freeze, the file system may not be frozen.
-			if err := thawForSure(h.dir); err != nil {
+			if err := thawWithRetries(h.dir); err != nil {
 				h.end(true, h.stillFrozen(err))
 			}
 			h.end(true, nil)

@@ -117,7 +117,7 @@ func (s *server) hold(r request, release <-chan struct{}) {
 	case <-s.stop:
 	}
 	m := message{Kind: kindThawed, ID: r.ID}
-	if err := thawForSure(r.dir); err != nil {
+	if err := thawWithRetries(r.dir); err != nil {
 		m.Error = err.Error()
 	}
 	s.answer(m)

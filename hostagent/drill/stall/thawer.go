@@ -143,7 +143,7 @@ func (t *Thawer) receive() {
 		h := t.mu.hangs[m.ID]
 		t.mu.Unlock()
 		if h != nil {
-			h.told(m)
+			h.handleMessage(m)
 		}
 	}
 }

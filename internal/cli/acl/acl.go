@@ -159,19 +159,19 @@ func textOf(env *command.Env, given string) (string, error) {
 	return given, nil
 }
 
-// wanted holds the flags that select an ACL object by ID or by name.
-type wanted struct {
+// selector holds the flags that select an ACL object by ID or by name.
+type selector struct {
 	kind     string
 	id, name string
 }
 
-func (w *wanted) define(flags *flag.FlagSet) {
+func (w *selector) define(flags *flag.FlagSet) {
 	flags.StringVar(&w.id, "id", "", "`ID` of the "+w.kind)
 	flags.StringVar(&w.name, "name", "", "`name` of the "+w.kind+", instead of its ID")
 }
 
 // find reads the object that w selects. Exactly one of -id and -name must be set.
-func find[T any](ctx context.Context, w *wanted, byID, byName func(context.Context, string) (T, error)) (one T, err error) {
+func find[T any](ctx context.Context, w *selector, byID, byName func(context.Context, string) (T, error)) (one T, err error) {
 	switch {
 	case (w.id == "") == (w.name == ""):
 		return one, command.Usage("specify either -id or -name")
@@ -227,8 +227,8 @@ func (i *identities) define(flags *flag.FlagSet) {
 	})
 }
 
-// field prints one "name: value" line. It prints nothing if the value is empty.
-func field(w io.Writer, name, value string) {
+// printField prints one "name: value" line. It prints nothing if the value is empty.
+func printField(w io.Writer, name, value string) {
 	if value != "" {
 		printable.Fprintf(w, "%-18s %s\n", name+":", value)
 	}

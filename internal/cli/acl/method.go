@@ -25,7 +25,7 @@ func printMethod(env *command.Env, asJSON bool, m *api.ACLAuthMethod) error {
 		return command.PrintJSON(env.Stdout, m)
 	}
 	for _, f := range [][2]string{{"Name", m.Name}, {"Type", m.Type}, {"Display name", m.DisplayName}, {"Description", m.Description}, {"Max token TTL", m.MaxTokenTTL}, {"Token locality", m.TokenLocality}} {
-		field(env.Stdout, f[0], f[1])
+		printField(env.Stdout, f[0], f[1])
 	}
 	fmt.Fprintln(env.Stdout, "Config:")
 	return command.PrintJSON(env.Stdout, m.Config)

@@ -35,10 +35,10 @@ func printPolicy(env *command.Env, asJSON bool, p *api.ACLPolicy) error {
 	if asJSON {
 		return command.PrintJSON(env.Stdout, p)
 	}
-	field(env.Stdout, "ID", p.ID)
-	field(env.Stdout, "Name", p.Name)
-	field(env.Stdout, "Description", p.Description)
-	field(env.Stdout, "Datacenters", strings.Join(p.Datacenters, ", "))
+	printField(env.Stdout, "ID", p.ID)
+	printField(env.Stdout, "Name", p.Name)
+	printField(env.Stdout, "Description", p.Description)
+	printField(env.Stdout, "Datacenters", strings.Join(p.Datacenters, ", "))
 	if p.Rules != "" {
 		fmt.Fprintf(env.Stdout, "Rules:\n%s\n", printable.Text(strings.TrimSpace(p.Rules)))
 	}
@@ -86,7 +86,7 @@ var aclPolicyReadCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		w := wanted{kind: "policy"}
+		w := selector{kind: "policy"}
 		w.define(flags)
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) error {
@@ -108,7 +108,7 @@ var aclPolicyUpdateCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		w := wanted{kind: "policy"}
+		w := selector{kind: "policy"}
 		w.define(flags)
 		name := flags.String("new-name", "", "new `name`")
 		description := flags.String("description", "", "description, as free `text`")
@@ -149,7 +149,7 @@ var aclPolicyDeleteCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		w := wanted{kind: "policy"}
+		w := selector{kind: "policy"}
 		w.define(flags)
 		return t.Change(func(ctx context.Context, c *api.Client) error {
 			p, err := find(ctx, &w, c.ACLPolicy, c.ACLPolicyByName)

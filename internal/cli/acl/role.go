@@ -23,7 +23,7 @@ func printRole(env *command.Env, asJSON bool, r *api.ACLRole) error {
 	}
 	services, nodes := namesOfIdentities(r.ServiceIdentities, r.NodeIdentities)
 	for _, f := range [][2]string{{"ID", r.ID}, {"Name", r.Name}, {"Description", r.Description}, {"Policies", namesOf(r.Policies)}, {"Service identities", services}, {"Node identities", nodes}} {
-		field(env.Stdout, f[0], f[1])
+		printField(env.Stdout, f[0], f[1])
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ var aclRoleReadCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		w := wanted{kind: "role"}
+		w := selector{kind: "role"}
 		w.define(flags)
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) error {
@@ -121,7 +121,7 @@ var aclRoleUpdateCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		w := wanted{kind: "role"}
+		w := selector{kind: "role"}
 		w.define(flags)
 		var with aclFlags
 		with.define(flags, "`description` of the role")
@@ -152,7 +152,7 @@ var aclRoleDeleteCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		w := wanted{kind: "role"}
+		w := selector{kind: "role"}
 		w.define(flags)
 		return t.Change(func(ctx context.Context, c *api.Client) error {
 			r, err := find(ctx, &w, c.ACLRole, c.ACLRoleByName)

@@ -23,7 +23,7 @@ func printRule(env *command.Env, asJSON bool, r *api.ACLBindingRule) error {
 		return command.PrintJSON(env.Stdout, r)
 	}
 	for _, f := range [][2]string{{"ID", r.ID}, {"Auth method", r.AuthMethod}, {"Description", r.Description}, {"Bind type", string(r.BindType)}, {"Bind name", r.BindName}, {"Selector", r.Selector}} {
-		field(env.Stdout, f[0], f[1])
+		printField(env.Stdout, f[0], f[1])
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func printToken(env *command.Env, asJSON bool, t *api.ACLToken) error {
 	services, nodes := namesOfIdentities(t.ServiceIdentities, t.NodeIdentities)
 	for _, f := range [][2]string{{"AccessorID", t.AccessorID}, {"SecretID", t.SecretID}, {"Description", t.Description}, {"Auth method", t.AuthMethod}, {"Create Time", timeOf(&t.CreateTime)}, {"Expiration Time", timeOf(t.ExpirationTime)},
 		{"Policies", namesOf(t.Policies)}, {"Roles", namesOf(t.Roles)}, {"Service identities", services}, {"Node identities", nodes}} {
-		field(env.Stdout, f[0], f[1])
+		printField(env.Stdout, f[0], f[1])
 	}
 	return nil
 }

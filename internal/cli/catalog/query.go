@@ -68,9 +68,9 @@ var queryListCommand = command.Command{
 	},
 }
 
-// aboutQuery builds a command whose only argument identifies a prepared query. The command calls ask, and prints the
+// singleQueryCommand builds a command whose only argument identifies a prepared query. The command calls ask, and prints the
 // result as JSON or with person.
-func aboutQuery[T any](env *command.Env, flags *flag.FlagSet, what string, ask func(context.Context, *api.Client, *command.Target, string) (T, error), person func(io.Writer, T) error) func(context.Context, []string) error {
+func singleQueryCommand[T any](env *command.Env, flags *flag.FlagSet, what string, ask func(context.Context, *api.Client, *command.Target, string) (T, error), person func(io.Writer, T) error) func(context.Context, []string) error {
 	var t command.Target
 	t.Define(env, flags)
 	t.DefinePartition(flags)
@@ -125,7 +125,7 @@ var queryReadCommand = command.Command{
 
   $ holdfast query read orders > orders.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		return aboutQuery(env, flags, queryOrID, queryOf, printQuery)
+		return singleQueryCommand(env, flags, queryOrID, queryOf, printQuery)
 	},
 }
 
@@ -136,7 +136,7 @@ var queryExplainCommand = command.Command{
 
   $ holdfast query explain geo-db-orders-eu`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		return aboutQuery(env, flags, "NAME", func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
+		return singleQueryCommand(env, flags, "NAME", func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
 			return c.ExplainQuery(ctx, name, api.Read{Partition: t.Partition})
 		}, printQuery)
 	},
@@ -152,7 +152,7 @@ var queryExecuteCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		near := flags.String("near", "", "sort by round-trip time from this `node`; _agent is the queried node")
 		limit := flags.Int("limit", 0, "list at most `N` instances")
-		return aboutQuery(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.QueryResult, error) {
+		return singleQueryCommand(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.QueryResult, error) {
 			return c.ExecuteQuery(ctx, name, api.ExecuteOptions{Limit: *limit, Read: api.Read{Partition: t.Partition, Near: *near}})
 		}, printInstances)
 	},
@@ -250,7 +250,7 @@ var queryDeleteCommand = command.Command{
 
   $ holdfast query delete orders`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		return aboutQuery(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
+		return singleQueryCommand(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
 			q, err := queryOf(ctx, c, t, name)
 			if err == nil {
 				err = c.DeleteQuery(ctx, q.ID, t.Partition)

@@ -184,7 +184,7 @@ func readServiceFile(env *command.Env, file string) (all []serviceFile, err erro
 			plain := map[string]any{}
 			for name, v := range one {
 				if name = strings.ToLower(name); name != "checks" {
-					v = single(v)
+					v = unwrapBlock(v)
 				}
 				plain[name] = v
 			}
@@ -221,8 +221,8 @@ func blocks(v any) (all []map[string]any) {
 	return all
 }
 
-// single unwraps a block that HCL decoded as a list with one element. Other values are returned unchanged.
-func single(v any) any {
+// unwrapBlock unwraps a block that HCL decoded as a list with one element. Other values are returned unchanged.
+func unwrapBlock(v any) any {
 	if list, ok := v.([]map[string]any); ok && len(list) == 1 {
 		return list[0]
 	}

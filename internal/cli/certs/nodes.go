@@ -43,21 +43,21 @@ func (f *agentFlags) define(flags *flag.FlagSet) {
 	flags.Var(&f.commands, "connect", "`command` that connects to an agent's socket; may be repeated")
 }
 
-// reach describes how to connect to one agent.
-type reach struct {
+// agentEndpoint describes how to connect to one agent.
+type agentEndpoint struct {
 	name   string // from the flag; if empty, the agent's reported name is used
 	where  string // for messages
 	client *agentapi.Client
 }
 
-func (f *agentFlags) list() ([]reach, error) {
-	var list []reach
+func (f *agentFlags) list() ([]agentEndpoint, error) {
+	var list []agentEndpoint
 	sockets := f.sockets
 	if len(f.sockets)+len(f.ssh)+len(f.commands) == 0 {
 		sockets = command.Strings{units.DefaultSocket}
 	}
 	for _, s := range sockets {
-		list = append(list, reach{where: s, client: agentapi.NewClient(s)})
+		list = append(list, agentEndpoint{where: s, client: agentapi.NewClient(s)})
 	}
 	for _, given := range f.ssh {
 		for d := range strings.SplitSeq(given, ",") {
@@ -68,34 +68,34 @@ func (f *agentFlags) list() ([]reach, error) {
 			if dest == "" || strings.HasPrefix(dest, "-") || ok && (name == "" || strings.HasPrefix(name, "-")) { // ssh would take it for an option
 				return nil, command.Usage("-ssh %s: expected NAME=user@host or user@host", d)
 			}
-			list = append(list, through(name, dest, "ssh", "-o", "BatchMode=yes", dest, "sudo -n holdfast agent connect "+units.DefaultSocket))
+			list = append(list, commandEndpoint(name, dest, "ssh", "-o", "BatchMode=yes", dest, "sudo -n holdfast agent connect "+units.DefaultSocket))
 		}
 	}
 	for _, c := range f.commands {
-		list = append(list, through("", c, "/bin/sh", "-c", c))
+		list = append(list, commandEndpoint("", c, "/bin/sh", "-c", c))
 	}
 	return list, nil
 }
 
-func through(name, where string, command ...string) reach {
-	return reach{name: name, where: where, client: agentapi.NewClientWithDialer(func(context.Context) (net.Conn, error) {
-		return joinCommand(command)
+func commandEndpoint(name, where string, command ...string) agentEndpoint {
+	return agentEndpoint{name: name, where: where, client: agentapi.NewClientWithDialer(func(context.Context) (net.Conn, error) {
+		return dialCommand(command)
 	})}
 }
 
 // clusterNodes describes a cluster as reported by the specified agents.
 type clusterNodes struct {
-	cluster agentapi.Cluster
-	agents  map[string]rotation.Agent
-	clients map[string]rotation.ClientNode
-	silent  error    // errors of named agents that did not respond
-	missing []string // nodes in the specs that were not specified
-	plain   []string // nodes whose spec has no TLS
+	cluster     agentapi.Cluster
+	agents      map[string]rotation.Agent
+	clients     map[string]rotation.ClientNode
+	unreachable error    // errors of named agents that did not respond
+	missing     []string // nodes in the specs that were not specified
+	withoutTLS  []string // nodes whose spec has no TLS
 }
 
-// meet queries the status of all agents concurrently, and checks that they are distinct nodes of one cluster. An agent
+// queryAgents queries the status of all agents concurrently, and checks that they are distinct nodes of one cluster. An agent
 // may be unreachable only if its flag includes its name.
-func meet(ctx context.Context, list []reach) (*clusterNodes, error) {
+func queryAgents(ctx context.Context, list []agentEndpoint) (*clusterNodes, error) {
 	ctx, cancel := context.WithTimeout(ctx, command.CallTimeout)
 	defer cancel()
 	answers, errs := make([]agentapi.Status, len(list)), make([]error, len(list))
@@ -115,7 +115,7 @@ func meet(ctx context.Context, list []reach) (*clusterNodes, error) {
 		name := cmp.Or(r.name, st.Node)
 		switch {
 		case err != nil:
-			c.silent = errors.Join(c.silent, fmt.Errorf("%s: %w", name, err))
+			c.unreachable = errors.Join(c.unreachable, fmt.Errorf("%s: %w", name, err))
 		case st.Spec == nil:
 			return nil, refuseNodes(fmt.Sprintf("the agent at %s has no spec", r.where), "Send it one first: terraform apply, or PUT /v1/spec.")
 		case r.name != "" && r.name != st.Node:
@@ -132,7 +132,7 @@ func meet(ctx context.Context, list []reach) (*clusterNodes, error) {
 		}
 		c.cluster = st.Spec.Cluster
 		if st.Spec.TLS == nil {
-			c.plain = append(c.plain, name)
+			c.withoutTLS = append(c.withoutTLS, name)
 		}
 		for _, s := range st.Spec.Servers {
 			nodes[s.Name] = true
@@ -147,7 +147,7 @@ func meet(ctx context.Context, list []reach) (*clusterNodes, error) {
 		}
 	}
 	if c.cluster.ID == "" {
-		return nil, c.silent
+		return nil, c.unreachable
 	}
 	var err error
 	c.clients, err = clientNodes(answers)
@@ -195,12 +195,12 @@ type commandConn struct {
 	reaped chan struct{} // closed once the process is reaped, after which its PID may be reused
 }
 
-// lastWords is how long a process may take to exit after closing its output. Its standard error is complete only once
+// exitGracePeriod is how long a process may take to exit after closing its output. Its standard error is complete only once
 // it has exited.
-const lastWords = 2 * time.Second
+const exitGracePeriod = 2 * time.Second
 
-// joinCommand starts a process that serves as one connection. Closing the connection kills the process.
-func joinCommand(command []string) (net.Conn, error) {
+// dialCommand starts a process that serves as one connection. Closing the connection kills the process.
+func dialCommand(command []string) (net.Conn, error) {
 	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec // it is what the user asked for
 	c := &commandConn{cmd: cmd, name: command[0], stderr: &tail{}, reaped: make(chan struct{})}
 	cmd.Stderr = c.stderr
@@ -227,10 +227,10 @@ func (c *commandConn) Read(b []byte) (int, error) {
 		c.got.Store(true)
 	}
 	if err != nil && !c.got.Load() {
-		timer := time.AfterFunc(lastWords, c.kill)
+		timer := time.AfterFunc(exitGracePeriod, c.kill)
 		c.reap()
 		timer.Stop()
-		return n, c.silent(err)
+		return n, c.exitError(err)
 	}
 	return n, err
 }
@@ -240,18 +240,18 @@ func (c *commandConn) Read(b []byte) (int, error) {
 func (c *commandConn) Write(b []byte) (int, error) {
 	n, err := c.Writer.Write(b)
 	if err != nil && !c.got.Load() {
-		timer := time.NewTimer(2 * lastWords)
+		timer := time.NewTimer(2 * exitGracePeriod)
 		defer timer.Stop()
 		select {
 		case <-c.reaped:
-			return n, c.silent(err)
+			return n, c.exitError(err)
 		case <-timer.C: // no concurrent Read
 		}
 	}
 	return n, err
 }
 
-func (c *commandConn) silent(err error) error {
+func (c *commandConn) exitError(err error) error {
 	said := strings.TrimSpace(c.stderr.String())
 	return fmt.Errorf("%s exited without a response: %s", c.name, cmp.Or(said, err.Error()))
 }
@@ -296,14 +296,14 @@ type tail struct {
 	}
 }
 
-// tailBound is the number of bytes that a tail keeps.
-const tailBound = 2 << 10
+// tailSize is the number of bytes that a tail keeps.
+const tailSize = 2 << 10
 
 func (t *tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.b.Write(p)
-	if over := t.mu.b.Len() - tailBound; over > 0 {
+	if over := t.mu.b.Len() - tailSize; over > 0 {
 		t.mu.b.Next(over)
 	}
 	return len(p), nil

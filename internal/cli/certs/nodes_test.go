@@ -10,11 +10,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// TestCommandEnds checks that both Read and Write report the standard error of a process that exits without a response.
+// TestCommandExitsWithoutResponse checks that both Read and Write report the standard error of a process that exits without a response.
 //
 // It fails if Write returns the pipe's error instead.
-func TestCommandEnds(t *testing.T) {
-	c, err := joinCommand([]string{"/bin/sh", "-c", "echo no route >&2; exit 255"})
+func TestCommandExitsWithoutResponse(t *testing.T) {
+	c, err := dialCommand([]string{"/bin/sh", "-c", "echo no route >&2; exit 255"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,11 +59,11 @@ then run rotate -ca. A rotation without -hold, or an apply, completes a held rot
 			if err != nil {
 				return err
 			}
-			c, err := meet(ctx, list)
+			c, err := queryAgents(ctx, list)
 			if err != nil {
 				return err
 			}
-			if err := c.whole(); err != nil {
+			if err := c.checkComplete(); err != nil {
 				return err
 			}
 			r := rotateRun{env: env, nodes: c, ca: *ca, hold: *hold, json: *asJSON}
@@ -72,13 +72,13 @@ then run rotate -ca. A rotation without -hold, or an apply, completes a held rot
 	},
 }
 
-// whole returns an error unless every node of the cluster was specified and has TLS in its spec.
-func (c *clusterNodes) whole() error {
+// checkComplete returns an error unless every node of the cluster was specified and has TLS in its spec.
+func (c *clusterNodes) checkComplete() error {
 	switch {
 	case len(c.missing) > 0:
 		return refuseNodes("these servers were not specified: "+strings.Join(c.missing, ", "), "Specify every server: an omitted server could lose its connection to the cluster.")
-	case len(c.plain) > 0:
-		return refuseNodes("the spec has no tls: "+strings.Join(c.plain, ", "), "Send specs with tls first.")
+	case len(c.withoutTLS) > 0:
+		return refuseNodes("the spec has no tls: "+strings.Join(c.withoutTLS, ", "), "Send specs with tls first.")
 	}
 	return nil
 }
@@ -138,13 +138,13 @@ func (r *rotateRun) run(ctx context.Context, dry bool) error {
 		return &agentapi.Error{What: "the rotation is incomplete", Why: err.Error(), Next: "All nodes can still connect. Fix the cause, and run the same command again to resume."}
 	}
 	if !dry && r.ca {
-		fmt.Fprintln(r.env.Stderr, r.clients())
+		fmt.Fprintln(r.env.Stderr, r.clientInstructions())
 	}
 	return nil
 }
 
-// clients returns the instructions for updating clients after a CA rotation.
-func (r *rotateRun) clients() string {
+// clientInstructions returns the instructions for updating clients after a CA rotation.
+func (r *rotateRun) clientInstructions() string {
 	next := "Clients need the new ca.crt and new certificates: sudo holdfast cert create-client NAME --overwrite --certs-dir=/var/lib/holdfast/pki, on any server."
 	if r.hold {
 		next += " Then run rotate -ca without -hold."

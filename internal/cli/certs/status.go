@@ -39,7 +39,7 @@ fingerprints. The command fails only if no agent responds.
 			if err != nil {
 				return err
 			}
-			c, err := meet(ctx, list)
+			c, err := queryAgents(ctx, list)
 			if err != nil {
 				return err
 			}

@@ -30,7 +30,7 @@ The next apply resumes an interrupted one.
   $ holdfast cluster apply cluster.hcl
   $ holdfast cluster apply -auto-approve cluster.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var o onFile
+		var o fileOptions
 		o.define(env, flags)
 		approved := flags.Bool("auto-approve", false, "skip the confirmation; required if standard input is not a terminal")
 		return func(ctx context.Context, args []string) error {
@@ -72,7 +72,7 @@ type appliedCluster struct {
 	Endpoints map[string]string `json:"endpoints"`
 }
 
-func (o *onFile) apply(ctx context.Context, c *manage.Cluster, p *manage.Plan) error {
+func (o *fileOptions) apply(ctx context.Context, c *manage.Cluster, p *manage.Plan) error {
 	endpoints := c.Endpoints(p)
 	if p.Action != manage.None {
 		var err error

@@ -34,14 +34,14 @@ created, and return it to Terraform later.
   $ holdfast cluster plan cluster.hcl
   $ holdfast cluster apply cluster.hcl`
 
-// onFile holds the flags and environment shared by the commands that take a cluster file.
-type onFile struct {
+// fileOptions holds the flags and environment shared by the commands that take a cluster file.
+type fileOptions struct {
 	env    *command.Env
 	access machineAccess
 	asJSON bool
 }
 
-func (o *onFile) define(env *command.Env, flags *flag.FlagSet) {
+func (o *fileOptions) define(env *command.Env, flags *flag.FlagSet) {
 	o.env = env
 	o.access.define(flags)
 	flags.BoolVar(&o.asJSON, "json", false, "print JSON")
@@ -49,7 +49,7 @@ func (o *onFile) define(env *command.Env, flags *flag.FlagSet) {
 
 // read parses the cluster file, which must be the only argument, and returns the cluster and the file's warnings. If
 // the file is invalid, it prints all problems.
-func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
+func (o *fileOptions) read(args []string) (*manage.Cluster, []problem.Error, error) {
 	if len(args) != 1 {
 		return nil, nil, command.Usage("expected one FILE, got %d", len(args))
 	}
@@ -76,7 +76,7 @@ func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
 }
 
 // planOf reads the cluster file and computes a plan. The file's warnings precede those of the plan.
-func (o *onFile) planOf(ctx context.Context, args []string) (*manage.Cluster, *manage.Plan, error) {
+func (o *fileOptions) planOf(ctx context.Context, args []string) (*manage.Cluster, *manage.Plan, error) {
 	c, cautions, err := o.read(args)
 	if err != nil {
 		return nil, nil, err

@@ -26,7 +26,7 @@ destroy it with Terraform.
 
   $ holdfast cluster destroy cluster.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var o onFile
+		var o fileOptions
 		o.access.define(flags)
 		o.env = env
 		approved := flags.Bool("auto-approve", false, "skip the confirmation; required if standard input is not a terminal")
@@ -35,7 +35,7 @@ destroy it with Terraform.
 			if err != nil {
 				return err
 			}
-			s, err := c.Look(ctx)
+			s, err := c.Observe(ctx)
 			if err != nil {
 				return err
 			}
@@ -43,7 +43,7 @@ destroy it with Terraform.
 				fmt.Fprintf(env.Stdout, "No cluster exists in %s.\n", c.Want.Location)
 				return nil
 			}
-			if p := c.Spared(s); p != nil {
+			if p := c.CheckDestroy(s); p != nil {
 				return p
 			}
 			if !*approved {

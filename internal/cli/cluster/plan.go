@@ -27,7 +27,7 @@ changes, as in Terraform.
   $ holdfast cluster plan cluster.hcl
   $ holdfast cluster plan -detailed-exitcode -json cluster.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var o onFile
+		var o fileOptions
 		o.define(env, flags)
 		detailed := flags.Bool("detailed-exitcode", false, "exit with status 2 if there are changes")
 		return func(ctx context.Context, args []string) error {
@@ -60,7 +60,7 @@ type plannedCluster struct {
 }
 
 // show prints a plan; its errors go to standard error.
-func (o *onFile) show(c *manage.Cluster, p *manage.Plan) error {
+func (o *fileOptions) show(c *manage.Cluster, p *manage.Plan) error {
 	if o.asJSON {
 		return command.PrintJSON(o.env.Stdout, plannedCluster{c.Want.Name, c.Want.Location.String(), p})
 	}

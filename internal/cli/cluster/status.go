@@ -21,14 +21,14 @@ problem with its remedy. It also works while no engine runs. For stores and inde
 
   $ holdfast cluster status cluster.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var o onFile
+		var o fileOptions
 		o.define(env, flags)
 		return func(ctx context.Context, args []string) error {
 			c, _, err := o.read(args)
 			if err != nil {
 				return err
 			}
-			s, err := c.Look(ctx)
+			s, err := c.Observe(ctx)
 			if err != nil {
 				return err
 			}

@@ -49,7 +49,7 @@ func readExport(r io.Reader, key func(Entry) error) error {
 	if len(text) > MaxExport {
 		return fmt.Errorf("%w: an export is limited to %d bytes: export it in parts, or use a snapshot", ErrLimit, MaxExport)
 	}
-	text = textfile.Unmarked(text) // PowerShell writes a byte order mark
+	text = textfile.Normalize(text) // PowerShell writes a byte order mark
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if first, err := dec.Token(); err != nil || first != json.Delim('[') {
 		return ErrForeign
@@ -57,21 +57,21 @@ func readExport(r io.Reader, key func(Entry) error) error {
 	for dec.More() {
 		var raw json.RawMessage
 		if err := dec.Decode(&raw); err != nil {
-			return misplaced(text, dec.InputOffset(), err)
+			return withLine(text, dec.InputOffset(), err)
 		}
 		entry, err := decodeEntry(raw)
 		if err != nil {
-			return misplaced(text, dec.InputOffset(), err)
+			return withLine(text, dec.InputOffset(), err)
 		}
 		if err := key(entry); err != nil {
 			return err
 		}
 	}
 	if _, err := dec.Token(); err != nil {
-		return misplaced(text, dec.InputOffset(), err)
+		return withLine(text, dec.InputOffset(), err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return misplaced(text, dec.InputOffset(), errors.New("unexpected data after the list of keys"))
+		return withLine(text, dec.InputOffset(), errors.New("unexpected data after the list of keys"))
 	}
 	return nil
 }
@@ -107,8 +107,8 @@ func decodeEntry(raw []byte) (Entry, error) {
 // knownFields are the fields of Consul's exports and of its responses to GET /v1/kv.
 var knownFields = []string{"key", "flags", "value", "namespace", "partition", "session", "lockindex", "createindex", "modifyindex"}
 
-// misplaced adds the line number of offset to a decoding error.
-func misplaced(text []byte, offset int64, err error) error {
+// withLine adds the line number of offset to a decoding error.
+func withLine(text []byte, offset int64, err error) error {
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		offset = e.Offset
 	}

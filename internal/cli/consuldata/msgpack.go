@@ -14,12 +14,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
-// errUnread means that state.bin is not valid MessagePack.
-var errUnread = fmt.Errorf("%w: state.bin is malformed", ErrDamaged)
+// errMalformed means that state.bin is not valid MessagePack.
+var errMalformed = fmt.Errorf("%w: state.bin is malformed", ErrDamaged)
 
-// packed is a streaming MessagePack reader. The library that raft uses is unsuitable: it allocates the declared length
+// msgpackReader is a streaming MessagePack reader. The library that raft uses is unsuitable: it allocates the declared length
 // before reading the data, and it decodes records that only need to be skipped.
-type packed struct{ byteReader }
+type msgpackReader struct{ byteReader }
 
 type byteReader interface {
 	io.Reader
@@ -38,10 +38,10 @@ const (
 )
 
 // head reads the header of a value. n is its length or, for a number, its value.
-func (p packed) head() (k kind, n uint64, err error) {
+func (p msgpackReader) head() (k kind, n uint64, err error) {
 	b, err := p.ReadByte()
 	if err != nil {
-		return 0, 0, unread(err)
+		return 0, 0, readError(err)
 	}
 	sized := func(k kind, bytes int, more uint64) (kind, uint64, error) {
 		n, err := p.uint(bytes)
@@ -83,18 +83,18 @@ func (p packed) head() (k kind, n uint64, err error) {
 	case 0xde, 0xdf:
 		return sized(table, 2<<(b-0xde), 0)
 	}
-	return 0, 0, fmt.Errorf("%w: invalid type byte %#x", errUnread, b)
+	return 0, 0, fmt.Errorf("%w: invalid type byte %#x", errMalformed, b)
 }
 
 // uint reads a big-endian integer of 1, 2, 4 or 8 bytes.
-func (p packed) uint(bytes int) (uint64, error) {
+func (p msgpackReader) uint(bytes int) (uint64, error) {
 	var b [8]byte
 	_, err := io.ReadFull(p, b[8-bytes:])
-	return binary.BigEndian.Uint64(b[:]), unread(err)
+	return binary.BigEndian.Uint64(b[:]), readError(err)
 }
 
 // skip discards one value, including all nested values.
-func (p packed) skip() error {
+func (p msgpackReader) skip() error {
 	for left := uint64(1); left > 0; left-- {
 		k, n, err := p.head()
 		if err != nil {
@@ -107,7 +107,7 @@ func (p packed) skip() error {
 		case table:
 			left += 2 * n
 		default:
-			if err := p.pass(n); err != nil {
+			if err := p.discard(n); err != nil {
 				return err
 			}
 		}
@@ -115,20 +115,20 @@ func (p packed) skip() error {
 	return nil
 }
 
-// pass discards n bytes.
-func (p packed) pass(n uint64) error {
+// discard discards n bytes.
+func (p msgpackReader) discard(n uint64) error {
 	if n > math.MaxInt64 {
-		return errUnread
+		return errMalformed
 	}
 	_, err := io.CopyN(io.Discard, p, int64(n))
-	return unread(err)
+	return readError(err)
 }
 
 // key reads the record of a key. size is that of the value, which is omitted if it exceeds the limit.
-func (p packed) key() (key migrateproto.Key, size uint64, err error) {
+func (p msgpackReader) key() (key migrateproto.Key, size uint64, err error) {
 	k, fields, err := p.head()
 	if err == nil && k != table {
-		err = fmt.Errorf("%w: a key is not a map", errUnread)
+		err = fmt.Errorf("%w: a key is not a map", errMalformed)
 	}
 	for ; err == nil && fields > 0; fields-- {
 		var name, b []byte
@@ -161,17 +161,17 @@ func (p packed) key() (key migrateproto.Key, size uint64, err error) {
 	return key, size, err
 }
 
-func (p packed) number(field []byte) (uint64, error) {
+func (p msgpackReader) number(field []byte) (uint64, error) {
 	k, n, err := p.head()
 	if err == nil && k != number {
-		err = fmt.Errorf("%w: the field %s of a key is not a number", errUnread, field)
+		err = fmt.Errorf("%w: the field %s of a key is not a number", errMalformed, field)
 	}
 	return n, err
 }
 
 // bytes reads a string or binary value, and returns it with its length. It returns nil for a nil value, and for a value
 // longer than limit, which it skips.
-func (p packed) bytes(limit uint64) (b []byte, n uint64, err error) {
+func (p msgpackReader) bytes(limit uint64) (b []byte, n uint64, err error) {
 	k, n, err := p.head()
 	switch {
 	case err != nil:
@@ -179,21 +179,21 @@ func (p packed) bytes(limit uint64) (b []byte, n uint64, err error) {
 	case k == other && n == 0:
 		return nil, 0, nil
 	case k != text:
-		return nil, 0, fmt.Errorf("%w: a string is missing in a key", errUnread)
+		return nil, 0, fmt.Errorf("%w: a string is missing in a key", errMalformed)
 	case n > limit:
-		return nil, n, p.pass(n)
+		return nil, n, p.discard(n)
 	}
 	b = make([]byte, n)
 	_, err = io.ReadFull(p, b)
-	return b, n, unread(err)
+	return b, n, readError(err)
 }
 
-func unread(err error) error {
+func readError(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: it is truncated within a value", errUnread)
+		return fmt.Errorf("%w: it is truncated within a value", errMalformed)
 	}
 	return damaged(err) // an error in the underlying file
 }

@@ -54,7 +54,7 @@ func readSnapshot(r io.Reader, key keyFunc, tables *Snapshot) error {
 			err = readMeta(file, tables)
 		case stateFile:
 			err = readState(bufio.NewReaderSize(file, 64<<10), key, tables)
-			if errors.Is(err, errUnread) {
+			if errors.Is(err, errMalformed) {
 				unread, err = err, nil
 			}
 		case sumsFile:
@@ -112,7 +112,7 @@ func readMeta(r io.Reader, tables *Snapshot) error {
 
 // readState reads the records of state.bin.
 func readState(r *bufio.Reader, key keyFunc, tables *Snapshot) error {
-	p := packed{r}
+	p := msgpackReader{r}
 	if err := p.skip(); err != nil { // the header
 		return err
 	}

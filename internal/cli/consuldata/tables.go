@@ -53,7 +53,7 @@ type Snapshot struct {
 }
 
 // read reads one record that is not a key.
-func (s *Snapshot) read(p packed, record byte) error {
+func (s *Snapshot) read(p msgpackReader, record byte) error {
 	kind, isObject := recordKinds[record]
 	switch {
 	case record == recordIntention, record == recordConfigEntry:
@@ -82,7 +82,7 @@ func (s *Snapshot) read(p packed, record byte) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", errUnread, err)
+		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	return nil
 }
@@ -161,20 +161,20 @@ func (r *recorder) ReadByte() (byte, error) {
 	if n == 1 {
 		return b[0], nil
 	}
-	return 0, cmp.Or(err, errUnread)
+	return 0, cmp.Or(err, errMalformed)
 }
 
 // fields reads a record that is a map. The library sees it only after its lengths are known to be true.
-func (p packed) fields() (Fields, error) {
+func (p msgpackReader) fields() (Fields, error) {
 	r := &recorder{byteReader: p.byteReader}
-	if err := (packed{r}).skip(); err != nil {
+	if err := (msgpackReader{r}).skip(); err != nil {
 		return nil, err
 	}
 	h := &codec.MsgpackHandle{}
 	h.RawToString, h.MapType = true, reflect.TypeFor[map[string]any]()
 	f := map[string]any{}
 	if err := codec.NewDecoderBytes(r.kept, h).Decode(&f); err != nil || f == nil {
-		return nil, fmt.Errorf("%w: a record is not a map with text keys", errUnread)
+		return nil, fmt.Errorf("%w: a record is not a map with text keys", errMalformed)
 	}
 	return f, nil
 }

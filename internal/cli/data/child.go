@@ -20,14 +20,14 @@ import (
 // acquire a lost lock.
 const killAfter = 5 * time.Second
 
-// passedOn lists the signals that are forwarded to the child process.
-var passedOn = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
+// forwardedSignals lists the signals that are forwarded to the child process.
+var forwardedSignals = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
 
 // catchSignals delivers the forwarded signals to the channel until release is called. It also ignores Ctrl-Z, because a
 // suspended process would stop renewing the session on which the child relies.
 func catchSignals() (signals chan os.Signal, release func()) {
 	signals = make(chan os.Signal, 8) // further signals in a burst are dropped
-	signal.Notify(signals, passedOn...)
+	signal.Notify(signals, forwardedSignals...)
 	signal.Ignore(syscall.SIGTSTP)
 	return signals, func() {
 		signal.Stop(signals)
@@ -37,9 +37,9 @@ func catchSignals() (signals chan os.Signal, release func()) {
 
 // child is a running command that the user specified.
 type child struct {
-	cmd   *exec.Cmd
-	group bool // it leads its own process group, to which signals are sent
-	ended chan struct{}
+	cmd    *exec.Cmd
+	group  bool // it leads its own process group, to which signals are sent
+	exited chan struct{}
 }
 
 // commandLine returns the executable's path and its arguments. If shell is set, a single word is run by /bin/sh.
@@ -58,7 +58,7 @@ func startChild(env *command.Env, words []string, shell bool, in io.Reader, vari
 	if err != nil {
 		return nil, err
 	}
-	c := &child{ended: make(chan struct{})}
+	c := &child{exited: make(chan struct{})}
 	// A command that reads from the terminal must stay in the terminal's foreground process group.
 	c.group = in == nil || in != env.Stdin || !env.Interactive()
 	c.cmd = &exec.Cmd{Path: path, Args: args, Env: append(os.Environ(), variables...), Stdin: in, Stdout: env.RawStdout(), Stderr: env.Stderr,
@@ -71,7 +71,7 @@ func startChild(env *command.Env, words []string, shell bool, in io.Reader, vari
 		started <- err
 		if err == nil {
 			_ = c.cmd.Wait() // the result is in ProcessState
-			close(c.ended)
+			close(c.exited)
 		}
 	}()
 	if err := <-started; err != nil {
@@ -95,14 +95,14 @@ func (c *child) signal(s os.Signal) {
 	_ = syscall.Kill(pid, sig) // it may have just exited
 }
 
-// end sends SIGTERM, then SIGKILL after killAfter, and waits for the child to exit.
-func (c *child) end() {
+// terminate sends SIGTERM, then SIGKILL after killAfter, and waits for the child to exit.
+func (c *child) terminate() {
 	c.signal(syscall.SIGTERM)
 	select {
-	case <-c.ended:
+	case <-c.exited:
 	case <-time.After(killAfter):
 		c.signal(syscall.SIGKILL)
-		<-c.ended
+		<-c.exited
 	}
 }
 

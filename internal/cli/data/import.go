@@ -102,7 +102,7 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 		return err
 	}
 	defer done()
-	there, example, growth, err := o.there(ctx, c, in.keys)
+	there, example, growth, err := o.countExisting(ctx, c, in.keys)
 	if err != nil {
 		return err
 	}
@@ -134,9 +134,9 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 	return o.report(len(in.keys), there, report)
 }
 
-// there counts how many of the keys already exist in the cluster, and returns one as an example. growth is the total
+// countExisting counts how many of the keys already exist in the cluster, and returns one as an example. growth is the total
 // size of the new keys.
-func (o *importFile) there(ctx context.Context, c *api.Client, keys map[string]int64) (n int, example string, growth int64, err error) {
+func (o *importFile) countExisting(ctx context.Context, c *api.Client, keys map[string]int64) (n int, example string, growth int64, err error) {
 	for _, size := range keys {
 		growth += size
 	}

@@ -23,10 +23,10 @@ import (
 // Keys are written in transactions of limited count and size. Several transactions run concurrently, so that they share
 // log entries.
 const (
-	importBatch      = 64
-	importBatchBytes = 400 << 10 // below the size limit of a transaction
-	importAtOnce     = 8
-	importTold       = 3 * time.Second // interval between progress lines
+	importBatch            = 64
+	importBatchBytes       = 400 << 10 // below the size limit of a transaction
+	importConcurrency      = 8
+	importProgressInterval = 3 * time.Second // interval between progress lines
 )
 
 // importer writes keys in concurrent batches.
@@ -38,19 +38,19 @@ type importer struct {
 	create bool
 	total  int
 
-	batch  []api.TxnOp
-	bytes  int
-	single atomic.Bool // the cluster does not support transactions yet
-	done   atomic.Int64
-	told   time.Time
+	batch        []api.TxnOp
+	bytes        int
+	single       atomic.Bool // the cluster does not support transactions yet
+	done         atomic.Int64
+	lastProgress time.Time
 }
 
 // run writes the keys that each yields. After an error the import is partial, and i.done is a lower bound for the
 // number of keys written.
 func (i *importer) run(ctx context.Context, each func(key func(consuldata.Entry) error) error) error {
-	i.told = time.Now()
+	i.lastProgress = time.Now()
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(importAtOnce)
+	group.SetLimit(importConcurrency)
 	flush := func() {
 		batch := i.batch
 		i.batch, i.bytes = nil, 0
@@ -68,8 +68,8 @@ func (i *importer) run(ctx context.Context, each func(key func(consuldata.Entry)
 			flush()
 		}
 		i.batch, i.bytes = append(i.batch, op), i.bytes+size
-		if time.Since(i.told) > importTold {
-			i.told = time.Now()
+		if time.Since(i.lastProgress) > importProgressInterval {
+			i.lastProgress = time.Now()
 			i.env.Progress()("%d of %d keys written", i.done.Load(), i.total)
 		}
 		return ctx.Err()
@@ -84,7 +84,7 @@ func (i *importer) run(ctx context.Context, each func(key func(consuldata.Entry)
 }
 
 func (i *importer) write(ctx context.Context, batch []api.TxnOp) error {
-	if len(batch) > 1 && !i.single.Load() && !binary(batch) {
+	if len(batch) > 1 && !i.single.Load() && !hasBinaryKey(batch) {
 		_, err := i.c.Txn(ctx, batch, i.partition)
 		if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != http.StatusConflict {
 			if err == nil {
@@ -113,8 +113,8 @@ func (i *importer) write(ctx context.Context, batch []api.TxnOp) error {
 	return nil
 }
 
-// binary reports whether any key is invalid UTF-8, which JSON cannot represent.
-func binary(batch []api.TxnOp) bool {
+// hasBinaryKey reports whether any key is invalid UTF-8, which JSON cannot represent.
+func hasBinaryKey(batch []api.TxnOp) bool {
 	for _, op := range batch {
 		if !utf8.ValidString(op.Key) {
 			return true

@@ -19,9 +19,9 @@ const kvHelp = `Read and write keys of a cluster, as consul kv does.
   $ holdfast kv delete config/greeting
   $ holdfast kv import @config.json`
 
-// slashed returns a note that a leading slash is part of the key, which users often overlook. It returns "" if the note
+// leadingSlashNote returns a note that a leading slash is part of the key, which users often overlook. It returns "" if the note
 // does not apply.
-func slashed(key string) string {
+func leadingSlashNote(key string) string {
 	without := strings.TrimLeft(key, "/")
 	if without == key || without == "" {
 		return ""

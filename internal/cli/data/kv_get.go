@@ -105,8 +105,8 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 		return nil
 	}
 	p, _, err := c.Get(ctx, key, read)
-	if errors.Is(err, api.ErrNotFound) && slashed(key) != "" {
-		fmt.Fprintln(o.Env.Stderr, slashed(key))
+	if errors.Is(err, api.ErrNotFound) && leadingSlashNote(key) != "" {
+		fmt.Fprintln(o.Env.Stderr, leadingSlashNote(key))
 	}
 	if err != nil {
 		return err

@@ -95,8 +95,8 @@ func (o *kvPut) run(ctx context.Context, args []string) error {
 		return err
 	}
 	printable.Fprintf(o.Env.Stdout, "Success! %s: %s\n", did, args[0])
-	if slashed(args[0]) != "" {
-		fmt.Fprintln(o.Env.Stderr, slashed(args[0]))
+	if leadingSlashNote(args[0]) != "" {
+		fmt.Fprintln(o.Env.Stderr, leadingSlashNote(args[0]))
 	}
 	return nil
 }

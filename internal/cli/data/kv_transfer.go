@@ -49,7 +49,7 @@ base64. holdfast kv import and Consul read it. To save a whole cluster, use hold
 			}
 			all := make([]consuldata.Entry, len(pairs))
 			for i, p := range pairs {
-				if err := spelled(ctx, c, p.Key, read); err != nil {
+				if err := checkExportable(ctx, c, p.Key, read); err != nil {
 					return err
 				}
 				all[i] = consuldata.Entry{Key: p.Key, Flags: p.Flags, Value: p.Value}
@@ -59,9 +59,9 @@ base64. holdfast kv import and Consul read it. To save a whole cluster, use hold
 	},
 }
 
-// spelled returns an error if a key's name was altered by JSON encoding, which replaces invalid UTF-8 with U+FFFD. A
+// checkExportable returns an error if a key's name was altered by JSON encoding, which replaces invalid UTF-8 with U+FFFD. A
 // name may also contain that character legitimately, so such a key is looked up to decide.
-func spelled(ctx context.Context, c *api.Client, key string, read api.Read) error {
+func checkExportable(ctx context.Context, c *api.Client, key string, read api.Read) error {
 	if !strings.ContainsRune(key, utf8.RuneError) {
 		return nil
 	}

@@ -49,7 +49,7 @@ acquired while its previous COMMAND is still exiting.
 		flags.StringVar(&o.name, "name", "", "descriptive `name` of the lock's session")
 		flags.BoolVar(&o.stdin, "pass-stdin", false, "pass standard input to COMMAND")
 		flags.BoolVar(&o.shell, "shell", true, "run a single-argument COMMAND in a shell")
-		flags.BoolVar(&o.two, "child-exit-code", false, "exit with status 2 if COMMAND fails, as in Consul")
+		flags.BoolVar(&o.childExitCode, "child-exit-code", false, "exit with status 2 if COMMAND fails, as in Consul")
 		flags.Int("monitor-retry", 0, "ignored, for compatibility with Consul: the lock always survives errors for 15 seconds")
 		flags.BoolVar(&o.verbose, "verbose", false, "print progress messages")
 		return o.run
@@ -58,10 +58,10 @@ acquired while its previous COMMAND is still exiting.
 
 type lock struct {
 	command.Target
-	timeout                            time.Duration
-	limit                              int
-	name                               string
-	noWait, stdin, shell, two, verbose bool
+	timeout                                      time.Duration
+	limit                                        int
+	name                                         string
+	noWait, stdin, shell, childExitCode, verbose bool
 }
 
 func (o *lock) run(ctx context.Context, args []string) error {
@@ -89,7 +89,7 @@ func (o *lock) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	o.tell("acquired the lock %s", args[0])
+	o.verbosef("acquired the lock %s", args[0])
 	variables := []string{"HOLDFAST_LOCK_KEY=" + key, "HOLDFAST_LOCK_SESSION=" + l.Session(), "CONSUL_LOCK_HELD=true"}
 	code, err := o.hold(l, words, variables, signals)
 	if uerr := l.Unlock(ctx); err == nil && uerr != nil {
@@ -102,7 +102,7 @@ func (o *lock) run(ctx context.Context, args []string) error {
 	switch {
 	case err != nil:
 		return err
-	case code != 0 && o.two:
+	case code != 0 && o.childExitCode:
 		return command.ExitCode(2)
 	case code != 0:
 		return code
@@ -110,7 +110,7 @@ func (o *lock) run(ctx context.Context, args []string) error {
 	return nil
 }
 
-func (o *lock) tell(format string, args ...any) {
+func (o *lock) verbosef(format string, args ...any) {
 	if o.verbose {
 		fmt.Fprintf(o.Env.Stderr, format+"\n", args...)
 	}
@@ -143,11 +143,11 @@ func (o *lock) acquire(ctx context.Context, c *api.Client, key string, signals <
 		l, err := lock(ctx, key, options)
 		got <- result{l, err}
 	}()
-	o.tell("waiting for the lock %s", key)
+	o.verbosef("waiting for the lock %s", key)
 	select {
 	case r := <-got:
 		if errors.Is(r.err, api.ErrLocked) || errors.Is(r.err, context.DeadlineExceeded) {
-			return nil, o.taken(c, key, r.err)
+			return nil, o.notAcquiredError(c, key, r.err)
 		}
 		if errors.Is(r.err, api.ErrLockLimit) {
 			return nil, &agentapi.Error{What: "did not acquire the lock " + strings.TrimSuffix(key, "/.lock"), Why: r.err.Error(),
@@ -163,8 +163,8 @@ func (o *lock) acquire(ctx context.Context, c *api.Client, key string, signals <
 	}
 }
 
-// taken returns the error for a lock that was not acquired, naming its holder if possible.
-func (o *lock) taken(c *api.Client, key string, err error) error {
+// notAcquiredError returns the error for a lock that was not acquired, naming its holder if possible.
+func (o *lock) notAcquiredError(c *api.Client, key string, err error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killAfter)
 	defer cancel()
 	why := "it has no holder now: the previous holder was lost moments ago, or no node responded"
@@ -188,12 +188,12 @@ func (o *lock) hold(l *api.Lock, words, variables []string, signals <-chan os.Si
 	}
 	for {
 		select {
-		case <-child.ended:
+		case <-child.exited:
 			return child.code(), nil
 		case s := <-signals:
 			child.signal(s)
 		case <-l.Lost():
-			child.end()
+			child.terminate()
 			return 0, lostLock(l.Err())
 		}
 	}

@@ -42,8 +42,8 @@ get-tree read; check-index, check-session and check-not-exists are preconditions
 	},
 }
 
-// txnAnswer is Consul's response to a transaction.
-type txnAnswer struct {
+// txnResponse is Consul's response to a transaction.
+type txnResponse struct {
 	Results []txnResult
 	Errors  []api.TxnOpError
 }
@@ -74,7 +74,7 @@ func txn(ctx context.Context, t *command.Target, file string, asJSON bool) error
 		return err
 	}
 	if asJSON {
-		var answer txnAnswer
+		var answer txnResponse
 		for _, p := range pairs {
 			answer.Results = append(answer.Results, txnResult{p})
 		}

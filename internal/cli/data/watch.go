@@ -117,14 +117,14 @@ func (o *watch) handle(now watcher.Change, words []string, signals <-chan os.Sig
 	}
 	for {
 		select {
-		case <-child.ended:
+		case <-child.exited:
 			if code := child.code(); code != 0 {
 				return code
 			}
 			return nil
 		case s := <-signals:
 			child.signal(s)
-			<-child.ended
+			<-child.exited
 			return signalled(s)
 		}
 	}

@@ -168,7 +168,7 @@ func showEntry(r *logstore.ReadOnly, index uint64) (s shownEntry) {
 	if l.Index != index {
 		s.Error = fmt.Sprintf("found in place of entry %d", index)
 	}
-	m, err := meaningOf(&l)
+	m, err := decodeEntry(&l)
 	if err != nil {
 		s.Error = err.Error()
 	}
@@ -176,8 +176,8 @@ func showEntry(r *logstore.ReadOnly, index uint64) (s shownEntry) {
 	return s
 }
 
-// meaningOf decodes an entry. It may panic on corrupt bytes.
-func meaningOf(l *raft.Log) (*meaning, error) {
+// decodeEntry decodes an entry. It may panic on corrupt bytes.
+func decodeEntry(l *raft.Log) (*meaning, error) {
 	m := &meaning{}
 	switch l.Type {
 	case raft.LogNoop, raft.LogBarrier:

@@ -82,7 +82,7 @@ func verifyLog(ctx context.Context, path string) (v *verifiedLog, err error) {
 		return nil, err
 	}
 	decode := func(l *raft.Log) error {
-		_, err := meaningOf(l)
+		_, err := decodeEntry(l)
 		return err
 	}
 	if v.Log, err = verify.Check(ctx, r, verify.CheckOptions{Snapshot: v.Snapshot, Decode: decode}); err != nil {

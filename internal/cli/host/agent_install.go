@@ -48,7 +48,7 @@ spec: see holdfast provision.
 				return err
 			}
 			i.host.AgentLog = *logFile
-			return i.do(ctx, func(text string) { fmt.Fprintln(env.Stdout, text) })
+			return i.apply(ctx, func(text string) { fmt.Fprintln(env.Stdout, text) })
 		}
 	},
 }
@@ -94,8 +94,8 @@ func needRoot(what string) error {
 	return &agentapi.Error{What: what + " requires root", Why: fmt.Sprintf("running as user %d", os.Geteuid()), Next: "Run it with sudo."}
 }
 
-// do installs or updates the service, restarts it if necessary, and waits until the agent responds.
-func (i *installation) do(ctx context.Context, say func(string)) error {
+// apply installs or updates the service, restarts it if necessary, and waits until the agent responds.
+func (i *installation) apply(ctx context.Context, say func(string)) error {
 	set, err := units.MakeAgent(i.host)
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func (i *installation) do(ctx context.Context, say func(string)) error {
 			return err
 		}
 	}
-	return i.answers(ctx)
+	return i.awaitAgent(ctx)
 }
 
 // otherBinary returns the reason for a restart if the agent runs a binary other than the one now on disk, and ""
@@ -160,8 +160,8 @@ func (i *installation) otherBinary(ctx context.Context) (string, error) {
 	return "it runs a binary other than " + i.host.Binary, nil
 }
 
-// answers waits until the agent responds, for at most installWait.
-func (i *installation) answers(ctx context.Context) error {
+// awaitAgent waits until the agent responds, for at most installWait.
+func (i *installation) awaitAgent(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, installWait)
 	defer cancel()
 	client := agentapi.NewClient(units.DefaultSocket)

@@ -29,8 +29,8 @@ holdfast_image resource does both on a temporary machine. With another image bui
 // imageRecord is where completed steps are recorded. It is under /run, so the record does not survive a reboot.
 const imageRecord = "/run/holdfast-image"
 
-// recipe is the format of the file that image prepare reads.
-type recipe struct {
+// stepsFile is the format of the file that image prepare reads.
+type stepsFile struct {
 	Steps   []agentapi.Step  `json:"steps"`
 	Secrets agentapi.Secrets `json:"secrets,omitempty"`
 }
@@ -78,21 +78,21 @@ Example steps.json:
 
 // readSteps reads the steps and their secrets from a file, or from standard input if file is "-".
 func readSteps(env *command.Env, file string) ([]provision.Step, error) {
-	var r recipe
+	var r stepsFile
 	said, err := command.ReadDocument(env, file, &r, "the provisioning steps cannot be read", "See holdfast image prepare -help for the format.")
 	if err != nil {
 		return nil, err
 	}
 	steps, err := provision.FromSpec(r.Steps, r.Secrets)
 	if err != nil {
-		return nil, said.Locate(ofSteps(err))
+		return nil, said.Locate(renameStepsField(err))
 	}
-	return steps, said.Locate(ofSteps(provision.Validate(steps)))
+	return steps, said.Locate(renameStepsField(provision.Validate(steps)))
 }
 
-// ofSteps rewrites the field path in a validation error from "provision.", as in a node spec, to "steps.", as in this
+// renameStepsField rewrites the field path in a validation error from "provision.", as in a node spec, to "steps.", as in this
 // command's file.
-func ofSteps(err error) error {
+func renameStepsField(err error) error {
 	e, ok := errors.AsType[*agentapi.Error](err)
 	if !ok {
 		return err

@@ -157,7 +157,7 @@ func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec) error {
 			return err
 		}
 	}
-	if err := i.do(ctx, say); err != nil {
+	if err := i.apply(ctx, say); err != nil {
 		return err
 	}
 	res, err := client.PutSpec(ctx, spec, nil)
@@ -177,24 +177,24 @@ func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec) error {
 	if len(res.Changes) == 0 {
 		say("The spec is unchanged.")
 	}
-	p.reached(st)
+	p.printNextSteps(st)
 	return nil
 }
 
-// settleBound is how long a running engine may report problems before provisioning fails. An engine that has just
+// problemGracePeriod is how long a running engine may report problems before provisioning fails. An engine that has just
 // started needs time to arm its side disks.
-const settleBound = 30 * time.Second
+const problemGracePeriod = 30 * time.Second
 
 // follow reports the agent's progress until the engine runs with the spec.
 func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say func(string)) (agentapi.Status, error) {
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()
-	f := following{say: say, problems: map[string]bool{}}
+	f := progressTracker{report: say, problems: map[string]bool{}}
 	for {
 		st, err := client.Status(ctx)
 		switch {
 		case err == nil:
-			if done, err := f.see(st, time.Now()); done {
+			if done, err := f.update(st, time.Now()); done {
 				return st, err
 			}
 		case ctx.Err() == nil && !errors.Is(err, agentapi.ErrUnreachable): // an unreachable agent may be restarting
@@ -208,30 +208,30 @@ func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say 
 	}
 }
 
-// following tracks which parts of the agent's progress have been reported, so that each is printed once.
-type following struct {
-	say      func(string)
+// progressTracker tracks which parts of the agent's progress have been reported, so that each is printed once.
+type progressTracker struct {
+	report   func(string)
 	since    time.Time // start of the current convergence
-	told     int       // number of its completed operations that were printed
+	reported int       // number of its completed operations that were printed
 	doing    string    // the last in-progress operation that was printed
 	problems map[string]bool
 	running  time.Time // since when the engine has been running with the agent idle
 	last     agentapi.Status
 }
 
-// see prints what is new in st, and reports whether provisioning has finished or failed.
-func (f *following) see(st agentapi.Status, now time.Time) (done bool, err error) {
+// update prints what is new in st, and reports whether provisioning has finished or failed.
+func (f *progressTracker) update(st agentapi.Status, now time.Time) (done bool, err error) {
 	f.last = st
 	if c := st.Converging; c != nil {
 		if !c.Since.Equal(f.since) {
-			f.since, f.told = c.Since, 0
+			f.since, f.reported = c.Since, 0
 		}
-		for ; f.told < len(c.Done); f.told++ {
-			f.say(c.Done[f.told].String())
+		for ; f.reported < len(c.Done); f.reported++ {
+			f.report(c.Done[f.reported].String())
 		}
 		if doing := c.Doing.String(); c.Doing.Text != "" && doing != f.doing {
 			f.doing = doing
-			f.say("… " + doing)
+			f.report("… " + doing)
 		}
 		f.running = time.Time{}
 		return false, nil
@@ -239,7 +239,7 @@ func (f *following) see(st agentapi.Status, now time.Time) (done bool, err error
 	for _, pr := range st.Problems {
 		if text := "problem: " + pr.What + ": " + pr.Why; !f.problems[text] {
 			f.problems[text] = true
-			f.say(text)
+			f.report(text)
 		}
 	}
 	switch st.Engine.State {
@@ -253,7 +253,7 @@ func (f *following) see(st agentapi.Status, now time.Time) (done bool, err error
 		if len(st.Problems) == 0 {
 			return true, nil
 		}
-		if now.Sub(f.running) > settleBound {
+		if now.Sub(f.running) > problemGracePeriod {
 			return true, unfinished(st, "the engine is running, but the machine does not match the spec")
 		}
 	default:
@@ -275,8 +275,8 @@ func unfinished(st agentapi.Status, what string) error {
 	return e
 }
 
-// reached prints the final status and the commands to try next.
-func (p *provisioning) reached(st agentapi.Status) {
+// printNextSteps prints the final status and the commands to try next.
+func (p *provisioning) printNextSteps(st agentapi.Status) {
 	out := p.env.Stdout
 	for _, c := range st.Engine.RestartRequired {
 		fmt.Fprintf(out, "requires an engine restart: %s %q → %q\n", c.Attribute, c.From, c.To)

@@ -15,9 +15,9 @@ import (
 
 // Each operation is reported once, in order. Provisioning succeeds when the engine runs without problems, and fails if
 // problems persist.
-func TestFollowing(t *testing.T) {
+func TestProgressTracker(t *testing.T) {
 	var said []string
-	f := following{say: func(s string) { said = append(said, s) }, problems: map[string]bool{}}
+	f := progressTracker{report: func(s string) { said = append(said, s) }, problems: map[string]bool{}}
 	at := time.Unix(1000, 0)
 	op := func(text string) agentapi.Operation { return agentapi.Operation{Part: agentapi.PartDisks, Text: text} }
 	doing := func(since int64, done ...string) agentapi.Status {
@@ -48,11 +48,11 @@ func TestFollowing(t *testing.T) {
 		{rest(agentapi.EngineStarting, "p"), 4, false, ""},
 		{rest(agentapi.EngineRunning, "side not armed"), 5, false, ""},
 		{rest(agentapi.EngineRunning, "side not armed"), 6, false, ""},
-		{rest(agentapi.EngineRunning, "side not armed"), 6 + settleBound, true, "the engine is running, but"},
+		{rest(agentapi.EngineRunning, "side not armed"), 6 + problemGracePeriod, true, "the engine is running, but"},
 		{rest(agentapi.EngineRunning), 7, true, ""},
 		{rest(agentapi.EngineStopped), 8, true, "an operator stopped it"},
 	} {
-		done, err := f.see(tc.st, at.Add(tc.after))
+		done, err := f.update(tc.st, at.Add(tc.after))
 		if done != tc.done || (err != nil) != (tc.err != "") || err != nil && !strings.Contains(err.Error(), tc.err) {
 			t.Errorf("%d: %v %v", i, done, err)
 		}

@@ -51,7 +51,7 @@ holdfast node status.
 			}
 			from, to := plan.BackendOnDisk(st), st.Spec.RaftLogStore.Backend
 			if from != to && !*force {
-				if err := othersServe(ctx, env.Stderr, &t, st.Node); err != nil {
+				if err := checkCanStop(ctx, env.Stderr, &t, st.Node); err != nil {
 					return err
 				}
 			}
@@ -76,14 +76,14 @@ holdfast node status.
 	},
 }
 
-// othersServe returns an error if the node must not stop because another voter is not live or lags far behind.
-func othersServe(ctx context.Context, progress io.Writer, t *command.Target, node string) error {
+// checkCanStop returns an error if the node must not stop because another voter is not live or lags far behind.
+func checkCanStop(ctx context.Context, progress io.Writer, t *command.Target, node string) error {
 	cfg, err := t.Config()
 	if err != nil {
 		return err
 	}
 	why := awaitFailback(ctx, progress, func() (why string, failsBack bool) {
-		nodes := lookAround(ctx, t.Addrs(), cfg)
+		nodes := queryCluster(ctx, t.Addrs(), cfg)
 		if !slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Name == node }) {
 			return "cannot determine whether the other servers are available: no node of the cluster responds at " + fmt.Sprint(t.Addrs()), false
 		}

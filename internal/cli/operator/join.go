@@ -14,9 +14,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// asks builds a command that sends one request to a node. It requires at least words arguments, and otherwise fails
+// requestCommand builds a command that sends one request to a node. It requires at least words arguments, and otherwise fails
 // with the message missing. If words is 0, it accepts no arguments.
-func asks(t *command.Target, words int, missing string, ask func(context.Context, *api.Client, []string) error) func(context.Context, []string) error {
+func requestCommand(t *command.Target, words int, missing string, ask func(context.Context, *api.Client, []string) error) func(context.Context, []string) error {
 	return func(ctx context.Context, args []string) error {
 		if words == 0 {
 			if err := command.NoArgs(args); err != nil {
@@ -45,7 +45,7 @@ those are out of date.
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		return asks(&t, 1, "ADDRESS is required: host or host:port of another node", func(ctx context.Context, c *api.Client, args []string) error {
+		return requestCommand(&t, 1, "ADDRESS is required: host or host:port of another node", func(ctx context.Context, c *api.Client, args []string) error {
 			for _, address := range args {
 				if err := c.Join(ctx, address); err != nil {
 					return err
@@ -68,7 +68,7 @@ it remains a voter, and the command reports that.
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		return asks(&t, 0, "", func(ctx context.Context, c *api.Client, _ []string) error {
+		return requestCommand(&t, 0, "", func(ctx context.Context, c *api.Client, _ []string) error {
 			kept, err := c.Leave(ctx)
 			if err != nil {
 				return err
@@ -94,7 +94,7 @@ and remains a member. To change the raft configuration, use holdfast operator ra
 		var t command.Target
 		t.Define(env, flags)
 		prune := flags.Bool("prune", false, "remove the node from the member list immediately")
-		return asks(&t, 1, "NODE is required; `holdfast members` lists the nodes", func(ctx context.Context, c *api.Client, args []string) error {
+		return requestCommand(&t, 1, "NODE is required; `holdfast members` lists the nodes", func(ctx context.Context, c *api.Client, args []string) error {
 			if len(args) > 1 {
 				return command.Usage("expected only one NODE")
 			}

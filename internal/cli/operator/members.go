@@ -76,8 +76,8 @@ difference is reported with a remedy.
 	},
 }
 
-// vote returns a node's role in the raft configuration, or "-" if it is not listed. A non-voter is shown as "follower".
-func vote(servers []api.RaftServer, node string) string {
+// raftRole returns a node's role in the raft configuration, or "-" if it is not listed. A non-voter is shown as "follower".
+func raftRole(servers []api.RaftServer, node string) string {
 	i := slices.IndexFunc(servers, func(s api.RaftServer) bool { return s.Node == node })
 	switch {
 	case i < 0:
@@ -107,7 +107,7 @@ func printMembers(env *command.Env, members []api.Member, servers []api.RaftServ
 	for i := range members {
 		m := &members[i]
 		if !detailed {
-			w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), kindOf(m), vote(servers, m.Name), cmp.Or(m.Tags["build"], "-"), m.Tags["dc"])
+			w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), kindOf(m), raftRole(servers, m.Name), cmp.Or(m.Tags["build"], "-"), m.Tags["dc"])
 			continue
 		}
 		var tags []string
@@ -115,7 +115,7 @@ func printMembers(env *command.Env, members []api.Member, servers []api.RaftServ
 			tags = append(tags, k+"="+v)
 		}
 		slices.Sort(tags)
-		w.Printf("%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), vote(servers, m.Name), strings.Join(tags, ","))
+		w.Printf("%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), raftRole(servers, m.Name), strings.Join(tags, ","))
 	}
 	return w.Flush()
 }
@@ -137,7 +137,7 @@ func membersJSON(members []api.Member, servers []api.RaftServer, differences []a
 	}{[]memberJSON{}, append([]api.Problem{}, differences...)}
 	for i := range members {
 		m := &members[i]
-		out.Members = append(out.Members, memberJSON{m.Name, m.Address(), m.StatusText(), kindOf(m), vote(servers, m.Name), cmp.Or(m.Source, "gossip"), m.Tags})
+		out.Members = append(out.Members, memberJSON{m.Name, m.Address(), m.StatusText(), kindOf(m), raftRole(servers, m.Name), cmp.Or(m.Source, "gossip"), m.Tags})
 	}
 	return out
 }

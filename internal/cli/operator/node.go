@@ -44,9 +44,9 @@ that are shown is not live.`,
 			if err != nil {
 				return err
 			}
-			found := lookAround(ctx, t.Addrs(), cfg)
-			tellDenied(env.Stderr, found, true)
-			nodes := judge(t.Addrs(), found)
+			found := queryCluster(ctx, t.Addrs(), cfg)
+			reportDenied(env.Stderr, found, true)
+			nodes := assessLiveness(t.Addrs(), found)
 			answered := slices.ContainsFunc(nodes, func(n nodeLive) bool { return n.NodeStores != nil })
 			shown, err := choose(nodes, args)
 			if err != nil {
@@ -92,7 +92,7 @@ func allLive(nodes []nodeLive) error {
 	var dead []string
 	for _, n := range nodes {
 		if !n.Live {
-			dead = append(dead, fmt.Sprintf("%s (%s)", n.called(), n.Reason))
+			dead = append(dead, fmt.Sprintf("%s (%s)", n.displayName(), n.Reason))
 		}
 	}
 	if len(dead) == 0 {
@@ -136,15 +136,15 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 		if n.Live {
 			continue
 		}
-		if _, err := fmt.Fprintf(out, "\n%s is not live: %s\n", n.called(), n.Detail); err != nil {
+		if _, err := fmt.Fprintf(out, "\n%s is not live: %s\n", n.displayName(), n.Detail); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// called returns the node's name, or its HTTP address if the name is unknown.
-func (n *nodeLive) called() string {
+// displayName returns the node's name, or its HTTP address if the name is unknown.
+func (n *nodeLive) displayName() string {
 	if n.Name != "" {
 		return n.Name
 	}

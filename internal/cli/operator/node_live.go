@@ -63,10 +63,10 @@ func (v *raftView) behind() string {
 	return fmt.Sprint(v.Behind)
 }
 
-// judge determines the liveness of each node, preserving their order. It then appends the servers of the raft
+// assessLiveness determines the liveness of each node, preserving their order. It then appends the servers of the raft
 // configuration that match no node. asked holds the addresses from the command line, and the first one that responded
 // determines the cluster.
-func judge(asked []string, nodes []nodeStatus) []nodeLive {
+func assessLiveness(asked []string, nodes []nodeStatus) []nodeLive {
 	ours := reference(asked, nodes)
 	foreign := func(n nodeStatus) bool { return ours != nil && n.cluster != "" && n.cluster != ours.cluster }
 	view := newGroupView(slices.DeleteFunc(slices.Clone(nodes), foreign))
@@ -79,7 +79,7 @@ func judge(asked []string, nodes []nodeStatus) []nodeLive {
 		case foreign(n) && !named:
 			continue // discovered only through another cluster's configuration
 		case n.NodeStores == nil:
-			l.Reason, l.Detail = whyNoAnswer(n.err, n.Address, !named)
+			l.Reason, l.Detail = classifyQueryError(n.err, n.Address, !named)
 		case foreign(n):
 			l.Reason = "another cluster"
 			l.Detail = fmt.Sprintf("%s belongs to cluster %s (%s), and %s to %s (%s). Query each cluster separately.",
@@ -118,22 +118,22 @@ func reference(asked []string, nodes []nodeStatus) *nodeStatus {
 	return nil
 }
 
-// elsewhere reports whether address has a non-loopback IP. Engines with certificates serve such addresses only over
+// isRemote reports whether address has a non-loopback IP. Engines with certificates serve such addresses only over
 // TLS.
-func elsewhere(address string) bool {
+func isRemote(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
 	return err == nil && ip != nil && !ip.IsLoopback()
 }
 
-// whyNoAnswer classifies the error of a status request. guessed means that the address was inferred instead of
+// classifyQueryError classifies the error of a status request. guessed means that the address was inferred instead of
 // specified.
-func whyNoAnswer(err error, address string, guessed bool) (reason, detail string) {
+func classifyQueryError(err error, address string, guessed bool) (reason, detail string) {
 	var dns *net.DNSError
 	var answer *api.Error
 	var syntax *json.SyntaxError
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED) && guessed && elsewhere(address):
+	case errors.Is(err, syscall.ECONNREFUSED) && guessed && isRemote(address):
 		reason = "refused"
 		detail = fmt.Sprintf("nothing is listening at %s. An engine with certificates serves other machines only over TLS: retry "+
 			"with a client certificate. If the engine has no certificates, it is not running: see its log.", address)
@@ -141,7 +141,7 @@ func whyNoAnswer(err error, address string, guessed bool) (reason, detail string
 		reason = "refused"
 		detail = fmt.Sprintf("nothing is listening at %s, so no engine is serving there. See its log for why it exited, and restart it, unless its process is still blocked on a stalled disk, which its agent's status reports.", address)
 	case errors.Is(err, context.DeadlineExceeded):
-		reason = fmt.Sprintf("no response within %v", nodeBound)
+		reason = fmt.Sprintf("no response within %v", nodeTimeout)
 		detail = fmt.Sprintf("%s does not respond: its machine or the network is down, or the process is stopped or blocked in the kernel.", address)
 	case errors.As(err, &dns):
 		reason = "unknown name"

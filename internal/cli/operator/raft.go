@@ -202,7 +202,7 @@ func (s *serverCall) groups(ctx context.Context, partition string) ([]raftGroup,
 	if err != nil {
 		return nil, err
 	}
-	nodes := lookAround(ctx, s.Addrs(), cfg)
+	nodes := queryCluster(ctx, s.Addrs(), cfg)
 	groups := []raftGroup{{partition: cmp.Or(partition, "default")}}
 	addresses := map[string]string{} // of the nodes that responded
 	for _, n := range nodes {

@@ -57,8 +57,8 @@ type recovery struct {
 	approved bool
 }
 
-// left is a surviving server, in the format of peers.json.
-type left struct {
+// survivor is a surviving server, in the format of peers.json.
+type survivor struct {
 	ID       string `json:"id"`
 	Address  string `json:"address"`
 	NonVoter bool   `json:"non_voter"`
@@ -88,7 +88,7 @@ func (r *recovery) run(ctx context.Context) error {
 				fmt.Fprintf(r.Env.Stdout, "Nothing to do: %s leads the partition %s.\n", p.Leader, p.Name)
 				continue
 			}
-			if err := r.partitionOf(ctx, c, &node, s.Path, &p); err != nil {
+			if err := r.recoverPartition(ctx, c, &node, s.Path, &p); err != nil {
 				return err
 			}
 		}
@@ -99,8 +99,8 @@ func (r *recovery) run(ctx context.Context) error {
 	return nil
 }
 
-// partitionOf recovers one partition. It writes the survivors to peers.json and restarts the engine.
-func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.NodeStores, path string, p *api.Partition) error {
+// recoverPartition recovers one partition. It writes the survivors to peers.json and restarts the engine.
+func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *api.NodeStores, path string, p *api.Partition) error {
 	asking, cancel := context.WithTimeout(ctx, command.CallTimeout)
 	defer cancel()
 	conf, err := c.RaftConfiguration(asking, p.Name)
@@ -128,7 +128,7 @@ func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.Nod
 			peers[i].NonVoter = false
 		}
 	}
-	if err := r.here(asking, node, path); err != nil {
+	if err := r.checkLocalNode(asking, node, path); err != nil {
 		return err
 	}
 	if !r.approved {
@@ -148,9 +148,9 @@ func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.Nod
 	return r.restart(ctx, c, node, p.Name)
 }
 
-// here verifies that the responding node runs on this machine. Other nodes may use the same store path, and
+// checkLocalNode verifies that the responding node runs on this machine. Other nodes may use the same store path, and
 // HOLDFAST_HTTP_ADDR may list all of them.
-func (r *recovery) here(ctx context.Context, node *api.NodeStores, path string) error {
+func (r *recovery) checkLocalNode(ctx context.Context, node *api.NodeStores, path string) error {
 	refuse := func(why, next string) error {
 		return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
 	}
@@ -169,7 +169,7 @@ func (r *recovery) here(ctx context.Context, node *api.NodeStores, path string) 
 
 // survivors prints the servers and splits them into those that responded (peers) and the lost ones. voters counts the
 // voters of both groups.
-func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RaftServer, answers map[string]uint64) (peers []left, lost []string, voters int) {
+func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RaftServer, answers map[string]uint64) (peers []survivor, lost []string, voters int) {
 	fmt.Fprintf(r.Env.Stdout, "The partition %s of the cluster %s has no leader. %s has its log up to entry %d, %d of them applied, and %d keys.\n\n",
 		p.Name, node.Cluster, node.Node, p.LastIndex, p.AppliedIndex, p.Keys)
 	w := command.NewTable(r.Env.Stdout)
@@ -182,13 +182,13 @@ func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []a
 			voters++
 		}
 		if there {
-			peers = append(peers, left{s.ID, s.Address, !s.Voter})
+			peers = append(peers, survivor{s.ID, s.Address, !s.Voter})
 		} else {
 			lost = append(lost, s.ID)
 		}
 	}
 	_ = w.Flush() // Set.Run reports write errors on standard output
-	slices.SortFunc(peers, func(a, b left) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(peers, func(a, b survivor) int { return strings.Compare(a.ID, b.ID) })
 	return peers, lost, voters
 }
 

@@ -76,7 +76,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 		return refuseReset(err.Error(), "Specify the directory that contains "+store.FileName+".")
 	}
 	defer func() { _ = lock.Close() }() // the lock moves with the renamed directory
-	others, err := r.others(ctx, id)
+	others, err := r.checkQuorum(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -110,32 +110,32 @@ func (r *reset) run(ctx context.Context, path string) error {
 	return nil
 }
 
-// standing is the status of a cluster that remains available without the server being reset.
-type standing struct {
+// remainingCluster is the status of a cluster that remains available without the server being reset.
+type remainingCluster struct {
 	api.NodeStores
 
 	leader string
 }
 
-// others verifies that the cluster has a quorum without this server. In that case the other servers have every
+// checkQuorum verifies that the cluster has a quorum without this server. In that case the other servers have every
 // acknowledged write.
-func (r *reset) others(ctx context.Context, id store.Identity) (standing, error) {
+func (r *reset) checkQuorum(ctx context.Context, id store.Identity) (remainingCluster, error) {
 	c, ctx, done, err := r.Client(ctx)
 	if err != nil {
-		return standing{}, err
+		return remainingCluster{}, err
 	}
 	defer done()
 	s, err := c.Stores(ctx)
 	if err != nil {
-		return standing{}, refuseReset("no other server responds: "+err.Error(), "Specify one with -http-addr. If a majority is lost, see `holdfast operator recover`.")
+		return remainingCluster{}, refuseReset("no other server responds: "+err.Error(), "Specify one with -http-addr. If a majority is lost, see `holdfast operator recover`.")
 	}
-	return standingOf(s, id)
+	return checkRemainingCluster(s, id)
 }
 
-// standingOf performs that check on another server's status. id is empty if the store's identity file is corrupt.
-func standingOf(s api.NodeStores, id store.Identity) (standing, error) {
+// checkRemainingCluster performs that check on another server's status. id is empty if the store's identity file is corrupt.
+func checkRemainingCluster(s api.NodeStores, id store.Identity) (remainingCluster, error) {
 	if id.ClusterID != "" && id.ClusterID != s.ClusterID {
-		return standing{}, refuseReset(fmt.Sprintf("the store belongs to the cluster %s (%s), but %s (%s) responds at this address", id.Cluster, id.ClusterID, s.Cluster, s.ClusterID),
+		return remainingCluster{}, refuseReset(fmt.Sprintf("the store belongs to the cluster %s (%s), but %s (%s) responds at this address", id.Cluster, id.ClusterID, s.Cluster, s.ClusterID),
 			"Specify a server of the store's cluster with -http-addr.")
 	}
 	node := id.Node
@@ -150,10 +150,10 @@ func standingOf(s api.NodeStores, id store.Identity) (standing, error) {
 	}
 	switch {
 	case s.Node == node:
-		return standing{}, refuseReset("node "+node+" responds at this address: its engine is running", "Specify another server with -http-addr.")
+		return remainingCluster{}, refuseReset("node "+node+" responds at this address: its engine is running", "Specify another server with -http-addr.")
 	case len(leaderless) > 0 || leader == "":
 		slices.Sort(leaderless)
-		return standing{}, refuseReset("the other servers have no leader for "+strings.Join(leaderless, ", "), "Bring another server back first, or see `holdfast operator recover`.")
+		return remainingCluster{}, refuseReset("the other servers have no leader for "+strings.Join(leaderless, ", "), "Bring another server back first, or see `holdfast operator recover`.")
 	}
-	return standing{s, leader}, nil
+	return remainingCluster{s, leader}, nil
 }

@@ -20,7 +20,7 @@ func TestResetNeedsALeaderOfTheSameCluster(t *testing.T) {
 		allowed           bool
 	}{{"ours", "a", true}, {"another", "a", false}, {"ours", "", false}, {"ours", "c", false}} {
 		other := api.NodeStores{ClusterID: tc.clusterID, Node: "b", Stores: []api.Store{{Partitions: []api.Partition{{Name: "default", Leader: tc.leader}}}}}
-		if _, err := standingOf(other, store.Identity{ClusterID: "ours", Node: "c"}); (err == nil) != tc.allowed {
+		if _, err := checkRemainingCluster(other, store.Identity{ClusterID: "ours", Node: "c"}); (err == nil) != tc.allowed {
 			t.Errorf("%+v: got %v", tc, err)
 		}
 	}

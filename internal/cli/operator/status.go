@@ -25,8 +25,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// nodeBound is the timeout for one node's status response.
-const nodeBound = 2 * time.Second
+// nodeTimeout is the timeout for one node's status response.
+const nodeTimeout = 2 * time.Second
 
 var statusCommand = command.Command{
 	Synopsis: "Show nodes, stores, leaders and indexes of a cluster",
@@ -56,13 +56,13 @@ The command fails if no node responds, or if any node reports that the servers' 
 			if err != nil {
 				return err
 			}
-			nodes := lookAround(ctx, t.Addrs(), cfg)
+			nodes := queryCluster(ctx, t.Addrs(), cfg)
 			up := slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Error == "" })
 			if !up {
 				return fmt.Errorf("%w: %s", api.ErrNotReached, firstError(nodes))
 			}
-			tellDenied(env.Stderr, nodes, false)
-			rates, err := askRates(ctx, *socket, nodes)
+			reportDenied(env.Stderr, nodes, false)
+			rates, err := queryRates(ctx, *socket, nodes)
 			if err != nil && *socket != units.DefaultSocket { // a missing agent at the default socket is normal
 				fmt.Fprintf(env.Stderr, "the agent at %s does not respond: %v\n", *socket, err)
 			}
@@ -126,22 +126,22 @@ type nodeStatus struct {
 
 	cluster string                // cluster ID of the node, or of the node that listed it
 	err     error                 // the error behind Error
-	unasked error                 // the error from reading the raft configuration
+	confErr error                 // the error from reading the raft configuration
 	conf    api.RaftConfiguration // the node's view of the default partition
 	servers []api.RaftServer      // from conf, or from the public status if reading conf is denied
 }
 
 func (n *nodeStatus) fail(err error) { n.err, n.Error = err, err.Error() }
 
-// tellDenied reports what is missing from the output without permission to read the raft configuration.
-func tellDenied(w io.Writer, nodes []nodeStatus, showsLag bool) {
+// reportDenied reports what is missing from the output without permission to read the raft configuration.
+func reportDenied(w io.Writer, nodes []nodeStatus, showsLag bool) {
 	for _, n := range nodes {
 		missing := "Nodes other than those in -http-addr are not shown"
 		if len(n.servers) > 0 {
 			missing = "Roles and lag are not shown"
 		}
-		if denied(n.unasked) && (showsLag || len(n.servers) == 0) {
-			fmt.Fprintf(w, "%s: %v\nSet HOLDFAST_HTTP_TOKEN to a token with operator = \"read\".\n", missing, n.unasked)
+		if denied(n.confErr) && (showsLag || len(n.servers) == 0) {
+			fmt.Fprintf(w, "%s: %v\nSet HOLDFAST_HTTP_TOKEN to a token with operator = \"read\".\n", missing, n.confErr)
 			return
 		}
 	}
@@ -160,14 +160,14 @@ func firstError(nodes []nodeStatus) string {
 	return strings.Join(errs, "; ")
 }
 
-// lookAround queries the given nodes, and then the other servers in their raft configurations. The result is sorted by
+// queryCluster queries the given nodes, and then the other servers in their raft configurations. The result is sorted by
 // name and has one entry per node.
-func lookAround(ctx context.Context, addresses []string, cfg api.Config) []nodeStatus {
+func queryCluster(ctx context.Context, addresses []string, cfg api.Config) []nodeStatus {
 	var given []nodeStatus
 	for _, a := range addresses {
 		given = append(given, nodeStatus{Address: a})
 	}
-	nodes, peers := askAll(ctx, given, cfg)
+	nodes, peers := queryNodes(ctx, given, cfg)
 	var more []nodeStatus
 	for _, p := range peers {
 		known := func(n nodeStatus) bool {
@@ -179,7 +179,7 @@ func lookAround(ctx context.Context, addresses []string, cfg api.Config) []nodeS
 			more = append(more, p)
 		}
 	}
-	others, _ := askAll(ctx, more, cfg)
+	others, _ := queryNodes(ctx, more, cfg)
 	nodes = append(nodes, others...)
 	slices.SortFunc(nodes, func(a, b nodeStatus) int { // among duplicates of a node, a successful response sorts first
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.cluster, b.cluster), cmp.Compare(a.Error, b.Error), cmp.Compare(a.Address, b.Address))
@@ -187,23 +187,23 @@ func lookAround(ctx context.Context, addresses []string, cfg api.Config) []nodeS
 	return slices.CompactFunc(nodes, func(a, b nodeStatus) bool { return a.Name != "" && a.Name == b.Name && a.cluster == b.cluster })
 }
 
-// askAll queries the nodes concurrently. It returns their statuses, and the servers that they list, each with the
+// queryNodes queries the nodes concurrently. It returns their statuses, and the servers that they list, each with the
 // inferred address of its HTTP API.
-func askAll(ctx context.Context, nodes []nodeStatus, cfg api.Config) (answers, peers []nodeStatus) {
+func queryNodes(ctx context.Context, nodes []nodeStatus, cfg api.Config) (answers, peers []nodeStatus) {
 	answers = slices.Clone(nodes)
 	found := make([][]nodeStatus, len(nodes))
 	var wg sync.WaitGroup
 	for i := range answers {
-		wg.Go(func() { found[i] = ask(ctx, &answers[i], cfg) })
+		wg.Go(func() { found[i] = queryNode(ctx, &answers[i], cfg) })
 	}
 	wg.Wait()
 	return answers, slices.Concat(found...)
 }
 
-func ask(ctx context.Context, n *nodeStatus, cfg api.Config) (peers []nodeStatus) {
-	listing, cancelListing := context.WithTimeout(ctx, 3*nodeBound) // the node may wait for a server that does not respond
+func queryNode(ctx context.Context, n *nodeStatus, cfg api.Config) (peers []nodeStatus) {
+	listing, cancelListing := context.WithTimeout(ctx, 3*nodeTimeout) // the node may wait for a server that does not respond
 	defer cancelListing()
-	ctx, cancel := context.WithTimeout(ctx, nodeBound)
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	cfg.Addresses = []string{n.Address}
 	c, err := api.New(cfg)
@@ -219,9 +219,9 @@ func ask(ctx context.Context, n *nodeStatus, cfg api.Config) (peers []nodeStatus
 	}
 	n.Name, n.cluster, n.NodeStores = stores.Node, stores.ClusterID, &stores
 	conf, err := c.RaftConfiguration(ctx, "")
-	n.conf, n.servers, n.unasked = conf, conf.Servers, err
+	n.conf, n.servers, n.confErr = conf, conf.Servers, err
 	if denied(err) {
-		n.servers, _ = c.ClusterServers(listing) // older versions lack the route; tellDenied reports that
+		n.servers, _ = c.ClusterServers(listing) // older versions lack the route; reportDenied reports that
 	}
 	for _, s := range n.servers {
 		if host, _, err := net.SplitHostPort(s.Address); err == nil {
@@ -250,12 +250,12 @@ func sameAddress(a, b string) bool {
 }
 
 // leaders returns the leader of each partition in the latest term that any node reports.
-func leaders(nodes []nodeStatus) map[string]string { return api.Leaders(told(nodes)...) }
+func leaders(nodes []nodeStatus) map[string]string { return api.Leaders(responses(nodes)...) }
 
-func lastBackup(nodes []nodeStatus) *api.Backup { return api.LastBackup(told(nodes)...) }
+func lastBackup(nodes []nodeStatus) *api.Backup { return api.LastBackup(responses(nodes)...) }
 
-// told returns the nodes' responses, with nil for each node that did not respond.
-func told(nodes []nodeStatus) (all []*api.NodeStores) {
+// responses returns the nodes' responses, with nil for each node that did not respond.
+func responses(nodes []nodeStatus) (all []*api.NodeStores) {
 	for _, n := range nodes {
 		all = append(all, n.NodeStores)
 	}
@@ -316,10 +316,10 @@ func printBackup(out io.Writer, b *api.Backup, now time.Time) error {
 	return err
 }
 
-// askRates queries an agent for its disk rates. It returns nil if the agent's node is not among nodes, or if its disks
+// queryRates queries an agent for its disk rates. It returns nil if the agent's node is not among nodes, or if its disks
 // have not been measured.
-func askRates(ctx context.Context, socket string, nodes []nodeStatus) (*nodeRates, error) {
-	ctx, cancel := context.WithTimeout(ctx, nodeBound)
+func queryRates(ctx context.Context, socket string, nodes []nodeStatus) (*nodeRates, error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	st, err := agentapi.NewClient(socket).Status(ctx)
 	if err != nil || st.Rates == nil || st.Spec == nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // The local disk rates are printed only if the agent's node is among the nodes shown.
-func TestAskRates(t *testing.T) {
+func TestQueryRates(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "agent.sock")
 	l, err := agentapi.Listen(socket)
 	if err != nil {
@@ -37,7 +37,7 @@ func TestAskRates(t *testing.T) {
 	})
 	line := func(nodes ...nodeStatus) string {
 		t.Helper()
-		r, err := askRates(t.Context(), socket, nodes)
+		r, err := queryRates(t.Context(), socket, nodes)
 		var b strings.Builder
 		if err != nil || r.print(&b) != nil {
 			t.Fatal(err)
@@ -59,7 +59,7 @@ func TestAskRates(t *testing.T) {
 	if got := line(ours); got != "" {
 		t.Errorf("unmeasured disks: got %q, want no output", got)
 	}
-	if _, err := askRates(t.Context(), socket+"2", nil); err == nil {
+	if _, err := queryRates(t.Context(), socket+"2", nil); err == nil {
 		t.Error("missing agent socket: got no error")
 	}
 }

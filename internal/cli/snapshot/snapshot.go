@@ -87,7 +87,7 @@ func checkSnapshot(ctx context.Context, f *os.File, identity identityFile, key f
 	}
 	file := command.Interruptible(ctx, plain)
 	m, err := node.ReadArchive(file, key)
-	if err != nil && ofConsul(file) {
+	if err != nil && isConsulFile(file) {
 		return nil, nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: "it is a Consul snapshot", Next: "Load it with `holdfast import`.", Err: err}
 	}
 	if err != nil {
@@ -96,8 +96,8 @@ func checkSnapshot(ctx context.Context, f *os.File, identity identityFile, key f
 	return m, plain, nil
 }
 
-// ofConsul reports whether a file is a Consul snapshot or export.
-func ofConsul(f io.ReadSeeker) bool {
+// isConsulFile reports whether a file is a Consul snapshot or export.
+func isConsulFile(f io.ReadSeeker) bool {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return false
 	}

@@ -50,8 +50,8 @@ func OnMachines() spec.Cluster {
 	return d
 }
 
-// AsFound returns the machines of d as a platform reports them when the agents format and mount the disks.
-func AsFound(d spec.Cluster) map[string]platform.Machine {
+// WithAgentDisks returns the machines of d as a platform reports them when the agents format and mount the disks.
+func WithAgentDisks(d spec.Cluster) map[string]platform.Machine {
 	all := Machines(d)
 	for name, m := range all {
 		for i, s := range m.Stores {
@@ -78,8 +78,8 @@ func Machines(d spec.Cluster) map[string]platform.Machine {
 	return all
 }
 
-// Answer returns the agent status of a node that has converged to d.
-func Answer(t *testing.T, d spec.Cluster, name string) agentapi.Status {
+// ConvergedStatus returns the agent status of a node that has converged to d.
+func ConvergedStatus(t *testing.T, d spec.Cluster, name string) agentapi.Status {
 	t.Helper()
 	spec, ok := d.NodeSpec("an id", name, Machines(d))
 	if !ok {

@@ -19,12 +19,12 @@ import (
 type Platform struct {
 	platform.Platform // nil: methods that are not overridden panic
 	Name, ID          string
-	There             bool
-	Held              *platform.Hold
+	Exists            bool
+	Owner             *platform.Ownership
 	Agents            map[string]*Agent
 	clients           map[string]*agentapi.Client
 	Machines          map[string]platform.Machine
-	Asked             platform.Cluster // the last argument of Preflight or Ensure
+	Requested         platform.Cluster // the last argument of Preflight or Ensure
 }
 
 // Observe implements platform.Platform.
@@ -34,30 +34,32 @@ func (p *Platform) Observe(context.Context) (map[string]platform.Machine, error)
 
 // Preflight implements platform.Platform.
 func (p *Platform) Preflight(_ context.Context, c platform.Cluster) error {
-	p.Asked = c
+	p.Requested = c
 	return nil
 }
 
 // Ensure implements platform.Platform.
 func (p *Platform) Ensure(_ context.Context, c platform.Cluster, _ func(string)) (map[string]platform.Machine, error) {
-	p.Asked = c
+	p.Requested = c
 	return p.Machines, nil
 }
 
 // Adopt implements platform.Platform.
 func (p *Platform) Adopt(context.Context) (name, id string, ok bool, err error) {
-	return p.Name, p.ID, p.There, nil
+	return p.Name, p.ID, p.Exists, nil
 }
 
-// Hold implements platform.Platform.
-func (p *Platform) Hold(context.Context, string) (*platform.Hold, error) { return p.Held, nil }
+// Ownership implements platform.Platform.
+func (p *Platform) Ownership(context.Context, string) (*platform.Ownership, error) {
+	return p.Owner, nil
+}
 
 // Agent is a fake agent whose status a test controls. Methods that it does not implement panic.
 type Agent struct {
 	agentapi.Backend
 	mu          sync.Mutex
 	State       agentapi.Status
-	AskedForPKI int // number of calls of PKI
+	PKIRequests int // number of calls of PKI
 	Lost        bool
 	Put         *agentapi.Spec // the latest spec, excluding dry runs
 	// OnSpec, if set, is called with each spec, excluding dry runs.
@@ -96,7 +98,7 @@ func (a *Agent) PutSpec(_ context.Context, s *agentapi.Spec, _ agentapi.Secrets,
 func (a *Agent) PKI(context.Context) (agentapi.PKI, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.AskedForPKI++
+	a.PKIRequests++
 	return agentapi.PKI{}, &agentapi.Error{What: "no certificates here"}
 }
 

@@ -188,8 +188,8 @@ func deref[T any](p *T) T {
 	return *p
 }
 
-// own returns a pointer to value, or nil if value equals base.
-func own[T comparable](value, base T) *T {
+// nilIfEqual returns a pointer to value, or nil if value equals base.
+func nilIfEqual[T comparable](value, base T) *T {
 	if value == base {
 		return nil
 	}

@@ -34,7 +34,7 @@ func (o Match) spec() agentapi.DiskMatch {
 func DeviceOf(match agentapi.DiskMatch, wipe *agentapi.DiskContent) *Device {
 	var o Device
 	if match != (agentapi.DiskMatch{}) {
-		o.Match = &Match{Name: own(match.Name, ""), Serial: own(match.Serial, ""), WWN: own(match.WWN, ""), ByID: own(match.ByID, ""), SizeBytes: own(match.SizeBytes, 0)}
+		o.Match = &Match{Name: nilIfEqual(match.Name, ""), Serial: nilIfEqual(match.Serial, ""), WWN: nilIfEqual(match.WWN, ""), ByID: nilIfEqual(match.ByID, ""), SizeBytes: nilIfEqual(match.SizeBytes, 0)}
 	}
 	if wipe != nil {
 		o.Wipe = &Wipe{Type: wipe.Type, UUID: wipe.UUID}

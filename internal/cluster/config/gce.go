@@ -44,5 +44,5 @@ func (o Disk) Kind() machines.Disk {
 
 // DiskOf is the inverse of [Disk.Kind].
 func DiskOf(sizeGB int64, k machines.Disk) Disk {
-	return Disk{SizeGB: sizeGB, Type: own(k.Type, DiskType), IOPS: own(k.IOPS, 0), Throughput: own(k.ThroughputMiBs, 0)}
+	return Disk{SizeGB: sizeGB, Type: nilIfEqual(k.Type, DiskType), IOPS: nilIfEqual(k.IOPS, 0), Throughput: nilIfEqual(k.ThroughputMiBs, 0)}
 }

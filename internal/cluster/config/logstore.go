@@ -58,13 +58,13 @@ func set[T any](field, value *T) {
 // equal.
 func LogStoreOf(s, base agentapi.RaftLogStore) *LogStore {
 	o := LogStore{
-		Backend:         own(s.Backend, base.Backend),
-		DisableLogCache: own(s.DisableLogCache, base.DisableLogCache),
+		Backend:         nilIfEqual(s.Backend, base.Backend),
+		DisableLogCache: nilIfEqual(s.DisableLogCache, base.DisableLogCache),
 	}
 	if s.Verification != base.Verification {
 		o.Verification = &Verification{
-			Enabled:  own(s.Verification.Enabled, base.Verification.Enabled),
-			Interval: own(s.Verification.Interval, base.Verification.Interval),
+			Enabled:  nilIfEqual(s.Verification.Enabled, base.Verification.Enabled),
+			Interval: nilIfEqual(s.Verification.Interval, base.Verification.Interval),
 		}
 	}
 	if s.BoltDB != base.BoltDB {

@@ -19,15 +19,15 @@ import (
 // Unknown marks a string that is set but whose value is not known until apply. It is compared by pointer.
 var Unknown = new(string)
 
-// Reach holds the configured connection settings of a node's machine. Nil fields are unset. The caller fills in
+// Connection holds the configured connection settings of a node's machine. Nil fields are unset. The caller fills in
 // ssh.user and ssh.port as defaults.
-type Reach struct {
+type Connection struct {
 	User, Address, ClusterAddress *string
 	Port                          int64
 }
 
 // MachineProblems validates the connection settings of SSH machines.
-func MachineProblems(machines map[string]Reach) []problem.Error {
+func MachineProblems(machines map[string]Connection) []problem.Error {
 	var all []problem.Error
 	add := func(at, what, why, next string) {
 		all = append(all, problem.Error{Field: at, What: what, Why: why, Next: next})
@@ -97,8 +97,8 @@ func (c Cluster) Disks(node string) []DiskAt {
 	return append(all, at("side_disk", "nodes."+node+".side_disk", c.SideDisk, n.SideDisk))
 }
 
-// OneDeviceTwice returns an error for each disk of a node that selects the same device as an earlier one.
-func OneDeviceTwice(node string, disks []DiskAt) []problem.Error {
+// CheckDistinctDevices returns an error for each disk of a node that selects the same device as an earlier one.
+func CheckDistinctDevices(node string, disks []DiskAt) []problem.Error {
 	var all []problem.Error
 	seen := map[agentapi.DiskMatch]string{}
 	for _, d := range disks {
@@ -116,8 +116,8 @@ func OneDeviceTwice(node string, disks []DiskAt) []problem.Error {
 	return all
 }
 
-// MoreDisks returns an error if a node lists more disks than the cluster has stores.
-func MoreDisks(node string, disks, stores int) *problem.Error {
+// CheckDiskCount returns an error if a node lists more disks than the cluster has stores.
+func CheckDiskCount(node string, disks, stores int) *problem.Error {
 	if disks <= stores {
 		return nil
 	}

@@ -135,7 +135,7 @@ func (b *Backup) spec() *options.Backup {
 
 // BackupOf converts backup options to their configuration.
 func BackupOf(b options.Backup) Backup {
-	return Backup{Destination: b.Destination, Interval: b.Interval, RetainCount: int64(b.RetainCount), RetainAge: own(b.RetainAge, ""), CredentialsFile: own(b.CredentialsFile, ""),
+	return Backup{Destination: b.Destination, Interval: b.Interval, RetainCount: int64(b.RetainCount), RetainAge: nilIfEqual(b.RetainAge, ""), CredentialsFile: nilIfEqual(b.CredentialsFile, ""),
 		Recipients: slices.Collect(strings.FieldsSeq(b.Recipients))}
 }
 

@@ -24,8 +24,8 @@ const (
 // where describes each platform in messages.
 var where = map[Kind]string{OnLocal: "on this machine", OnSSH: "on machines over SSH", OnGCE: "on Compute Engine"}
 
-// OnePlace returns an error unless exactly one platform is given.
-func OnePlace(given []Kind) *problem.Error {
+// CheckOnePlatform returns an error unless exactly one platform is given.
+func CheckOnePlatform(given []Kind) *problem.Error {
 	if len(given) == 1 {
 		return nil
 	}
@@ -37,9 +37,9 @@ func OnePlace(given []Kind) *problem.Error {
 		Next: "Set one of them: local = { directory = … } for this machine, ssh = { user = … } and nodes.NAME.address for existing machines, gce = { project = …, zones = […] } to create machines."}
 }
 
-// Belongs lists the platforms to which each platform-specific attribute applies. Node and disk attributes are keyed by
+// PlatformAttributes lists the platforms to which each platform-specific attribute applies. Node and disk attributes are keyed by
 // their last path element.
-var Belongs = struct{ Cluster, Node, Disk map[string][]Kind }{
+var PlatformAttributes = struct{ Cluster, Node, Disk map[string][]Kind }{
 	Cluster: map[string][]Kind{"provision": {OnSSH, OnGCE}, "provision_secrets": {OnSSH, OnGCE},
 		"addresses": {OnSSH, OnGCE}, "verify_incoming": {OnSSH, OnGCE}},
 	Node: map[string][]Kind{
@@ -49,9 +49,9 @@ var Belongs = struct{ Cluster, Node, Disk map[string][]Kind }{
 	Disk: map[string][]Kind{"match": {OnSSH}, "wipe": {OnSSH}, "type": {OnGCE}, "iops": {OnGCE}, "throughput": {OnGCE}},
 }
 
-// Foreign returns an error if the attribute at, which applies to the platforms in of, is set on a cluster of another
+// CheckPlatformAttribute returns an error if the attribute at, which applies to the platforms in of, is set on a cluster of another
 // platform k.
-func Foreign(at string, of []Kind, k Kind) *problem.Error {
+func CheckPlatformAttribute(at string, of []Kind, k Kind) *problem.Error {
 	if slices.Contains(of, k) {
 		return nil
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// lastLook is the timeout for the final write and read, which run even if the apply used up its own timeout.
-const lastLook = 40 * time.Second
+// finalObserveTimeout is the timeout for the final write and read, which run even if the apply used up its own timeout.
+const finalObserveTimeout = 40 * time.Second
 
 // Apply executes p and returns the HTTP endpoint of every node. It reports progress through step. If it is interrupted,
 // the next apply resumes the work.
@@ -40,10 +40,10 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 			fallback = createLocal
 		}
 	default:
-		w.Known = p.seen.holding()
+		w.Known = p.seen.nodesWithData()
 		w.Leaving = run.Leaving{From: p.seen.at}
 		for _, name := range p.Operations.Of(plan.KindLeave).Nodes() {
-			if p.seen.Is.Nodes[name].Client {
+			if p.seen.Current.Nodes[name].Client {
 				w.Leaving.Clients = append(w.Leaving.Clients, name)
 			}
 		}
@@ -54,13 +54,13 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	if w.Platform, err = c.Open(c.Want.Location); err != nil {
 		return nil, err
 	}
-	hold := c.hold(p.seen)
+	hold := c.nextOwnership(p.seen)
 	w.Restore = hold.Unfinished
 	if w.First {
-		w.Hold = &hold
-	} else if p.seen.hold == nil || *p.seen.hold != hold {
+		w.Ownership = &hold
+	} else if p.seen.ownership == nil || *p.seen.ownership != hold {
 		hold.Revision++
-		if err := w.Platform.SetHold(limited, w.ID, hold); err != nil {
+		if err := w.Platform.SetOwnership(limited, w.ID, hold); err != nil {
 			return nil, err
 		}
 	}
@@ -72,10 +72,10 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	for _, n := range w.Notices {
 		step("%s: %s. %s", n.What, n.Why, n.Next)
 	}
-	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
 	defer cancelAfter()
 	if hold.Unfinished {
-		w.Hold = &hold
+		w.Ownership = &hold
 		if err := w.Finished(after); err != nil {
 			return nil, err
 		}
@@ -87,29 +87,29 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 // Endpoints returns the HTTP endpoint of every node, as observed for the plan.
 func (c *Cluster) Endpoints(p *Plan) map[string]string { return c.Want.Endpoints(p.seen.Machines) }
 
-// hold returns the ownership record that the apply should store.
-func (c *Cluster) hold(s *Seen) platform.Hold {
-	h := platform.Hold{Unfinished: true}
-	if s.ID != "" && !s.Dying {
-		h = *cmp.Or(s.hold, &platform.Hold{})
+// nextOwnership returns the ownership record that the apply should store.
+func (c *Cluster) nextOwnership(s *Observation) platform.Ownership {
+	h := platform.Ownership{Unfinished: true}
+	if s.ID != "" && !s.Destroying {
+		h = *cmp.Or(s.ownership, &platform.Ownership{})
 	}
-	h.Word, h.Protected = word, c.Want.Protected
+	h.OwnerID, h.Protected = fileOwnerID, c.Want.Protected
 	return h
 }
 
 // Destroy removes the cluster with all its data. It does nothing if the cluster does not exist.
-func (c *Cluster) Destroy(ctx context.Context, s *Seen, step func(format string, args ...any)) error {
+func (c *Cluster) Destroy(ctx context.Context, s *Observation, step func(format string, args ...any)) error {
 	if s.ID == "" {
 		return nil
 	}
 	if s.unopened { // another apply may have opened it while the user confirmed
-		hold, err := s.at.Hold(ctx, s.ID)
+		hold, err := s.at.Ownership(ctx, s.ID)
 		if err != nil {
 			return err
 		}
-		s.hold, s.unopened = hold, run.Unopened(ctx, s.at, s.ID, hold)
+		s.ownership, s.unopened = hold, run.Unopened(ctx, s.at, s.ID, hold)
 	}
-	if p := c.Spared(s); p != nil {
+	if p := c.CheckDestroy(s); p != nil {
 		return p
 	}
 	limited, cancel := bounded(ctx, c.Delete, destroy)
@@ -121,15 +121,15 @@ func (c *Cluster) Destroy(ctx context.Context, s *Seen, step func(format string,
 	return nil
 }
 
-// Spared returns the reason why the cluster must not be destroyed, or nil if it may be.
-func (c *Cluster) Spared(s *Seen) *problem.Error {
+// CheckDestroy returns the reason why the cluster must not be destroyed, or nil if it may be.
+func (c *Cluster) CheckDestroy(s *Observation) *problem.Error {
 	switch {
-	case s.ID == "" || s.Dying, s.unopened && s.hold.Word == word:
+	case s.ID == "" || s.Destroying, s.unopened && s.ownership.OwnerID == fileOwnerID:
 		return nil
-	case c.Want.Protected, s.hold != nil && s.hold.Protected:
+	case c.Want.Protected, s.ownership != nil && s.ownership.Protected:
 		p := plan.Protected(c.Want.Name)
 		return &p
-	case s.hold == nil || s.hold.Word != word:
+	case s.ownership == nil || s.ownership.OwnerID != fileOwnerID:
 		return &problem.Error{What: "The cluster is managed by Terraform", Why: "it was created or last adopted by Terraform",
 			Next: "Destroy it with Terraform. To destroy it from here, adopt it first with holdfast cluster apply. Nothing was changed."}
 	}

@@ -19,86 +19,86 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Seen is the observed state of the cluster at the configured location.
-type Seen struct {
+// Observation is the observed state of the cluster at the configured location.
+type Observation struct {
 	// ID is empty if no cluster exists.
 	ID string
-	// Dying is set if a destroy has started and not finished.
-	Dying bool
+	// Destroying is set if a destroy has started and not finished.
+	Destroying bool
 	// Known is set if an agent reported its spec. Is then holds the cluster's current configuration, with nil settings
 	// if no engine could be queried.
 	Known    bool
-	Is       spec.Cluster
+	Current  spec.Cluster
 	Machines map[string]platform.Machine
 	Nodes    observe.Nodes
 
-	at   platform.Platform // covers all existing nodes, including those that are no longer configured
-	hold *platform.Hold
+	at        platform.Platform // covers all existing nodes, including those that are no longer configured
+	ownership *platform.Ownership
 	// unopened is set for a failed creation that has never accepted clients, and so has no data to protect.
 	unopened bool
 }
 
-// Look reads the cluster's current state from the machines. It changes nothing.
-func (c *Cluster) Look(ctx context.Context) (*Seen, error) {
+// Observe reads the cluster's current state from the machines. It changes nothing.
+func (c *Cluster) Observe(ctx context.Context) (*Observation, error) {
 	p, err := c.Open(c.Want.Location)
 	if err != nil {
 		return nil, err
 	}
 	name, id, ok, err := p.Adopt(ctx)
-	s := &Seen{ID: id, Dying: !ok && id != "", at: p}
+	s := &Observation{ID: id, Destroying: !ok && id != "", at: p}
 	switch {
 	case err != nil:
 		return nil, err
-	case id == "" || s.Dying:
+	case id == "" || s.Destroying:
 		return s, nil
 	case name != c.Want.Name:
-		taken := plan.Taken(c.Want, name)
+		taken := plan.LocationTaken(c.Want, name)
 		taken.Next = "Use another location, or that name."
 		return nil, &taken
 	}
-	if s.hold, err = p.Hold(ctx, id); err != nil {
+	if s.ownership, err = p.Ownership(ctx, id); err != nil {
 		return nil, err
 	}
-	s.unopened = run.Unopened(ctx, p, id, s.hold)
+	s.unopened = run.Unopened(ctx, p, id, s.ownership)
 	if s.Machines, err = p.Observe(ctx); err != nil {
 		return nil, err
 	}
 	names := slices.Concat(c.Want.Names(), slices.Collect(maps.Keys(s.Machines)))
 	slices.Sort(names)
 	s.Nodes = observe.Settled(ctx, p, slices.Compact(names))
-	told := s.told()
+	told := s.serverSpec()
 	if told == nil {
 		return s, nil
 	}
-	if err := c.others(ctx, s, told); err != nil {
+	if err := c.observeUnlisted(ctx, s, told); err != nil {
 		return nil, err
 	}
-	if s.Is, err = plan.Describe(name, s.Machines, s.Nodes); err != nil {
+	if s.Current, err = plan.Describe(name, s.Machines, s.Nodes); err != nil {
 		return nil, err
 	}
 	s.Known = true
-	for name, n := range s.Is.Nodes { // an unreachable node's log store is unknown and must not cause a diff
+	for name, n := range s.Current.Nodes { // an unreachable node's log store is unknown and must not cause a diff
 		if _, wanted := c.Want.Nodes[name]; wanted && !n.Client && s.Nodes[name].Status.Spec == nil {
 			n.LogStore = c.Want.Nodes[name].LogStore
-			s.Is.Nodes[name] = n
+			s.Current.Nodes[name] = n
 		}
 	}
-	for name, n := range s.Is.Nodes { // a store that was already replaced must not cause a diff
+	for name, n := range s.Current.Nodes { // a store that was already replaced must not cause a diff
 		if wanted := c.Want.Nodes[name].ReplaceStore; !plan.HasStore(s.Nodes[name], wanted) {
 			n.ReplaceStore = wanted
-			s.Is.Nodes[name] = n
+			s.Current.Nodes[name] = n
 		}
 	}
-	s.Is.Location = c.place(told)
-	if s.Is.Settings, err = s.Nodes.Settings(ctx, s.at); err != nil && !errors.Is(err, observe.ErrNoEngine) {
+	s.Current.Location = c.locationOf(told)
+	if s.Current.Settings, err = s.Nodes.Settings(ctx, s.at); err != nil && !errors.Is(err, observe.ErrNoEngine) {
 		return nil, problem.NoAnswer("read the settings: " + err.Error())
 	}
-	s.Is.Settings = spec.Observed(s.Is.Settings, c.Want.Settings)
+	s.Current.Settings = spec.Observed(s.Current.Settings, c.Want.Settings)
 	return s, nil
 }
 
-// told returns the spec of the first server whose agent has one, or nil.
-func (s *Seen) told() *agentapi.Spec {
+// serverSpec returns the spec of the first server whose agent has one, or nil.
+func (s *Observation) serverSpec() *agentapi.Spec {
 	for _, name := range s.Nodes.Names() {
 		if spec := s.Nodes[name].Status.Spec; spec != nil && !spec.IsClient() {
 			return spec
@@ -107,13 +107,13 @@ func (s *Seen) told() *agentapi.Spec {
 	return nil
 }
 
-// others adds the nodes that the configuration no longer lists to s. The SSH platform sees only the machines that it is
+// observeUnlisted adds the nodes that the configuration no longer lists to s. The SSH platform sees only the machines that it is
 // opened with, so it is reopened with all of them.
-func (c *Cluster) others(ctx context.Context, s *Seen, told *agentapi.Spec) error {
+func (c *Cluster) observeUnlisted(ctx context.Context, s *Observation, told *agentapi.Spec) error {
 	if c.Want.Location.Machines == nil {
 		return nil
 	}
-	place := c.place(told)
+	place := c.locationOf(told)
 	for name, m := range c.Want.Location.Machines {
 		place.Machines[name] = m
 	}
@@ -131,9 +131,9 @@ func (c *Cluster) others(ctx context.Context, s *Seen, told *agentapi.Spec) erro
 	return nil
 }
 
-// place returns the location of the nodes that a spec lists. SSH settings are not recorded, so a node that is missing
+// locationOf returns the location of the nodes that a spec lists. SSH settings are not recorded, so a node that is missing
 // from the configuration gets the most common user and port, and its cluster address.
-func (c *Cluster) place(told *agentapi.Spec) spec.Location {
+func (c *Cluster) locationOf(told *agentapi.Spec) spec.Location {
 	if c.Want.Location.Machines == nil {
 		return c.Want.Location
 	}
@@ -161,14 +161,14 @@ func (c *Cluster) place(told *agentapi.Spec) spec.Location {
 }
 
 // known returns the facts about each node that the planner needs.
-func (s *Seen) known() map[string]plan.Known {
+func (s *Observation) known() map[string]plan.Known {
 	all := map[string]plan.Known{}
 	for name, n := range s.Nodes {
-		was, there := s.Is.Nodes[name]
+		was, there := s.Current.Nodes[name]
 		server := there && !was.Client
 		k := plan.Observed(n.Status)
 		if server && !k.HoldsData() { // unreachable, but it was created and may hold data
-			k.Stores = make([]platform.Directory, max(len(s.Is.Stores), 1))
+			k.Stores = make([]platform.Directory, max(len(s.Current.Stores), 1))
 		}
 		k.Stalled = n.Stalled()
 		all[name] = k
@@ -177,16 +177,16 @@ func (s *Seen) known() map[string]plan.Known {
 }
 
 // unfinished reports whether the apply that creates the cluster was interrupted.
-func (s *Seen) unfinished() bool { return s.hold != nil && s.hold.Unfinished }
+func (s *Observation) unfinished() bool { return s.ownership != nil && s.ownership.Unfinished }
 
-// holding returns the set of nodes that hold data.
-func (s *Seen) holding() map[string]bool {
+// nodesWithData returns the set of nodes that hold data.
+func (s *Observation) nodesWithData() map[string]bool {
 	all := map[string]bool{}
-	for name := range s.Is.Nodes {
+	for name := range s.Current.Nodes {
 		all[name] = true
 	}
 	return all
 }
 
 // Names returns the names of all existing nodes, sorted.
-func (s *Seen) Names() []string { return slices.Sorted(maps.Keys(s.Machines)) }
+func (s *Observation) Names() []string { return slices.Sorted(maps.Keys(s.Machines)) }

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// word is the owner ID of every cluster that is managed from a file.
-const word = "file"
+// fileOwnerID is the owner ID of every cluster that is managed from a file.
+const fileOwnerID = "file"
 
 // Default timeouts of apply and destroy.
 const (

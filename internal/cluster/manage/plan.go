@@ -38,7 +38,7 @@ type Plan struct {
 	Errors   []problem.Error `json:"errors"`
 	Warnings []problem.Error `json:"warnings"`
 
-	seen *Seen
+	seen *Observation
 }
 
 func (p *Plan) refuse(all ...problem.Error) { p.Errors = append(p.Errors, all...) }
@@ -58,13 +58,13 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 		return p
 	}
 	var err error
-	p.seen, err = c.Look(ctx)
+	p.seen, err = c.Observe(ctx)
 	switch {
 	case err != nil:
 		for _, err := range run.Causes(err) {
 			p.refuse(unreachable(err))
 		}
-	case p.seen.ID == "" || p.seen.Dying:
+	case p.seen.ID == "" || p.seen.Destroying:
 		c.planNew(ctx, p)
 	case !p.seen.Known:
 		c.planResume(ctx, p)
@@ -90,7 +90,7 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 // planNew plans the creation of the cluster.
 func (c *Cluster) planNew(ctx context.Context, p *Plan) {
 	p.Action = Create
-	if p.seen.Dying {
+	if p.seen.Destroying {
 		p.change("finish the interrupted destruction of cluster %s", p.seen.ID)
 	}
 	p.add(plan.ForNew(c.Want)...)
@@ -111,7 +111,7 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	}
 	p.warn(problem.Error{What: "Host agents do not respond", Why: "No agent reports the cluster's configuration, so it cannot be compared with the file",
 		Next: "An apply starts the agents, and stops if the cluster does not match the file. Apply first, and change the file afterwards."})
-	c.planHold(p)
+	c.planOwnership(p)
 	c.planSetup(ctx, p)
 	if err := p.seen.at.Preflight(ctx, c.Want.Platform(p.seen.ID, c.Binary, nil)); err != nil {
 		for _, err := range run.Causes(err) {
@@ -128,15 +128,15 @@ func (c *Cluster) planSetup(ctx context.Context, p *Plan) {
 	if s.unfinished() && c.Want.NeedsSetup() || len(s.Nodes.AwaitingSetup()) > 0 {
 		p.add(plan.Setup(c.Want)...)
 	}
-	if s.Nodes.BootstrapOpen(ctx, s.at, s.Is.Settings) {
+	if s.Nodes.BootstrapOpen(ctx, s.at, s.Current.Settings) {
 		p.warn(plan.OpenBootstrap())
 	}
 }
 
-// planHold plans changes of the cluster's owner and deletion protection.
-func (c *Cluster) planHold(p *Plan) {
-	was := p.seen.hold
-	if was != nil && was.Word == word {
+// planOwnership plans changes of the cluster's owner and deletion protection.
+func (c *Cluster) planOwnership(p *Plan) {
+	was := p.seen.ownership
+	if was != nil && was.OwnerID == fileOwnerID {
 		if was.Protected != c.Want.Protected {
 			p.change("deletion_protection: %t → %t", was.Protected, c.Want.Protected)
 		}
@@ -145,7 +145,7 @@ func (c *Cluster) planHold(p *Plan) {
 		}
 		return
 	}
-	if refused := plan.Guarded(c.Want, p.seen.ID, was); refused != nil {
+	if refused := plan.CheckAdoption(c.Want, p.seen.ID, was); refused != nil {
 		p.refuse(*refused)
 		return
 	}
@@ -158,21 +158,21 @@ func (c *Cluster) planHold(p *Plan) {
 // planChanges plans the update of an existing cluster.
 func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	s, known := p.seen, p.seen.known()
-	p.refuse(plan.Refusals(s.Is, c.Want, known)...)
+	p.refuse(plan.Refusals(s.Current, c.Want, known)...)
 	if damaged := plan.MayRepair(c.Want, plan.Repairs(c.Want, s.Nodes), plan.AfterFailback(plan.Nodes(c.Want, s.Nodes))); damaged != nil {
 		p.refuse(*damaged)
 	}
-	if stranger := plan.Strangers(c.Want, known, s.Machines); stranger != nil {
+	if stranger := plan.CheckForeignMachines(c.Want, known, s.Machines); stranger != nil {
 		p.refuse(*stranger)
 	}
-	c.planHold(p)
+	c.planOwnership(p)
 	if len(p.Errors) > 0 {
 		return
 	}
 	specs := c.Want.NodeSpecs(s.ID, s.Machines)
-	p.warn(plan.Notices(s.Is, c.Want, known, specs)...)
-	p.warn(plan.RepairNotice(s.Is, c.Want, s.Nodes)...)
-	p.warn(plan.SlowSides(c.Want, s.Nodes)...)
+	p.warn(plan.Notices(s.Current, c.Want, known, specs)...)
+	p.warn(plan.RepairNotice(s.Current, c.Want, s.Nodes)...)
+	p.warn(plan.SlowSideDisks(c.Want, s.Nodes)...)
 	verdict := s.Nodes.Health()
 	p.warn(plan.HealthWarnings(verdict)...)
 	p.add(c.operations(ctx, p)...)
@@ -188,7 +188,7 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 // operations returns the steps that change the cluster to the configuration.
 func (c *Cluster) operations(ctx context.Context, p *Plan) plan.Operations {
 	s := p.seen
-	is := s.Is
+	is := s.Current
 	if is.Settings == nil { // no engine could be queried
 		is.Settings = c.Want.Settings
 	}
@@ -212,10 +212,10 @@ func (c *Cluster) planMachines(ctx context.Context, p *Plan) observe.Pending {
 	} else {
 		would = observe.Pendings(ctx, p.seen.at, c.Want.Names())
 	}
-	if hindrances := plan.Hindrances(would); hindrances != nil {
+	if hindrances := plan.BlockingProblems(would); hindrances != nil {
 		p.warn(*hindrances)
 	}
-	if drawbacks := plan.Drawbacks(would); drawbacks != nil {
+	if drawbacks := plan.NodeWarnings(would); drawbacks != nil {
 		p.warn(*drawbacks)
 	}
 	return would
@@ -225,9 +225,9 @@ func (c *Cluster) planMachines(ctx context.Context, p *Plan) observe.Pending {
 // protection, platform errors are only warnings: the apply removes the protection first, so a broken cluster can still
 // be destroyed.
 func (c *Cluster) planPlatform(ctx context.Context, p *Plan) platform.Pending {
-	would, err := platform.PendingOf(ctx, p.seen.at, c.Want.Platform(p.seen.ID, c.Binary, p.seen.holding()))
+	would, err := platform.PendingOf(ctx, p.seen.at, c.Want.Platform(p.seen.ID, c.Binary, p.seen.nodesWithData()))
 	tell := p.refuse
-	if was := p.seen.hold; was != nil && was.Protected && !c.Want.Protected {
+	if was := p.seen.ownership; was != nil && was.Protected && !c.Want.Protected {
 		tell = p.warn
 	}
 	for _, err := range run.Causes(err) {

@@ -24,7 +24,7 @@ type NodeStatus struct {
 }
 
 // Status returns the status of each node, and the health of the cluster.
-func (c *Cluster) Status(s *Seen) ([]NodeStatus, health.Verdict) {
+func (c *Cluster) Status(s *Observation) ([]NodeStatus, health.Verdict) {
 	verdict := s.Nodes.Health()
 	endpoints := c.Want.Endpoints(s.Machines)
 	all := []NodeStatus{}
@@ -39,7 +39,7 @@ func (c *Cluster) Status(s *Seen) ([]NodeStatus, health.Verdict) {
 			st.Role = "client"
 		case verdict.Leaders[health.DefaultPartition] == name:
 			st.Role = "leader"
-		case s.Is.Nodes[name].Voter:
+		case s.Current.Nodes[name].Voter:
 			st.Role = "follower"
 		default:
 			st.Role = "non-voter"

@@ -119,7 +119,7 @@ type Nodes map[string]Node
 // Agents fetches the status of the named nodes, waiting at most AgentTimeout for each.
 func Agents(ctx context.Context, p platform.Platform, names []string) Nodes {
 	nodes := Nodes{}
-	for name, a := range ask(ctx, p, names, AgentTimeout, (*agentapi.Client).Status) {
+	for name, a := range queryAll(ctx, p, names, AgentTimeout, (*agentapi.Client).Status) {
 		nodes[name] = Node{Name: name, Err: a.err, Status: a.answer}
 	}
 	return nodes
@@ -132,7 +132,7 @@ type Pending map[string]agentapi.Pending
 // request fails are omitted.
 func Pendings(ctx context.Context, p platform.Platform, names []string) Pending {
 	all := Pending{}
-	for name, a := range ask(ctx, p, names, PendingTimeout, (*agentapi.Client).Pending) {
+	for name, a := range queryAll(ctx, p, names, PendingTimeout, (*agentapi.Client).Pending) {
 		if a.err == nil {
 			all[name] = a.answer
 		}
@@ -150,7 +150,7 @@ func DryRuns(ctx context.Context, p platform.Platform, specs map[string]*agentap
 			return c.DryRun(ctx, specs[name], secrets)
 		}
 	}
-	for name, a := range askEach(ctx, p, slices.Sorted(maps.Keys(specs)), PendingTimeout, question) {
+	for name, a := range queryEach(ctx, p, slices.Sorted(maps.Keys(specs)), PendingTimeout, question) {
 		if _, ok := errors.AsType[*agentapi.Error](a.err); ok {
 			refused[name] = a.err
 		} else if a.err == nil {
@@ -165,12 +165,12 @@ type answer[T any] struct {
 	err    error
 }
 
-// ask sends the same request to the agents of the named nodes concurrently, with a timeout for each.
-func ask[T any](ctx context.Context, p platform.Platform, names []string, bound time.Duration, question func(*agentapi.Client, context.Context) (T, error)) map[string]answer[T] {
-	return askEach(ctx, p, names, bound, func(string) func(*agentapi.Client, context.Context) (T, error) { return question })
+// queryAll sends the same request to the agents of the named nodes concurrently, with a timeout for each.
+func queryAll[T any](ctx context.Context, p platform.Platform, names []string, bound time.Duration, question func(*agentapi.Client, context.Context) (T, error)) map[string]answer[T] {
+	return queryEach(ctx, p, names, bound, func(string) func(*agentapi.Client, context.Context) (T, error) { return question })
 }
 
-func askEach[T any](ctx context.Context, p platform.Platform, names []string, bound time.Duration, question func(name string) func(*agentapi.Client, context.Context) (T, error)) map[string]answer[T] {
+func queryEach[T any](ctx context.Context, p platform.Platform, names []string, bound time.Duration, question func(name string) func(*agentapi.Client, context.Context) (T, error)) map[string]answer[T] {
 	var (
 		wg      sync.WaitGroup
 		slots   = make(chan struct{}, parallel) // semaphore

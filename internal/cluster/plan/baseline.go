@@ -89,7 +89,7 @@ func (b Baseline) Next(id string, d spec.Cluster, seen Observation) Baseline {
 
 func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pending) NodeBaseline {
 	st := n.Status
-	is := NodeBaseline{Responds: true, Running: EngineIsThere(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
+	is := NodeBaseline{Responds: true, Running: EngineHasProcess(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
 		Backend: BackendOnDisk(st), NoSpec: st.Spec == nil, RestartRequired: st.Engine.RestartRequired}
 	is.Hung = st.Engine.State == observe.EngineUnresponsive
 	for _, s := range st.Stores {

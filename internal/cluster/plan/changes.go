@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// anew is the advice for a change that requires a new cluster.
-const anew = "Revert the change. To delete the cluster and all its data instead, set deletion_protection = false and apply, destroy it, and apply the new configuration."
+// recreateAdvice is the advice for a change that requires a new cluster.
+const recreateAdvice = "Revert the change. To delete the cluster and all its data instead, set deletion_protection = false and apply, destroy it, and apply the new configuration."
 
 // Refusals returns the changes to an existing cluster that cannot be made without losing data. known is the last
 // observed state of the nodes. Such a change never replaces the cluster: only an explicit destroy deletes it.
@@ -28,7 +28,7 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	}
 	changed := func(at string, from, to any, why string) {
 		if fmt.Sprint(from) != fmt.Sprint(to) {
-			refuse(at, fmt.Sprintf("%s: %q → %q: %s", at, fmt.Sprint(from), fmt.Sprint(to), why), anew)
+			refuse(at, fmt.Sprintf("%s: %q → %q: %s", at, fmt.Sprint(from), fmt.Sprint(to), why), recreateAdvice)
 		}
 	}
 	changed("name", old.Name, want.Name, "every store records the cluster's name")
@@ -55,11 +55,11 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 		changed(at+"filesystem", old.Stores[i].FileSystem, want.Stores[i].FileSystem, "it would be recreated, and the store's data would be lost")
 	}
 
-	if p := spec.ForgottenRights(old.Settings, want.Settings); p != nil {
+	if p := spec.CheckACLSettingsKept(old.Settings, want.Settings); p != nil {
 		all = append(all, *p)
 	}
 	all = append(all, spec.UnsafeOptions(old, want)...)
-	all = append(all, mayBecome(old, want)...)
+	all = append(all, checkRoleChanges(old, want)...)
 	if p := mayLeave(old, want, known); p != nil {
 		all = append(all, *p)
 	}
@@ -75,10 +75,10 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	return all
 }
 
-// Strangers returns an error if a node holds data but its machine has no record of the cluster, because of a mistyped
+// CheckForeignMachines returns an error if a node holds data but its machine has no record of the cluster, because of a mistyped
 // address or a reinstalled machine. That machine would act as the node and vote with an empty log. machines contains
 // the machines that have a record of the cluster or are unreachable. It is nil if none could be inspected.
-func Strangers(want spec.Cluster, known map[string]Known, machines map[string]platform.Machine) *problem.Error {
+func CheckForeignMachines(want spec.Cluster, known map[string]Known, machines map[string]platform.Machine) *problem.Error {
 	if want.Location.Machines == nil || machines == nil {
 		return nil
 	}

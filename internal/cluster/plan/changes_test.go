@@ -253,7 +253,7 @@ func TestRefusalsOnMachines(t *testing.T) {
 
 // A machine without a record of a node that holds data is refused. An unreachable machine and the machine of a node
 // that was never created are accepted.
-func TestStrangers(t *testing.T) {
+func TestCheckForeignMachines(t *testing.T) {
 	d, known := clustertest.OnMachines(), asKnown(clustertest.OnMachines())
 	all := clustertest.Machines(d)
 	without := func(names ...string) map[string]platform.Machine {
@@ -263,21 +263,21 @@ func TestStrangers(t *testing.T) {
 		}
 		return some
 	}
-	if p := Strangers(d, known, all); p != nil {
+	if p := CheckForeignMachines(d, known, all); p != nil {
 		t.Errorf("all machines exist: %v", p)
 	}
-	p := Strangers(d, known, without("b", "c"))
+	p := CheckForeignMachines(d, known, without("b", "c"))
 	if p == nil || !strings.Contains(p.Why, "node b: nothing at 10.0.0.2") || !strings.Contains(p.Why, "node c: nothing at 10.0.0.3") {
 		t.Errorf("two blank machines: %v", p)
 	}
-	if p := Strangers(d, known, nil); p != nil {
+	if p := CheckForeignMachines(d, known, nil); p != nil {
 		t.Errorf("no machine was inspected: %v", p)
 	}
 	delete(known, "c")
-	if p := Strangers(d, known, without("c")); p != nil {
+	if p := CheckForeignMachines(d, known, without("c")); p != nil {
 		t.Errorf("c was never created: %v", p)
 	}
-	if p := Strangers(clustertest.ThreeNodes(), asKnown(clustertest.ThreeNodes()), without("a")); p != nil {
+	if p := CheckForeignMachines(clustertest.ThreeNodes(), asKnown(clustertest.ThreeNodes()), without("a")); p != nil {
 		t.Errorf("local platform: %v", p)
 	}
 }

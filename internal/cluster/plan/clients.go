@@ -23,9 +23,9 @@ func servers(d spec.Cluster, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return d.Nodes[name].Client })
 }
 
-// mayBecome refuses to turn a client into a server or a server into a client. A server must leave the cluster with its
+// checkRoleChanges refuses to turn a client into a server or a server into a client. A server must leave the cluster with its
 // data, and a new server must join with empty disks.
-func mayBecome(old, want spec.Cluster) []problem.Error {
+func checkRoleChanges(old, want spec.Cluster) []problem.Error {
 	var all []problem.Error
 	for _, name := range want.Names() {
 		was, there := old.Nodes[name]

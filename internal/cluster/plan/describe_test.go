@@ -36,7 +36,7 @@ func TestDescribe(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodes := observe.Nodes{}
 			for _, n := range d.Names() {
-				nodes[n] = observe.Node{Name: n, Status: clustertest.Answer(t, d, n)}
+				nodes[n] = observe.Node{Name: n, Status: clustertest.ConvergedStatus(t, d, n)}
 			}
 			want := want
 			for _, n := range silent {

@@ -21,10 +21,10 @@ func DryRun(would observe.Pending, refused map[string]error, before []string) []
 	for _, name := range slices.Sorted(maps.Keys(refused)) {
 		all = append(all, problem.From("An agent rejects this change", fmt.Errorf("node %s: %w", name, refused[name]), ""))
 	}
-	if p := Hindrances(would); p != nil {
+	if p := BlockingProblems(would); p != nil {
 		all = append(all, *p)
 	}
-	if p := Drawbacks(would); p != nil {
+	if p := NodeWarnings(would); p != nil {
 		all = append(all, *p)
 	}
 	var lines []string
@@ -42,8 +42,8 @@ func DryRun(would observe.Pending, refused map[string]error, before []string) []
 	return all
 }
 
-// Hindrances returns the problems that would prevent nodes from converging to their specs, or nil.
-func Hindrances(pending observe.Pending) *problem.Error {
+// BlockingProblems returns the problems that would prevent nodes from converging to their specs, or nil.
+func BlockingProblems(pending observe.Pending) *problem.Error {
 	lines := problemLines(pending, false)
 	if len(lines) == 0 {
 		return nil
@@ -51,8 +51,8 @@ func Hindrances(pending observe.Pending) *problem.Error {
 	return &problem.Error{What: "An apply would fail", Why: strings.Join(lines, "\n"), Next: "Fix this first. Nothing was changed."}
 }
 
-// Drawbacks returns the problems that do not prevent nodes from converging to their specs, or nil.
-func Drawbacks(pending observe.Pending) *problem.Error {
+// NodeWarnings returns the problems that do not prevent nodes from converging to their specs, or nil.
+func NodeWarnings(pending observe.Pending) *problem.Error {
 	lines := problemLines(pending, true)
 	if len(lines) == 0 {
 		return nil

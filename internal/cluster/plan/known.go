@@ -33,7 +33,7 @@ func (k Known) HoldsData() bool { return len(k.Stores) > 0 }
 
 // Observed converts an agent's status to a Known.
 func Observed(st agentapi.Status) Known {
-	k := Known{Running: EngineIsThere(st.Engine.State), Backend: BackendOnDisk(st)}
+	k := Known{Running: EngineHasProcess(st.Engine.State), Backend: BackendOnDisk(st)}
 	for _, s := range st.Stores {
 		k.Stores = append(k.Stores, platform.Directory{Path: s.Path, Device: s.Device})
 	}
@@ -43,8 +43,8 @@ func Observed(st agentapi.Status) Known {
 	return k
 }
 
-// EngineIsThere reports whether an engine in the given state has a process.
-func EngineIsThere(state string) bool {
+// EngineHasProcess reports whether an engine in the given state has a process.
+func EngineHasProcess(state string) bool {
 	switch state {
 	case agentapi.EngineRunning, agentapi.EngineStarting, agentapi.EngineHeld, observe.EngineUnresponsive:
 		return true

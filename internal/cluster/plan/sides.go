@@ -13,19 +13,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// asFast is the fraction of a data disk's rates at which a side disk counts as equally fast. Agents measure only
+// minSideDiskRatio is the fraction of a data disk's rates at which a side disk counts as equally fast. Agents measure only
 // briefly, so the results of two identical disks differ.
-const asFast = 2.0 / 3
+const minSideDiskRatio = 2.0 / 3
 
-// BothAtOnce reports whether every write goes to the data disk and the side disk concurrently.
-func BothAtOnce(want spec.Cluster) bool {
+// MirrorsWrites reports whether every write goes to the data disk and the side disk concurrently.
+func MirrorsWrites(want spec.Cluster) bool {
 	d, err := time.ParseDuration(want.Settings[spec.SettingHedge])
 	return err == nil && d == 0
 }
 
-// SlowSides warns about side disks that receive every write but were measured to be slower than a data disk.
-func SlowSides(want spec.Cluster, nodes observe.Nodes) []problem.Error {
-	if !BothAtOnce(want) {
+// SlowSideDisks warns about side disks that receive every write but were measured to be slower than a data disk.
+func SlowSideDisks(want spec.Cluster, nodes observe.Nodes) []problem.Error {
+	if !MirrorsWrites(want) {
 		return nil
 	}
 	var lines []string
@@ -35,7 +35,7 @@ func SlowSides(want spec.Cluster, nodes observe.Nodes) []problem.Error {
 			continue
 		}
 		for _, data := range rates.Data {
-			if side := rates.Side; side.IOPS < asFast*data.IOPS || side.BandwidthBytes < asFast*data.BandwidthBytes {
+			if side := rates.Side; side.IOPS < minSideDiskRatio*data.IOPS || side.BandwidthBytes < minSideDiskRatio*data.BandwidthBytes {
 				lines = append(lines, fmt.Sprintf("node %s: the side disk sustains %.0f writes and %.0f MB per second, the data disk at %s %.0f and %.0f MB",
 					name, side.IOPS, side.BandwidthBytes/1e6, data.Path, data.IOPS, data.BandwidthBytes/1e6))
 			}

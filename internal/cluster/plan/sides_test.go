@@ -31,7 +31,7 @@ func TestSlowSides(t *testing.T) {
 				Side: agentapi.DiskRate{IOPS: tc.iops, BandwidthBytes: tc.mb * 1e6},
 			}
 			got := ""
-			for _, p := range SlowSides(want, observe.Nodes{"b": {Status: agentapi.Status{Rates: rates}}}) {
+			for _, p := range SlowSideDisks(want, observe.Nodes{"b": {Status: agentapi.Status{Rates: rates}}}) {
 				got += p.Why
 			}
 			if got != tc.want {

@@ -24,7 +24,7 @@ func converged(t *testing.T, d spec.Cluster) Observation {
 	for _, name := range d.Names() {
 		st := agentapi.Status{Agent: agentapi.Agent{Version: "1.0.0"}, Spec: clustertest.Specs(d)[name], Engine: agentapi.Engine{State: agentapi.EngineRunning}}
 		if !d.Nodes[name].Client {
-			st = clustertest.Answer(t, d, name)
+			st = clustertest.ConvergedStatus(t, d, name)
 			st.Stores[0].ID = "store-" + name
 		}
 		st.Agent.SHA256 = "old"

@@ -13,10 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// NextHold returns the ownership record for a Terraform state that creates or adopts a cluster. was is the previous
+// NextOwnership returns the ownership record for a Terraform state that creates or adopts a cluster. was is the previous
 // record, if any, and found is true if the cluster exists.
-func NextHold(was *platform.Hold, found, protected bool) platform.Hold {
-	next := platform.Hold{Word: strings.ToLower(rand.Text()[:12]), Protected: protected, Unfinished: !found}
+func NextOwnership(was *platform.Ownership, found, protected bool) platform.Ownership {
+	next := platform.Ownership{OwnerID: strings.ToLower(rand.Text()[:12]), Protected: protected, Unfinished: !found}
 	switch {
 	case was != nil:
 		next.Revision, next.Unfinished = was.Revision+1, was.Unfinished
@@ -26,9 +26,9 @@ func NextHold(was *platform.Hold, found, protected bool) platform.Hold {
 	return next
 }
 
-// Guarded refuses to let a configuration without deletion protection adopt a cluster that is protected or has no
+// CheckAdoption refuses to let a configuration without deletion protection adopt a cluster that is protected or has no
 // ownership record. Otherwise the next destroy would delete its data.
-func Guarded(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
+func CheckAdoption(d spec.Cluster, id string, was *platform.Ownership) *problem.Error {
 	if d.Protected || was != nil && (was.Unopened() || !was.Protected) {
 		return nil
 	}
@@ -41,9 +41,9 @@ func Guarded(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
 		Next: "To create a separate cluster, use another location. To adopt the existing one, for example after losing the state, set deletion_protection = true and apply; you can disable it afterwards. Nothing was changed."}
 }
 
-// TakesOver returns the plan's warning that an existing cluster is adopted, or nil if the apply resumes an interrupted
+// AdoptionNotice returns the plan's warning that an existing cluster is adopted, or nil if the apply resumes an interrupted
 // creation.
-func TakesOver(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
+func AdoptionNotice(d spec.Cluster, id string, was *platform.Ownership) *problem.Error {
 	if was != nil && was.Unfinished {
 		return nil
 	}
@@ -53,14 +53,14 @@ func TakesOver(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
 		Next: "This is expected if the state was lost. If another state or resource manages the cluster, that one can no longer destroy it. To create a separate cluster, use another location."}
 }
 
-// TakenOver returns the problem that another Terraform state has adopted the cluster.
-func TakenOver(name, where string) problem.Error {
+// AdoptedElsewhere returns the problem that another Terraform state has adopted the cluster.
+func AdoptedElsewhere(name, where string) problem.Error {
 	return problem.Error{What: "The cluster was adopted by another state",
 		Why: fmt.Sprintf("%s holds the cluster %q, which another state or resource has adopted since this one created or applied it", where, name)}
 }
 
-// Taken returns the problem that the location holds a cluster with another name.
-func Taken(d spec.Cluster, name string) problem.Error {
+// LocationTaken returns the problem that the location holds a cluster with another name.
+func LocationTaken(d spec.Cluster, name string) problem.Error {
 	at := "local.directory"
 	switch {
 	case d.Location.Machines != nil:
@@ -80,9 +80,9 @@ func Protected(name string) problem.Error {
 		Next: "Set deletion_protection = false and apply; then destroy. Nothing was changed."}
 }
 
-// NotAsFound refuses to adopt an existing cluster with a configuration that would also change it, because no plan would
+// CheckAdoptedUnchanged refuses to adopt an existing cluster with a configuration that would also change it, because no plan would
 // have shown those changes.
-func NotAsFound(is, want spec.Cluster, known map[string]Known) []problem.Error {
+func CheckAdoptedUnchanged(is, want spec.Cluster, known map[string]Known) []problem.Error {
 	var all []problem.Error
 	refuse := func(field, next string, lines []string) {
 		if len(lines) > 0 {

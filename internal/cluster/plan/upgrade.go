@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// upgradePart is the prefix of the line that describes a pending change of a node's binary.
-const upgradePart = "program: "
+// upgradePrefix is the prefix of the line that describes a pending change of a node's binary.
+const upgradePrefix = "program: "
 
 // Upgrade describes the pending upgrade of a node to the binary with the given SHA-256 sum. It returns the empty string
 // if the agent already runs that binary or sum is empty. Agents of version 0.1.0 do not report their checksum.
@@ -22,11 +22,11 @@ func Upgrade(st agentapi.Status, sum string) string {
 	if sum == "" || st.Agent.SHA256 == sum {
 		return ""
 	}
-	return fmt.Sprintf(upgradePart+"%s → another build (sha256 %.12s)", cmp.Or(st.Agent.Version, "unknown"), sum)
+	return fmt.Sprintf(upgradePrefix+"%s → another build (sha256 %.12s)", cmp.Or(st.Agent.Version, "unknown"), sum)
 }
 
 // IsUpgrade reports whether Upgrade produced the line.
-func IsUpgrade(line string) bool { return strings.HasPrefix(line, upgradePart) }
+func IsUpgrade(line string) bool { return strings.HasPrefix(line, upgradePrefix) }
 
 // upgradeNotice returns the warning about operations that install another binary, which may be newer or older.
 func upgradeNotice(want spec.Cluster, upgrades Operations) *problem.Error {

@@ -46,9 +46,9 @@ func OneZone(want spec.Cluster) *problem.Error {
 		Next: "Spread the voters over three zones or more. The zone of an existing node cannot be changed: add nodes in other zones, then remove some of these."}
 }
 
-// Nowhere returns an error if the zone of a new node cannot be determined. The apply could otherwise create the node in
+// CheckZones returns an error if the zone of a new node cannot be determined. The apply could otherwise create the node in
 // one zone while an interrupted apply has left parts of it in another.
-func Nowhere(old, want spec.Cluster) *problem.Error {
+func CheckZones(old, want spec.Cluster) *problem.Error {
 	names := slices.DeleteFunc(want.Unplaced(), func(name string) bool { _, there := old.Nodes[name]; return there })
 	if len(names) == 0 {
 		return nil

@@ -52,7 +52,7 @@ func TestOneZone(t *testing.T) {
 }
 
 // A plan either shows the zone of each new node that has none configured, or is refused. Existing nodes are ignored.
-func TestNowhere(t *testing.T) {
+func TestCheckZones(t *testing.T) {
 	d := spec.Cluster{Nodes: map[string]spec.Node{"a": {Voter: true}, "b": {Client: true}}, Cloud: &machines.Cluster{Zones: []string{"x", "y"}, Nodes: map[string]machines.Node{"a": {}, "b": {}}}}
 	for _, tc := range []struct {
 		old   spec.Cluster
@@ -64,20 +64,20 @@ func TestNowhere(t *testing.T) {
 		{old: d, zones: map[string]string{"a": "x"}},
 		{zones: map[string]string{"a": "x", "b": "y"}},
 	} {
-		p := Nowhere(tc.old, d.In(tc.zones))
+		p := CheckZones(tc.old, d.WithZones(tc.zones))
 		if (p == nil) != (tc.told == "") || p != nil && !strings.HasSuffix(p.Why, tc.told) {
 			t.Errorf("%v: %v, want %q", tc.zones, p, tc.told)
 		}
 	}
 	want := []string{"node a: create in x, with the log in ", "node b: create in y, as a client"}
-	if got := ForNew(d.In(map[string]string{"a": "x", "b": "y"})).Lines(); !slices.Equal(got, want) {
+	if got := ForNew(d.WithZones(map[string]string{"a": "x", "b": "y"})).Lines(); !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
 	if zone := d.Cloud.Nodes["a"].Zone; zone != "" {
 		t.Errorf("the configuration was changed: %q", zone)
 	}
 	d.Cloud.Zones = nil
-	if got := ForNew(d.In(map[string]string{"a": "x", "b": "y"})).Lines()[1]; got != "node b: create, as a client" {
+	if got := ForNew(d.WithZones(map[string]string{"a": "x", "b": "y"})).Lines()[1]; got != "node b: create, as a client" {
 		t.Errorf("with every zone configured: got %q", got)
 	}
 }

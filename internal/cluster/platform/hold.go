@@ -5,13 +5,13 @@ package platform
 
 import "strings"
 
-// Hold records which Terraform state manages a cluster. It is stored on the platform, so that all states see the same
+// Ownership records which Terraform state manages a cluster. It is stored on the platform, so that all states see the same
 // record. A cluster from the first release has no record until one is set, and until then only its own state knows
 // whether it is protected.
-type Hold struct {
-	// Word identifies the state that created or last adopted the cluster. It is a random value that the state stores
+type Ownership struct {
+	// OwnerID identifies the state that created or last adopted the cluster. It is a random value that the state stores
 	// too, in order to detect an adoption by another state. It is not a secret.
-	Word string `json:"word"`
+	OwnerID string `json:"word"`
 	// Protected prevents every state from destroying the cluster.
 	Protected bool `json:"protected"`
 	// Unfinished is set until the apply that creates the cluster completes. The next apply resumes an unfinished
@@ -25,10 +25,12 @@ type Hold struct {
 // Unopened reports whether h is the first record of a new cluster. An apply raises the revision in all records before
 // any server accepts clients, so a single record at revision 0 proves that no apply has opened the cluster. An operator
 // or release 0.2.0 opens it without raising the revision, so callers must also query the servers. h may be nil.
-func (h *Hold) Unopened() bool { return h != nil && h.Unfinished && h.Word != "" && h.Revision == 0 }
+func (h *Ownership) Unopened() bool {
+	return h != nil && h.Unfinished && h.OwnerID != "" && h.Revision == 0
+}
 
 // Newer returns the record with the higher revision, or h if they are equal. Either may be nil.
-func (h *Hold) Newer(o *Hold) *Hold {
+func (h *Ownership) Newer(o *Ownership) *Ownership {
 	if h == nil || o != nil && o.Revision > h.Revision {
 		return o
 	}
@@ -38,11 +40,11 @@ func (h *Hold) Newer(o *Hold) *Hold {
 // rebuildSuffix is appended to the owner ID of a state that is recreating its cluster after a total loss.
 const rebuildSuffix = "_r"
 
-// RebuildHold returns the record that the given owner stores while it recreates its cluster. The record identifies any
+// RebuildOwnership returns the record that the given owner stores while it recreates its cluster. The record identifies any
 // part of the new cluster as belonging to an interrupted rebuild. It is not protected, because the cluster has no data
 // yet. was may be nil.
-func RebuildHold(word string, was *Hold) Hold {
-	h := Hold{Word: word + rebuildSuffix, Unfinished: true, Revision: 1}
+func RebuildOwnership(word string, was *Ownership) Ownership {
+	h := Ownership{OwnerID: word + rebuildSuffix, Unfinished: true, Revision: 1}
 	if was != nil {
 		h.Revision = was.Revision + 1
 	}
@@ -50,13 +52,13 @@ func RebuildHold(word string, was *Hold) Hold {
 }
 
 // Rebuilding reports whether the given owner started to recreate the cluster and has not finished. h may be nil.
-func (h *Hold) Rebuilding(word string) bool { return h != nil && h.Word == word+rebuildSuffix }
+func (h *Ownership) Rebuilding(word string) bool { return h != nil && h.OwnerID == word+rebuildSuffix }
 
 // IsRebuild is like Rebuilding for any owner.
-func (h *Hold) IsRebuild() bool { return h != nil && strings.HasSuffix(h.Word, rebuildSuffix) }
+func (h *Ownership) IsRebuild() bool { return h != nil && strings.HasSuffix(h.OwnerID, rebuildSuffix) }
 
 // Foreign reports whether a state other than the given owner manages the cluster. h may be nil. An unfinished record
 // without an owner ID stands for leftovers that have no record, such as firewall rules, and belongs to no state.
-func (h *Hold) Foreign(word string) bool {
-	return h != nil && h.Word != word && !h.Rebuilding(word) && (h.Word != "" || !h.Unfinished)
+func (h *Ownership) Foreign(word string) bool {
+	return h != nil && h.OwnerID != word && !h.Rebuilding(word) && (h.OwnerID != "" || !h.Unfinished)
 }

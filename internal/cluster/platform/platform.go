@@ -28,8 +28,8 @@ type Cluster struct {
 	SideDisk Disk
 	// Binary is the path of the holdfast binary that the machines shall run.
 	Binary string
-	// Hold, if not nil, is recorded with the first resource that is created. An existing record is kept.
-	Hold *Hold
+	// Ownership, if not nil, is recorded with the first resource that is created. An existing record is kept.
+	Ownership *Ownership
 }
 
 // Node is a machine that the platform creates or connects to.
@@ -109,12 +109,12 @@ type Platform interface {
 	// exists. For a partially destroyed cluster, ok is false but the name and ID are returned; Ensure finishes that
 	// destruction first.
 	Adopt(ctx context.Context) (name, id string, ok bool, err error)
-	// Hold returns the ownership record of the cluster with the given ID. It returns nil if no record exists, or if the
+	// Ownership returns the ownership record of the cluster with the given ID. It returns nil if no record exists, or if the
 	// cluster is wholly or partially destroyed.
-	Hold(ctx context.Context, id string) (*Hold, error)
-	// SetHold stores h as the ownership record of the cluster with the given ID. It returns an error unless every copy
+	Ownership(ctx context.Context, id string) (*Ownership, error)
+	// SetOwnership stores h as the ownership record of the cluster with the given ID. It returns an error unless every copy
 	// is written. After a partial write, h is still in effect if it has the highest revision.
-	SetHold(ctx context.Context, id string, h Hold) error
+	SetOwnership(ctx context.Context, id string, h Ownership) error
 	// Observe returns the existing machines without repairing anything. It returns no machines if the cluster does not
 	// exist or is partially destroyed.
 	Observe(ctx context.Context) (map[string]Machine, error)

@@ -22,33 +22,33 @@ import (
 )
 
 const (
-	// tellEvery is the interval at which an apply renews its lease.
-	tellEvery = 10 * time.Second
-	// tellBound is the timeout of one lease request to an agent.
-	tellBound = 5 * time.Second
-	// waitEvery is the polling interval while another apply holds the lease.
-	waitEvery = time.Second
+	// leaseRenewInterval is the interval at which an apply renews its lease.
+	leaseRenewInterval = 10 * time.Second
+	// leaseRequestTimeout is the timeout of one lease request to an agent.
+	leaseRequestTimeout = 5 * time.Second
+	// leasePollInterval is the polling interval while another apply holds the lease.
+	leasePollInterval = time.Second
 )
 
-// errOvertaken cancels an apply whose lease expired and was acquired by another apply.
-var errOvertaken = errors.New("another apply has taken the lock, because this one did not renew it for a minute")
+// errLeaseLost cancels an apply whose lease expired and was acquired by another apply.
+var errLeaseLost = errors.New("another apply has taken the lock, because this one did not renew it for a minute")
 
-// alone waits for an exclusive lease on the cluster, and renews it until done is called. The returned context is
+// acquireLease waits for an exclusive lease on the cluster, and renews it until done is called. The returned context is
 // canceled if the lease is lost. The agents store the lease, so it excludes applies from any Terraform state and any
 // machine. Unreachable agents are skipped, as are agents of the first release, which do not support leases.
-func (w *Apply) alone(ctx context.Context) (_ context.Context, done func(), err error) {
-	all := w.everybody()
+func (w *Apply) acquireLease(ctx context.Context) (_ context.Context, done func(), err error) {
+	all := w.allAgents()
 	me := self()
 	for _, agent := range all {
-		if err := w.waitFor(ctx, agent, &me); err != nil {
-			leave(ctx, all, me)
+		if err := w.awaitLease(ctx, agent, &me); err != nil {
+			releaseLease(ctx, all, me)
 			return nil, nil, err
 		}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var telling sync.WaitGroup
 	telling.Go(func() { // stopped by done
-		tick := time.NewTicker(tellEvery)
+		tick := time.NewTicker(leaseRenewInterval)
 		defer tick.Stop()
 		for {
 			select {
@@ -56,9 +56,9 @@ func (w *Apply) alone(ctx context.Context) (_ context.Context, done func(), err 
 				return
 			case <-tick.C:
 			}
-			for _, now := range tell(ctx, all, me) {
+			for _, now := range sendLease(ctx, all, me) {
 				if now.ID != "" && now.ID != me.ID {
-					cancel(fmt.Errorf("%w: %s", errOvertaken, now.By))
+					cancel(fmt.Errorf("%w: %s", errLeaseLost, now.By))
 				}
 			}
 		}
@@ -66,19 +66,19 @@ func (w *Apply) alone(ctx context.Context) (_ context.Context, done func(), err 
 	return ctx, func() {
 		cancel(nil)
 		telling.Wait()
-		leave(ctx, all, me)
+		releaseLease(ctx, all, me)
 	}, nil
 }
 
-// leave releases the lease on all agents.
-func leave(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) {
+// releaseLease releases the lease on all agents.
+func releaseLease(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) {
 	me.Over = true
-	tell(context.WithoutCancel(ctx), all, me)
+	sendLease(context.WithoutCancel(ctx), all, me)
 }
 
-// everybody returns the agents of all current and future nodes, sorted by name. Acquiring leases in a fixed order keeps
+// allAgents returns the agents of all current and future nodes, sorted by name. Acquiring leases in a fixed order keeps
 // two applies from deadlocking.
-func (w *Apply) everybody() []*agentapi.Client {
+func (w *Apply) allAgents() []*agentapi.Client {
 	var all []*agentapi.Client
 	leaving := w.Plan.Of(plan.KindLeave).Nodes()
 	for _, name := range slices.Sorted(slices.Values(slices.Concat(w.Want.Names(), leaving))) {
@@ -91,12 +91,12 @@ func (w *Apply) everybody() []*agentapi.Client {
 	return all
 }
 
-// waitFor waits until it has acquired the lease on one agent. It takes over the lease of a process on this machine that
+// awaitLease waits until it has acquired the lease on one agent. It takes over the lease of a process on this machine that
 // has exited.
-func (w *Apply) waitFor(ctx context.Context, agent *agentapi.Client, me *agentapi.Apply) error {
+func (w *Apply) awaitLease(ctx context.Context, agent *agentapi.Client, me *agentapi.Apply) error {
 	told := ""
 	for {
-		bound, cancel := context.WithTimeout(ctx, tellBound)
+		bound, cancel := context.WithTimeout(ctx, leaseRequestTimeout)
 		now, err := agent.Apply(bound, *me)
 		cancel()
 		if ctx.Err() != nil {
@@ -105,7 +105,7 @@ func (w *Apply) waitFor(ctx context.Context, agent *agentapi.Client, me *agentap
 		if err != nil || now.ID == me.ID {
 			return nil //nolint:nilerr // an agent that cannot be asked keeps nobody from mending it
 		}
-		if me.Instead = ""; me.Host != "" && now.Host == me.Host && ended(now.PID) {
+		if me.Instead = ""; me.Host != "" && now.Host == me.Host && hasExited(now.PID) {
 			me.Instead = now.ID
 			continue
 		}
@@ -116,14 +116,14 @@ func (w *Apply) waitFor(ctx context.Context, agent *agentapi.Client, me *agentap
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("another apply is in progress, by %s: %w", now.By, context.Cause(ctx))
-		case <-time.After(waitEvery):
+		case <-time.After(leasePollInterval):
 		}
 	}
 }
 
-// tell sends a lease request to all agents concurrently, and returns the lease holder that each reports.
-func tell(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) []agentapi.Applying {
-	ctx, cancel := context.WithTimeout(ctx, tellBound)
+// sendLease sends a lease request to all agents concurrently, and returns the lease holder that each reports.
+func sendLease(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) []agentapi.Applying {
+	ctx, cancel := context.WithTimeout(ctx, leaseRequestTimeout)
 	defer cancel()
 	answers := make([]agentapi.Applying, len(all))
 	var wg sync.WaitGroup
@@ -148,12 +148,12 @@ func self() agentapi.Apply {
 		host = h
 	}
 	pid := os.Getpid()
-	return agentapi.Apply{ID: uuid.NewString(), By: fmt.Sprintf("%s on %s (pid %d)", name, host, pid), Host: processes(), PID: pid}
+	return agentapi.Apply{ID: uuid.NewString(), By: fmt.Sprintf("%s on %s (pid %d)", name, host, pid), Host: pidScope(), PID: pid}
 }
 
-// processes identifies the scope in which this process's PID is valid: the boot ID and the PID namespace. A host name
+// pidScope identifies the scope in which this process's PID is valid: the boot ID and the PID namespace. A host name
 // is not enough, because many machines share one. It returns the empty string if the scope is unknown.
-func processes() string {
+func pidScope() string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return ""
@@ -165,8 +165,8 @@ func processes() string {
 	return strings.TrimSpace(string(boot)) + " " + namespace
 }
 
-// ended reports whether a process on this machine has definitely exited.
-func ended(pid int) bool {
+// hasExited reports whether a process on this machine has definitely exited.
+func hasExited(pid int) bool {
 	p, err := os.FindProcess(pid)
 	return err == nil && pid > 0 && errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone)
 }

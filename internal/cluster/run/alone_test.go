@@ -25,11 +25,11 @@ func threeAgents(t *testing.T) *clustertest.Platform {
 }
 
 // A second apply waits for the first, reports who holds the lease, and continues once it is released.
-func TestAlone(t *testing.T) {
+func TestLeaseExcludesOtherApplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := threeAgents(t)
 		first := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
-		_, done, err := first.alone(t.Context())
+		_, done, err := first.acquireLease(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,12 +40,12 @@ func TestAlone(t *testing.T) {
 			done()
 		}()
 		began := time.Now()
-		_, end, err := second.alone(t.Context())
+		_, end, err := second.acquireLease(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer end()
-		if took := time.Since(began); took < 10*time.Minute || took > 10*time.Minute+2*waitEvery {
+		if took := time.Since(began); took < 10*time.Minute || took > 10*time.Minute+2*leasePollInterval {
 			t.Errorf("it waited for %v", took)
 		}
 		if len(said) != 1 || !strings.Contains(said[0], self().By) {
@@ -56,7 +56,7 @@ func TestAlone(t *testing.T) {
 
 // An apply that was killed on another machine blocks others until its lease expires. An apply that loses its lease is
 // canceled.
-func TestOvertaken(t *testing.T) {
+func TestLeaseExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := threeAgents(t)
 		w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
@@ -66,24 +66,24 @@ func TestOvertaken(t *testing.T) {
 			}
 		}
 		began := time.Now()
-		ctx, done, err := w.alone(t.Context())
+		ctx, done, err := w.acquireLease(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer done()
-		if took := time.Since(began); took < agentapi.ApplySilence || took > agentapi.ApplySilence+2*waitEvery {
+		if took := time.Since(began); took < agentapi.ApplySilence || took > agentapi.ApplySilence+2*leasePollInterval {
 			t.Errorf("it waited for %v", took)
 		}
 		p.Agents["a"].Applying = agentapi.Applying{ID: "other", By: "somebody"}
 		<-ctx.Done()
-		if err := context.Cause(ctx); !errors.Is(err, errOvertaken) || !strings.Contains(err.Error(), "somebody") {
+		if err := context.Cause(ctx); !errors.Is(err, errLeaseLost) || !strings.Contains(err.Error(), "somebody") {
 			t.Errorf("%v", err)
 		}
 	})
 }
 
 // The lease of an apply that was killed on this machine is taken over immediately.
-func TestInstead(t *testing.T) {
+func TestLeaseOfExitedProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := threeAgents(t)
 		w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
@@ -93,7 +93,7 @@ func TestInstead(t *testing.T) {
 			}
 		}
 		began := time.Now()
-		_, done, err := w.alone(t.Context())
+		_, done, err := w.acquireLease(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// every is the polling interval while waiting for a cluster. everySSH is the interval for remote machines, where
+	// pollInterval is the polling interval while waiting for a cluster. pollIntervalSSH is the interval for remote machines, where
 	// each poll runs a command on every machine.
-	every    = 50 * time.Millisecond
-	everySSH = 500 * time.Millisecond
-	// patience is how long an engine may fail, an agent may be unresponsive, or a node may report a problem. After
+	pollInterval    = 50 * time.Millisecond
+	pollIntervalSSH = 500 * time.Millisecond
+	// gracePeriod is how long an engine may fail, an agent may be unresponsive, or a node may report a problem. After
 	// that, the wait fails with that problem instead of running into its timeout.
-	patience = 3 * time.Second
-	// patienceSSH is how long an agent that is reached over SSH may be unresponsive. A failed connection is cached for
+	gracePeriod = 3 * time.Second
+	// gracePeriodSSH is how long an agent that is reached over SSH may be unresponsive. A failed connection is cached for
 	// seconds, and the next attempt may take much longer.
-	patienceSSH = time.Minute
-	// patienceSystemd is how long an engine may fail under systemd, or an agent may retry an operation. Both retry
+	gracePeriodSSH = time.Minute
+	// gracePeriodSystemd is how long an engine may fail under systemd, or an agent may retry an operation. Both retry
 	// every 5 s, and a machine that is busy with its first boot is similarly slow.
-	patienceSystemd = 30 * time.Second
+	gracePeriodSystemd = 30 * time.Second
 )
 
 // Apply converges one cluster to its configuration. Every step is idempotent, so another Apply can resume after an
@@ -52,49 +52,49 @@ type Apply struct {
 	First bool
 	// Leaving are the nodes that were removed from the configuration.
 	Leaving Leaving
-	// Hold is the ownership record of the state that is creating the cluster. It is nil if the cluster was already
+	// Ownership is the ownership record of the state that is creating the cluster. It is nil if the cluster was already
 	// created.
-	Hold *platform.Hold
+	Ownership *platform.Ownership
 	// Restore means that the cluster is being created, and may still need its restore or ACL setup.
 	Restore bool
 	// Notices are warnings to show to the user even if the apply succeeds.
-	Notices []problem.Error
-	Step    func(format string, args ...any)
-	told    told
+	Notices  []problem.Error
+	Step     func(format string, args ...any)
+	reported reportedOps
 	// rebuilds is set by Rebuild.
 	rebuilds bool
 	// unopened is the recorded hold for as long as it promises that the cluster is closed to clients.
-	unopened *platform.Hold
+	unopened *platform.Ownership
 	// made holds the machines, once StageMachines has run.
 	made map[string]platform.Machine
 }
 
-// every returns the polling interval for this cluster.
-func (w *Apply) every() time.Duration {
+// pollInterval returns the polling interval for this cluster.
+func (w *Apply) pollInterval() time.Duration {
 	if w.Want.Location.Remote() {
-		return everySSH
+		return pollIntervalSSH
 	}
-	return every
+	return pollInterval
 }
 
-// patience returns how long a node may fail with err before the apply fails.
-func (w *Apply) patience(err error) time.Duration {
+// gracePeriod returns how long a node may fail with err before the apply fails.
+func (w *Apply) gracePeriod(err error) time.Duration {
 	_, engine := errors.AsType[*observe.EngineError](err)
-	_, passes := errors.AsType[passingError](err)
+	_, passes := errors.AsType[retryingError](err)
 	switch {
 	case !w.Want.Location.Remote():
-		return patience
+		return gracePeriod
 	case errors.Is(err, agentapi.ErrUnreachable):
-		return patienceSSH
+		return gracePeriodSSH
 	case engine, passes:
-		return patienceSystemd
+		return gracePeriodSystemd
 	}
-	return patience
+	return gracePeriod
 }
 
 // Converge acquires the cluster's lease and converges the cluster to its configuration.
 func (w *Apply) Converge(ctx context.Context) error {
-	ctx, done, err := w.alone(ctx)
+	ctx, done, err := w.acquireLease(ctx)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (w *Apply) Converge(ctx context.Context) error {
 		return err
 	}
 	err = w.converge(ctx)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errOvertaken) {
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errLeaseLost) {
 		return cause
 	}
 	return err

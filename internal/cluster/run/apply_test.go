@@ -63,10 +63,10 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 		ssh    bool
 		most   time.Duration // expected wait; zero means the default grace period
 	}{
-		"no agent over SSH": {want: "node b: the host agent does not respond", ssh: true, most: patienceSSH},
+		"no agent over SSH": {want: "node b: the host agent does not respond", ssh: true, most: gracePeriodSSH},
 		"an engine over SSH": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineFailed, LastExit: "exit status 1: cannot bind"}},
-			want: "node b: the engine does not stay up: exit status 1: cannot bind", engine: true, ssh: true, most: patienceSystemd,
+			want: "node b: the engine does not stay up: exit status 1: cannot bind", engine: true, ssh: true, most: gracePeriodSystemd,
 		},
 		"no agent": {want: "node b: the host agent does not respond"},
 		"an engine that keeps exiting": {
@@ -79,7 +79,7 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 		},
 		"an engine with much data that has exited once": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "killed", Restarts: 1}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
-			want: "node b: the engine does not stay up: killed", engine: true, most: patience + 9*time.Second,
+			want: "node b: the engine does not stay up: killed", engine: true, most: gracePeriod + 9*time.Second,
 		},
 		"a quarantined server": {
 			b: &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Stores: []api.Store{
@@ -103,7 +103,7 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 		"a machine whose agent keeps retrying": {
 			b: &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineNone}, Problems: []agentapi.Problem{
 				{What: "the engine cannot be started", Why: "systemctl does not answer", Next: "The agent keeps retrying.", Passing: true}}},
-			want: "node b: the engine cannot be started: systemctl does not answer. The agent keeps retrying.", ssh: true, most: patienceSystemd,
+			want: "node b: the engine cannot be started: systemctl does not answer. The agent keeps retrying.", ssh: true, most: gracePeriodSystemd,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -118,7 +118,7 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 				if tc.ssh {
 					w.Want = clustertest.OnMachines()
 				}
-				most := stdcmp.Or(tc.most, patience)
+				most := stdcmp.Or(tc.most, gracePeriod)
 				start := time.Now()
 				err := w.waitReady(t.Context())
 				if err == nil || !strings.HasPrefix(err.Error(), tc.want) {
@@ -135,9 +135,9 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 	}
 }
 
-// TestWaitSeesWhoWasGivenUp checks that a removed server does not count as ready. Its engine runs briefly after each
+// TestWaitDetectsRemovedServer checks that a removed server does not count as ready. Its engine runs briefly after each
 // start, but never learns of a leader.
-func TestWaitSeesWhoWasGivenUp(t *testing.T) {
+func TestWaitDetectsRemovedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		engine := func(state, leader string) agentapi.Status {
 			return agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Stores: []api.Store{
@@ -156,13 +156,13 @@ func TestWaitSeesWhoWasGivenUp(t *testing.T) {
 			defer close(done)
 			for ctx.Err() == nil {
 				b.Set(func(s *agentapi.Status) { s.Engine.State, s.Engine.LastExit = agentapi.EngineFailed, "no place" })
-				time.Sleep(patience / 2)
+				time.Sleep(gracePeriod / 2)
 				b.Set(func(s *agentapi.Status) { *s = engine("Follower", "") })
-				time.Sleep(2 * every)
+				time.Sleep(2 * pollInterval)
 			}
 		}()
 		w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
-		bounded, end := context.WithTimeout(ctx, 4*patience)
+		bounded, end := context.WithTimeout(ctx, 4*gracePeriod)
 		defer end()
 		err := w.waitReady(bounded)
 		cancel()
@@ -181,8 +181,8 @@ func TestReach(t *testing.T) {
 		answer error
 		most   time.Duration
 	}{
-		"for a while":  {silent: patienceSSH / 2, most: patienceSSH/2 + everySSH},
-		"permanently":  {silent: time.Hour, most: patienceSSH + everySSH},
+		"for a while":  {silent: gracePeriodSSH / 2, most: gracePeriodSSH/2 + pollIntervalSSH},
+		"permanently":  {silent: time.Hour, most: gracePeriodSSH + pollIntervalSSH},
 		"it refuses":   {answer: &agentapi.Error{What: "no"}},
 		"it is broken": {answer: errors.New("broken")},
 	} {
@@ -190,13 +190,13 @@ func TestReach(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &Apply{Want: clustertest.OnMachines()}
 				start := time.Now()
-				err := w.reach(t.Context(), func() error {
+				err := w.retryUnreachable(t.Context(), func() error {
 					if time.Since(start) < tc.silent {
 						return fmt.Errorf("node b: %w", agentapi.ErrUnreachable)
 					}
 					return tc.answer
 				})
-				if tc.silent > patienceSSH {
+				if tc.silent > gracePeriodSSH {
 					tc.answer = agentapi.ErrUnreachable
 				}
 				if !errors.Is(err, tc.answer) {
@@ -210,25 +210,25 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// TestWaitForgives checks that a node that recovers within the grace period does not fail the wait. Without a leader,
+// TestWaitToleratesRecovery checks that a node that recovers within the grace period does not fail the wait. Without a leader,
 // the wait lasts until the deadline, and the error names the missing leader.
-func TestWaitForgives(t *testing.T) {
+func TestWaitToleratesRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning}}
 		b := &clustertest.Agent{State: running}
 		p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {State: running}, "b": b, "c": {State: running}}}
 		p.Serve(t)
 		w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
-		ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+		ctx, cancel := context.WithTimeout(t.Context(), 4*gracePeriod)
 		defer cancel()
 		done := make(chan struct{}) // closed by the goroutine below
 		go func() {
 			defer close(done)
 			for range 4 { // fail repeatedly for half of the grace period
 				b.Set(func(s *agentapi.Status) { s.Engine.State, s.Engine.LastExit = agentapi.EngineFailed, "killed" })
-				time.Sleep(patience / 2)
+				time.Sleep(gracePeriod / 2)
 				b.Set(func(s *agentapi.Status) { s.Engine.State = agentapi.EngineRunning })
-				time.Sleep(patience / 4)
+				time.Sleep(gracePeriod / 4)
 			}
 		}()
 		start := time.Now()
@@ -236,7 +236,7 @@ func TestWaitForgives(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the cluster has no leader yet") {
 			t.Error(err)
 		}
-		if waited := time.Since(start); waited < 4*patience {
+		if waited := time.Since(start); waited < 4*gracePeriod {
 			t.Errorf("it gave up after %v", waited)
 		}
 		<-done
@@ -247,17 +247,17 @@ func TestWaitForgives(t *testing.T) {
 func TestNoLeaderNamesFirewall(t *testing.T) {
 	w := &Apply{Want: clustertest.ThreeNodes()}
 	w.Want.Ports.Server = 8300
-	if err := w.apart(errNoLeader); strings.Contains(err.Error(), "firewall") {
+	if err := w.withFirewallAdvice(errNoLeader); strings.Contains(err.Error(), "firewall") {
 		t.Errorf("on one machine: %v", err)
 	}
 	w.Want.Location = spec.Location{Project: "p", Cluster: "orders"}
-	if err := w.apart(errNoLeader); !errors.Is(err, errNoLeader) || !strings.Contains(err.Error(), "port 8300") {
+	if err := w.withFirewallAdvice(errNoLeader); !errors.Is(err, errNoLeader) || !strings.Contains(err.Error(), "port 8300") {
 		t.Errorf("%v", err)
 	}
 }
 
-// TestWaitBesideProblem: neither a harmless problem nor an orderly exit is blamed for a slow start.
-func TestWaitBesideProblem(t *testing.T) {
+// TestWaitIgnoresNonBlockingProblem: neither a harmless problem nor an orderly exit is blamed for a slow start.
+func TestWaitIgnoresNonBlockingProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning}}
 		b := &clustertest.Agent{State: agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "pid 7 exited with code 0"},
@@ -265,7 +265,7 @@ func TestWaitBesideProblem(t *testing.T) {
 		p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {State: running}, "b": b, "c": {State: running}}}
 		p.Serve(t)
 		w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
-		ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+		ctx, cancel := context.WithTimeout(t.Context(), 4*gracePeriod)
 		defer cancel()
 		if err := w.waitReady(ctx); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "node b: the engine is starting") {
 			t.Error(err)
@@ -299,14 +299,14 @@ func TestWaitForWork(t *testing.T) {
 			done := make(chan struct{}) // closed by the goroutine below
 			go func() {
 				defer close(done)
-				time.Sleep(2 * patience)
+				time.Sleep(2 * gracePeriod)
 				b.Set(func(s *agentapi.Status) {
 					s.Converging = &agentapi.Converging{Since: s.Converging.Since, Done: []agentapi.Operation{op("make ext4 on /dev/sdb"), op("mount it")}, Doing: op("make the store")}
 				})
 			}()
-			steps, waited, err := wait(t, 5*patience, b)
+			steps, waited, err := wait(t, 5*gracePeriod, b)
 			<-done
-			if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "node b: the agent is busy: disks: make the store") || waited < 5*patience {
+			if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "node b: the agent is busy: disks: make the store") || waited < 5*gracePeriod {
 				t.Errorf("after %v: %v", waited, err)
 			}
 			want := []string{"wait for a leader", "node b: disks: make ext4 on /dev/sdb", "node b: disks: mount it", "node b: disks: make the store"}
@@ -319,7 +319,7 @@ func TestWaitForWork(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := &clustertest.Agent{State: running}
 			b.State.Engine.Stores = &api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{Name: "default", Waiting: "it catches up"}}}}}
-			steps, _, _ := wait(t, 5*patience, b)
+			steps, _, _ := wait(t, 5*gracePeriod, b)
 			if diff := cmp.Diff([]string{"wait for a leader", "node b: it is not a full member of the cluster yet: it catches up"}, steps); diff != "" {
 				t.Error(diff)
 			}
@@ -336,15 +336,15 @@ func TestWaitForWork(t *testing.T) {
 					b.Set(func(s *agentapi.Status) {
 						s.Converging = &agentapi.Converging{Since: time.Now(), Doing: op("look for a disk")}
 					})
-					time.Sleep(patience / 3)
+					time.Sleep(gracePeriod / 3)
 					b.Set(func(s *agentapi.Status) { s.Converging = nil })
-					time.Sleep(patience / 3)
+					time.Sleep(gracePeriod / 3)
 				}
 			}()
-			steps, waited, err := wait(t, 10*patience, b)
+			steps, waited, err := wait(t, 10*gracePeriod, b)
 			cancel()
 			<-done
-			if err == nil || !strings.HasPrefix(err.Error(), "node b: no disk fits: there is none") || waited > 2*patience {
+			if err == nil || !strings.HasPrefix(err.Error(), "node b: no disk fits: there is none") || waited > 2*gracePeriod {
 				t.Errorf("after %v: %v", waited, err)
 			}
 			if diff := cmp.Diff([]string{"wait for a leader", "node b: disks: look for a disk"}, steps); diff != "" {

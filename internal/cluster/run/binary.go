@@ -41,7 +41,7 @@ func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.
 		support = *running
 	case err != nil:
 		return &problem.Error{Field: "binary", What: "The binary cannot be checked", Why: "The formats that it supports cannot be determined: " + err.Error(), Err: err,
-			Next: build.Get("") + " Nothing was changed."}
+			Next: build.InstallHint("") + " Nothing was changed."}
 	}
 	return plan.CheckBinary(support, want, plan.Formats{Nodes: nodes, Levels: levels(ctx, p, nodes)})
 }
@@ -51,7 +51,7 @@ func mayStart(ctx context.Context, p platform.Platform, id, sum string) bool {
 	if keeper, ok := p.(platform.BinaryKeeper); ok && keeper.HasBinary(ctx, sum) {
 		return true
 	}
-	hold, err := p.Hold(ctx, id)
+	hold, err := p.Ownership(ctx, id)
 	return err == nil && hold != nil && hold.Unfinished
 }
 

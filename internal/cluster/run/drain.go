@@ -19,7 +19,7 @@ import (
 
 // drainLease is how long a drain outlasts drain_time. It covers the last gate and the stop of a machine. If the apply is
 // killed, the node returns to the load balancer when it expires.
-const drainLease = 2*patienceSSH + 2*time.Minute
+const drainLease = 2*gracePeriodSSH + 2*time.Minute
 
 // drainFirst makes a step that stops a node take it out of the load balancer first. at reaches the node.
 func (w *Apply) drainFirst(s *step.Step, at platform.Platform, name string) *step.Step {
@@ -43,7 +43,7 @@ func (w *Apply) stopEngineFirst(s *step.Step, name string) {
 		}
 		err := do(ctx)
 		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patienceSystemd)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriodSystemd)
 			defer cancel()
 			_, _ = agent.Start(ctx) // the machine may be gone; the next apply starts the engine in any case
 		}
@@ -82,7 +82,7 @@ func (d *drain) run(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("it could not be drained: %w", err)
 	}
-	return d.await(ctx, plan.IsDrained, drainTime, patienceSSH)
+	return d.await(ctx, plan.IsDrained, drainTime, gracePeriodSSH)
 }
 
 // cancel returns the node to the load balancer.
@@ -107,12 +107,12 @@ func (d *drain) observe(ctx context.Context) []plan.Node {
 // await waits until a condition that takes the given time is met, and at most slack longer.
 func (d *drain) await(ctx context.Context, why func([]plan.Node, string, time.Duration) string, takes, slack time.Duration) error {
 	gate := step.Gate(func(ctx context.Context) (string, error) { return why(d.observe(ctx), d.node, takes), nil })
-	return gate.Wait(ctx, step.Options{Gate: takes + slack, Every: d.apply.every()})
+	return gate.Wait(ctx, step.Options{Gate: takes + slack, PollInterval: d.apply.pollInterval()})
 }
 
 // call sends a request to the node's engine.
 func (d *drain) call(ctx context.Context, request func(context.Context, *api.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patienceSystemd)
+	ctx, cancel := context.WithTimeout(ctx, gracePeriodSystemd)
 	defer cancel()
 	nodes := observe.Agents(ctx, d.at, []string{d.node})
 	if n := nodes[d.node]; !n.Reachable() {

@@ -51,7 +51,7 @@ func TestRestartsWaitForFailback(t *testing.T) {
 				f := &failedOver{cluster(t), start.Add(tc.lasts), tc.hangs}
 				err := step.Run(t.Context(), restarts(f, f.approved()), step.Options{
 					Recovering: failback(f.Observe), RecoveryTime: plan.FailbackTime,
-					Tell: func(line string) {
+					Progress: func(line string) {
 						if strings.Contains(line, "fail back to its data disk on node b (/data)") {
 							reports++
 						} else if time.Now().Before(f.end) {

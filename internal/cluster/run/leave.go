@@ -46,7 +46,7 @@ func (w *Apply) leave(ctx context.Context) error {
 		client := slices.Contains(w.Leaving.Clients, name)
 		return w.drainFirst(&step.Step{
 			Text: plan.Leaves(name, client).String(),
-			May: func(ctx context.Context) (string, error) {
+			Precondition: func(ctx context.Context) (string, error) {
 				if client {
 					return "", nil
 				}
@@ -99,7 +99,7 @@ func (w *Apply) expel(ctx context.Context, at platform.Platform, name, only stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, expelBound)
 	defer cancel()
-	tick := time.NewTicker(w.every())
+	tick := time.NewTicker(w.pollInterval())
 	defer tick.Stop()
 	for {
 		err := w.withoutServer(ctx, at, name, only)

@@ -21,7 +21,7 @@ import (
 // because engines can be rolled back only until then. A failure does not fail the apply, and the next apply tries
 // again.
 func (w *Apply) raiseLevel(ctx context.Context) error {
-	creates := w.Hold != nil
+	creates := w.Ownership != nil
 	if w.Want.KeepLevel || !creates && len(w.Plan.In(plan.StageLevel)) == 0 {
 		return nil
 	}

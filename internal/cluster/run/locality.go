@@ -15,7 +15,7 @@ func (w *Apply) localities(ctx context.Context) map[string]string {
 	if len(placed.Unplaced()) > 0 {
 		// Without the zones, the agents keep their previous localities, and the next apply tries again.
 		zones, _ := platform.PlacesOf(ctx, w.Platform, w.Want.Platform(w.ID, w.Binary, w.Known))
-		placed = placed.In(zones)
+		placed = placed.WithZones(zones)
 	}
 	all := map[string]string{}
 	for _, name := range placed.Servers() {

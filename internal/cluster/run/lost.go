@@ -39,7 +39,7 @@ func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Mac
 	if len(lost) == 0 {
 		return "", nil
 	}
-	why := notAnew(w.Want, lost, nodes)
+	why := checkMayRecreate(w.Want, lost, nodes)
 	if why == nil {
 		anew, lost = lost[0], lost[1:]
 		why = fmt.Errorf("the store of node %s must be recreated first", anew)
@@ -52,9 +52,9 @@ func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Mac
 	return anew, others
 }
 
-// notAnew returns why no lost store may be recreated now, or nil. Stores are recreated one at a time, and only while
+// checkMayRecreate returns why no lost store may be recreated now, or nil. Stores are recreated one at a time, and only while
 // the other voters are a majority that has all acknowledged writes.
-func notAnew(d spec.Cluster, lost []string, nodes observe.Nodes) error {
+func checkMayRecreate(d spec.Cluster, lost []string, nodes observe.Nodes) error {
 	for _, name := range nodes.Names() {
 		if waits := nodes[name].Waiting(); waits != "" && !nodes[name].Client() {
 			return fmt.Errorf("node %s is not a full member of the cluster yet: %s", name, waits)

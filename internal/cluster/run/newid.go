@@ -23,7 +23,7 @@ func NewID(ctx context.Context, p platform.Platform, d spec.Cluster) (id string,
 	case err != nil:
 		return "", false, new(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
 	case ok && name != d.Name:
-		return "", false, new(plan.Taken(d, name))
+		return "", false, new(plan.LocationTaken(d, name))
 	case ok:
 		return id, true, nil
 	}

@@ -42,7 +42,7 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	}
 	spec.New, spec.ReplaceLost = w.First, anew
 	agent := w.Platform.Node(name).Agent()
-	if err := w.atRest(ctx, name, agent); err != nil {
+	if err := w.awaitIdle(ctx, name, agent); err != nil {
 		return err
 	}
 	if locality != "" || awaitSetup {
@@ -56,7 +56,7 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 		spec.AwaitSetup = awaitSetup && st.Agent.SupportsSetup // an older agent would refuse the spec
 	}
 	var res agentapi.SpecResult
-	err := w.reach(ctx, func() (err error) {
+	err := w.retryUnreachable(ctx, func() (err error) {
 		res, err = agent.PutSpec(ctx, spec, w.Secrets)
 		return err
 	})
@@ -90,21 +90,21 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	return nil
 }
 
-// rest waits until all agents are idle.
-func (w *Apply) rest(ctx context.Context) error {
+// awaitAllIdle waits until all agents are idle.
+func (w *Apply) awaitAllIdle(ctx context.Context) error {
 	names := w.Want.Names()
 	errs := make([]error, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
-		wg.Go(func() { errs[i] = w.atRest(ctx, name, w.Platform.Node(name).Agent()) })
+		wg.Go(func() { errs[i] = w.awaitIdle(ctx, name, w.Platform.Node(name).Agent()) })
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
 
-// atRest waits until an agent has finished the work that an earlier request started.
-func (w *Apply) atRest(ctx context.Context, name string, agent *agentapi.Client) error {
-	tick := time.NewTicker(w.every())
+// awaitIdle waits until an agent has finished the work that an earlier request started.
+func (w *Apply) awaitIdle(ctx context.Context, name string, agent *agentapi.Client) error {
+	tick := time.NewTicker(w.pollInterval())
 	defer tick.Stop()
 	var last *agentapi.Converging
 	for {
@@ -119,7 +119,7 @@ func (w *Apply) atRest(ctx context.Context, name string, agent *agentapi.Client)
 		if st.Converging == nil {
 			return nil
 		}
-		w.tell(name, st.Converging)
+		w.reportProgress(name, st.Converging)
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("node %s: %w: %w", name, busy(st.Converging), context.Cause(ctx))
@@ -130,25 +130,25 @@ func (w *Apply) atRest(ctx context.Context, name string, agent *agentapi.Client)
 
 // status returns an agent's status, retrying while the agent is unreachable.
 func (w *Apply) status(ctx context.Context, agent *agentapi.Client) (st agentapi.Status, err error) {
-	err = w.reach(ctx, func() (err error) {
+	err = w.retryUnreachable(ctx, func() (err error) {
 		st, err = agent.Status(ctx)
 		return err
 	})
 	return st, err
 }
 
-// reach calls ask, and retries while the agent is unreachable until the grace period expires. ask must be idempotent.
-func (w *Apply) reach(ctx context.Context, ask func() error) error {
+// retryUnreachable calls ask, and retries while the agent is unreachable until the grace period expires. ask must be idempotent.
+func (w *Apply) retryUnreachable(ctx context.Context, ask func() error) error {
 	start := time.Now()
 	for {
 		err := ask()
-		if !errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil || time.Since(start) >= w.patience(err) {
+		if !errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil || time.Since(start) >= w.gracePeriod(err) {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(w.every()):
+		case <-time.After(w.pollInterval()):
 		}
 	}
 }

@@ -51,19 +51,19 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 	}
 	asking, cancel := context.WithTimeout(ctx, adoptTimeout)
 	name, id, ok, err := p.Adopt(asking)
-	var was *platform.Hold
+	var was *platform.Ownership
 	if err == nil && ok {
-		was, err = p.Hold(asking, id)
+		was, err = p.Ownership(asking, id)
 		all.Unopened = err == nil && Unopened(asking, p, id, was)
 	}
 	cancel()
 	if err == nil && ok && name != want.Name {
-		all.refuse(plan.Taken(want, name))
+		all.refuse(plan.LocationTaken(want, name))
 		return all
 	}
 	if err == nil && ok {
 		looking, cancel := context.WithTimeout(ctx, adoptTimeout)
-		refused, _ := Unlike(looking, p, want, id) // the apply repeats the check if it fails now
+		refused, _ := AdoptionConflicts(looking, p, want, id) // the apply repeats the check if it fails now
 		cancel()
 		if p := CheckBinary(ctx, p, id, want, binary); p != nil {
 			refused = append(refused, *p)
@@ -71,9 +71,9 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		for _, p := range refused {
 			all.refuse(p)
 		}
-		if p := plan.Guarded(want, id, was); p != nil {
+		if p := plan.CheckAdoption(want, id, was); p != nil {
 			all.refuse(*p)
-		} else if p := plan.TakesOver(want, id, was); p != nil {
+		} else if p := plan.AdoptionNotice(want, id, was); p != nil {
 			all.notice(*p)
 		}
 	} else {
@@ -88,7 +88,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		err = p.Preflight(looking, asked)
 		if len(want.Unplaced()) > 0 {
 			zones, _ := platform.PlacesOf(looking, p, asked) // undetermined zones are reported below
-			all.Want = want.In(zones)
+			all.Want = want.WithZones(zones)
 		}
 		cancel()
 	}
@@ -98,7 +98,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		}
 	}
 	for _, err := range Causes(err) {
-		if Unanswered(err) {
+		if IsUnreachable(err) {
 			silent := "A machine does not respond"
 			if want.Cloud != nil && !errors.Is(err, sshhost.ErrUnreachable) && !errors.Is(err, sshhost.ErrConnectionLost) {
 				silent = NoCloud
@@ -108,7 +108,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 			all.refuse(problem.From(what, err, "Nothing was changed."))
 		}
 	}
-	if p := plan.Nowhere(spec.Cluster{}, all.Want); p != nil && len(all.Refused) == 0 {
+	if p := plan.CheckZones(spec.Cluster{}, all.Want); p != nil && len(all.Refused) == 0 {
 		all.refuse(*p)
 	}
 	return all
@@ -138,8 +138,8 @@ func Causes(err error) []error {
 // NoCloud is the summary of a plan's warning that the Compute Engine API does not respond.
 const NoCloud = "Compute Engine does not respond"
 
-// Unanswered reports whether err means only that a machine or project could not be reached.
-func Unanswered(err error) bool {
+// IsUnreachable reports whether err means only that a machine or project could not be reached.
+func IsUnreachable(err error) bool {
 	for _, certain := range []error{sshhost.ErrHostKey, sshhost.ErrHostKeyUnknown, sshhost.ErrArchitecture, sshhost.ErrSystem} {
 		if errors.Is(err, certain) {
 			return false

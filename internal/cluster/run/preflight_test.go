@@ -11,22 +11,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 )
 
-// TestPlanOfTheHalfGone checks that a new cluster does not reuse the ID of a partially destroyed one at the same
+// TestPlanAfterPartialDestroy checks that a new cluster does not reuse the ID of a partially destroyed one at the same
 // location.
-func TestPlanOfTheHalfGone(t *testing.T) {
+func TestPlanAfterPartialDestroy(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	for name, tc := range map[string]struct {
 		place *clustertest.Platform
 		own   bool
 	}{
-		"its own":             {place: &clustertest.Platform{Name: "orders", ID: "an id", There: true, Held: &platform.Hold{Unfinished: true}}, own: true},
+		"its own":             {place: &clustertest.Platform{Name: "orders", ID: "an id", Exists: true, Owner: &platform.Ownership{Unfinished: true}}, own: true},
 		"partially destroyed": {place: &clustertest.Platform{Name: "orders", ID: "an id"}},
 		"free":                {place: &clustertest.Platform{}},
 	} {
 		if found := run.Preflight(t.Context(), tc.place, d, "/holdfast"); found.Refused != nil {
 			t.Errorf("%s: %v", name, found.Refused)
 		}
-		if id := tc.place.Asked.ID; id == "" || (id == "an id") != tc.own {
+		if id := tc.place.Requested.ID; id == "" || (id == "an id") != tc.own {
 			t.Errorf("%s: the preflight used the ID %q", name, id)
 		}
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// told tracks which agent operations have been reported, by node. It is safe for concurrent use.
-type told struct {
+// reportedOps tracks which agent operations have been reported, by node. It is safe for concurrent use.
+type reportedOps struct {
 	mu    sync.Mutex
-	nodes map[string]toldOf
+	nodes map[string]reportedNode
 }
 
-type toldOf struct {
+type reportedNode struct {
 	since time.Time // start of the agent's convergence
 	n     int       // number of its operations reported so far
 	last  string
@@ -25,7 +25,7 @@ type toldOf struct {
 
 // next returns the operations that have not been reported yet. An operation that the agent keeps retrying is returned
 // only once.
-func (t *told) next(node string, c *agentapi.Converging) []string {
+func (t *reportedOps) next(node string, c *agentapi.Converging) []string {
 	all := slices.Clone(c.Done)
 	if c.Doing != (agentapi.Operation{}) {
 		all = append(all, c.Doing)
@@ -33,7 +33,7 @@ func (t *told) next(node string, c *agentapi.Converging) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.nodes == nil {
-		t.nodes = map[string]toldOf{}
+		t.nodes = map[string]reportedNode{}
 	}
 	was := t.nodes[node]
 	if !was.since.Equal(c.Since) {
@@ -49,9 +49,9 @@ func (t *told) next(node string, c *agentapi.Converging) []string {
 	return lines
 }
 
-// tell reports an agent's new operations as progress steps.
-func (w *Apply) tell(node string, c *agentapi.Converging) {
-	for _, line := range w.told.next(node, c) {
+// reportProgress reports an agent's new operations as progress steps.
+func (w *Apply) reportProgress(node string, c *agentapi.Converging) {
+	for _, line := range w.reported.next(node, c) {
 		w.Step("node %s: %s", node, line)
 	}
 }

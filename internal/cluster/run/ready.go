@@ -23,7 +23,7 @@ func (w *Apply) waitReady(ctx context.Context) error {
 	w.Step("wait for a leader")
 	since := map[string]time.Time{} // when each node's current problem began
 	joins := map[string]time.Time{} // when each node began waiting to join; zero once that was reported
-	tick := time.NewTicker(w.every())
+	tick := time.NewTicker(w.pollInterval())
 	defer tick.Stop()
 	var last error // why the cluster was not ready at the previous poll
 	for {
@@ -44,13 +44,13 @@ func (w *Apply) waitReady(ctx context.Context) error {
 		now := time.Now()
 		for name, n := range nodes {
 			if c := n.Status.Converging; n.Reachable() && c != nil {
-				w.tell(name, c)
+				w.reportProgress(name, c)
 				continue // the agent may be fixing the earlier problem
 			}
 			if waits := n.Waiting(); waits != "" {
 				if at, ok := joins[name]; !ok {
 					joins[name] = now
-				} else if !at.IsZero() && now.Sub(at) >= patience {
+				} else if !at.IsZero() && now.Sub(at) >= gracePeriod {
 					joins[name] = time.Time{}
 					w.Step("node %s: it is not a full member of the cluster yet: %s", name, waits)
 				}
@@ -65,20 +65,20 @@ func (w *Apply) waitReady(ctx context.Context) error {
 			if _, ok := since[name]; !ok {
 				since[name] = now
 			}
-			if now.Sub(since[name]) >= w.patience(err)+reading(n) {
+			if now.Sub(since[name]) >= w.gracePeriod(err)+readTime(n) {
 				return err
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", w.apart(why), context.Cause(ctx))
+			return fmt.Errorf("%w: %w", w.withFirewallAdvice(why), context.Cause(ctx))
 		case <-tick.C:
 		}
 	}
 }
 
-// reading returns how long a starting engine may take to read its data, regardless of how its predecessor exited.
-func reading(n observe.Node) time.Duration {
+// readTime returns how long a starting engine may take to read its data, regardless of how its predecessor exited.
+func readTime(n observe.Node) time.Duration {
 	if n.Status.Engine.State != agentapi.EngineStarting {
 		return 0
 	}
@@ -87,9 +87,9 @@ func reading(n observe.Node) time.Duration {
 
 var errNoLeader = errors.New("the cluster has no leader yet")
 
-// apart adds advice about firewalls to errNoLeader. On separate machines, a firewall is the usual reason why running
+// withFirewallAdvice adds advice about firewalls to errNoLeader. On separate machines, a firewall is the usual reason why running
 // engines elect no leader.
-func (w *Apply) apart(why error) error {
+func (w *Apply) withFirewallAdvice(why error) error {
 	if !errors.Is(why, errNoLeader) || !w.Want.Location.Remote() || len(w.Want.Nodes) < 2 {
 		return why
 	}
@@ -143,13 +143,13 @@ func trouble(n observe.Node, verdict health.Verdict) error {
 		case !p.Passing:
 			return err
 		case passes == nil:
-			passes = passingError{err}
+			passes = retryingError{err}
 		}
 	}
 	return passes
 }
 
-// passingError is a problem that the agent retries automatically.
-type passingError struct{ error }
+// retryingError is a problem that the agent retries automatically.
+type retryingError struct{ error }
 
-func (e passingError) Unwrap() error { return e.error }
+func (e retryingError) Unwrap() error { return e.error }

@@ -20,7 +20,7 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	if p := CheckSnapshot(w.Want); p != nil { // it may have changed since the plan
 		return p
 	}
-	was, err := w.Platform.Hold(ctx, w.ID)
+	was, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {
 		return err
 	}
@@ -29,9 +29,9 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 			return err
 		}
 	}
-	w.Known, w.Restore, w.rebuilds, w.Hold = nil, true, true, new(platform.RebuildHold(word, was))
+	w.Known, w.Restore, w.rebuilds, w.Ownership = nil, true, true, new(platform.RebuildOwnership(word, was))
 	asked := w.Want.Platform(w.ID, w.Binary, nil)
-	asked.Hold = w.Hold
+	asked.Ownership = w.Ownership
 	err = platform.ErrDataRemains
 	if p, ok := w.Platform.(platform.Resetter); ok {
 		err = p.Reset(ctx, asked, func(line string) { w.Step("%s", line) })
@@ -52,7 +52,7 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	if err := w.Converge(ctx); err != nil {
 		return err
 	}
-	w.Hold.Word, w.Hold.Protected = word, w.Want.Protected
+	w.Ownership.OwnerID, w.Ownership.Protected = word, w.Want.Protected
 	return w.Finished(ctx)
 }
 

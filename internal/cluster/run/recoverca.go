@@ -24,7 +24,7 @@ func (w *Apply) recoverCA(ctx context.Context, machines map[string]platform.Mach
 		return nil
 	}
 	err := w.putSpecs(ctx, machines)
-	err = errors.Join(err, w.rest(ctx))
+	err = errors.Join(err, w.awaitAllIdle(ctx))
 	nodes := observe.Agents(ctx, w.Platform, w.Want.Servers())
 	if !caIsMissing(nodes) {
 		return nil // the later steps report what still fails

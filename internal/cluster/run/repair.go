@@ -29,7 +29,7 @@ func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine
 		}
 		return w.drainFirst(&step.Step{
 			Text: op.String(),
-			May: func(ctx context.Context) (string, error) {
+			Precondition: func(ctx context.Context) (string, error) {
 				nodes, err := w.Observe(ctx)
 				if err != nil {
 					return "", err

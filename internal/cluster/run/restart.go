@@ -48,15 +48,15 @@ func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step
 		}
 		node := todo[0].Node
 		s := &step.Step{
-			Text: todo[0].String(),
-			May:  gate(all, plan.MayStop, node),
-			Do:   func(ctx context.Context) error { return all.Restart(ctx, node) },
-			Done: gate(all, plan.IsBack, node),
-			Busy: gate(all, plan.Reads, node), BusyFor: todo[0].ReadTime,
+			Text:         todo[0].String(),
+			Precondition: gate(all, plan.MayStop, node),
+			Do:           func(ctx context.Context) error { return all.Restart(ctx, node) },
+			Done:         gate(all, plan.IsBack, node),
+			Busy:         gate(all, plan.Reads, node), BusyFor: todo[0].ReadTime,
 		}
 		if todo[0].Convert != "" {
 			s.Do = func(ctx context.Context) error { return all.Convert(ctx, node) }
-			s.Done, s.Patience = gate(all, plan.IsConverted, node), 2*all.Verification(node)
+			s.Done, s.ExtraTimeout = gate(all, plan.IsConverted, node), 2*all.Verification(node)
 			s.BusyFor *= 2 // once to convert and once to start
 		}
 		for _, amend := range adjust {
@@ -88,10 +88,10 @@ func failback(look func(context.Context) ([]plan.Node, error)) step.Gate {
 // steps returns the step options for this cluster. On remote machines, the health checks before and after a step wait
 // twice as long as a machine may be unresponsive.
 func (w *Apply) steps() step.Options {
-	o := step.Options{Tell: func(text string) { w.Step("%s", text) }, Every: w.every()}
+	o := step.Options{Progress: func(text string) { w.Step("%s", text) }, PollInterval: w.pollInterval()}
 	o.Recovering, o.RecoveryTime = failback(w.Observe), plan.FailbackTime
 	if w.Want.Location.Remote() {
-		o.Gate = 2 * patienceSSH
+		o.Gate = 2 * gracePeriodSSH
 	}
 	return o
 }

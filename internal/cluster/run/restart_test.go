@@ -140,7 +140,7 @@ func TestRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := cluster(t)
 		var said []string
-		if err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Tell: func(line string) { said = append(said, line) }}); err != nil {
+		if err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Progress: func(line string) { said = append(said, line) }}); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff([]string{"d", "b", "c", "a"}, s.done); diff != "" {
@@ -226,7 +226,7 @@ func TestLongRestarts(t *testing.T) {
 			}
 			began := time.Now()
 			var said []string
-			err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Gate: time.Minute, Every: time.Second, Tell: func(line string) { said = append(said, line) }})
+			err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Gate: time.Minute, PollInterval: time.Second, Progress: func(line string) { said = append(said, line) }})
 			if took := time.Since(began).Truncate(time.Minute); (err == nil) != (tc.done == 4) || len(s.done) != tc.done || took != tc.took {
 				t.Errorf("%s: restarted %v in %v: %v", name, s.done, took, err)
 			}
@@ -237,8 +237,8 @@ func TestLongRestarts(t *testing.T) {
 	}
 }
 
-// TestRestartsGoOn checks that interrupted restarts resume from the observed state.
-func TestRestartsGoOn(t *testing.T) {
+// TestRestartsResume checks that interrupted restarts resume from the observed state.
+func TestRestartsResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := cluster(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -284,7 +284,7 @@ func TestConversions(t *testing.T) {
 				}
 				began := time.Now()
 				var said string
-				err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Tell: func(line string) { said = line }})
+				err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Progress: func(line string) { said = line }})
 				if i, ok := errors.AsType[*step.Incomplete](err); ok != (tc.why != "") || ok && i.Why != tc.why {
 					t.Errorf("got %v", err)
 				}

@@ -92,7 +92,7 @@ func (w *Apply) restoreOpen(ctx context.Context) error {
 	if setup, err := observe.Agents(ctx, w.Platform, w.Want.Names()).Setup(ctx, w.Platform); err != nil || setup.Restored != nil {
 		return err
 	}
-	if err := w.settle(ctx); err != nil { // ACLs must be enabled before the keys are readable
+	if err := w.applySettings(ctx); err != nil { // ACLs must be enabled before the keys are readable
 		return err
 	}
 	w.Step("%s", plan.Restores(w.Want))

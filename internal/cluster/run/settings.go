@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// settle applies the configured settings, resets the others to their defaults, and opens a new cluster to clients.
-func (w *Apply) settle(ctx context.Context) error {
+// applySettings applies the configured settings, resets the others to their defaults, and opens a new cluster to clients.
+func (w *Apply) applySettings(ctx context.Context) error {
 	closed, setup, err := w.closedServers(ctx)
 	if err != nil {
 		return err

@@ -70,7 +70,7 @@ func (w *Apply) open(ctx context.Context, closed observe.Nodes, setup api.Setup,
 			return ctx.Err()
 		}
 		select {
-		case <-time.After(w.every()):
+		case <-time.After(w.pollInterval()):
 		case <-ctx.Done():
 			return fmt.Errorf("nodes %s do not accept clients yet: %w", strings.Join(closed.Names(), ", "), context.Cause(ctx))
 		}

@@ -20,8 +20,8 @@ var executors = [plan.Stages]func(*Apply, context.Context) error{
 	plan.StageReady:        (*Apply).ready,
 	plan.StageRestart:      (*Apply).restart,
 	plan.StageLevel:        (*Apply).raiseLevel,
-	plan.StageRestore:      (*Apply).restore, // requires the raised level
-	plan.StageSettings:     (*Apply).settle,  // opens a new cluster to clients
+	plan.StageRestore:      (*Apply).restore,       // requires the raised level
+	plan.StageSettings:     (*Apply).applySettings, // opens a new cluster to clients
 }
 
 // converge executes the plan.
@@ -46,11 +46,11 @@ func (w *Apply) provide(ctx context.Context) (err error) {
 	if w.made, err = w.machines(ctx); err != nil {
 		return err
 	}
-	if err := w.rest(ctx); err != nil { // an agent may be working on certificates
+	if err := w.awaitAllIdle(ctx); err != nil { // an agent may be working on certificates
 		return err
 	}
 	if w.Adopted {
-		if err := w.sameAgain(ctx); err != nil { // all agents respond now
+		if err := w.recheckAdoption(ctx); err != nil { // all agents respond now
 			return err
 		}
 	}

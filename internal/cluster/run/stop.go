@@ -20,7 +20,7 @@ import (
 // others serve. A replaced node must be healthy again before the next one is stopped.
 func (w *Apply) machines(ctx context.Context) (map[string]platform.Machine, error) {
 	asked := w.Want.Platform(w.ID, w.Binary, w.Known)
-	asked.Hold = w.Hold
+	asked.Ownership = w.Ownership
 	tell := func(line string) { w.Step("%s", line) }
 	if p, ok := w.Platform.(platform.Stopper); ok {
 		if err := step.Run(ctx, w.stops(p, asked, tell), w.steps()); err != nil {
@@ -60,17 +60,17 @@ func (w *Apply) stops(p platform.Stopper, asked platform.Cluster, tell func(stri
 			return s, nil // no other voter could serve meanwhile
 		}
 		w.Step("node %s: its machine will be stopped; the others must serve without it", stop.Node)
-		s.May = gate(w, plan.MayStop, stop.Node)
+		s.Precondition = gate(w, plan.MayStop, stop.Node)
 		if stop.Replaces {
 			w.stopEngineFirst(s, stop.Node)
 		}
-		return w.drainFirst(s, w.Platform, stop.Node), w.without(ctx, asked, stop)
+		return w.drainFirst(s, w.Platform, stop.Node), w.ensureOthers(ctx, asked, stop)
 	}
 }
 
-// without sets up all nodes except the one that is about to be stopped, so that nodes on replaced machines rejoin
+// ensureOthers sets up all nodes except the one that is about to be stopped, so that nodes on replaced machines rejoin
 // first. Only agents without a spec get one. Other spec changes are applied later.
-func (w *Apply) without(ctx context.Context, asked platform.Cluster, stop platform.Stop) error {
+func (w *Apply) ensureOthers(ctx context.Context, asked platform.Cluster, stop platform.Stop) error {
 	asked.Nodes = slices.DeleteFunc(slices.Clone(asked.Nodes), func(n platform.Node) bool { return n.Name == stop.Node })
 	machines, err := w.Platform.Ensure(ctx, asked, func(line string) { w.Step("%s", line) })
 	if err != nil {
@@ -87,7 +87,7 @@ func (w *Apply) without(ctx context.Context, asked platform.Cluster, stop platfo
 		wg.Wait()
 		return errors.Join(errs...)
 	}
-	rest := func(name string, agent *agentapi.Client) error { return w.atRest(ctx, name, agent) }
+	rest := func(name string, agent *agentapi.Client) error { return w.awaitIdle(ctx, name, agent) }
 	if err := each(rest); err != nil {
 		return err
 	}

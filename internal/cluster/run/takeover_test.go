@@ -21,9 +21,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestRestsFirst checks that certificates are not touched while an agent is still busy with an earlier apply's request,
+// TestWaitsForIdleAgents checks that certificates are not touched while an agent is still busy with an earlier apply's request,
 // and that the platform learns which nodes hold data.
-func TestRestsFirst(t *testing.T) {
+func TestWaitsForIdleAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := clustertest.OnMachines()
 		rest := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning}}
@@ -37,7 +37,7 @@ func TestRestsFirst(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		for name, a := range p.Agents {
-			if a.AskedForPKI > 0 {
+			if a.PKIRequests > 0 {
 				t.Errorf("node %s got a request for its certificates", name)
 			}
 		}
@@ -46,7 +46,7 @@ func TestRestsFirst(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		known := map[string]bool{}
-		for _, n := range p.Asked.Nodes {
+		for _, n := range p.Requested.Nodes {
 			known[n.Name] = n.Known
 		}
 		if diff := cmp.Diff(map[string]bool{"a": true, "b": true, "c": false}, known); diff != "" {
@@ -83,12 +83,12 @@ func TestAdopted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			was := clustertest.OnMachines()
-			there := clustertest.AsFound(was)
+			there := clustertest.WithAgentDisks(was)
 			p := &clustertest.Platform{Machines: there, Agents: map[string]*clustertest.Agent{}}
 			for _, n := range was.Names() {
 				was.Location.Machines[n] = spec.Machine{User: "ops", Address: there[n].Address}
 				if !slices.Contains(tc.silent, n) {
-					p.Agents[n] = &clustertest.Agent{State: clustertest.Answer(t, was, n)}
+					p.Agents[n] = &clustertest.Agent{State: clustertest.ConvergedStatus(t, was, n)}
 					p.Agents[n].State.Spec = was.NodeSpecs("an id", there)[n]
 				}
 			}
@@ -96,7 +96,7 @@ func TestAdopted(t *testing.T) {
 			want := clustertest.OnMachines()
 			want.Location.Machines = maps.Clone(was.Location.Machines)
 			tc.change(&want)
-			all, err := Unlike(t.Context(), p, want, "an id")
+			all, err := AdoptionConflicts(t.Context(), p, want, "an id")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -108,16 +108,16 @@ func TestAdopted(t *testing.T) {
 				t.Errorf("%s\n%v", diff, all)
 			}
 			w := &Apply{Platform: p, Want: want, ID: "an id", Adopted: true, Step: func(string, ...any) {}}
-			if err := w.sameAgain(t.Context()); (err != nil) != (len(tc.want) > 0) {
+			if err := w.recheckAdoption(t.Context()); (err != nil) != (len(tc.want) > 0) {
 				t.Errorf("got %v", err)
 			}
 		})
 	}
 }
 
-// TestNewPlaceOfAnother checks that the ID of a cluster left by an interrupted apply is reused, but never that of a
+// TestNewID checks that the ID of a cluster left by an interrupted apply is reused, but never that of a
 // cluster with another name.
-func TestNewPlaceOfAnother(t *testing.T) {
+func TestNewID(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	for name, tc := range map[string]struct {
 		place *clustertest.Platform
@@ -125,8 +125,8 @@ func TestNewPlaceOfAnother(t *testing.T) {
 		what  string
 	}{
 		"a free location":     {place: &clustertest.Platform{}},
-		"its own":             {place: &clustertest.Platform{Name: "orders", ID: "an id", There: true}, id: "an id"},
-		"another's":           {place: &clustertest.Platform{Name: "carts", ID: "an id", There: true}, what: "The location belongs to another cluster"},
+		"its own":             {place: &clustertest.Platform{Name: "orders", ID: "an id", Exists: true}, id: "an id"},
+		"another's":           {place: &clustertest.Platform{Name: "carts", ID: "an id", Exists: true}, what: "The location belongs to another cluster"},
 		"partially destroyed": {place: &clustertest.Platform{Name: "orders", ID: "an id"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,10 +15,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Unlike returns the reasons why a configuration cannot adopt the cluster at its location. No Terraform state exists,
+// AdoptionConflicts returns the reasons why a configuration cannot adopt the cluster at its location. No Terraform state exists,
 // so it compares the configuration with the agents' specs. It returns nothing if no server's agent reports a spec. It
 // runs before any machine is changed, and again once all agents respond.
-func Unlike(ctx context.Context, p platform.Platform, want spec.Cluster, id string) ([]problem.Error, error) {
+func AdoptionConflicts(ctx context.Context, p platform.Platform, want spec.Cluster, id string) ([]problem.Error, error) {
 	machines, err := p.Observe(ctx)
 	if err != nil {
 		return nil, err
@@ -59,19 +59,19 @@ func Unlike(ctx context.Context, p platform.Platform, want spec.Cluster, id stri
 			is.Location.Machines[c.Name] = spec.Machine{Address: host}
 		}
 	}
-	return append(plan.Refusals(is, want, known), plan.NotAsFound(is, want, known)...), nil
+	return append(plan.Refusals(is, want, known), plan.CheckAdoptedUnchanged(is, want, known)...), nil
 }
 
-// NotTheSame is the error that a configuration does not match the cluster at its location, which is therefore not
+// MismatchError is the error that a configuration does not match the cluster at its location, which is therefore not
 // adopted.
-type NotTheSame struct{ why *problem.Error }
+type MismatchError struct{ why *problem.Error }
 
-func (e NotTheSame) Error() string { return e.why.Error() }
-func (e NotTheSame) Unwrap() error { return e.why }
+func (e MismatchError) Error() string { return e.why.Error() }
+func (e MismatchError) Unwrap() error { return e.why }
 
-// sameAgain repeats the check of the existing cluster, and returns its refusals as one NotTheSame.
-func (w *Apply) sameAgain(ctx context.Context) error {
-	refused, err := Unlike(ctx, w.Platform, w.Want, w.ID)
+// recheckAdoption repeats the check of the existing cluster, and returns its refusals as one MismatchError.
+func (w *Apply) recheckAdoption(ctx context.Context) error {
+	refused, err := AdoptionConflicts(ctx, w.Platform, w.Want, w.ID)
 	if err != nil || len(refused) == 0 {
 		return err
 	}
@@ -79,5 +79,5 @@ func (w *Apply) sameAgain(ctx context.Context) error {
 	for _, p := range refused[1:] {
 		all.Why += "\n" + p.Why
 	}
-	return NotTheSame{&all}
+	return MismatchError{&all}
 }

@@ -20,11 +20,11 @@ import (
 //   - The hold was never changed, and no server contradicts it. This needs no machine to respond.
 //   - Every server awaits its setup, and a majority confirms that.
 //   - Only resources without an owner remain, such as firewall rules, and the platform is certain that no data disk exists.
-func Unopened(ctx context.Context, p platform.Platform, id string, hold *platform.Hold) bool {
+func Unopened(ctx context.Context, p platform.Platform, id string, hold *platform.Ownership) bool {
 	if hold == nil || !hold.Unfinished {
 		return false
 	}
-	if hold.Word == "" {
+	if hold.OwnerID == "" {
 		loss, err := platform.LossOf(ctx, p, id)
 		return err == nil && loss != nil && len(loss.Clients) == 0
 	}
@@ -53,11 +53,11 @@ func Unopened(ctx context.Context, p platform.Platform, id string, hold *platfor
 // keepClosed reads whether the hold promises that the cluster is closed to clients. It withdraws the promise if an agent
 // is too old to keep it. It must run before the first spec is sent.
 func (w *Apply) keepClosed(ctx context.Context) error {
-	hold, err := w.Platform.Hold(ctx, w.ID)
+	hold, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {
 		return err
 	}
-	if hold = cmp.Or(hold, w.Hold); !hold.Unopened() {
+	if hold = cmp.Or(hold, w.Ownership); !hold.Unopened() {
 		return nil
 	}
 	w.unopened = hold
@@ -80,11 +80,11 @@ func (w *Apply) recordOpening(ctx context.Context) error {
 	}
 	next := *w.unopened
 	next.Revision, next.Protected = next.Revision+1, next.Protected || w.Want.Protected
-	if err := w.Platform.SetHold(ctx, w.ID, next); err != nil {
+	if err := w.Platform.SetOwnership(ctx, w.ID, next); err != nil {
 		return fmt.Errorf("record that the cluster opens: %w", err)
 	}
-	if w.unopened = nil; w.Hold != nil {
-		w.Hold.Revision = next.Revision
+	if w.unopened = nil; w.Ownership != nil {
+		w.Ownership.Revision = next.Revision
 	}
 	return nil
 }

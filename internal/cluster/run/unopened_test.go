@@ -14,10 +14,10 @@ import (
 
 // TestUnopened: only positive evidence makes a cluster safe to delete. Servers that are not listed do not respond.
 func TestUnopened(t *testing.T) {
-	first := &platform.Hold{Word: "w", Unfinished: true}
-	changed := &platform.Hold{Word: "w", Unfinished: true, Revision: 1}
+	first := &platform.Ownership{OwnerID: "w", Unfinished: true}
+	changed := &platform.Ownership{OwnerID: "w", Unfinished: true, Revision: 1}
 	for name, tc := range map[string]struct {
-		hold    *platform.Hold
+		hold    *platform.Ownership
 		pending map[string]bool
 		want    bool
 	}{
@@ -27,8 +27,8 @@ func TestUnopened(t *testing.T) {
 		"a changed hold":                     {hold: changed},
 		"a changed hold and a silent server": {hold: changed, pending: map[string]bool{"a": true, "b": true}},
 		"closed servers without a majority":  {hold: changed, pending: map[string]bool{"a": true, "b": true, "c": true}},
-		"a finished creation":                {hold: &platform.Hold{Word: "w"}, pending: map[string]bool{"a": true}},
-		"no owner and no certain loss":       {hold: &platform.Hold{Unfinished: true}},
+		"a finished creation":                {hold: &platform.Ownership{OwnerID: "w"}, pending: map[string]bool{"a": true}},
+		"no owner and no certain loss":       {hold: &platform.Ownership{Unfinished: true}},
 		"no hold":                            {},
 	} {
 		t.Run(name, func(t *testing.T) {

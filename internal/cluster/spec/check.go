@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Cautions returns the warnings that depend only on the configuration.
-func Cautions(d Cluster) []problem.Error {
+// Warnings returns the warnings that depend only on the configuration.
+func Warnings(d Cluster) []problem.Error {
 	var all []problem.Error
 	if n := d.Voters(); n > 0 && n%2 == 0 {
 		all = append(all, problem.Error{Field: "nodes", What: "An even number of voters",

@@ -94,9 +94,9 @@ type Store struct {
 	Attrs      []string
 }
 
-// on returns the last requested disk, updated to the current configuration. It returns nil if last is nil, because the
+// updateDisk returns the last requested disk, updated to the current configuration. It returns nil if last is nil, because the
 // agent then manages no disk. device is the configured selection, or nil if the platform attaches and names the disk.
-func (s Store) on(last *agentapi.Disk, device *platform.Device) *agentapi.Disk {
+func (s Store) updateDisk(last *agentapi.Disk, device *platform.Device) *agentapi.Disk {
 	if last == nil {
 		return nil
 	}
@@ -108,8 +108,8 @@ func (s Store) on(last *agentapi.Disk, device *platform.Device) *agentapi.Disk {
 	return &next
 }
 
-// said returns the configured device, or nil on Compute Engine, where the platform selects it.
-func (d Cluster) said(device platform.Device) *platform.Device {
+// configuredDevice returns the configured device, or nil on Compute Engine, where the platform selects it.
+func (d Cluster) configuredDevice(device platform.Device) *platform.Device {
 	if d.Cloud != nil {
 		return nil
 	}
@@ -165,8 +165,8 @@ func (d Cluster) Unplaced() []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return d.Cloud.Nodes[name].Zone != "" })
 }
 
-// In returns a copy of d in which nodes without a zone get the one from zones.
-func (d Cluster) In(zones map[string]string) Cluster {
+// WithZones returns a copy of d in which nodes without a zone get the one from zones.
+func (d Cluster) WithZones(zones map[string]string) Cluster {
 	if len(d.Unplaced()) == 0 {
 		return d
 	}
@@ -240,10 +240,10 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		return s.WithDefaults(), true
 	}
 	for i, st := range d.Stores {
-		s.Stores = append(s.Stores, agentapi.StoreSpec{Path: m.Stores[i].Path, Device: m.Stores[i].Device, Disk: st.on(m.Stores[i].Disk, d.said(node.device(i))), Attrs: st.Attrs})
+		s.Stores = append(s.Stores, agentapi.StoreSpec{Path: m.Stores[i].Path, Device: m.Stores[i].Device, Disk: st.updateDisk(m.Stores[i].Disk, d.configuredDevice(node.device(i))), Attrs: st.Attrs})
 	}
 	if m.SideDisk.Path != "" {
-		s.SideDisk = &agentapi.SideDisk{Path: m.SideDisk.Path, Device: m.SideDisk.Device, Disk: d.sideStore().on(m.SideDisk.Disk, d.said(node.SideDisk))}
+		s.SideDisk = &agentapi.SideDisk{Path: m.SideDisk.Path, Device: m.SideDisk.Device, Disk: d.sideStore().updateDisk(m.SideDisk.Disk, d.configuredDevice(node.SideDisk))}
 	}
 	return s.WithDefaults(), true
 }

@@ -16,9 +16,9 @@ import (
 
 // A spec requests the configured disks, not those that the last apply recorded. It requests no disks if the platform
 // created and mounted them.
-func TestDisksAsAskedFor(t *testing.T) {
+func TestSpecUsesConfiguredDisks(t *testing.T) {
 	d := clustertest.OnMachines()
-	there := clustertest.AsFound(d)
+	there := clustertest.WithAgentDisks(d)
 	d.Stores[0], d.SideDiskGB = spec.Store{SizeGB: 50, FileSystem: spec.XFS}, 70
 	device := platform.Device{Match: agentapi.DiskMatch{Serial: "S9"}, Wipe: &agentapi.DiskContent{Type: "ext4", UUID: "u"}}
 	clustertest.SetNode(&d, "a", func(n *spec.Node) {

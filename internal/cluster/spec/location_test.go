@@ -75,7 +75,7 @@ func TestLocation(t *testing.T) {
 }
 
 // Equivalent locations have the same string form.
-func TestOneTextPerPlace(t *testing.T) {
+func TestCanonicalLocation(t *testing.T) {
 	l := Location{Machines: map[string]Machine{"b": {User: "ops", Address: "10.0.0.2"}, "a": {User: "ops", Address: "10.0.0.1", Port: 22, ClusterAddress: "10.0.0.1"}}}
 	if got := l.String(); got != "ssh:a=ops@10.0.0.1,b=ops@10.0.0.2" {
 		t.Error(got)

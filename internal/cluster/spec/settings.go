@@ -61,18 +61,18 @@ func Observed[T any](have map[string]string, want map[string]T) map[string]strin
 	rest := maps.Clone(have)
 	maps.DeleteFunc(rest, func(name, _ string) bool {
 		_, wanted := want[name]
-		return !wanted && strings.HasPrefix(name, rights)
+		return !wanted && strings.HasPrefix(name, aclPrefix)
 	})
 	return rest
 }
 
-// rights is the name prefix of the ACL settings.
-const rights = "acl."
+// aclPrefix is the name prefix of the ACL settings.
+const aclPrefix = "acl."
 
-// ForgottenRights returns an error if want omits an ACL setting that old has.
-func ForgottenRights(old, want map[string]string) *problem.Error {
+// CheckACLSettingsKept returns an error if want omits an ACL setting that old has.
+func CheckACLSettingsKept(old, want map[string]string) *problem.Error {
 	for _, name := range slices.Sorted(maps.Keys(old)) {
-		if _, wanted := want[name]; !wanted && strings.HasPrefix(name, rights) {
+		if _, wanted := want[name]; !wanted && strings.HasPrefix(name, aclPrefix) {
 			return &problem.Error{Field: "settings", What: "An ACL setting cannot be removed", Why: fmt.Sprintf("settings[%q] was %q: without it, the intended access control is ambiguous", name, old[name]),
 				Next: "Restore it, or set the value explicitly, such as \"false\" for acl.enabled."}
 		}

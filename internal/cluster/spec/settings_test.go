@@ -50,7 +50,7 @@ func FuzzCheckSetting(f *testing.F) {
 }
 
 // Omitting an ACL setting never resets it.
-func TestSettingsOfRights(t *testing.T) {
+func TestACLSettings(t *testing.T) {
 	have := map[string]string{SettingACL: "true", SettingACLPolicy: "deny", SettingMaxSync: "30s"}
 	if diff := cmp.Diff(map[string]string{SettingACL: "true", SettingMaxSync: "30s"}, Observed(have, map[string]string{SettingACL: "false"})); diff != "" {
 		t.Error(diff)
@@ -58,10 +58,10 @@ func TestSettingsOfRights(t *testing.T) {
 	if Observed(nil, have) != nil {
 		t.Error("unobserved settings: got a map, want nil")
 	}
-	if p := ForgottenRights(have, map[string]string{SettingACL: "false"}); p == nil || !strings.Contains(p.Error(), SettingACLPolicy) {
+	if p := CheckACLSettingsKept(have, map[string]string{SettingACL: "false"}); p == nil || !strings.Contains(p.Error(), SettingACLPolicy) {
 		t.Errorf("with an ACL setting omitted: got %v, want an error that names it", p)
 	}
-	if p := ForgottenRights(have, map[string]string{SettingACL: "false", SettingACLPolicy: "deny"}); p != nil {
+	if p := CheckACLSettingsKept(have, map[string]string{SettingACL: "false", SettingACLPolicy: "deny"}); p != nil {
 		t.Errorf("with no ACL setting omitted: got %v, want nil", p)
 	}
 }

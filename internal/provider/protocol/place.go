@@ -11,10 +11,10 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// placed shortens the path of each diagnostic to one that Terraform can locate in the source. Terraform locates only a
+// shortenPaths shortens the path of each diagnostic to one that Terraform can locate in the source. Terraform locates only a
 // top-level attribute or one of its elements; for deeper paths it shows the resource's first line. The full path is
 // appended to the detail unless the text already names the attribute.
-func placed(all []*tfprotov6.Diagnostic) []*tfprotov6.Diagnostic {
+func shortenPaths(all []*tfprotov6.Diagnostic) []*tfprotov6.Diagnostic {
 	for _, d := range all {
 		if d.Attribute == nil {
 			continue
@@ -30,7 +30,7 @@ func placed(all []*tfprotov6.Diagnostic) []*tfprotov6.Diagnostic {
 			continue
 		}
 		if name, ok := steps[len(steps)-1].(tftypes.AttributeName); ok && !strings.Contains(d.Summary+d.Detail, string(name)) {
-			d.Detail = strings.TrimSpace(d.Detail) + fmt.Sprintf("\n\nAttribute: %s.", text(d.Attribute))
+			d.Detail = strings.TrimSpace(d.Detail) + fmt.Sprintf("\n\nAttribute: %s.", formatPath(d.Attribute))
 		}
 		d.Attribute = tftypes.NewAttributePathWithSteps(steps[:keep])
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// TestPlaced checks that a path that Terraform cannot locate is shortened to its enclosing attribute, and that the text
+// TestShortenPaths checks that a path that Terraform cannot locate is shortened to its enclosing attribute, and that the text
 // names the full path.
-func TestPlaced(t *testing.T) {
+func TestShortenPaths(t *testing.T) {
 	root := tftypes.NewAttributePath()
 	for _, tc := range []struct {
 		at           *tftypes.AttributePath
@@ -26,10 +26,10 @@ func TestPlaced(t *testing.T) {
 		{root.WithAttributeName("ports").WithAttributeName("http"), "It is 0.", "ports", "It is 0.\n\nAttribute: ports.http."},
 		{root.WithAttributeName("stores").WithElementKeyInt(1).WithAttributeName("attrs").WithElementKeyInt(0), "stores[1].attrs[0] is empty.", "stores[1]", "stores[1].attrs[0] is empty."},
 	} {
-		d := placed([]*tfprotov6.Diagnostic{{Attribute: tc.at, Detail: tc.says}})[0]
+		d := shortenPaths([]*tfprotov6.Diagnostic{{Attribute: tc.at, Detail: tc.says}})[0]
 		shown := ""
 		if d.Attribute != nil {
-			shown = text(d.Attribute)
+			shown = formatPath(d.Attribute)
 		}
 		if shown != tc.shown || d.Detail != tc.named {
 			t.Errorf("%v: shown at %q, %q; want %q, %q", tc.at, shown, d.Detail, tc.shown, tc.named)

@@ -53,34 +53,34 @@ type server struct {
 // that the Validate methods reject therefore never reaches the other calls.
 
 func (s *server) ValidateProviderConfig(ctx context.Context, req *tfprotov6.ValidateProviderConfigRequest) (*tfprotov6.ValidateProviderConfigResponse, error) {
-	if wrong := meaningless(ctx, s.schemas.provider, req.Config); len(wrong) > 0 {
-		return &tfprotov6.ValidateProviderConfigResponse{PreparedConfig: req.Config, Diagnostics: placed(wrong)}, nil
+	if wrong := checkValues(ctx, s.schemas.provider, req.Config); len(wrong) > 0 {
+		return &tfprotov6.ValidateProviderConfigResponse{PreparedConfig: req.Config, Diagnostics: shortenPaths(wrong)}, nil
 	}
 	resp, err := s.ProviderServer.ValidateProviderConfig(ctx, req)
 	if resp != nil {
-		resp.Diagnostics = placed(resp.Diagnostics)
+		resp.Diagnostics = shortenPaths(resp.Diagnostics)
 	}
 	return resp, err
 }
 
 func (s *server) ValidateResourceConfig(ctx context.Context, req *tfprotov6.ValidateResourceConfigRequest) (*tfprotov6.ValidateResourceConfigResponse, error) {
-	if wrong := meaningless(ctx, s.schemas.resources[req.TypeName], req.Config); len(wrong) > 0 {
-		return &tfprotov6.ValidateResourceConfigResponse{Diagnostics: placed(wrong)}, nil
+	if wrong := checkValues(ctx, s.schemas.resources[req.TypeName], req.Config); len(wrong) > 0 {
+		return &tfprotov6.ValidateResourceConfigResponse{Diagnostics: shortenPaths(wrong)}, nil
 	}
 	resp, err := s.ProviderServer.ValidateResourceConfig(ctx, req)
 	if resp != nil {
-		resp.Diagnostics = placed(resp.Diagnostics)
+		resp.Diagnostics = shortenPaths(resp.Diagnostics)
 	}
 	return resp, err
 }
 
 func (s *server) ValidateDataResourceConfig(ctx context.Context, req *tfprotov6.ValidateDataResourceConfigRequest) (*tfprotov6.ValidateDataResourceConfigResponse, error) {
-	if wrong := meaningless(ctx, s.schemas.dataSources[req.TypeName], req.Config); len(wrong) > 0 {
-		return &tfprotov6.ValidateDataResourceConfigResponse{Diagnostics: placed(wrong)}, nil
+	if wrong := checkValues(ctx, s.schemas.dataSources[req.TypeName], req.Config); len(wrong) > 0 {
+		return &tfprotov6.ValidateDataResourceConfigResponse{Diagnostics: shortenPaths(wrong)}, nil
 	}
 	resp, err := s.ProviderServer.ValidateDataResourceConfig(ctx, req)
 	if resp != nil {
-		resp.Diagnostics = placed(resp.Diagnostics)
+		resp.Diagnostics = shortenPaths(resp.Diagnostics)
 	}
 	return resp, err
 }
@@ -88,7 +88,7 @@ func (s *server) ValidateDataResourceConfig(ctx context.Context, req *tfprotov6.
 func (s *server) ConfigureProvider(ctx context.Context, req *tfprotov6.ConfigureProviderRequest) (*tfprotov6.ConfigureProviderResponse, error) {
 	resp, err := s.ProviderServer.ConfigureProvider(ctx, req)
 	if resp != nil {
-		resp.Diagnostics = placed(resp.Diagnostics)
+		resp.Diagnostics = shortenPaths(resp.Diagnostics)
 	}
 	return resp, err
 }
@@ -96,7 +96,7 @@ func (s *server) ConfigureProvider(ctx context.Context, req *tfprotov6.Configure
 func (s *server) PlanResourceChange(ctx context.Context, req *tfprotov6.PlanResourceChangeRequest) (*tfprotov6.PlanResourceChangeResponse, error) {
 	resp, err := s.ProviderServer.PlanResourceChange(ctx, req)
 	if resp != nil {
-		resp.Diagnostics = placed(resp.Diagnostics)
+		resp.Diagnostics = shortenPaths(resp.Diagnostics)
 	}
 	return resp, err
 }
@@ -104,7 +104,7 @@ func (s *server) PlanResourceChange(ctx context.Context, req *tfprotov6.PlanReso
 func (s *server) ApplyResourceChange(ctx context.Context, req *tfprotov6.ApplyResourceChangeRequest) (*tfprotov6.ApplyResourceChangeResponse, error) {
 	resp, err := s.ProviderServer.ApplyResourceChange(ctx, req)
 	if resp != nil {
-		resp.Diagnostics = placed(resp.Diagnostics)
+		resp.Diagnostics = shortenPaths(resp.Diagnostics)
 	}
 	return resp, err
 }
@@ -112,7 +112,7 @@ func (s *server) ApplyResourceChange(ctx context.Context, req *tfprotov6.ApplyRe
 func (s *server) ReadDataSource(ctx context.Context, req *tfprotov6.ReadDataSourceRequest) (*tfprotov6.ReadDataSourceResponse, error) {
 	resp, err := s.ProviderServer.ReadDataSource(ctx, req)
 	if resp != nil {
-		resp.Diagnostics = placed(resp.Diagnostics)
+		resp.Diagnostics = shortenPaths(resp.Diagnostics)
 	}
 	return resp, err
 }

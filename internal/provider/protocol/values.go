@@ -17,10 +17,10 @@ import (
 // maxElements limits the size of a list, set or map, because the framework's processing time is quadratic in it.
 const maxElements = 1000
 
-// meaningless returns errors for values that match the schema's types but are invalid for every attribute: fractions in
+// checkValues returns errors for values that match the schema's types but are invalid for every attribute: fractions in
 // integer attributes, null elements of collections, and oversized collections. Such values usually come from variables
 // and expressions. A configuration that cannot be decoded is left to the framework.
-func meaningless(ctx context.Context, s schema, config *tfprotov6.DynamicValue) (wrong []*tfprotov6.Diagnostic) {
+func checkValues(ctx context.Context, s schema, config *tfprotov6.DynamicValue) (wrong []*tfprotov6.Diagnostic) {
 	if s == nil || config == nil {
 		return nil
 	}
@@ -34,11 +34,11 @@ func meaningless(ctx context.Context, s schema, config *tfprotov6.DynamicValue) 
 		switch {
 		case !v.IsKnown():
 		case v.IsNull():
-			summary, detail = absent(at)
+			summary, detail = checkNull(at)
 		case v.Type().Is(tftypes.Number):
-			summary, detail = uncountable(ctx, s, at, v)
+			summary, detail = checkInteger(ctx, s, at, v)
 		case n > maxElements:
-			summary, detail = "Too many elements", fmt.Sprintf("%s has %d, and the limit is %d.\n\nCheck the expression that produces them.", text(at), n, maxElements)
+			summary, detail = "Too many elements", fmt.Sprintf("%s has %d, and the limit is %d.\n\nCheck the expression that produces them.", formatPath(at), n, maxElements)
 		}
 		if summary != "" {
 			wrong = append(wrong, &tfprotov6.Diagnostic{Severity: tfprotov6.DiagnosticSeverityError, Summary: summary, Detail: detail, Attribute: at})
@@ -61,19 +61,19 @@ func elements(v tftypes.Value) int {
 	return len(list) + len(all)
 }
 
-// absent returns the diagnostic text for a null value if the value is an element of a collection.
-func absent(at *tftypes.AttributePath) (summary, detail string) {
+// checkNull returns the diagnostic text for a null value if the value is an element of a collection.
+func checkNull(at *tftypes.AttributePath) (summary, detail string) {
 	switch at.LastStep().(type) {
 	case tftypes.ElementKeyString:
-		return "A value is missing", fmt.Sprintf("%s is null.\n\nRemove it from the map, for example with { for k, v in … : k => v if v != null }.", text(at))
+		return "A value is missing", fmt.Sprintf("%s is null.\n\nRemove it from the map, for example with { for k, v in … : k => v if v != null }.", formatPath(at))
 	case tftypes.ElementKeyInt, tftypes.ElementKeyValue:
-		return "A value is missing", fmt.Sprintf("%s is null.\n\nRemove it from the list, for example with [for v in … : v if v != null].", text(at))
+		return "A value is missing", fmt.Sprintf("%s is null.\n\nRemove it from the list, for example with [for v in … : v if v != null].", formatPath(at))
 	}
 	return "", ""
 }
 
-// uncountable returns the diagnostic text for a number that is fractional or out of range in an integer attribute.
-func uncountable(ctx context.Context, s schema, at *tftypes.AttributePath, v tftypes.Value) (summary, detail string) {
+// checkInteger returns the diagnostic text for a number that is fractional or out of range in an integer attribute.
+func checkInteger(ctx context.Context, s schema, at *tftypes.AttributePath, v tftypes.Value) (summary, detail string) {
 	kind, err := s.TypeAtTerraformPath(ctx, at)
 	if _, whole := kind.(basetypes.Int64Typable); err != nil || !whole {
 		return "", ""
@@ -86,13 +86,13 @@ func uncountable(ctx context.Context, s schema, at *tftypes.AttributePath, v tft
 	case exact == big.Exact:
 		return "", ""
 	case !n.IsInt():
-		return "Not a whole number", fmt.Sprintf("%s = %s: the value must be a whole number.\n\nRound it: floor(…), ceil(…).", text(at), n.Text('g', 15))
+		return "Not a whole number", fmt.Sprintf("%s = %s: the value must be a whole number.\n\nRound it: floor(…), ceil(…).", formatPath(at), n.Text('g', 15))
 	}
-	return "The number is too large", fmt.Sprintf("%s = %s is out of range.\n\nCheck the expression that produces it.", text(at), n.Text('f', 0))
+	return "The number is too large", fmt.Sprintf("%s = %s is out of range.\n\nCheck the expression that produces it.", formatPath(at), n.Text('f', 0))
 }
 
-// text formats a path in Terraform's syntax.
-func text(at *tftypes.AttributePath) string {
+// formatPath formats a path in Terraform's syntax.
+func formatPath(at *tftypes.AttributePath) string {
 	var b strings.Builder
 	for _, step := range at.Steps() {
 		switch step := step.(type) {

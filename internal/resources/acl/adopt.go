@@ -44,7 +44,7 @@ func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existin
 		return false, err
 	}
 	found, same := *m, r.has(*m, existing)
-	P(&found).show(existing)
+	P(&found).fromAPI(existing)
 	n, id := m.named(), P(&found).named().ID
 	if !r.adopts(setup.Restored, n.object(r.what, id.ValueString()), r.modifyIndex(existing), same) {
 		return false, nil
@@ -52,7 +52,7 @@ func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existin
 	if n.ID = id; same {
 		return true, nil
 	}
-	if _, err = r.set(c, ctx, m.wanted()); err == nil {
+	if _, err = r.set(c, ctx, m.toAPI()); err == nil {
 		warnOverwritten(r.what, n.Name.ValueString(), ds)
 	}
 	return true, err
@@ -60,9 +60,9 @@ func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existin
 
 // sameRights reports whether a token has the description and the permissions of m.
 func (m token) sameRights(t *api.ACLToken) bool {
-	want := m.wanted()
-	m.show(t)
-	return reflect.DeepEqual(m.wanted(), want)
+	want := m.toAPI()
+	m.fromAPI(t)
+	return reflect.DeepEqual(m.toAPI(), want)
 }
 
 // sameLifetime reports whether a token was created with the expiration_ttl of m.
@@ -71,7 +71,7 @@ func (m token) sameLifetime(t *api.ACLToken) bool {
 	if t.ExpirationTime != nil {
 		ttl = t.ExpirationTime.Sub(t.CreateTime)
 	}
-	return sameTime(m.ExpirationTTL, types.StringValue(ttl.String()))
+	return sameDuration(m.ExpirationTTL, types.StringValue(ttl.String()))
 }
 
 // adopt takes over the token with the secret of want, so that its clients are not interrupted. Secret, accessor and lifetime

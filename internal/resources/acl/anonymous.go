@@ -63,12 +63,12 @@ func (r *Token) createAnonymous(ctx context.Context, m *token, ds *diag.Diagnost
 				warnOverwritten("token", anonymousID, ds)
 			}
 		}
-		_, err = c.UpdateACLToken(ctx, m.wanted())
+		_, err = c.UpdateACLToken(ctx, m.toAPI())
 		return err
 	})
 	switch {
 	case err != nil:
-		ds.Append(diags.Error(refused("The anonymous token could not be changed", err)))
+		ds.Append(diags.Error(apiProblem("The anonymous token could not be changed", err)))
 	case foreign:
 		ds.AddAttributeError(path.Root("accessor_id"), "The anonymous token already has permissions", "Import it to manage them. Nothing was changed.")
 	}

@@ -44,14 +44,14 @@ type bindingRule struct {
 	BindName    types.String `tfsdk:"bind_name"`
 }
 
-func (m *bindingRule) wanted() api.ACLBindingRule {
+func (m *bindingRule) toAPI() api.ACLBindingRule {
 	return api.ACLBindingRule{
 		ID: m.ID.ValueString(), AuthMethod: m.AuthMethod.ValueString(), Description: m.Description.ValueString(),
 		Selector: m.Selector.ValueString(), BindType: api.BindType(m.BindType.ValueString()), BindName: m.BindName.ValueString(),
 	}
 }
 
-func (m *bindingRule) show(is *api.ACLBindingRule) {
+func (m *bindingRule) fromAPI(is *api.ACLBindingRule) {
 	m.ID, m.AuthMethod, m.Description = types.StringValue(is.ID), types.StringValue(is.AuthMethod), types.StringValue(is.Description)
 	m.Selector, m.BindType, m.BindName = types.StringValue(is.Selector), types.StringValue(string(is.BindType)), types.StringValue(is.BindName)
 }
@@ -108,7 +108,7 @@ func (r *BindingRule) Create(ctx context.Context, req resource.CreateRequest, re
 				return err
 			}
 		}
-		created, err := c.SetACLBindingRule(ctx, m.wanted())
+		created, err := c.SetACLBindingRule(ctx, m.toAPI())
 		if errors.Is(err, api.ErrOutcomeUnknown) {
 			if found, _ := m.takeIdentical(ctx, c, func(*api.ACLBindingRule) bool { return true }); found { // otherwise err is reported
 				return nil
@@ -117,7 +117,7 @@ func (r *BindingRule) Create(ctx context.Context, req resource.CreateRequest, re
 		m.ID = types.StringValue(created.ID)
 		return err
 	}); err != nil {
-		resp.Diagnostics.Append(diags.Error(refused("The binding rule could not be created", err)))
+		resp.Diagnostics.Append(diags.Error(apiProblem("The binding rule could not be created", err)))
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -125,7 +125,7 @@ func (r *BindingRule) Create(ctx context.Context, req resource.CreateRequest, re
 
 // takeIdentical sets m's ID to that of the first rule with the same fields that accept returns true for.
 func (m *bindingRule) takeIdentical(ctx context.Context, c *api.Client, accept func(*api.ACLBindingRule) bool) (bool, error) {
-	want := m.wanted()
+	want := m.toAPI()
 	all, err := c.ACLBindingRules(ctx, want.AuthMethod)
 	for _, is := range all {
 		want.ID, want.CreateIndex, want.ModifyIndex = is.ID, is.CreateIndex, is.ModifyIndex
@@ -146,7 +146,7 @@ func (r *BindingRule) Read(ctx context.Context, req resource.ReadRequest, resp *
 	gone, read := r.read(ctx, &m.Where, "binding rule "+m.ID.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		is, err := c.ACLBindingRule(ctx, m.ID.ValueString())
 		if err == nil {
-			m.show(&is)
+			m.fromAPI(&is)
 		}
 		return err
 	})
@@ -165,10 +165,10 @@ func (r *BindingRule) Update(ctx context.Context, req resource.UpdateRequest, re
 		return
 	}
 	if err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
-		_, err := c.SetACLBindingRule(ctx, m.wanted())
+		_, err := c.SetACLBindingRule(ctx, m.toAPI())
 		return err
 	}); err != nil {
-		resp.Diagnostics.Append(diags.Error(refused("The binding rule could not be updated", err)))
+		resp.Diagnostics.Append(diags.Error(apiProblem("The binding rule could not be updated", err)))
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -189,7 +189,7 @@ func (r *BindingRule) Delete(ctx context.Context, req resource.DeleteRequest, re
 
 // ImportState implements resource.ResourceWithImportState: by ID.
 func (r *BindingRule) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
-	r.found(ctx, req, resp, ruleKind, func(ctx context.Context, c *api.Client, id string) error {
+	r.importObject(ctx, req, resp, ruleKind, func(ctx context.Context, c *api.Client, id string) error {
 		is, err := c.ACLBindingRule(ctx, id)
 		if err == nil {
 			resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("id"), is.ID)...)

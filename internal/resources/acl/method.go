@@ -71,23 +71,23 @@ type authMethod struct {
 	Config        types.String `tfsdk:"config_json"`
 }
 
-func (m *authMethod) wanted() storedMethod {
+func (m *authMethod) toAPI() storedMethod {
 	return storedMethod{exists: m.ID.ValueString() != "", ACLAuthMethod: api.ACLAuthMethod{
 		Name: m.Name.ValueString(), Type: api.AuthMethodJWT, DisplayName: m.DisplayName.ValueString(), Description: m.Description.ValueString(),
 		MaxTokenTTL: m.MaxTokenTTL.ValueString(), TokenLocality: m.TokenLocality.ValueString(), Config: canonicalObject([]byte(m.Config.ValueString())),
 	}}
 }
 
-// show copies the cluster's object into m. It keeps the configured spelling of equivalent values.
-func (m *authMethod) show(is storedMethod) {
+// fromAPI copies the cluster's object into m. It keeps the configured spelling of equivalent values.
+func (m *authMethod) fromAPI(is storedMethod) {
 	m.ID, m.Name, m.Description = types.StringValue(is.Name), types.StringValue(is.Name), types.StringValue(is.Description)
 	m.DisplayName, m.TokenLocality = types.StringValue(is.DisplayName), types.StringValue(cmp.Or(is.TokenLocality, "local"))
 	if lifetime := types.StringValue(is.MaxTokenTTL); is.MaxTokenTTL == "" || is.MaxTokenTTL == "0s" {
 		m.MaxTokenTTL = types.StringNull()
-	} else if m.MaxTokenTTL.IsNull() || !sameTime(m.MaxTokenTTL, lifetime) {
+	} else if m.MaxTokenTTL.IsNull() || !sameDuration(m.MaxTokenTTL, lifetime) {
 		m.MaxTokenTTL = lifetime
 	}
-	if config := canonicalObject(is.Config); !bytes.Equal(config, m.wanted().Config) {
+	if config := canonicalObject(is.Config); !bytes.Equal(config, m.toAPI().Config) {
 		m.Config = types.StringValue(string(config))
 	}
 }

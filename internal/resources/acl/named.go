@@ -53,8 +53,8 @@ func namedAttributes(what string, own map[string]schema.Attribute) map[string]sc
 type model[M, T any] interface {
 	*M
 	named() *Named
-	wanted() T
-	show(T)
+	toAPI() T
+	fromAPI(T)
 }
 
 // object implements the lifecycle of a policy, role or auth method.
@@ -74,7 +74,7 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
-	n, want, exists := P(&m).named(), P(&m).wanted(), false
+	n, want, exists := P(&m).named(), P(&m).toAPI(), false
 	name := n.Name.ValueString()
 	err := r.do(ctx, &n.Where, func(ctx context.Context, c *api.Client) error {
 		made, err := r.set(c, ctx, want)
@@ -92,13 +92,13 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 			}
 			made = there // only the response was lost
 		}
-		P(&m).show(made)
+		P(&m).fromAPI(made)
 		return nil
 	})
 	if err != nil {
-		p := refused("The "+r.what+" could not be created", err)
+		p := apiProblem("The "+r.what+" could not be created", err)
 		if exists {
-			p = taken("name", r.what, name)
+			p = alreadyExists("name", r.what, name)
 		}
 		resp.Diagnostics.Append(diags.Error(p))
 		return
@@ -108,11 +108,11 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 
 // has reports whether the cluster's object equals what m specifies, ignoring the ID.
 func (r *object[M, T, P]) has(m M, there T) bool {
-	want := P(&m).wanted()
+	want := P(&m).toAPI()
 	id := P(&m).named().ID
-	P(&m).show(there)
+	P(&m).fromAPI(there)
 	P(&m).named().ID = id
-	return reflect.DeepEqual(P(&m).wanted(), want)
+	return reflect.DeepEqual(P(&m).toAPI(), want)
 }
 
 // Read implements resource.Resource.
@@ -128,7 +128,7 @@ func (r *object[M, T, P]) Read(ctx context.Context, req resource.ReadRequest, re
 			is, err = r.byName(c, ctx, n.Name.ValueString())
 		}
 		if err == nil {
-			P(&m).show(is)
+			P(&m).fromAPI(is)
 		}
 		return err
 	})
@@ -147,10 +147,10 @@ func (r *object[M, T, P]) Update(ctx context.Context, req resource.UpdateRequest
 		return
 	}
 	if err := r.do(ctx, &P(&m).named().Where, func(ctx context.Context, c *api.Client) error {
-		_, err := r.set(c, ctx, P(&m).wanted())
+		_, err := r.set(c, ctx, P(&m).toAPI())
 		return err
 	}); err != nil {
-		resp.Diagnostics.Append(diags.Error(refused("The "+r.what+" could not be updated", err)))
+		resp.Diagnostics.Append(diags.Error(apiProblem("The "+r.what+" could not be updated", err)))
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -173,7 +173,7 @@ func (r *object[M, T, P]) Delete(ctx context.Context, req resource.DeleteRequest
 
 // ImportState implements resource.ResourceWithImportState: by ID or name.
 func (r *object[M, T, P]) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
-	r.found(ctx, req, resp, r.what, func(ctx context.Context, c *api.Client, name string) error {
+	r.importObject(ctx, req, resp, r.what, func(ctx context.Context, c *api.Client, name string) error {
 		find := r.byName
 		if uuid.Validate(name) == nil {
 			find = r.byID
@@ -181,7 +181,7 @@ func (r *object[M, T, P]) ImportState(ctx context.Context, req resource.ImportSt
 		is, err := find(c, ctx, name)
 		if err == nil {
 			var m M
-			P(&m).show(is)
+			P(&m).fromAPI(is)
 			resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("id"), P(&m).named().ID)...)
 		}
 		return err

@@ -40,11 +40,11 @@ type policy struct {
 	Rules types.String `tfsdk:"rules"`
 }
 
-func (m *policy) wanted() api.ACLPolicy {
+func (m *policy) toAPI() api.ACLPolicy {
 	return api.ACLPolicy{ID: m.ID.ValueString(), Name: m.Name.ValueString(), Description: m.Description.ValueString(), Rules: m.Rules.ValueString()}
 }
 
-func (m *policy) show(is api.ACLPolicy) {
+func (m *policy) fromAPI(is api.ACLPolicy) {
 	m.ID, m.Name, m.Description, m.Rules = types.StringValue(is.ID), types.StringValue(is.Name), types.StringValue(is.Description), types.StringValue(is.Rules)
 }
 

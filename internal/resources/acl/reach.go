@@ -94,7 +94,7 @@ func (b *base) client(ctx context.Context, w *Where) (*api.Client, error) {
 		}
 		return b.env.Client(ctx, w.target())
 	}
-	c, err := b.env.ReachWhere(ctx, nil, w.Location, w.ClusterID.ValueString())
+	c, err := b.env.ReachConfigured(ctx, nil, w.Location, w.ClusterID.ValueString())
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnos
 	case errors.Is(err, api.ErrNoACL), w.target().Gone(err):
 		return true, false
 	case err != nil:
-		p := refused("It could not be read", fmt.Errorf("%s: %w", what, err))
+		p := apiProblem("It could not be read", fmt.Errorf("%s: %w", what, err))
 		p.Next = strings.TrimSpace(p.Next + " The last known state is shown.")
 		ds.Append(diags.Warning(p))
 		return false, false
@@ -147,7 +147,7 @@ func (b *base) remove(ctx context.Context, w *Where, what string, ds *diag.Diagn
 		ds.Append(diags.Warning(problem.Error{What: "It was not deleted", Why: fmt.Sprintf("%s: %v", what, err),
 			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the permissions remain in effect when it runs again."}))
 	default:
-		p := refused("It could not be deleted", fmt.Errorf("%s: %w", what, err))
+		p := apiProblem("It could not be deleted", fmt.Errorf("%s: %w", what, err))
 		p.Next = strings.TrimSpace(p.Next + " To stop managing it, remove it from the state: terraform state rm.")
 		ds.Append(diags.Error(p))
 	}
@@ -159,15 +159,15 @@ func (b *base) unprotected(ctx context.Context, w *Where) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	l, err := env.Where(nil, w.Location)
+	l, err := env.LocationOf(nil, w.Location)
 	return err == nil && b.env.Unprotected(ctx, l)
 }
 
-// found resolves an import ID, calls fn to look up the object's name in that cluster, and records the cluster in the
+// importObject resolves an import ID, calls fn to look up the object's name in that cluster, and records the cluster in the
 // state.
-func (b *base) found(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse, what string, fn func(ctx context.Context, c *api.Client, name string) error) {
+func (b *base) importObject(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse, what string, fn func(ctx context.Context, c *api.Client, name string) error) {
 	failed := "The " + what + " cannot be imported"
-	in, err := env.ParseInside(req.ID, what)
+	in, err := env.ParseImportID(req.ID, what)
 	if err != nil {
 		resp.Diagnostics.AddError(failed, err.Error())
 		return
@@ -183,7 +183,7 @@ func (b *base) found(ctx context.Context, req resource.ImportStateRequest, resp 
 		w.Endpoints = m
 	}
 	if err := b.do(ctx, &w, func(ctx context.Context, c *api.Client) error { return fn(ctx, c, in.Name) }); err != nil {
-		p := refused(failed, err)
+		p := apiProblem(failed, err)
 		if errors.Is(err, api.ErrNoACL) {
 			p.Next = "Run holdfast acl " + what + " list to see the existing ones."
 		}
@@ -196,8 +196,8 @@ func (b *base) found(ctx context.Context, req resource.ImportStateRequest, resp 
 	}
 }
 
-// refused converts the error of a failed operation to a problem for the user.
-func refused(what string, err error) problem.Error {
+// apiProblem converts the error of a failed operation to a problem for the user.
+func apiProblem(what string, err error) problem.Error {
 	field, next := advice(err)
 	p := problem.From(what, err, next)
 	p.Field = cmp.Or(p.Field, field)
@@ -228,7 +228,7 @@ func advice(err error) (field, next string) {
 	return field, next
 }
 
-func taken(field, what, name string) problem.Error {
+func alreadyExists(field, what, name string) problem.Error {
 	return problem.Error{Field: field, What: "The " + what + " already exists", Why: fmt.Sprintf("the cluster has one named %q", name),
 		Next: "Import it to manage it, or use another " + strings.ReplaceAll(field, "_", " ") + ". If this apply replaces it, the new one is created first because it " +
 			"or a resource that refers to it has create_before_destroy: remove that setting."}

@@ -12,7 +12,7 @@ import (
 )
 
 // An API error is reported at the attribute that caused it, with a remedy.
-func TestRefused(t *testing.T) {
+func TestAPIProblem(t *testing.T) {
 	for _, c := range []struct {
 		status            int
 		body, field, next string
@@ -25,7 +25,7 @@ func TestRefused(t *testing.T) {
 		{403, "Permission denied", "", "HOLDFAST_HTTP_TOKEN"},
 		{404, "Requested role does not exist: ACL not found", "", "plan again"},
 	} {
-		p := refused("The role could not be created", fmt.Errorf("wrapped: %w", &api.Error{Status: c.status, Body: c.body}))
+		p := apiProblem("The role could not be created", fmt.Errorf("wrapped: %w", &api.Error{Status: c.status, Body: c.body}))
 		if p.Field != c.field || !strings.Contains(p.Why, c.body) || !strings.Contains(p.Next, c.next) {
 			t.Errorf("%s: %+v", c.body, p)
 		}

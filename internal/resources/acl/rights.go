@@ -41,19 +41,19 @@ func names(text string) schema.Attribute {
 	}
 }
 
-// given converts the permissions to their API types.
-func (m *Rights) given() (policies []api.ACLLink, services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) {
-	for _, s := range texts(m.ServiceIdentities) {
+// apiPermissions converts the permissions to their API types.
+func (m *Rights) apiPermissions() (policies []api.ACLLink, services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) {
+	for _, s := range sortedStrings(m.ServiceIdentities) {
 		services = append(services, api.ACLServiceIdentity{ServiceName: s})
 	}
-	for _, s := range texts(m.NodeIdentities) {
+	for _, s := range sortedStrings(m.NodeIdentities) {
 		nodes = append(nodes, api.ACLNodeIdentity{NodeName: s})
 	}
 	return links(m.Policies), services, nodes
 }
 
-// has sets the permissions from the cluster's values.
-func (m *Rights) has(policies []api.ACLLink, services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) {
+// setPermissions sets the permissions from the cluster's values.
+func (m *Rights) setPermissions(policies []api.ACLLink, services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) {
 	var serviceNames, nodeNames []string
 	for _, s := range services {
 		serviceNames = append(serviceNames, s.ServiceName)
@@ -61,11 +61,11 @@ func (m *Rights) has(policies []api.ACLLink, services []api.ACLServiceIdentity, 
 	for _, n := range nodes {
 		nodeNames = append(nodeNames, n.NodeName)
 	}
-	m.Policies, m.ServiceIdentities, m.NodeIdentities = shown(m.Policies, policies), setOf(serviceNames), setOf(nodeNames)
+	m.Policies, m.ServiceIdentities, m.NodeIdentities = linkSet(m.Policies, policies), setOf(serviceNames), setOf(nodeNames)
 }
 
-// texts returns the sorted elements of a set.
-func texts(set types.Set) (all []string) {
+// sortedStrings returns the sorted elements of a set.
+func sortedStrings(set types.Set) (all []string) {
 	for _, v := range set.Elements() {
 		if s, ok := v.(types.String); ok {
 			all = append(all, s.ValueString())
@@ -85,7 +85,7 @@ func setOf(all []string) types.Set {
 
 // links converts a set of policy or role references, each an ID or a name, to API links.
 func links(set types.Set) (all []api.ACLLink) {
-	for _, s := range texts(set) {
+	for _, s := range sortedStrings(set) {
 		if uuid.Validate(s) == nil {
 			all = append(all, api.ACLLink{ID: s})
 		} else {
@@ -98,10 +98,10 @@ func links(set types.Set) (all []api.ACLLink) {
 // builtIn is the ID prefix of the built-in policies.
 const builtIn = "00000000-0000-0000-0000-"
 
-// shown converts links to a set, and spells each as the previous set did: by ID or by name. New links appear by name.
+// linkSet converts links to a set, and spells each as the previous set did: by ID or by name. New links appear by name.
 // After an import there is no previous set, so all but the built-in policies appear by ID, as in most configurations.
-func shown(was types.Set, links []api.ACLLink) types.Set {
-	known := texts(was)
+func linkSet(was types.Set, links []api.ACLLink) types.Set {
+	known := sortedStrings(was)
 	var all []string
 	for _, l := range links {
 		n := len(all)

@@ -36,15 +36,15 @@ type role struct {
 	Rights
 }
 
-func (m *role) wanted() api.ACLRole {
+func (m *role) toAPI() api.ACLRole {
 	r := api.ACLRole{ID: m.ID.ValueString(), Name: m.Name.ValueString(), Description: m.Description.ValueString()}
-	r.Policies, r.ServiceIdentities, r.NodeIdentities = m.given()
+	r.Policies, r.ServiceIdentities, r.NodeIdentities = m.apiPermissions()
 	return r
 }
 
-func (m *role) show(is api.ACLRole) {
+func (m *role) fromAPI(is api.ACLRole) {
 	m.ID, m.Name, m.Description = types.StringValue(is.ID), types.StringValue(is.Name), types.StringValue(is.Description)
-	m.has(is.Policies, is.ServiceIdentities, is.NodeIdentities)
+	m.setPermissions(is.Policies, is.ServiceIdentities, is.NodeIdentities)
 }
 
 // Metadata implements resource.Resource.

@@ -45,24 +45,24 @@ func (r *Token) Metadata(_ context.Context, req resource.MetadataRequest, resp *
 	resp.TypeName = req.ProviderTypeName + "_acl_token"
 }
 
-func (m *token) wanted() api.ACLToken {
+func (m *token) toAPI() api.ACLToken {
 	t := api.ACLToken{AccessorID: m.AccessorID.ValueString(), Description: m.Description.ValueString(), Roles: links(m.Roles)}
-	t.Policies, t.ServiceIdentities, t.NodeIdentities = m.given()
+	t.Policies, t.ServiceIdentities, t.NodeIdentities = m.apiPermissions()
 	return t
 }
 
 // update writes the resource to an existing token. Local is not an attribute, and cannot be changed.
 func (m *token) update(ctx context.Context, c *api.Client, was *api.ACLToken) error {
-	want := m.wanted()
+	want := m.toAPI()
 	want.Local = was.Local
 	_, err := c.UpdateACLToken(ctx, want)
 	return err
 }
 
-// show copies the cluster's token into m.
-func (m *token) show(t *api.ACLToken) {
-	m.Description, m.Roles = types.StringValue(t.Description), shown(m.Roles, t.Roles)
-	m.has(t.Policies, t.ServiceIdentities, t.NodeIdentities)
+// fromAPI copies the cluster's token into m.
+func (m *token) fromAPI(t *api.ACLToken) {
+	m.Description, m.Roles = types.StringValue(t.Description), linkSet(m.Roles, t.Roles)
+	m.setPermissions(t.Policies, t.ServiceIdentities, t.NodeIdentities)
 	if t.ExpirationTime != nil && m.ExpirationTTL.IsNull() { // after an import
 		m.ExpirationTTL = types.StringValue(t.ExpirationTime.Sub(t.CreateTime).String())
 	}
@@ -91,7 +91,7 @@ func (r *Token) Create(ctx context.Context, req resource.CreateRequest, resp *re
 	if !named {
 		m.AccessorID = types.StringValue(uuid.NewString())
 	}
-	want, exists := m.wanted(), false
+	want, exists := m.toAPI(), false
 	want.SecretID, want.ExpirationTTL = secret.ValueString(), m.ExpirationTTL.ValueString()
 	err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
 		_, err := c.CreateACLToken(ctx, want)
@@ -111,9 +111,9 @@ func (r *Token) Create(ctx context.Context, req resource.CreateRequest, resp *re
 		return err
 	})
 	if err != nil {
-		p := refused("The token could not be created", err)
+		p := apiProblem("The token could not be created", err)
 		if exists {
-			p = taken("accessor_id", "token", want.AccessorID)
+			p = alreadyExists("accessor_id", "token", want.AccessorID)
 		}
 		resp.Diagnostics.Append(diags.Error(p))
 		return
@@ -131,7 +131,7 @@ func (r *Token) Read(ctx context.Context, req resource.ReadRequest, resp *resour
 	gone, read := r.read(ctx, &m.Where, "token "+m.AccessorID.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		is, err := c.ACLToken(ctx, m.AccessorID.ValueString())
 		expired = errors.Is(err, api.ErrNoACL) && !m.ExpirationTTL.IsNull()
-		m.show(&is)
+		m.fromAPI(&is)
 		return err
 	})
 	if expired {
@@ -160,7 +160,7 @@ func (r *Token) Update(ctx context.Context, req resource.UpdateRequest, resp *re
 		}
 		return m.update(ctx, c, &was)
 	}); err != nil {
-		resp.Diagnostics.Append(diags.Error(refused("The token could not be updated", err)))
+		resp.Diagnostics.Append(diags.Error(apiProblem("The token could not be updated", err)))
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -185,7 +185,7 @@ func (r *Token) Delete(ctx context.Context, req resource.DeleteRequest, resp *re
 
 // ImportState implements resource.ResourceWithImportState: by accessor ID.
 func (r *Token) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
-	r.found(ctx, req, resp, "token", func(ctx context.Context, c *api.Client, name string) error {
+	r.importObject(ctx, req, resp, "token", func(ctx context.Context, c *api.Client, name string) error {
 		is, err := c.ACLToken(ctx, name)
 		if err == nil {
 			resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("accessor_id"), is.AccessorID)...)

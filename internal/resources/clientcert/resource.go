@@ -125,7 +125,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	_, renewBefore := m.lifetimes()
 	reason := renewalReason(m.Certificate.ValueString(), ca, renewBefore, time.Now())
 	switch {
-	case errors.Is(err, env.ErrNotThere), errors.Is(err, authority.ErrNoCA):
+	case errors.Is(err, env.ErrClusterNotFound), errors.Is(err, authority.ErrNoCA):
 		reason = "the CA that issued it no longer exists"
 	case err != nil:
 		resp.Diagnostics.Append(diags.Warning(problem.From("A client certificate could not be compared with the cluster's CA",

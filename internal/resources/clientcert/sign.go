@@ -48,7 +48,7 @@ type Common struct {
 }
 
 func (c *Common) observe(ctx context.Context, e *env.Env) (platform.Platform, observe.Nodes, error) {
-	cluster, err := e.ReachWhere(ctx, nil, c.Location, c.ClusterID.ValueString())
+	cluster, err := e.ReachConfigured(ctx, nil, c.Location, c.ClusterID.ValueString())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
-// TestWithBegun checks that the state after a failed apply has the previous nodes unchanged, including one that was to
+// TestWithAddedNodes checks that the state after a failed apply has the previous nodes unchanged, including one that was to
 // be removed, plus the nodes that the apply started to add.
-func TestWithBegun(t *testing.T) {
+func TestWithAddedNodes(t *testing.T) {
 	nodes := func(of string, names ...string) types.Map {
 		all := map[string]attr.Value{}
 		for _, name := range names {
@@ -25,7 +25,7 @@ func TestWithBegun(t *testing.T) {
 		return types.MapValueMust(types.StringType, all)
 	}
 	var ds diag.Diagnostics
-	got := withBegun(t.Context(), nodes("before", "a", "b", "c"), nodes("wanted", "a", "b", "d"), &ds)
+	got := withAddedNodes(t.Context(), nodes("before", "a", "b", "c"), nodes("wanted", "a", "b", "d"), &ds)
 	if names := slices.Sorted(maps.Keys(got.Elements())); ds.HasError() || !cmp.Equal(names, []string{"a", "b", "c", "d"}) {
 		t.Errorf("%v, %v", names, ds)
 	}

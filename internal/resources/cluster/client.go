@@ -29,22 +29,22 @@ func (m *model) clientProblems() []problem.Error {
 		if !ok || !isClient(node) {
 			continue
 		}
-		for _, attribute := range config.OfServers() {
+		for _, attribute := range config.ServerOnlyAttributes() {
 			if v := node.Attributes()[attribute]; v != nil && !v.IsNull() {
-				all = append(all, config.ForServer(name, attribute))
+				all = append(all, config.ServerOnlyError(name, attribute))
 			}
 		}
 	}
 	return all
 }
 
-// clientsVote plans voter = false for a client node, overriding the attribute's default of true.
-type clientsVote struct{}
+// clientNeverVotes plans voter = false for a client node, overriding the attribute's default of true.
+type clientNeverVotes struct{}
 
-func (clientsVote) Description(context.Context) string               { return "A client never votes." }
-func (v clientsVote) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
+func (clientNeverVotes) Description(context.Context) string               { return "A client never votes." }
+func (v clientNeverVotes) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
 
-func (clientsVote) PlanModifyBool(ctx context.Context, req planmodifier.BoolRequest, resp *planmodifier.BoolResponse) {
+func (clientNeverVotes) PlanModifyBool(ctx context.Context, req planmodifier.BoolRequest, resp *planmodifier.BoolResponse) {
 	if !req.ConfigValue.IsNull() {
 		return
 	}

@@ -68,7 +68,7 @@ func TestDiskOf(t *testing.T) {
 func TestPendingOfANode(t *testing.T) {
 	n := effectiveNode{Pending: []string{"gce: stop machine x", "disks: grow the ext4 of /dev/sdb from 10G to 12G"}}
 	want := []string{"gce: start machine orders-b", "disks: grow the ext4 of /dev/sdb from 10G to 12G"}
-	if diff := cmp.Diff(want, n.with([]string{"gce: start machine orders-b"}).Pending); diff != "" {
+	if diff := cmp.Diff(want, n.withPlatformSteps([]string{"gce: start machine orders-b"}).Pending); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	if n.Pending[0] != "gce: stop machine x" {
@@ -87,10 +87,10 @@ func (p *planning) Pending(context.Context, platform.Cluster) (platform.Pending,
 	return p.pending, p.err
 }
 
-// TestLookAtTheCloud checks that a refresh warns if Compute Engine does not respond. An impossible change is reported
+// TestObserveCloud checks that a refresh warns if Compute Engine does not respond. An impossible change is reported
 // by the plan of the new configuration, not by the refresh of the old one. The test fails if all errors from Pending
 // are ignored.
-func TestLookAtTheCloud(t *testing.T) {
+func TestObserveCloud(t *testing.T) {
 	for name, tc := range map[string]struct {
 		pending platform.Pending
 		err     error
@@ -102,7 +102,7 @@ func TestLookAtTheCloud(t *testing.T) {
 		"refused":      {err: &problem.Cause{What: "disk d cannot be changed as requested", Err: gce.ErrTaken}, want: []string{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := look(t.Context(), &planning{pending: tc.pending, err: tc.err}, "id", "", spec.Cluster{}, nil)
+			v := observeCluster(t.Context(), &planning{pending: tc.pending, err: tc.err}, "id", "", spec.Cluster{}, nil)
 			if diff := cmp.Diff(tc.want, v.pending); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}

@@ -29,13 +29,13 @@ func (m *model) plan(ctx context.Context, was *model, want spec.Cluster, now map
 	m.Endpoints = plannedEndpoints(was, want.Names(), func(name string) bool { return !slices.Contains(moved, name) })
 	m.planInstances(was)
 
-	grows := slices.ContainsFunc(want.Names(), func(name string) bool { return !now[name].made(want.Nodes[name].Client) })
+	grows := slices.ContainsFunc(want.Names(), func(name string) bool { return !now[name].created(want.Nodes[name].Client) })
 	known := map[string]effectiveNode{}
 	for _, name := range want.Names() {
 		n, client := now[name], want.Nodes[name].Client
 		// Only the spec has the directories that a log fails over to. There is none while a machine is missing.
 		sidesUnknown := specs[name] == nil && !client && (n.WALFailover.Mode != want.FailoverMode || grows && len(n.SpecDifferences) > 0)
-		if n.made(client) && !sidesUnknown {
+		if n.created(client) && !sidesUnknown {
 			known[name] = planned(want, name, n, specs[name])
 		}
 	}
@@ -63,7 +63,7 @@ func (m *model) planPartly(ctx context.Context, was *model, ds *diag.Diagnostics
 	known := map[string]effectiveNode{}
 	if m.RaftLogStore.Equal(was.RaftLogStore) && m.WALFailover.Equal(was.WALFailover) && m.Stores.Equal(was.Stores) && m.SideDisk.Equal(was.SideDisk) {
 		for name, n := range was.effectiveOf(ctx, ds) {
-			converged := n.made(old.Nodes[name].Client) && reflect.DeepEqual(n, planned(old, name, n, nil))
+			converged := n.created(old.Nodes[name].Client) && reflect.DeepEqual(n, planned(old, name, n, nil))
 			if converged && m.sameOfNode(was, name, "server", "raft_logstore") {
 				n.AgentVersion = types.StringUnknown() // the binary or the image may be what is unknown
 				known[name] = n

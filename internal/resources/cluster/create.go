@@ -21,7 +21,7 @@ import (
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	w := r.work(ctx, &m, req.Config, &resp.Diagnostics)
+	w := r.newApply(ctx, &m, req.Config, &resp.Diagnostics)
 	if w == nil {
 		return
 	}
@@ -33,7 +33,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	resp.Diagnostics.Append(ds...)
 	fail := func(p problem.Error) { resp.Diagnostics.Append(diags.Error(p)) }
 
-	if !r.env.First(w.Want.Location) {
+	if !r.env.ClaimLocation(w.Want.Location) {
 		fail(problem.Error{What: "Two clusters at one location", Why: "another holdfast_cluster of this configuration is being created in " + w.Want.Location.String(), Next: "Use a separate location for each cluster. Nothing was created for this one."})
 		return
 	}
@@ -45,18 +45,18 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		fail(*p)
 		return
 	}
-	var was *platform.Hold
+	var was *platform.Ownership
 	if w.Adopted {
 		var err error
-		if was, err = w.Platform.Hold(limited, w.ID); err != nil {
+		if was, err = w.Platform.Ownership(limited, w.ID); err != nil {
 			fail(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
 			return
 		}
-		if p := plan.Guarded(w.Want, w.ID, was); p != nil {
+		if p := plan.CheckAdoption(w.Want, w.ID, was); p != nil {
 			fail(*p)
 			return
 		}
-		refused, err := run.Unlike(limited, w.Platform, w.Want, w.ID)
+		refused, err := run.AdoptionConflicts(limited, w.Platform, w.Want, w.ID)
 		if err != nil {
 			refused = append(refused, problem.From("The cluster cannot be created here", err, "Nothing was changed."))
 		}
@@ -70,13 +70,13 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	w.First = !w.Adopted
 	w.Plan = plan.ForNew(w.Want)
 	w.Restore = w.Want.NeedsSetup()
-	own := plan.NextHold(was, w.Adopted, w.Want.Protected)
-	w.Hold = new(own)
+	own := plan.NextOwnership(was, w.Adopted, w.Want.Protected)
+	w.Ownership = new(own)
 	switch {
 	case was.Unopened(): // keep the record until the cluster opens, because any change voids the evidence that it never did
-		w.Hold = new(*was)
-	case was != nil && was.Word == "" && run.Unopened(limited, w.Platform, w.ID, was): // no disk has a record yet
-		w.Hold.Revision = 0
+		w.Ownership = new(*was)
+	case was != nil && was.OwnerID == "" && run.Unopened(limited, w.Platform, w.ID, was): // no disk has a record yet
+		w.Ownership.Revision = 0
 	}
 	if err := w.Platform.Preflight(limited, w.Want.Platform(w.ID, w.Binary, nil)); err != nil {
 		fail(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
@@ -92,7 +92,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)
-	held{Word: w.Hold.Word, Restore: w.Restore}.keep(ctx, resp.Private, &resp.Diagnostics)
+	ownership{OwnerID: w.Ownership.OwnerID, Restore: w.Restore}.save(ctx, resp.Private, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -101,9 +101,9 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		w.Plan = w.Plan.Where(func(o plan.Operation) bool { return o.Kind != plan.KindCreate })
 	}
 	err := w.Converge(limited)
-	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
 	defer cancelAfter()
-	if _, unlike := errors.AsType[run.NotTheSame](err); unlike {
+	if _, unlike := errors.AsType[run.MismatchError](err); unlike {
 		resp.State.RemoveResource(ctx) // otherwise the next apply would change the existing cluster to match this configuration
 		fail(problem.From("The cluster cannot be created here", err, ""))
 		return
@@ -118,8 +118,8 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 			return
 		}
 	} else {
-		w.Hold.Word, w.Hold.Protected = own.Word, own.Protected
-		held{Word: own.Word}.keep(ctx, resp.Private, &resp.Diagnostics)
+		w.Ownership.OwnerID, w.Ownership.Protected = own.OwnerID, own.Protected
+		ownership{OwnerID: own.OwnerID}.save(ctx, resp.Private, &resp.Diagnostics)
 		if err := w.Finished(after); err != nil {
 			resp.Diagnostics.Append(diags.Warning(problem.From("The cluster's owner is not recorded on all nodes", err, "The next apply that changes something records it.")))
 		}

@@ -19,7 +19,7 @@ import (
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var m model
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
-	where, ok := m.place(ctx, &resp.Diagnostics)
+	where, ok := m.clusterLocation(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}
@@ -27,17 +27,17 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	resp.Diagnostics.Append(ds...)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
+	mine, _ := loadOwnership(ctx, req.Private, &resp.Diagnostics)
 	p, err := r.env.Open(where)
 	switch {
-	case !m.creationFailed() && m.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete():
+	case !m.creationFailed() && m.DeletionProtection.ValueBool() && !mine.Destroying && !mine.Loss.complete():
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 		return
 	case err != nil:
 		resp.Diagnostics.Append(diags.Error(notDestroyed(err)))
 		return
 	case m.creationFailed():
-		if !mayDeleteFailed(ctx, p, &m, mine.Word, &resp.Diagnostics) {
+		if !mayDeleteFailed(ctx, p, &m, mine.OwnerID, &resp.Diagnostics) {
 			return
 		}
 	case !mayDelete(ctx, p, &m, where, mine, resp):
@@ -50,8 +50,8 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 }
 
 // mayDelete reports whether this state owns the cluster and the cluster is unprotected. Otherwise it adds an error.
-func mayDelete(ctx context.Context, p platform.Platform, m *model, where spec.Location, mine held, resp *resource.DeleteResponse) bool {
-	hold, err := p.Hold(ctx, m.ID.ValueString())
+func mayDelete(ctx context.Context, p platform.Platform, m *model, where spec.Location, mine ownership, resp *resource.DeleteResponse) bool {
+	hold, err := p.Ownership(ctx, m.ID.ValueString())
 	var loss *platform.Loss
 	if err == nil && mine.Loss.complete() { // a disk may have been put back since the refresh
 		loss, err = platform.LossOf(ctx, p, m.ID.ValueString())
@@ -60,14 +60,14 @@ func mayDelete(ctx context.Context, p platform.Platform, m *model, where spec.Lo
 	switch {
 	case err != nil:
 		refusal = notDestroyed(err)
-	case hold.Foreign(mine.Word):
+	case hold.Foreign(mine.OwnerID):
 		mine.Lost = true
-		mine.keep(ctx, resp.Private, &resp.Diagnostics)
-		refusal = plan.TakenOver(m.Name.ValueString(), where.String())
+		mine.save(ctx, resp.Private, &resp.Diagnostics)
+		refusal = plan.AdoptedElsewhere(m.Name.ValueString(), where.String())
 		refusal.What = "The cluster is not destroyed"
 		refusal.Next = "Nothing was destroyed, and the next plan removes it from this state. If this apply was meant to replace the cluster, the new resource adopted the old cluster: with create_before_destroy it is created first, " +
 			"at the same location. Remove create_before_destroy, also from resources that depend on the cluster, and replace it again."
-	case protected(m.DeletionProtection.ValueBool() && !mine.Dying, hold, loss):
+	case protected(m.DeletionProtection.ValueBool() && !mine.Destroying, hold, loss):
 		refusal = plan.Protected(m.Name.ValueString())
 	default:
 		return true
@@ -79,12 +79,12 @@ func mayDelete(ctx context.Context, p platform.Platform, m *model, where spec.Lo
 // notDestroyed is the error of a destroy that could not inspect the cluster.
 func notDestroyed(err error) problem.Error {
 	p := problem.From("The cluster could not be destroyed", err, "")
-	p.Next = join(p.Next, "Nothing was destroyed. "+forgetGone)
+	p.Next = join(p.Next, "Nothing was destroyed. "+stateRmHint)
 	return p
 }
 
 // protected reports whether deletion protection forbids a destroy. inState is the protection in the state; hold is nil for
 // a cluster that records none. Only a loss that was observed just now lifts it.
-func protected(inState bool, hold *platform.Hold, loss *platform.Loss) bool {
+func protected(inState bool, hold *platform.Ownership, loss *platform.Loss) bool {
 	return loss == nil && (inState || hold != nil && hold.Protected)
 }

@@ -39,7 +39,7 @@ type effectiveNode struct {
 
 // known returns the facts about the node that a plan depends on.
 func (n effectiveNode) known() plan.Known {
-	k := plan.Known{Running: plan.EngineIsThere(n.Engine), Backend: n.RaftLogStore.Backend}
+	k := plan.Known{Running: plan.EngineHasProcess(n.Engine), Backend: n.RaftLogStore.Backend}
 	for _, s := range n.Stores {
 		k.Stores = append(k.Stores, s.directory())
 	}
@@ -49,18 +49,18 @@ func (n effectiveNode) known() plan.Known {
 	return k
 }
 
-// made reports for each node whether it has been created.
-func made(d spec.Cluster, nodes map[string]effectiveNode) map[string]bool {
+// createdNodes reports for each node whether it has been created.
+func createdNodes(d spec.Cluster, nodes map[string]effectiveNode) map[string]bool {
 	all := map[string]bool{}
 	for name, n := range nodes {
-		all[name] = n.made(d.Nodes[name].Client)
+		all[name] = n.created(d.Nodes[name].Client)
 	}
 	return all
 }
 
-// made reports whether the node has been created: a server was observed with its stores, or a client's agent has
+// created reports whether the node has been created: a server was observed with its stores, or a client's agent has
 // responded.
-func (n effectiveNode) made(client bool) bool {
+func (n effectiveNode) created(client bool) bool {
 	return len(n.Stores) > 0 || client && !n.AgentVersion.IsNull()
 }
 
@@ -104,8 +104,8 @@ func (s effectiveStore) directory() platform.Directory {
 	return platform.Directory{Path: s.Path, Device: s.Device.ValueString()}
 }
 
-// open returns s with an unknown device and size.
-func (s effectiveStore) open() effectiveStore {
+// withUnknownDisk returns s with an unknown device and size.
+func (s effectiveStore) withUnknownDisk() effectiveStore {
 	return effectiveStore{Path: s.Path, Device: types.StringUnknown(), SizeBytes: types.Int64Unknown()}
 }
 
@@ -219,20 +219,20 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 	}) {
 		p.Stores = nil
 		for _, s := range now.Stores {
-			p.Stores = append(p.Stores, s.open())
+			p.Stores = append(p.Stores, s.withUnknownDisk())
 		}
 		if p.SideDisk != nil {
-			p.SideDisk = new(p.SideDisk.open())
+			p.SideDisk = new(p.SideDisk.withUnknownDisk())
 		}
 	}
 	p.SpecDifferences, p.RestartRequired, p.Pending = []string{}, []string{}, []string{}
 	return p
 }
 
-// seen returns the state to record after an apply. It is the observed state, except that informational values keep what
+// effectiveAfterApply returns the state to record after an apply. It is the observed state, except that informational values keep what
 // the plan promised, as Terraform requires. For example, a device may be renumbered when a machine is repaired, which
 // the next refresh then shows.
-func seen(now, planned effectiveNode) effectiveNode {
+func effectiveAfterApply(now, planned effectiveNode) effectiveNode {
 	observed := slices.Clone(now.Stores)
 	if now.SideDisk != nil {
 		observed = append(observed, *now.SideDisk)

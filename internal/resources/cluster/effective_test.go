@@ -100,9 +100,9 @@ func TestObserved(t *testing.T) {
 			if tc.mode != "" {
 				d.FailoverMode = tc.mode
 			}
-			st := clustertest.Answer(t, d, "b")
+			st := clustertest.ConvergedStatus(t, d, "b")
 			want := clustertest.Specs(d)["b"]
-			expected := planned(d, "b", observed(observe.Node{Name: "b", Status: clustertest.Answer(t, d, "b")}, nil, want, effectiveNode{}), want)
+			expected := planned(d, "b", observed(observe.Node{Name: "b", Status: clustertest.ConvergedStatus(t, d, "b")}, nil, want, effectiveNode{}), want)
 			if tc.change != nil {
 				tc.change(&st)
 			}
@@ -114,7 +114,7 @@ func TestObserved(t *testing.T) {
 				t.Error(diff)
 			}
 			// An apply reports a shortfall exactly when the node differs from the plan.
-			short := view{effective: map[string]effectiveNode{"a": asWanted(d)["a"], "b": got, "c": asWanted(d)["c"]}, specs: clustertest.Specs(d)}.short(d)
+			short := view{effective: map[string]effectiveNode{"a": asWanted(d)["a"], "b": got, "c": asWanted(d)["c"]}, specs: clustertest.Specs(d)}.shortfalls(d)
 			if (len(short) > 0) != (tc.differ != nil) {
 				t.Errorf("not reached: %v", short)
 			}
@@ -122,9 +122,9 @@ func TestObserved(t *testing.T) {
 	}
 }
 
-// TestSilentNode checks that an unresponsive node keeps its last observed values, and that the plan expects it to
+// TestUnresponsiveNode checks that an unresponsive node keeps its last observed values, and that the plan expects it to
 // respond again.
-func TestSilentNode(t *testing.T) {
+func TestUnresponsiveNode(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	silent := observe.Node{Name: "a", Err: errors.New("nobody there")}
 	last := asWanted(d)["a"]
@@ -165,11 +165,11 @@ func TestPendingDisks(t *testing.T) {
 	}
 	after := asWanted(d)["a"]
 	after.Stores = []effectiveStore{onDisk(after.Stores[0].Path, "/dev/sdc", 12)}
-	if got := seen(after, p); got.Stores[0] != after.Stores[0] || *got.SideDisk != *after.SideDisk {
+	if got := effectiveAfterApply(after, p); got.Stores[0] != after.Stores[0] || *got.SideDisk != *after.SideDisk {
 		t.Errorf("after the apply: %+v", got)
 	}
 	// A node that does not report its pending operations keeps the previous ones.
-	if got := observed(observe.Node{Name: "a", Status: clustertest.Answer(t, d, "a")}, observe.Pending{}, clustertest.Specs(d)["a"], now); len(got.Pending) != 2 {
+	if got := observed(observe.Node{Name: "a", Status: clustertest.ConvergedStatus(t, d, "a")}, observe.Pending{}, clustertest.Specs(d)["a"], now); len(got.Pending) != 2 {
 		t.Errorf("node that reports no pending operations: %v", got.Pending)
 	}
 }
@@ -178,15 +178,15 @@ func onDisk(path, device string, size int64) effectiveStore {
 	return storeOf(agentapi.StoreStatus{Path: path, Device: device, SizeBytes: size})
 }
 
-// TestSeen checks that an apply returns the planned values of informational attributes.
-func TestSeen(t *testing.T) {
+// TestEffectiveAfterApply checks that an apply returns the planned values of informational attributes.
+func TestEffectiveAfterApply(t *testing.T) {
 	planned := effectiveNode{AgentVersion: types.StringValue("1"), Stores: []effectiveStore{onDisk("/s", "/dev/loop1", 1)}}
 	now := effectiveNode{AgentVersion: types.StringValue("2"), Engine: "running", Stores: []effectiveStore{onDisk("/s", "/dev/loop7", 2)}}
-	if diff := cmp.Diff(effectiveNode{AgentVersion: planned.AgentVersion, Engine: "running", Stores: planned.Stores}, seen(now, planned)); diff != "" {
+	if diff := cmp.Diff(effectiveNode{AgentVersion: planned.AgentVersion, Engine: "running", Stores: planned.Stores}, effectiveAfterApply(now, planned)); diff != "" {
 		t.Error(diff)
 	}
 	planned.AgentVersion = types.StringUnknown()
-	if got := seen(now, planned).AgentVersion; got != now.AgentVersion {
+	if got := effectiveAfterApply(now, planned).AgentVersion; got != now.AgentVersion {
 		t.Errorf("unknown agent version: got %v, want the observed one", got)
 	}
 }

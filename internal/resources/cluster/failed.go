@@ -52,7 +52,7 @@ func remainsOf(ctx context.Context, p platform.Platform, id string) (remains, er
 	case !exists:
 		return remainsUnopened, nil
 	}
-	hold, err := p.Hold(ctx, id)
+	hold, err := p.Ownership(ctx, id)
 	if err != nil || !run.Unopened(ctx, p, id, hold) {
 		return remainsInUse, err
 	}
@@ -62,7 +62,7 @@ func remainsOf(ctx context.Context, p platform.Platform, id string) (remains, er
 // creationError returns the error of a creation that failed with cause, and whether the cluster stays in the state.
 func creationError(ctx context.Context, w *run.Apply, cause error) (p problem.Error, inState bool) {
 	left, err := remainsOf(ctx, w.Platform, w.ID)
-	if err != nil && w.Hold.Unopened() { // this apply has not opened it
+	if err != nil && w.Ownership.Unopened() { // this apply has not opened it
 		left = remainsUnopened
 	}
 	p = problem.From("The cluster could not be created", cause, "")
@@ -83,9 +83,9 @@ func creationError(ctx context.Context, w *run.Apply, cause error) (p problem.Er
 // only removed from the state. word is this state's; it is empty when Terraform replaces the resource.
 func mayDeleteFailed(ctx context.Context, p platform.Platform, m *model, word string, ds *diag.Diagnostics) bool {
 	left, err := remainsOf(ctx, p, m.ID.ValueString())
-	var hold *platform.Hold
+	var hold *platform.Ownership
 	if err == nil && left == remainsInUse {
-		hold, err = p.Hold(ctx, m.ID.ValueString())
+		hold, err = p.Ownership(ctx, m.ID.ValueString())
 	}
 	kept := problem.Error{What: "The cluster is not destroyed",
 		Why: fmt.Sprintf("the creation of %q in %s failed, but the cluster may have accepted clients since", m.Name.ValueString(), m.Location.ValueString())}

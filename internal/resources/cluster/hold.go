@@ -17,12 +17,12 @@ import (
 // previous owner can no longer destroy the cluster. That owner may be another workspace, or the old resource when
 // create_before_destroy creates its replacement at the same location.
 
-// heldKey is the key of held in the private state.
-const heldKey = "hold"
+// ownershipKey is the key of held in the private state.
+const ownershipKey = "hold"
 
-// held is what a state records about its ownership of the cluster.
-type held struct {
-	Word string `json:"word"` // the owner ID in platform.Hold
+// ownership is what a state records about its ownership of the cluster.
+type ownership struct {
+	OwnerID string `json:"word"` // the owner ID in platform.Hold
 	// Protected copies deletion_protection for the plan of a replacement, which receives only the old resource's
 	// private state.
 	Protected bool `json:"protected,omitempty"`
@@ -31,14 +31,14 @@ type held struct {
 	Lost bool `json:"lost,omitempty"`
 	// Restore means that the restore or the ACL setup of a new cluster is not known to be complete.
 	Restore bool `json:"restore,omitempty"`
-	// Dying means that the last refresh found the cluster partly destroyed. Unseen is the error if that refresh could
+	// Destroying means that the last refresh found the cluster partly destroyed. Unseen is the error if that refresh could
 	// not observe the cluster.
-	Dying  bool           `json:"dying,omitempty"`
-	Unseen *problem.Error `json:"unseen,omitempty"`
+	Destroying   bool           `json:"dying,omitempty"`
+	RefreshError *problem.Error `json:"unseen,omitempty"`
 	// Loss is set when the last refresh found that all data of the cluster is lost.
 	Loss *totalLoss `json:"loss,omitempty"`
-	// Lowers means that the plan only disables deletion protection.
-	Lowers bool `json:"lowers,omitempty"`
+	// OnlyUnprotects means that the plan only disables deletion protection.
+	OnlyUnprotects bool `json:"lowers,omitempty"`
 }
 
 // private is the framework's private state.
@@ -47,12 +47,12 @@ type private interface {
 	SetKey(ctx context.Context, key string, value []byte) diag.Diagnostics
 }
 
-// heldIn reads the ownership record from the private state. ok is false if the record is missing, as in states written
+// loadOwnership reads the ownership record from the private state. ok is false if the record is missing, as in states written
 // by the first release.
-func heldIn(ctx context.Context, from private, ds *diag.Diagnostics) (h held, ok bool) {
-	return load[held](ctx, from, heldKey, ds)
+func loadOwnership(ctx context.Context, from private, ds *diag.Diagnostics) (h ownership, ok bool) {
+	return load[ownership](ctx, from, ownershipKey, ds)
 }
 
-func (h held) keep(ctx context.Context, in private, ds *diag.Diagnostics) {
-	store(ctx, in, heldKey, h, ds)
+func (h ownership) save(ctx context.Context, in private, ds *diag.Diagnostics) {
+	store(ctx, in, ownershipKey, h, ds)
 }

@@ -43,7 +43,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		resp.Diagnostics.AddError("The cluster cannot be imported", err.Error())
 		return
 	}
-	var f *found
+	var f *importedCluster
 	p, err := r.env.Open(where)
 	if err == nil {
 		f, err = find(ctx, p, where)
@@ -68,7 +68,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		set("local", config.Local{Directory: where.Directory})
 	}
 	set("nodes", f.nodes)
-	set("ports", config.Ports{Server: int64(d.Ports.Server), HTTP: int64(d.Ports.HTTP), HTTPS: new(int64(cmp.Or(d.Ports.HTTPS, 8501))), DNS: own(int64(d.Ports.DNS), 0)})
+	set("ports", config.Ports{Server: int64(d.Ports.Server), HTTP: int64(d.Ports.HTTP), HTTPS: new(int64(cmp.Or(d.Ports.HTTPS, 8501))), DNS: nonDefault(int64(d.Ports.DNS), 0)})
 	resp.Diagnostics.Append(importOptions(ctx, d.Options, &resp.State)...)
 	if len(d.HTTPHosts) > 0 {
 		set("http_hosts", d.HTTPHosts)
@@ -77,7 +77,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		set("backup", config.BackupOf(*d.Backup))
 	}
 	if t := d.TLS; t != nil && (len(t.Hosts) > 0 || t.Rotation != "" || d.CARotation != "") {
-		set("tls", config.TLS{Hosts: t.Hosts, CertificateRotation: own(t.Rotation, ""), CARotation: own(d.CARotation, "")})
+		set("tls", config.TLS{Hosts: t.Hosts, CertificateRotation: nonDefault(t.Rotation, ""), CARotation: nonDefault(d.CARotation, "")})
 	}
 	if len(d.Provision) > 0 {
 		var done []steps.OnNode
@@ -96,7 +96,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	set("wal_failover", config.Failover{Mode: d.FailoverMode})
 	set("log", config.LogOf(d.Log))
 	set("server", config.Server{LeaveOnTerminate: d.ServerRules.LeaveOnTerminate, SkipLeaveOnInterrupt: !d.ServerRules.LeaveOnInterrupt, RejoinAfterLeave: d.ServerRules.RejoinAfterLeave})
-	hold, err := p.Hold(ctx, f.id)
+	hold, err := p.Ownership(ctx, f.id)
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(problem.From("The cluster cannot be imported", err, "Nothing was changed.")))
 		return
@@ -104,7 +104,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	protected := f.Cloud == nil || f.Cloud.DeletionProtection // Compute Engine machines also record the protection
 	if hold != nil {
 		protected = hold.Protected
-		held{Word: hold.Word}.keep(ctx, resp.Private, &resp.Diagnostics)
+		ownership{OwnerID: hold.OwnerID}.save(ctx, resp.Private, &resp.Diagnostics)
 	}
 	set("deletion_protection", protected)
 	set("effective", types.MapValueMust(effectiveType.ElemType, nil))
@@ -124,8 +124,8 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 // appear as an ACL setting that the configuration removes.
 const restrictBootstrap = "acl.restrict_bootstrap"
 
-// found is the configuration that describes an existing cluster, reconstructed for an import.
-type found struct {
+// importedCluster is the configuration that describes an existing cluster, reconstructed for an import.
+type importedCluster struct {
 	id string
 	spec.Cluster
 	log   agentapi.RaftLogStore  // the most common log configuration
@@ -135,7 +135,7 @@ type found struct {
 }
 
 // find reconstructs the configuration of the cluster on a platform. At least one agent with a spec must respond.
-func find(ctx context.Context, p platform.Platform, where spec.Location) (*found, error) {
+func find(ctx context.Context, p platform.Platform, where spec.Location) (*importedCluster, error) {
 	name, id, ok, err := p.Adopt(ctx)
 	switch {
 	case err != nil:
@@ -148,13 +148,13 @@ func find(ctx context.Context, p platform.Platform, where spec.Location) (*found
 		return nil, err
 	}
 	nodes := observe.Agents(ctx, p, slices.Sorted(maps.Keys(machines)))
-	f := &found{id: id}
+	f := &importedCluster{id: id}
 	if f.Cluster, err = plan.Describe(name, machines, nodes); err != nil {
 		return nil, err
 	}
 	f.log = plan.MostCommon(f.logs())
 	f.nodes = f.objects()
-	if p := f.forgotten(where); p != nil {
+	if p := f.checkAllServersListed(where); p != nil {
 		return nil, p
 	}
 	if at, ok := p.(*gce.Platform); ok {
@@ -162,7 +162,7 @@ func find(ctx context.Context, p platform.Platform, where spec.Location) (*found
 			return nil, err
 		}
 	}
-	f.at(where)
+	f.setLocation(where)
 	if f.Settings, err = nodes.Settings(ctx, p); err != nil && !errors.Is(err, observe.ErrNoEngine) {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func find(ctx context.Context, p platform.Platform, where spec.Location) (*found
 }
 
 // logs returns the log store configuration of each server.
-func (f *found) logs() map[string]agentapi.RaftLogStore {
+func (f *importedCluster) logs() map[string]agentapi.RaftLogStore {
 	all := map[string]agentapi.RaftLogStore{}
 	for name, n := range f.Nodes {
 		if !n.Client {
@@ -181,14 +181,14 @@ func (f *found) logs() map[string]agentapi.RaftLogStore {
 }
 
 // objects returns the "nodes" attribute, with only the values that differ from the cluster's.
-func (f *found) objects() map[string]config.Node {
+func (f *importedCluster) objects() map[string]config.Node {
 	all := map[string]config.Node{}
 	for name, node := range f.Nodes {
 		if node.Client {
 			all[name] = config.Node{Server: new(false)}
 			continue
 		}
-		o := config.Node{Voter: node.Voter, Locality: own(node.Locality, ""), RaftLogStore: config.LogStoreOf(node.LogStore, f.log), SideDisk: config.DeviceOf(node.SideDisk.Match, node.SideDisk.Wipe)}
+		o := config.Node{Voter: node.Voter, Locality: nonDefault(node.Locality, ""), RaftLogStore: config.LogStoreOf(node.LogStore, f.log), SideDisk: config.DeviceOf(node.SideDisk.Match, node.SideDisk.Wipe)}
 		for i, d := range node.Stores {
 			device := config.DeviceOf(d.Match, d.Wipe)
 			if device == nil {
@@ -204,9 +204,9 @@ func (f *found) objects() map[string]config.Node {
 	return all
 }
 
-// forgotten returns an error if an SSH location omits the machine of a server. A later plan could not add a server that
+// checkAllServersListed returns an error if an SSH location omits the machine of a server. A later plan could not add a server that
 // is missing from the imported state.
-func (f *found) forgotten(where spec.Location) *problem.Error {
+func (f *importedCluster) checkAllServersListed(where spec.Location) *problem.Error {
 	var names []string
 	for name := range f.nodes {
 		if _, ok := where.Machines[name]; !ok && where.Machines != nil {
@@ -222,8 +222,8 @@ func (f *found) forgotten(where spec.Location) *problem.Error {
 		Next: "List the machines of all servers, including unreachable ones: " + spec.LocationForm + "."}
 }
 
-// at sets the location. The most common user and port go into "ssh", and other values become per-node overrides.
-func (f *found) at(where spec.Location) {
+// setLocation sets the location. The most common user and port go into "ssh", and other values become per-node overrides.
+func (f *importedCluster) setLocation(where spec.Location) {
 	f.Location = where
 	if where.Machines == nil {
 		return
@@ -239,8 +239,8 @@ func (f *found) at(where spec.Location) {
 		if !ok {
 			continue // not a node of the cluster; the plan reports it
 		}
-		n.Address, n.ClusterAddress = &m.Address, own(m.Cluster(), m.Address)
-		n.User, n.Port, n.HostKeys = own(m.User, user), own(int64(m.Port), int64(port)), m.HostKeys
+		n.Address, n.ClusterAddress = &m.Address, nonDefault(m.Cluster(), m.Address)
+		n.User, n.Port, n.HostKeys = nonDefault(m.User, user), nonDefault(int64(m.Port), int64(port)), m.HostKeys
 		f.nodes[name] = n
 	}
 }

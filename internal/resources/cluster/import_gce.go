@@ -16,7 +16,7 @@ import (
 var projectClusterRE = regexp.MustCompile(`^[a-z0-9.:-]+/[a-z0-9-]+$`)
 
 // onCloud adds the machines and disks that the Compute Engine project reports.
-func (f *found) onCloud(ctx context.Context, at *gce.Platform, where spec.Location) error {
+func (f *importedCluster) onCloud(ctx context.Context, at *gce.Platform, where spec.Location) error {
 	made, err := at.Find(ctx)
 	if err != nil || made == nil {
 		return err // if the cluster has just disappeared, the plan reports it
@@ -32,10 +32,10 @@ func (f *found) onCloud(ctx context.Context, at *gce.Platform, where spec.Locati
 	for name, n := range f.nodes {
 		n.Stores, n.SideDisk = nil, nil // the platform matches disks by their attachment names
 		m := made.Machines.Nodes[name]
-		n.Zone, n.MachineType, n.Image = own(m.Zone, ""), own(m.MachineType, common), own(m.Image, f.gce.Image)
-		n.DataDiskType = own(m.DataDisk, "")
+		n.Zone, n.MachineType, n.Image = nonDefault(m.Zone, ""), nonDefault(m.MachineType, common), nonDefault(m.Image, f.gce.Image)
+		n.DataDiskType = nonDefault(m.DataDisk, "")
 		if f.gce.Network == nil {
-			n.Subnetwork = own(m.Subnetwork, "")
+			n.Subnetwork = nonDefault(m.Subnetwork, "")
 		}
 		f.nodes[name] = n
 	}
@@ -43,7 +43,7 @@ func (f *found) onCloud(ctx context.Context, at *gce.Platform, where spec.Locati
 }
 
 // disk returns the configuration of a store's data disk.
-func (f *found) disk(i int) config.Disk {
+func (f *importedCluster) disk(i int) config.Disk {
 	if f.Cloud == nil || i >= len(f.Cloud.Stores) {
 		return config.Disk{SizeGB: f.Stores[i].SizeGB}
 	}
@@ -51,7 +51,7 @@ func (f *found) disk(i int) config.Disk {
 }
 
 // side returns the configuration of the side disk.
-func (f *found) side() config.Disk {
+func (f *importedCluster) side() config.Disk {
 	if f.Cloud == nil {
 		return config.Disk{SizeGB: f.SideDiskGB}
 	}

@@ -12,18 +12,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// TestForgotten checks that an import must list the machines of all servers.
-func TestForgotten(t *testing.T) {
+// TestImportListsAllServers checks that an import must list the machines of all servers.
+func TestImportListsAllServers(t *testing.T) {
 	d := clustertest.OnMachines()
-	f := &found{Cluster: d, nodes: map[string]config.Node{"a": {}, "b": {}, "c": {}}}
-	if p := f.forgotten(d.Location); p != nil {
+	f := &importedCluster{Cluster: d, nodes: map[string]config.Node{"a": {}, "b": {}, "c": {}}}
+	if p := f.checkAllServersListed(d.Location); p != nil {
 		t.Errorf("all are named: %v", p)
 	}
-	if p := f.forgotten(spec.Location{Directory: "/srv/orders"}); p != nil {
+	if p := f.checkAllServersListed(spec.Location{Directory: "/srv/orders"}); p != nil {
 		t.Errorf("on this machine: %v", p)
 	}
 	delete(d.Location.Machines, "b")
-	if p := f.forgotten(d.Location); p == nil || !strings.Contains(p.Why, "b is a server of the cluster") {
+	if p := f.checkAllServersListed(d.Location); p == nil || !strings.Contains(p.Why, "b is a server of the cluster") {
 		t.Errorf("got %v", p)
 	}
 }
@@ -32,7 +32,7 @@ func TestForgotten(t *testing.T) {
 func TestObjects(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	clustertest.SetNode(&d, "c", func(n *spec.Node) { n.LogStore.Backend, n.Voter = "boltdb", false })
-	f := &found{Cluster: d, log: d.Nodes["a"].LogStore}
+	f := &importedCluster{Cluster: d, log: d.Nodes["a"].LogStore}
 	for name, o := range f.objects() {
 		if o.Voter != d.Nodes[name].Voter || o.RaftLogStore.Over(f.log) != d.Nodes[name].LogStore {
 			t.Errorf("node %s: %+v", name, o)

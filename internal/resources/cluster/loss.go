@@ -74,7 +74,7 @@ func lossOf(loss *platform.Loss, err error, exists, sameID bool) *totalLoss {
 
 // withNewHostKeys repeats the part of the refresh that failed because machines have new host keys. The refresh knows
 // only the keys in the state, and the plan those in the configuration.
-func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spec.Cluster, mine *held) {
+func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spec.Cluster, mine *ownership) {
 	sameMachine := func(a, b spec.Machine) bool { return a.Address == b.Address && a.Port == b.Port }
 	if mine.Loss != nil || old.Location.String() == want.Location.String() || want.Location.Machines == nil ||
 		!maps.EqualFunc(old.Location.Machines, want.Location.Machines, sameMachine) {
@@ -85,11 +85,11 @@ func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spe
 		return
 	}
 	if loss, _ := platform.LossOf(ctx, p, id); loss != nil { // after an error, the plan reports the refresh's error
-		mine.Unseen, mine.Loss = nil, &totalLoss{Clients: loss.Clients}
-	} else if hold, _ := p.Hold(ctx, id); hold.Rebuilding(mine.Word) {
-		mine.Unseen, mine.Loss = nil, &totalLoss{Resumes: true}
+		mine.RefreshError, mine.Loss = nil, &totalLoss{Clients: loss.Clients}
+	} else if hold, _ := p.Ownership(ctx, id); hold.Rebuilding(mine.OwnerID) {
+		mine.RefreshError, mine.Loss = nil, &totalLoss{Resumes: true}
 	} else if hold != nil {
-		mine.Unseen = nil
+		mine.RefreshError = nil
 	}
 }
 
@@ -99,14 +99,14 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 	old, _ := was.desired(ctx, ds)
 	want, known := m.desired(ctx, ds)
 	m.Location = types.StringUnknown()
-	if where, ok := m.place(ctx, ds); ok {
+	if where, ok := m.clusterLocation(ctx, ds); ok {
 		m.Location = types.StringValue(where.String())
 	}
 	if m.RestoreFrom.IsNull() || loss.Doubt != "" {
 		// Terraform plans before it destroys, so an error would block the destroy. The difference in ready_nodes leads to rebuild, which refuses.
 		ds.Append(diags.Warning(dataLost(old, loss)))
 		location := m.Location
-		m.asWas(was)
+		m.keepComputed(was)
 		m.Location = location
 		m.ReadyNodes = listOf(ctx, old.Names(), ds)
 		ds.Append(resp.Plan.Set(ctx, m)...)
@@ -125,7 +125,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 				ds.Append(obstacle(*p, old, want))
 			}
 		}
-		if _, placed, err := r.placed(ctx, old, want, m.ID.ValueString(), nil); err == nil && len(placed.Unplaced()) == 0 {
+		if _, placed, err := r.withZones(ctx, old, want, m.ID.ValueString(), nil); err == nil && len(placed.Unplaced()) == 0 {
 			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Lines(), ds)
 		}
 		warn(loss.notices(want), ds)
@@ -137,9 +137,9 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 func dataLost(d spec.Cluster, loss totalLoss) problem.Error {
 	if loss.Doubt != "" {
 		return problem.Error{What: "The cluster cannot be found", Why: fmt.Sprintf("%s does not show cluster %q, but its data may still exist: %s", d.Location, d.Name, loss.Doubt),
-			Next: "Fix that and plan again. Until then, an apply neither creates nor restores the cluster. " + forgetGone}
+			Next: "Fix that and plan again. Until then, an apply neither creates nor restores the cluster. " + stateRmHint}
 	}
-	abandon := giveUp
+	abandon := destroyHint
 	if loss.complete() {
 		abandon = "To delete the cluster, run terraform destroy."
 	}
@@ -167,7 +167,7 @@ func (l totalLoss) notices(want spec.Cluster) []problem.Error {
 }
 
 // rebuild applies what planRebuild planned. If it fails, the state stays as it was.
-func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine held, resp *resource.UpdateResponse) {
+func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine ownership, resp *resource.UpdateResponse) {
 	ds := &resp.Diagnostics
 	if w.Want.RestoreFrom == "" || mine.Loss.Doubt != "" {
 		ds.Append(diags.Error(dataLost(w.Want, *mine.Loss)))
@@ -180,13 +180,13 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine hel
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	w.Plan = plan.ForNew(w.Want)
-	err := w.Rebuild(limited, mine.Word)
+	err := w.Rebuild(limited, mine.OwnerID)
 	warn(w.Notices, ds)
 	if err != nil {
 		ds.Append(diags.Error(problem.From("The cluster could not be restored", err, "The next apply resumes the restore.")))
 		return
 	}
-	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
 	defer cancelAfter()
 	v := r.afterApply(after, w, nil, resp.Private, ds)
 	m.observeCA(after, w.Platform, w.Want, v.seen.Nodes)
@@ -196,7 +196,7 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine hel
 	if m.PlannedOperations.IsUnknown() {
 		m.PlannedOperations = listOf(ctx, w.Plan.Lines(), ds)
 	}
-	held{Word: mine.Word}.keep(ctx, resp.Private, ds)
+	ownership{OwnerID: mine.OwnerID}.save(ctx, resp.Private, ds)
 	ds.Append(resp.State.Set(ctx, m)...)
 	setIdentity(ctx, resp.Identity, w.Want.Location, ds)
 }

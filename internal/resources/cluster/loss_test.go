@@ -71,16 +71,16 @@ func TestBootDisksLost(t *testing.T) {
 func TestProtected(t *testing.T) {
 	for name, tc := range map[string]struct {
 		inState bool
-		hold    *platform.Hold
+		hold    *platform.Ownership
 		loss    *platform.Loss
 		want    bool
 	}{
-		"not protected":                    {hold: &platform.Hold{}},
-		"protected by another state":       {hold: &platform.Hold{Protected: true}, want: true},
-		"all data is lost":                 {inState: true, hold: &platform.Hold{Protected: true}, loss: &platform.Loss{}},
-		"a disk is back":                   {inState: true, hold: &platform.Hold{Protected: true}, want: true},
+		"not protected":                    {hold: &platform.Ownership{}},
+		"protected by another state":       {hold: &platform.Ownership{Protected: true}, want: true},
+		"all data is lost":                 {inState: true, hold: &platform.Ownership{Protected: true}, loss: &platform.Loss{}},
+		"a disk is back":                   {inState: true, hold: &platform.Ownership{Protected: true}, want: true},
 		"a disk is back, without a hold":   {inState: true, want: true},
-		"a disk is back, with an old hold": {inState: true, hold: &platform.Hold{}, want: true},
+		"a disk is back, with an old hold": {inState: true, hold: &platform.Ownership{}, want: true},
 	} {
 		if got := protected(tc.inState, tc.hold, tc.loss); got != tc.want {
 			t.Errorf("%s: %t, want %t", name, got, tc.want)

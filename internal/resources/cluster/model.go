@@ -102,7 +102,7 @@ func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cl
 
 	c.Options, ok = m.options(ctx, diags)
 	part(ok)
-	part(m.where(ctx, &c, diags))
+	part(m.decodePlatform(ctx, &c, diags))
 	part(read(ctx, m.Nodes, &c.Nodes, diags))
 	part(read(ctx, m.Ports, &c.Ports, diags))
 	part(read(ctx, m.Stores, &c.Stores, diags))
@@ -137,8 +137,8 @@ func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cl
 	return d, true
 }
 
-// where decodes the platform attribute (local, gce or ssh) into c.
-func (m *model) where(ctx context.Context, c *config.Cluster, diags *diag.Diagnostics) (ok bool) {
+// decodePlatform decodes the platform attribute (local, gce or ssh) into c.
+func (m *model) decodePlatform(ctx context.Context, c *config.Cluster, diags *diag.Diagnostics) (ok bool) {
 	switch {
 	case !m.Local.IsNull():
 		c.Local = new(config.Local)
@@ -151,14 +151,14 @@ func (m *model) where(ctx context.Context, c *config.Cluster, diags *diag.Diagno
 	return read(ctx, m.SSH, c.SSH, diags)
 }
 
-// place returns the cluster's location. ok is false while it is unknown.
-func (m *model) place(ctx context.Context, diags *diag.Diagnostics) (l spec.Location, ok bool) {
+// clusterLocation returns the cluster's location. ok is false while it is unknown.
+func (m *model) clusterLocation(ctx context.Context, diags *diag.Diagnostics) (l spec.Location, ok bool) {
 	if !m.GCE.IsNull() { // the other attributes of gce may be unknown
 		project, ok := attribute[types.String](m.GCE, "project")
 		return spec.Location{Project: project.ValueString(), Cluster: m.Name.ValueString()}, ok && !m.Name.IsUnknown()
 	}
 	var c config.Cluster
-	if ok = m.where(ctx, &c, diags); ok && c.SSH != nil {
+	if ok = m.decodePlatform(ctx, &c, diags); ok && c.SSH != nil {
 		ok = read(ctx, m.Nodes, &c.Nodes, diags)
 	}
 	if !ok {
@@ -171,8 +171,8 @@ func (m *model) place(ctx context.Context, diags *diag.Diagnostics) (l spec.Loca
 	return l, err == nil
 }
 
-// own returns a pointer to value if it differs from base, and nil otherwise.
-func own[T comparable](value, base T) *T {
+// nonDefault returns a pointer to value if it differs from base, and nil otherwise.
+func nonDefault[T comparable](value, base T) *T {
 	if value == base {
 		return nil
 	}

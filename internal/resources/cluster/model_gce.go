@@ -16,14 +16,14 @@ import (
 // share, and omits defaults.
 func cloudOf(project string, m gce.Machines) config.GCE {
 	o := config.GCE{
-		Project: project, Network: own(strings.TrimPrefix(m.Network, "projects/"+project+"/global/networks/"), ""), Image: cmp.Or(m.Image, config.Image), BootDiskType: own(m.BootDisk, ""),
-		ServiceAccount: own(m.ServiceAccount, ""), Scopes: m.Scopes, Labels: m.Labels, Tags: m.Tags, External: m.External,
-		User: cmp.Or(m.User, config.User), OSLogin: own(m.OSLogin, false), SSHRanges: m.SSHRanges, ByServiceAccount: m.ByServiceAccount,
+		Project: project, Network: nonDefault(strings.TrimPrefix(m.Network, "projects/"+project+"/global/networks/"), ""), Image: cmp.Or(m.Image, config.Image), BootDiskType: nonDefault(m.BootDisk, ""),
+		ServiceAccount: nonDefault(m.ServiceAccount, ""), Scopes: m.Scopes, Labels: m.Labels, Tags: m.Tags, External: m.External,
+		User: cmp.Or(m.User, config.User), OSLogin: nonDefault(m.OSLogin, false), SSHRanges: m.SSHRanges, ByServiceAccount: m.ByServiceAccount,
 		ClientRanges: m.Clients.Ranges, ClientTags: m.Clients.Tags, DNSRanges: m.DNS.Ranges, DNSTags: m.DNS.Tags,
 		DatacenterRanges: m.Datacenters.Ranges, DatacenterTags: m.Datacenters.Tags,
 	}
 	o.BlockProjectKeys = m.BlockProjectKeys
-	o.ManageFirewall = own(!m.UnmanagedFirewall, true)
+	o.ManageFirewall = nonDefault(!m.UnmanagedFirewall, true)
 	if len(o.Labels) == 0 {
 		o.Labels = nil // null, not an explicitly empty map
 	}
@@ -34,6 +34,6 @@ func cloudOf(project string, m gce.Machines) config.GCE {
 	for name, n := range m.Nodes {
 		types[name] = n.MachineType
 	}
-	o.MachineType = own(plan.MostCommon(types), "")
+	o.MachineType = nonDefault(plan.MostCommon(types), "")
 	return o
 }

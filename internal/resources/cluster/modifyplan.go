@@ -39,9 +39,9 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
-	mine.Protected, mine.Lowers = was.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete(), false
-	defer func() { mine.keep(ctx, resp.Private, &resp.Diagnostics) }()
+	mine, _ := loadOwnership(ctx, req.Private, &resp.Diagnostics)
+	mine.Protected, mine.OnlyUnprotects = was.DeletionProtection.ValueBool() && !mine.Destroying && !mine.Loss.complete(), false
+	defer func() { mine.save(ctx, resp.Private, &resp.Diagnostics) }()
 	if req.Plan.Raw.IsNull() { // a destroy
 		if mine.Protected && !was.creationFailed() { // Delete removes a failed creation only if it has no data
 			resp.Diagnostics.Append(diags.Error(plan.Protected(was.Name.ValueString())))
@@ -53,8 +53,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	if mine.Dying {
-		m.planAnew(resp)
+	if mine.Destroying {
+		m.planReplacement(resp)
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
@@ -74,7 +74,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if ok && known {
 		r.withNewHostKeys(ctx, m.ID.ValueString(), old, want, &mine)
 	}
-	if mine.Loss.complete() || mine.Loss != nil && (!known || !lowers(old, want)) {
+	if mine.Loss.complete() || mine.Loss != nil && (!known || !onlyUnprotects(old, want)) {
 		r.planRebuild(ctx, req.Config, &m, &was, *mine.Loss, resp)
 		return
 	}
@@ -88,20 +88,20 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		m.planCA(ctx, &was, old, req.Private, &resp.Diagnostics)
 		m.PlannedOperations = types.ListUnknown(types.StringType)
 		m.Location = types.StringUnknown()
-		if where, ok := m.place(ctx, &resp.Diagnostics); ok {
+		if where, ok := m.clusterLocation(ctx, &resp.Diagnostics); ok {
 			m.Location = types.StringValue(where.String())
 		}
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
-	if lowers(old, want) && was.alone(ctx, want, &resp.Diagnostics) {
-		mine.Lowers = true
-		m.asWas(&was)
+	if onlyUnprotects(old, want) && was.skipsFullApply(ctx, want, &resp.Diagnostics) {
+		mine.OnlyUnprotects = true
+		m.keepComputed(&was)
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
-	if mine.Unseen != nil {
-		resp.Diagnostics.Append(obstacle(*mine.Unseen, old, want))
+	if mine.RefreshError != nil {
+		resp.Diagnostics.Append(obstacle(*mine.RefreshError, old, want))
 	}
 	now := was.effectiveOf(ctx, &resp.Diagnostics)
 	repairs, mayNot := r.repairs(ctx, old, want)
@@ -116,15 +116,15 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	machines, err := r.machines(ctx, m.ID.ValueString(), want.Location)
-	if err != nil && want.Location.String() != old.Location.String() && !run.Unanswered(err) { // for an unchanged location, the refresh reported the error
+	if err != nil && want.Location.String() != old.Location.String() && !run.IsUnreachable(err) { // for an unchanged location, the refresh reported the error
 		resp.Diagnostics.Append(diags.Error(problem.From("The machines cannot be used for the cluster", err, "Nothing was changed.")))
 		return
 	}
-	if p := plan.Strangers(want, knownOf(now), machines); p != nil {
+	if p := plan.CheckForeignMachines(want, knownOf(now), machines); p != nil {
 		resp.Diagnostics.Append(diags.Error(*p))
 		return
 	}
-	warnOfNewCA(ctx, want, made(want, now), machines, req.Private, &resp.Diagnostics)
+	warnOfNewCA(ctx, want, createdNodes(want, now), machines, req.Private, &resp.Diagnostics)
 	c := change{m.ID.ValueString(), old, want, now}
 	switch {
 	case !recorded: // an earlier release wrote the state, and -refresh=false skipped the refresh
@@ -137,16 +137,16 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	}
 	cloud, err := r.cloud(ctx, want, c.id, now)
 	switch {
-	case err != nil && run.Unanswered(err) && len(rec.Settled(plan.Reconfigured(old, want))) > 0:
+	case err != nil && run.IsUnreachable(err) && len(rec.Settled(plan.Reconfigured(old, want))) > 0:
 		resp.Diagnostics.Append(diags.Error(problem.From(run.NoCloud, err, "The steps for the new configuration are unknown. Nothing was changed.")))
 		return
-	case err != nil && run.Unanswered(err): // the refresh reported the error
+	case err != nil && run.IsUnreachable(err): // the refresh reported the error
 	case err != nil:
 		for _, err := range run.Causes(err) {
 			p := problem.From("This change cannot be applied", err, "Nothing was changed.")
 			if want.Cloud != nil {
 				p = problem.From("This change cannot be applied on Compute Engine", err, "Nothing was changed.")
-				p.Next = join(p.Next, giveUp)
+				p.Next = join(p.Next, destroyHint)
 			}
 			resp.Diagnostics.Append(obstacle(p, old, want))
 		}
@@ -154,8 +154,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 			return
 		}
 	}
-	oldIn, wantIn, err := r.placed(ctx, old, want, m.ID.ValueString(), now)
-	nowhere := plan.Nowhere(oldIn, wantIn)
+	oldIn, wantIn, err := r.withZones(ctx, old, want, m.ID.ValueString(), now)
+	nowhere := plan.CheckZones(oldIn, wantIn)
 	if nowhere != nil && !errors.Is(err, env.ErrUnknown) {
 		resp.Diagnostics.Append(diags.Error(*nowhere))
 		return
@@ -195,14 +195,14 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if changes {
 		warn(ops.Warnings(want), &resp.Diagnostics)
 		if cloud != nil { // the project responds
-			warn(r.cloudNotices(ctx, want, c.id, made(want, now)), &resp.Diagnostics)
+			warn(r.cloudNotices(ctx, want, c.id, createdNodes(want, now)), &resp.Diagnostics)
 		}
 	} else if cloud != nil {
-		warn(r.loginNotices(ctx, want, c.id, made(want, now)), &resp.Diagnostics)
+		warn(r.loginNotices(ctx, want, c.id, createdNodes(want, now)), &resp.Diagnostics)
 	}
-	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machinery(old), machinery(want)) {
+	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machineSettings(old), machineSettings(want)) {
 		maps.DeleteFunc(cloud, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) }) // listed already
-		warn(r.onMachines(ctx, want, want.NodeSpecs(c.id, machines), req.Config, cloud), &resp.Diagnostics)
+		warn(r.dryRun(ctx, want, want.NodeSpecs(c.id, machines), req.Config, cloud), &resp.Diagnostics)
 	}
 }
 
@@ -242,19 +242,19 @@ func (r *Resource) repairs(ctx context.Context, old, want spec.Cluster) (notices
 
 // slowSides warns of slow side disks if the configuration sends every write to both disks.
 func (r *Resource) slowSides(ctx context.Context, want spec.Cluster) []problem.Error {
-	if !plan.BothAtOnce(want) {
+	if !plan.MirrorsWrites(want) {
 		return nil
 	}
 	p, err := r.env.Open(want.Location)
 	if err != nil {
 		return nil // the apply reports the error
 	}
-	return plan.SlowSides(want, observe.Agents(ctx, p, want.Names()))
+	return plan.SlowSideDisks(want, observe.Agents(ctx, p, want.Names()))
 }
 
-// onMachines sends the agents a dry run of a configuration that changes their machines, and returns what they would do
+// dryRun sends the agents a dry run of a configuration that changes their machines, and returns what they would do
 // as warnings. Operations that were already pending appear in "effective".
-func (r *Resource) onMachines(ctx context.Context, want spec.Cluster, specs map[string]*agentapi.Spec, config tfsdk.Config, cloud platform.Pending) []problem.Error {
+func (r *Resource) dryRun(ctx context.Context, want spec.Cluster, specs map[string]*agentapi.Spec, config tfsdk.Config, cloud platform.Pending) []problem.Error {
 	if !want.Location.Remote() {
 		return nil
 	}
@@ -278,12 +278,12 @@ func (r *Resource) cloud(ctx context.Context, want spec.Cluster, id string, now 
 		}
 		return nil, err
 	}
-	return platform.PendingOf(ctx, p, want.Platform(id, "", made(want, now)))
+	return platform.PendingOf(ctx, p, want.Platform(id, "", createdNodes(want, now)))
 }
 
-// placed returns both configurations with zones filled in for the nodes that specify no zone: the current zone of an
+// withZones returns both configurations with zones filled in for the nodes that specify no zone: the current zone of an
 // existing node, or the planned zone of a new one.
-func (r *Resource) placed(ctx context.Context, old, want spec.Cluster, id string, now map[string]effectiveNode) (oldIn, wantIn spec.Cluster, err error) {
+func (r *Resource) withZones(ctx context.Context, old, want spec.Cluster, id string, now map[string]effectiveNode) (oldIn, wantIn spec.Cluster, err error) {
 	if len(old.Unplaced())+len(want.Unplaced()) == 0 {
 		return old, want, nil
 	}
@@ -291,12 +291,12 @@ func (r *Resource) placed(ctx context.Context, old, want spec.Cluster, id string
 	if err != nil {
 		return old, want, err
 	}
-	zones, err := platform.PlacesOf(ctx, p, want.Platform(id, "", made(want, now)))
-	return old.In(zones), want.In(zones), err
+	zones, err := platform.PlacesOf(ctx, p, want.Platform(id, "", createdNodes(want, now)))
+	return old.WithZones(zones), want.WithZones(zones), err
 }
 
-// machinery returns the parts of a configuration that affect the machines rather than the engines.
-func machinery(d spec.Cluster) []any {
+// machineSettings returns the parts of a configuration that affect the machines rather than the engines.
+func machineSettings(d spec.Cluster) []any {
 	disks := map[string][]platform.Device{}
 	for name, n := range d.Nodes {
 		disks[name] = append(slices.Clone(n.Stores), n.SideDisk)

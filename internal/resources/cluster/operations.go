@@ -31,7 +31,7 @@ type change struct {
 func (r *Resource) baseline(c change, rec record, cloud platform.Pending) plan.Baseline {
 	b := rec.Reconfigure(plan.Reconfigured(c.old, c.want), cloud)
 	if c.want.Binary != c.old.Binary || b.Binary == "" {
-		b.Binary = r.program(c.want)
+		b.Binary = r.binarySum(c.want)
 	}
 	return b
 }
@@ -72,7 +72,7 @@ func (r *Resource) cloudMoved(ctx context.Context, c change, rec record) *proble
 		return nil
 	}
 	current, err := r.cloud(ctx, c.old, c.id, c.now)
-	if err != nil && run.Unanswered(err) {
+	if err != nil && run.IsUnreachable(err) {
 		return new(problem.From(run.NoCloud, err, "Nothing was changed."))
 	}
 	moved := platform.Pending{}

@@ -23,8 +23,8 @@ func platformLines(l spec.Location, steps []platform.Step) []string {
 	return all
 }
 
-// with returns n with its pending platform steps replaced by would. Platform steps come before the agent's operations.
-func (n effectiveNode) with(would []string) effectiveNode {
+// withPlatformSteps returns n with its pending platform steps replaced by would. Platform steps come before the agent's operations.
+func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
 	own := slices.DeleteFunc(slices.Clone(n.Pending), func(l string) bool {
 		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix)
 	})
@@ -46,8 +46,8 @@ func (n effectiveNode) upgraded(now observe.Node, program string) effectiveNode 
 	return n
 }
 
-// program returns the SHA-256 sum of the binary that the nodes should run, or "" if it is unknown.
-func (r *Resource) program(d spec.Cluster) string {
+// binarySum returns the SHA-256 sum of the binary that the nodes should run, or "" if it is unknown.
+func (r *Resource) binarySum(d spec.Cluster) string {
 	path, err := r.env.FindBinary(d.Binary)
 	if err != nil {
 		return "" // the plan reports a missing binary

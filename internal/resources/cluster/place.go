@@ -41,10 +41,10 @@ func (m *model) placeProblems() []problem.Error {
 	if !ok {
 		return nil
 	}
-	if p := config.OnePlace(given); p != nil {
+	if p := config.CheckOnePlatform(given); p != nil {
 		return []problem.Error{*p}
 	}
-	all := m.foreign(given[0])
+	all := m.otherPlatformProblems(given[0])
 	switch given[0] {
 	case config.OnSSH:
 		all = append(all, m.machineProblems()...)
@@ -54,29 +54,29 @@ func (m *model) placeProblems() []problem.Error {
 	return all
 }
 
-// foreign returns an error for each attribute that is set but does not apply to platform k.
-func (m *model) foreign(k config.Kind) []problem.Error {
+// otherPlatformProblems returns an error for each attribute that is set but does not apply to platform k.
+func (m *model) otherPlatformProblems(k config.Kind) []problem.Error {
 	var all []problem.Error
 	said := func(at string, v attr.Value, of []config.Kind) {
 		if v == nil || v.IsNull() {
 			return
 		}
-		if p := config.Foreign(at, of, k); p != nil {
+		if p := config.CheckPlatformAttribute(at, of, k); p != nil {
 			all = append(all, *p)
 		}
 	}
 	cluster := map[string]attr.Value{"addresses": m.Addresses, "verify_incoming": m.VerifyIncoming, "provision": m.Provision, "provision_secrets": m.ProvisionSecrets}
-	for at, of := range config.Belongs.Cluster {
+	for at, of := range config.PlatformAttributes.Cluster {
 		said(at, cluster[at], of)
 	}
 	for name, v := range m.Nodes.Elements() {
 		node, _ := v.(types.Object) // the zero Object has no attributes
-		for attribute, of := range config.Belongs.Node {
+		for attribute, of := range config.PlatformAttributes.Node {
 			said("nodes."+name+"."+attribute, node.Attributes()[attribute], of)
 		}
 	}
 	disk := func(at string, o types.Object) {
-		for attribute, of := range config.Belongs.Disk {
+		for attribute, of := range config.PlatformAttributes.Disk {
 			said(at+"."+attribute, o.Attributes()[attribute], of)
 		}
 	}
@@ -126,14 +126,14 @@ func (m *model) cloudProblems() []problem.Error {
 
 // machineProblems validates the machines of an SSH cluster.
 func (m *model) machineProblems() []problem.Error {
-	machines := map[string]config.Reach{}
+	machines := map[string]config.Connection{}
 	var disks []problem.Error
 	for _, name := range slices.Sorted(maps.Keys(m.Nodes.Elements())) {
 		node, ok := m.Nodes.Elements()[name].(types.Object)
 		if !ok || node.IsNull() || node.IsUnknown() {
 			continue
 		}
-		reach := config.Reach{User: cmp.Or(said(node, "user"), said(m.SSH, "user")), Address: said(node, "address"), ClusterAddress: said(node, "cluster_address"), Port: 22}
+		reach := config.Connection{User: cmp.Or(optionalString(node, "user"), optionalString(m.SSH, "user")), Address: optionalString(node, "address"), ClusterAddress: optionalString(node, "cluster_address"), Port: 22}
 		for _, o := range []types.Object{m.SSH, node} {
 			if p, ok := attribute[types.Int64](o, "port"); ok {
 				reach.Port = p.ValueInt64()
@@ -147,8 +147,8 @@ func (m *model) machineProblems() []problem.Error {
 	return append(config.MachineProblems(machines), disks...)
 }
 
-// said returns a string attribute of an object: nil if it is null, and config.Unknown if it is unknown.
-func said(o types.Object, name string) *string {
+// optionalString returns a string attribute of an object: nil if it is null, and config.Unknown if it is unknown.
+func optionalString(o types.Object, name string) *string {
 	v, ok := o.Attributes()[name].(types.String)
 	switch {
 	case !ok, v.IsUnknown():
@@ -167,7 +167,7 @@ func (m *model) diskProblems(name string, node types.Object) []problem.Error {
 	stores := m.Stores.Elements()
 	count := max(len(stores), 1)
 	own, _ := node.Attributes()["stores"].(types.List)
-	if p := config.MoreDisks(name, len(own.Elements()), count); p != nil {
+	if p := config.CheckDiskCount(name, len(own.Elements()), count); p != nil {
 		return []problem.Error{*p}
 	}
 	var disks []config.DiskAt
@@ -198,7 +198,7 @@ func (m *model) diskProblems(name string, node types.Object) []problem.Error {
 	}
 	side, _ := attribute[types.Object](node, "side_disk")
 	add("side_disk", "nodes."+name+".side_disk", m.SideDisk, side)
-	return config.OneDeviceTwice(name, disks)
+	return config.CheckDistinctDevices(name, disks)
 }
 
 // matchOf decodes a "match" object. ok is false if any part of it is unknown.

@@ -47,7 +47,7 @@ func TestPreferredLocalityWithUnknownValues(t *testing.T) {
 		if ds.Append(state.Get(ctx, &m)...); ds.HasError() {
 			t.Fatal(ds)
 		}
-		found := spec.Contradictions(m.sketch(ctx))
+		found := spec.Contradictions(m.partialSpec(ctx))
 		if refused := slices.ContainsFunc(found, func(p problem.Error) bool { return p.Field == "leader_placement.preferred_locality" }); refused != tc.refused {
 			t.Errorf("%s: %v", name, found)
 		}

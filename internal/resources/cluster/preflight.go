@@ -46,7 +46,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		resp.Diagnostics.Append(diags.Error(problem.From("The holdfast binary is missing", err, "")))
 		return
 	}
-	old, replaces := heldIn(ctx, req.Private, &resp.Diagnostics)
+	old, replaces := loadOwnership(ctx, req.Private, &resp.Diagnostics)
 	if replaces { // the old cluster occupies the location, and is destroyed first
 		if old.Protected {
 			resp.Diagnostics.Append(diags.Error(plan.Protected(want.Name)))
@@ -76,7 +76,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		}
 	}
 	warn(found.Notices, &resp.Diagnostics)
-	if len(found.Refused) == 0 && !slices.ContainsFunc(found.Notices, func(p problem.Error) bool { return run.Unanswered(p.Err) }) {
+	if len(found.Refused) == 0 && !slices.ContainsFunc(found.Notices, func(p problem.Error) bool { return run.IsUnreachable(p.Err) }) {
 		warn(r.cloudNotices(ctx, want, uuid.NewString(), nil), &resp.Diagnostics)
 	}
 }

@@ -36,12 +36,12 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		expect(p, m.ID.ValueString())
 		name, id, ok, err = p.Adopt(ctx)
 	}
-	mine, known := heldIn(ctx, req.Private, &resp.Diagnostics)
+	mine, known := loadOwnership(ctx, req.Private, &resp.Diagnostics)
 	was := mine
-	mine.Dying, mine.Unseen, mine.Loss = false, nil, nil
+	mine.Destroying, mine.RefreshError, mine.Loss = false, nil, nil
 	defer func() {
-		if known && !reflect.DeepEqual(was, mine) || mine.Restore || mine.Dying || mine.Unseen != nil || mine.Loss != nil {
-			mine.keep(ctx, resp.Private, &resp.Diagnostics)
+		if known && !reflect.DeepEqual(was, mine) || mine.Restore || mine.Destroying || mine.RefreshError != nil || mine.Loss != nil {
+			mine.save(ctx, resp.Private, &resp.Diagnostics)
 		}
 	}()
 	if err == nil {
@@ -53,17 +53,17 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		return
 	case err != nil:
 		unseen := problem.From("The cluster could not be refreshed", err, "")
-		if run.Unanswered(err) || errors.Is(err, env.ErrUnknown) {
-			unseen.Next = join(unseen.Next, "The state is unchanged. "+forgetGone)
+		if run.IsUnreachable(err) || errors.Is(err, env.ErrUnknown) {
+			unseen.Next = join(unseen.Next, "The state is unchanged. "+stateRmHint)
 			resp.Diagnostics.Append(diags.Warning(unseen))
 			return
 		}
 		store(ctx, resp.Private, unrepairableKey, []string{}, &resp.Diagnostics)
-		mine.Unseen = &unseen // the plan reports it, and is not empty
+		mine.RefreshError = &unseen // the plan reports it, and is not empty
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
 		return
 	case !ok && id == m.ID.ValueString():
-		mine.Dying = true
+		mine.Destroying = true
 		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is partially destroyed", Why: "its destruction was interrupted, or its files were deleted",
 			Next: "An apply removes what is left and creates a new cluster, which is empty unless restore_from is set. To remove it only, run terraform destroy."}))
 		return
@@ -82,26 +82,26 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 			Next: "Specify the correct location, or adopt this cluster: terraform state rm, then terraform import with '" + d.Location.String() + "'."}))
 		return
 	}
-	hold, err := p.Hold(ctx, id)
+	hold, err := p.Ownership(ctx, id)
 	switch {
 	case err != nil:
 		resp.Diagnostics.Append(diags.Warning(problem.From("The cluster's deletion protection could not be read", err, "The last known state is shown.")))
-	case hold.Rebuilding(mine.Word):
+	case hold.Rebuilding(mine.OwnerID):
 		mine.Loss = &totalLoss{Resumes: true}
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
 		return
-	case hold.Foreign(mine.Word) && mine.Lost:
-		p := plan.TakenOver(name, d.Location.String())
+	case hold.Foreign(mine.OwnerID) && mine.Lost:
+		p := plan.AdoptedElsewhere(name, d.Location.String())
 		p.Next = "It is not modified, and is removed from this state."
 		resp.Diagnostics.Append(diags.Warning(p))
 		resp.State.RemoveResource(ctx)
 		return
-	case hold.Foreign(mine.Word):
-		p := plan.TakenOver(name, d.Location.String())
+	case hold.Foreign(mine.OwnerID):
+		p := plan.AdoptedElsewhere(name, d.Location.String())
 		p.Next = "Two states that manage one cluster undo each other's changes. Remove it from the state that should not manage it: terraform state rm."
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
-	if hold != nil && hold.Word == mine.Word {
+	if hold != nil && hold.OwnerID == mine.OwnerID {
 		m.DeletionProtection = types.BoolValue(hold.Protected)
 	}
 	v := r.refresh(ctx, p, &m, d, resp.Private, &resp.Diagnostics)
@@ -126,6 +126,6 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 // unfinished reports whether the creation of a cluster was interrupted. A killed apply does not write the state, which then
 // still has the cluster that it was replacing.
 func unfinished(ctx context.Context, p platform.Platform, id string) bool {
-	hold, err := p.Hold(ctx, id)
+	hold, err := p.Ownership(ctx, id)
 	return err == nil && hold != nil && hold.Unfinished
 }

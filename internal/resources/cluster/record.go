@@ -60,12 +60,12 @@ func store[T any](ctx context.Context, in private, key string, v T, ds *diag.Dia
 
 // observe observes the cluster of configuration d, and returns the record that follows last. known is the attribute effective.
 func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effectiveNode, last record) (view, record) {
-	sum := r.program(d)
+	sum := r.binarySum(d)
 	shown := sum
 	if !d.Location.Remote() || last.Imported { // a local cluster gets a new binary with its next change
 		shown = ""
 	}
-	v := look(ctx, p, id, shown, d, known)
+	v := observeCluster(ctx, p, id, shown, d, known)
 	next := record{Baseline: last.Next(id, d, v.seen), Imported: last.Imported}
 	next.Binary, next.LevelRaised = sum, run.LevelRaised(ctx, p, v.seen.Nodes, last.LevelRaised)
 	return v, next

@@ -39,9 +39,9 @@ type view struct {
 	seen      plan.Observation
 }
 
-// look observes the cluster. last is the previous state of the nodes. program is the SHA-256 sum of the binary that
+// observeCluster observes the cluster. last is the previous state of the nodes. program is the SHA-256 sum of the binary that
 // they should run, or "" if it is unknown.
-func look(ctx context.Context, p platform.Platform, id, program string, d spec.Cluster, last map[string]effectiveNode) view {
+func observeCluster(ctx context.Context, p platform.Platform, id, program string, d spec.Cluster, last map[string]effectiveNode) view {
 	v := view{effective: map[string]effectiveNode{}, pending: []string{}}
 	machines, err := p.Observe(ctx)
 	if err != nil {
@@ -54,21 +54,21 @@ func look(ctx context.Context, p platform.Platform, id, program string, d spec.C
 	var unasked error
 	var wg sync.WaitGroup
 	wg.Go(func() { pending = observe.Pendings(ctx, p, d.Names()) })
-	wg.Go(func() { cloud, unasked = platform.PendingOf(ctx, p, d.Platform(id, "", made(d, last))) })
+	wg.Go(func() { cloud, unasked = platform.PendingOf(ctx, p, d.Platform(id, "", createdNodes(d, last))) })
 	nodes := observe.Settled(ctx, p, d.Names())
 	wg.Wait()
-	v.seen = plan.Observation{Machines: machines, Nodes: nodes, Pending: pending, Platform: cloud, PlatformUnknown: unasked != nil && run.Unanswered(unasked)}
+	v.seen = plan.Observation{Machines: machines, Nodes: nodes, Pending: pending, Platform: cloud, PlatformUnknown: unasked != nil && run.IsUnreachable(unasked)}
 	v.health = nodes.Health()
 	v.ready = v.health.Ready
 	for _, name := range d.Names() {
-		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).with(platformLines(d.Location, cloud[name])).upgraded(nodes[name], program)
+		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).withPlatformSteps(platformLines(d.Location, cloud[name])).upgraded(nodes[name], program)
 	}
 	v.pending = platformLines(d.Location, cloud[""])
-	if unasked != nil && run.Unanswered(unasked) && err == nil { // the plan reports other errors
+	if unasked != nil && run.IsUnreachable(unasked) && err == nil { // the plan reports other errors
 		v.warnings = append(v.warnings, problem.From(run.NoCloud, unasked, "The plan does not show what an apply would do on them."))
 	}
 	v.warnings = append(v.warnings, plan.HealthWarnings(v.health)...)
-	if p := plan.Hindrances(pending); p != nil {
+	if p := plan.BlockingProblems(pending); p != nil {
 		v.warnings = append(v.warnings, *p)
 	}
 	if len(v.ready) == 0 {
@@ -125,9 +125,9 @@ func (m *model) effectiveOf(ctx context.Context, ds *diag.Diagnostics) map[strin
 	return nodes
 }
 
-// short lists where the observed state falls short of the plan after an apply, with the health findings that explain
+// shortfalls lists where the observed state falls short of the plan after an apply, with the health findings that explain
 // why.
-func (v view) short(d spec.Cluster) []string {
+func (v view) shortfalls(d spec.Cluster) []string {
 	lines := slices.Clone(v.pending)
 	for _, name := range d.Names() {
 		reached := len(lines)

@@ -40,26 +40,26 @@ func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 	}
 	after := before
 	after.Stores = []effectiveStore{onDisk("/srv/a/data1/store", "/dev/loop2", 10<<30)}
-	if diff := cmp.Diff(before.Stores, seen(after, planned["a"]).Stores); diff != "" {
+	if diff := cmp.Diff(before.Stores, effectiveAfterApply(after, planned["a"]).Stores); diff != "" {
 		t.Errorf("stores after the apply (-planned +state):\n%s", diff)
 	}
 }
 
 // A node that falls short of the plan is reported with its health findings, even if its engine runs. Findings about a
 // node that matches the plan are not a failure.
-func TestShortSaysWhy(t *testing.T) {
+func TestShortfallsIncludeFindings(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	v := view{effective: asWanted(d), specs: clustertest.Specs(d), ready: d.Names(), health: health.Verdict{Findings: []health.Finding{
 		{Node: "a", Summary: "the log is slow", Detail: "its disk is busy"},
 		{Node: "b", Summary: "the step tune failed", Detail: "exit status 3", Remedy: "Mend its script."},
 	}}}
-	if got := v.short(d); got != nil {
+	if got := v.shortfalls(d); got != nil {
 		t.Errorf("got shortfalls %q, want none", got)
 	}
 	b := v.effective["b"]
 	b.Pending = []string{"provision: run step tune"}
 	v.effective["b"] = b
-	if diff := cmp.Diff([]string{"node b: provision: run step tune", "node b: the step tune failed: exit status 3. Mend its script."}, v.short(d)); diff != "" {
+	if diff := cmp.Diff([]string{"node b: provision: run step tune", "node b: the step tune failed: exit status 3. Mend its script."}, v.shortfalls(d)); diff != "" {
 		t.Error(diff)
 	}
 }

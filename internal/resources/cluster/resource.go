@@ -29,9 +29,9 @@ const (
 	createSSHTimeout = 30 * time.Minute // includes uploading binaries and installing packages
 	updateTimeout    = 30 * time.Minute
 	deleteTimeout    = 10 * time.Minute
-	// lastLook limits the final observation after an apply, including one that failed or was interrupted. The
+	// finalObserveTimeout limits the final observation after an apply, including one that failed or was interrupted. The
 	// observation reuses open connections, and also inspects the disks.
-	lastLook = 40 * time.Second
+	finalObserveTimeout = 40 * time.Second
 )
 
 // Resource is the resource holdfast_cluster.
@@ -79,11 +79,11 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	d := m.sketch(ctx)
+	d := m.partialSpec(ctx)
 	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems(), m.certificateProblems(ctx)) {
 		resp.Diagnostics.Append(diags.Error(p))
 	}
-	for _, p := range append(spec.Cautions(d), m.backupAccess()...) {
+	for _, p := range append(spec.Warnings(d), m.backupAccess()...) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
 	modeKnown := !m.WALFailover.IsUnknown() && (m.WALFailover.IsNull() || !m.WALFailover.Attributes()["mode"].IsUnknown())
@@ -101,9 +101,9 @@ func warn(all []problem.Error, ds *diag.Diagnostics) {
 	}
 }
 
-// work prepares an apply, or returns nil after adding an error to ds. It needs config because plans do not contain the
+// newApply prepares an apply, or returns nil after adding an error to ds. It needs config because plans do not contain the
 // secrets.
-func (r *Resource) work(ctx context.Context, m *model, config tfsdk.Config, ds *diag.Diagnostics) *run.Apply {
+func (r *Resource) newApply(ctx context.Context, m *model, config tfsdk.Config, ds *diag.Diagnostics) *run.Apply {
 	if ds.HasError() {
 		return nil
 	}

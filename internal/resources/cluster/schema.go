@@ -181,7 +181,7 @@ func nodeAttributes() map[string]schema.Attribute {
 				"remove the node and add it again in a separate apply.",
 		},
 		"voter": schema.BoolAttribute{
-			Optional: true, Computed: true, Default: booldefault.StaticBool(true), PlanModifiers: []planmodifier.Bool{clientsVote{}},
+			Optional: true, Computed: true, Default: booldefault.StaticBool(true), PlanModifiers: []planmodifier.Bool{clientNeverVotes{}},
 			MarkdownDescription: "Whether the server votes. A non-voter replicates the log but does not count toward the quorum. Default `true`. A change restarts nothing.",
 		},
 		"raft_logstore": logStoreOverride(),

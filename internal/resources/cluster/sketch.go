@@ -14,10 +14,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// sketch returns a partial spec from the known values of a configuration, before Terraform fills in defaults. It is
+// partialSpec returns a partial spec from the known values of a configuration, before Terraform fills in defaults. It is
 // sufficient to detect contradictions and risky settings. Unknown values are replaced by ones that cause no
 // diagnostics.
-func (m *model) sketch(ctx context.Context) spec.Cluster {
+func (m *model) partialSpec(ctx context.Context) spec.Cluster {
 	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{}, Ports: agentapi.Ports{Server: 8300, HTTP: 8500}}
 	d.Name = m.Name.ValueString()
 	if directory, ok := attribute[types.String](m.Local, "directory"); ok {

@@ -24,12 +24,12 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	var m, was model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
-	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
-	if mine.Lowers {
-		r.lower(ctx, &m, mine, resp)
+	mine, _ := loadOwnership(ctx, req.Private, &resp.Diagnostics)
+	if mine.OnlyUnprotects {
+		r.unprotect(ctx, &m, mine, resp)
 		return
 	}
-	w := r.work(ctx, &m, req.Config, &resp.Diagnostics)
+	w := r.newApply(ctx, &m, req.Config, &resp.Diagnostics)
 	if w == nil {
 		return
 	}
@@ -42,7 +42,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 	planned := m.effectiveOf(ctx, &resp.Diagnostics)
 	last := was.effectiveOf(ctx, &resp.Diagnostics)
-	w.Known = made(w.Want, last)
+	w.Known = createdNodes(w.Want, last)
 	w.Plan, _ = load[plan.Operations](ctx, req.Private, approvedKey, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
 	if m.PlannedOperations.IsUnknown() { // the zones of new nodes were unknown
@@ -67,17 +67,17 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		}
 	}
 	w.Restore = mine.Restore
-	err := w.Protect(limited, mine.Word, !m.DeletionProtection.Equal(was.DeletionProtection))
+	err := w.Protect(limited, mine.OwnerID, !m.DeletionProtection.Equal(was.DeletionProtection))
 	if err == nil {
 		err = w.Converge(limited)
 	}
 	warn(w.Notices, &resp.Diagnostics)
 	if err == nil && mine.Restore {
 		mine.Restore = false
-		mine.keep(ctx, resp.Private, &resp.Diagnostics)
+		mine.save(ctx, resp.Private, &resp.Diagnostics)
 	}
 
-	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
 	defer cancelAfter()
 	for name, n := range last {
 		if err == nil { // pending operations are done, unless an agent still reports them
@@ -86,7 +86,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		}
 	}
 	v := r.afterApply(after, w, last, resp.Private, &resp.Diagnostics)
-	if left := v.short(w.Want); err == nil && len(left) > 0 {
+	if left := v.shortfalls(w.Want); err == nil && len(left) > 0 {
 		err = &problem.Error{What: "The cluster does not match the plan", Why: lines(left), Next: "Plan and apply again. If the problem persists, check the agents' logs."}
 	}
 	if err != nil {
@@ -99,17 +99,17 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		m.TLS, m.SecretsVersion, m.SSH, m.Location = was.TLS, was.SecretsVersion, was.SSH, was.Location
 		m.CACertificate = was.CACertificate
 		m.observeCA(after, w.Platform, old, v.seen.Nodes)
-		m.Nodes = withBegun(ctx, was.Nodes, m.Nodes, &resp.Diagnostics)
+		m.Nodes = withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics)
 		m.Stores, m.SideDisk, m.Binary, m.Settings, m.Endpoints = was.Stores, was.SideDisk, was.Binary, was.Settings, was.Endpoints
 		resp.Diagnostics.Append(v.set(ctx, &m)...)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
-		if where, ok := was.place(ctx, &resp.Diagnostics); ok {
+		if where, ok := was.clusterLocation(ctx, &resp.Diagnostics); ok {
 			setIdentity(ctx, resp.Identity, where, &resp.Diagnostics)
 		}
 		return
 	}
 	for name, p := range planned {
-		v.effective[name] = seen(v.effective[name], p)
+		v.effective[name] = effectiveAfterApply(v.effective[name], p)
 	}
 	if m.CACertificate.IsUnknown() {
 		m.CACertificate = was.CACertificate
@@ -135,9 +135,9 @@ func (r *Resource) leaving(old spec.Cluster, ops plan.Operations, ds *diag.Diagn
 	return l
 }
 
-// withBegun returns the previous nodes plus those that the apply started to add. If the user then removes the new nodes
+// withAddedNodes returns the previous nodes plus those that the apply started to add. If the user then removes the new nodes
 // from the configuration, the next apply removes them from the cluster instead of leaving untracked servers.
-func withBegun(ctx context.Context, was, wanted types.Map, ds *diag.Diagnostics) types.Map {
+func withAddedNodes(ctx context.Context, was, wanted types.Map, ds *diag.Diagnostics) types.Map {
 	all := maps.Clone(was.Elements())
 	for name, node := range wanted.Elements() {
 		if _, there := all[name]; !there {

@@ -27,10 +27,10 @@ import (
 //   - For an unprotected cluster with an unchanged configuration, the plan reports as warnings the problems that would
 //     fail an apply. Terraform runs such a plan before a destroy, which an error would block.
 
-const giveUp = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
+const destroyHint = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
 
-// forgetGone is the remedy when no machine responds, because a total loss is then indistinguishable from an outage.
-const forgetGone = "If all machines are permanently lost, remove the cluster from the state with terraform state rm. " +
+// stateRmHint is the remedy when no machine responds, because a total loss is then indistinguishable from an outage.
+const stateRmHint = "If all machines are permanently lost, remove the cluster from the state with terraform state rm. " +
 	"To restore it on other machines, then set restore_from and apply."
 
 // obstacle returns the diagnostic for a problem that would fail an apply. It is only a warning if the cluster is
@@ -42,8 +42,8 @@ func obstacle(p problem.Error, old, want spec.Cluster) diag.Diagnostic {
 	return diags.Error(p)
 }
 
-// lowers reports whether the only change from old to want is that deletion protection is disabled.
-func lowers(old, want spec.Cluster) bool {
+// onlyUnprotects reports whether the only change from old to want is that deletion protection is disabled.
+func onlyUnprotects(old, want spec.Cluster) bool {
 	lowered := old
 	lowered.Protected = false
 	if old.Cloud != nil {
@@ -54,23 +54,23 @@ func lowers(old, want spec.Cluster) bool {
 	return old.Protected && reflect.DeepEqual(lowered, want)
 }
 
-// alone reports whether a plan that disables deletion protection should skip all other work. Compute Engine machines
+// skipsFullApply reports whether a plan that disables deletion protection should skip all other work. Compute Engine machines
 // have their own protection flag, so if all nodes are ready, a full apply runs and clears that flag too.
-func (m *model) alone(ctx context.Context, want spec.Cluster, ds *diag.Diagnostics) bool {
+func (m *model) skipsFullApply(ctx context.Context, want spec.Cluster, ds *diag.Diagnostics) bool {
 	var ready []string
 	ds.Append(m.ReadyNodes.ElementsAs(ctx, &ready, false)...)
 	return want.Cloud == nil || !slices.Equal(ready, want.Names())
 }
 
-// asWas copies all computed attributes from the prior state, for an apply that changes none of them.
-func (m *model) asWas(was *model) {
+// keepComputed copies all computed attributes from the prior state, for an apply that changes none of them.
+func (m *model) keepComputed(was *model) {
 	m.ID, m.Location, m.Endpoints, m.ReadyNodes, m.Pending = was.ID, was.Location, was.Endpoints, was.ReadyNodes, was.Pending
 	m.Instances, m.NetworkTag = was.Instances, was.NetworkTag
 	m.PlannedOperations, m.Effective, m.CACertificate = was.PlannedOperations, was.Effective, was.CACertificate
 }
 
-// planAnew plans the replacement of a partly destroyed cluster.
-func (m *model) planAnew(resp *resource.ModifyPlanResponse) {
+// planReplacement plans the replacement of a partly destroyed cluster.
+func (m *model) planReplacement(resp *resource.ModifyPlanResponse) {
 	m.ID, m.Location, m.Endpoints = types.StringUnknown(), types.StringUnknown(), types.MapUnknown(types.StringType)
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
 	m.planInstances(nil)
@@ -78,26 +78,26 @@ func (m *model) planAnew(resp *resource.ModifyPlanResponse) {
 	resp.RequiresReplace = append(resp.RequiresReplace, path.Root("id"))
 }
 
-// lower disables deletion protection, regardless of any other problem with the cluster. If the cluster cannot record
+// unprotect disables deletion protection, regardless of any other problem with the cluster. If the cluster cannot record
 // the change, the state still does.
-func (r *Resource) lower(ctx context.Context, m *model, mine held, resp *resource.UpdateResponse) {
-	where, ok := m.place(ctx, &resp.Diagnostics)
+func (r *Resource) unprotect(ctx context.Context, m *model, mine ownership, resp *resource.UpdateResponse) {
+	where, ok := m.clusterLocation(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, lastLook)
+	limited, cancel := context.WithTimeout(ctx, finalObserveTimeout)
 	defer cancel()
 	p, err := r.env.Open(where)
 	if err == nil {
 		expect(p, m.ID.ValueString())
 		w := run.Apply{Platform: p, ID: m.ID.ValueString()} // the zero Want is unprotected
-		err = w.Protect(limited, mine.Word, true)
+		err = w.Protect(limited, mine.OwnerID, true)
 	}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Warning(problem.From("The cluster has not recorded that it is unprotected", err, "This state has recorded it, so terraform destroy can destroy the cluster.")))
 	}
-	mine.Lowers = false
-	mine.keep(ctx, resp.Private, &resp.Diagnostics)
+	mine.OnlyUnprotects = false
+	mine.save(ctx, resp.Private, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, m)...)
 	setIdentity(ctx, resp.Identity, where, &resp.Diagnostics)
 }

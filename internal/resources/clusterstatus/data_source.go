@@ -147,9 +147,9 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	c, err := d.env.ReachWhere(ctx, m.Local, m.Location, m.ClusterID.ValueString())
+	c, err := d.env.ReachConfigured(ctx, m.Local, m.Location, m.ClusterID.ValueString())
 	if err != nil {
-		resp.Diagnostics.Append(diags.Error(env.Unread("The cluster's status could not be read", err)))
+		resp.Diagnostics.Append(diags.Error(env.DataSourceError("The cluster's status could not be read", err)))
 		return
 	}
 	nodes := observe.Settled(ctx, c.Platform, slices.Sorted(maps.Keys(c.Machines)))

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/path"
 )
 
-// keyed lists the map attributes. The path segment after one of them is a map key.
-var keyed = map[string]bool{"nodes": true, "effective": true, "settings": true, "provision_secrets": true,
+// mapAttributes lists the map attributes. The path segment after one of them is a map key.
+var mapAttributes = map[string]bool{"nodes": true, "effective": true, "settings": true, "provision_secrets": true,
 	"vars": true, "secret_vars": true, "env": true, "secret_env": true}
 
 // attributePath parses a dotted path such as "nodes.a.raft_logstore.backend" or "stores.0.disk". Everything after
@@ -32,7 +32,7 @@ func attributePath(at string) path.Path {
 		default:
 			p = p.AtName(word)
 		}
-		inMap = !inMap && keyed[word]
+		inMap = !inMap && mapAttributes[word]
 	}
 	return p
 }

@@ -54,8 +54,8 @@ func ClusterIDAttribute() schema.Attribute {
 	return schema.StringAttribute{Optional: true, MarkdownDescription: IDText, Validators: []validator.String{IDValidator()}}
 }
 
-// Where returns the location that a configuration specifies in its "local" or "location" attribute.
-func Where(local *LocalObject, location types.String) (spec.Location, error) {
+// LocationOf returns the location that a configuration specifies in its "local" or "location" attribute.
+func LocationOf(local *LocalObject, location types.String) (spec.Location, error) {
 	if local != nil {
 		return spec.Location{Directory: local.Directory}, nil
 	}
@@ -66,9 +66,9 @@ func Where(local *LocalObject, location types.String) (spec.Location, error) {
 	return l, nil
 }
 
-// ReachWhere is like Reach, but takes the "local" and "location" attributes of a configuration.
-func (e *Env) ReachWhere(ctx context.Context, local *LocalObject, location types.String, id string) (*Cluster, error) {
-	l, err := Where(local, location)
+// ReachConfigured is like Reach, but takes the "local" and "location" attributes of a configuration.
+func (e *Env) ReachConfigured(ctx context.Context, local *LocalObject, location types.String, id string) (*Cluster, error) {
+	l, err := LocationOf(local, location)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func (e *Env) FindBinary(resource string) (string, error) {
 		abs, err := executable(c.path)
 		if err != nil {
 			return "", &problem.Error{What: "The holdfast binary is not usable", Why: fmt.Sprintf("%s is %q: %v", c.from, c.path, err),
-				Next: "Specify its path, or omit it if the provider was installed from its release archive, which includes the binary. " + build.Get("")}
+				Next: "Specify its path, or omit it if the provider was installed from its release archive, which includes the binary. " + build.InstallHint("")}
 		}
 		return abs, nil
 	}
@@ -46,7 +46,7 @@ func (e *Env) FindBinary(resource string) (string, error) {
 		return filepath.Abs(found)
 	}
 	return "", &problem.Error{What: "The holdfast binary was not found", Why: "neither the resource nor the provider specifies it, HOLDFAST_BINARY is not set, and it is neither next to the provider nor on PATH",
-		Next: build.Get("") + " Then set `binary` in the provider's configuration to its path."}
+		Next: build.InstallHint("") + " Then set `binary` in the provider's configuration to its path."}
 }
 
 func executable(path string) (string, error) {

@@ -35,7 +35,7 @@ func (t Target) Direct() bool { return t.Local == nil && t.Location.IsNull() }
 // Gone reports whether err means that the target's data no longer exists. Only a platform can tell that: an API that
 // refuses requests proves nothing.
 func (t Target) Gone(err error) bool {
-	return !t.Direct() && (errors.Is(err, ErrNotThere) || errors.Is(err, api.ErrSetupPending))
+	return !t.Direct() && (errors.Is(err, ErrClusterNotFound) || errors.Is(err, api.ErrSetupPending))
 }
 
 // Refused reports whether a working cluster refused a request, as opposed to being unavailable.
@@ -49,7 +49,7 @@ func (e *Env) Client(ctx context.Context, t Target) (*api.Client, error) {
 	if t.Direct() {
 		return e.directClient(Addresses(t.Endpoints))
 	}
-	c, err := e.ReachWhere(ctx, t.Local, t.Location, t.ClusterID.ValueString())
+	c, err := e.ReachConfigured(ctx, t.Local, t.Location, t.ClusterID.ValueString())
 	if err != nil {
 		return nil, err
 	}

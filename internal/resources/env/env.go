@@ -69,9 +69,9 @@ func (e *Env) Refreshed(id string) bool {
 	return e.mu.read[id]
 }
 
-// First records that a cluster is being created at l, and reports whether it is the first one there in this process. A
+// ClaimLocation records that a cluster is being created at l, and reports whether it is the first one there in this process. A
 // process serves one apply, whose resources are created concurrently.
-func (e *Env) First(l spec.Location) bool {
+func (e *Env) ClaimLocation(l spec.Location) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	where := l.String()

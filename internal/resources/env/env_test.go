@@ -21,12 +21,12 @@ func (*opened) Adopt(context.Context) (name, id string, ok bool, err error) {
 	return "", "", false, nil
 }
 
-// TestNotThere checks that the error refers to the attribute that specifies the location.
-func TestNotThere(t *testing.T) {
+// TestClusterNotFound checks that the error refers to the attribute that specifies the location.
+func TestClusterNotFound(t *testing.T) {
 	e := &Env{Local: func(string) (platform.Platform, error) { return &opened{}, nil }}
 	for want, local := range map[string]*LocalObject{"local.directory": {Directory: "/srv/orders"}, "location": nil} {
-		_, err := e.ReachWhere(t.Context(), local, types.StringValue("local:/srv/orders"), "")
-		if p, ok := errors.AsType[*problem.Error](err); !ok || p.Field != want || !errors.Is(err, ErrNotThere) {
+		_, err := e.ReachConfigured(t.Context(), local, types.StringValue("local:/srv/orders"), "")
+		if p, ok := errors.AsType[*problem.Error](err); !ok || p.Field != want || !errors.Is(err, ErrClusterNotFound) {
 			t.Errorf("%s: %#v", want, err)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// Inside is a parsed import ID. It names an object in a cluster, and identifies the cluster by location or by
+// ImportID is a parsed import ID. It names an object in a cluster, and identifies the cluster by location or by
 // endpoints.
-type Inside struct {
+type ImportID struct {
 	spec.Location
 	Endpoints map[string]string // keyed by arbitrary names
 	// API selects the provider's api.endpoints.
@@ -22,22 +22,22 @@ type Inside struct {
 	Name string
 }
 
-// ParseInside parses an import ID of the form LOCATION#NAME, api#NAME or "http://HOST:PORT[,…]#NAME". what is the kind
+// ParseImportID parses an import ID of the form LOCATION#NAME, api#NAME or "http://HOST:PORT[,…]#NAME". what is the kind
 // of object, for error messages.
-func ParseInside(id, what string) (Inside, error) {
+func ParseImportID(id, what string) (ImportID, error) {
 	where, name, ok := spec.CutLocation(id)
 	if !ok || where == "" {
 		name := strings.ToUpper(what)
-		return Inside{}, fmt.Errorf("%q does not name a %s: write LOCATION#%s, local:DIRECTORY#%s for example, http://HOST:PORT#%s, or api#%s for the provider's endpoints", id, what, name, name, name, name)
+		return ImportID{}, fmt.Errorf("%q does not name a %s: write LOCATION#%s, local:DIRECTORY#%s for example, http://HOST:PORT#%s, or api#%s for the provider's endpoints", id, what, name, name, name, name)
 	}
 	if where == "api" {
-		return Inside{API: true, Name: name}, nil
+		return ImportID{API: true, Name: name}, nil
 	}
-	in := Inside{Endpoints: map[string]string{}, Name: name}
+	in := ImportID{Endpoints: map[string]string{}, Name: name}
 	for i, a := range strings.Split(where, ",") {
 		if !strings.HasPrefix(a, "http://") && !strings.HasPrefix(a, "https://") {
 			l, err := spec.ParseLocation(where)
-			return Inside{Location: l, Name: name}, err
+			return ImportID{Location: l, Name: name}, err
 		}
 		in.Endpoints[fmt.Sprintf("n%d", i+1)] = a
 	}
@@ -70,7 +70,7 @@ func (e *Env) Unprotected(ctx context.Context, l spec.Location) bool {
 		return false
 	}
 	_, id, _, unseen := p.Adopt(ctx)
-	hold, err := p.Hold(ctx, id)
+	hold, err := p.Ownership(ctx, id)
 	if hold == nil {
 		return err == nil && unseen != nil
 	}

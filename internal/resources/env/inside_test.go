@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-func TestParseInside(t *testing.T) {
-	for id, want := range map[string]Inside{
+func TestParseImportID(t *testing.T) {
+	for id, want := range map[string]ImportID{
 		"local:/srv/orders#app/name":                             {Location: spec.Location{Directory: "/srv/orders"}, Name: "app/name"},
 		"local:/srv/orders#a#b":                                  {Location: spec.Location{Directory: "/srv/orders"}, Name: "a#b"},
 		"http://127.0.0.1:8500#k":                                {Endpoints: map[string]string{"n1": "http://127.0.0.1:8500"}, Name: "k"},
@@ -23,27 +23,27 @@ func TestParseInside(t *testing.T) {
 			"b": {User: "ops", Address: "10.0.0.2", Port: 22, HostKeys: []string{"SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"}},
 		}}},
 	} {
-		got, err := ParseInside(id, "key")
+		got, err := ParseImportID(id, "key")
 		if diff := cmp.Diff(want, got); diff != "" || err != nil {
 			t.Errorf("%s: %v\n%s", id, err, diff)
 		}
 	}
 	for _, id := range []string{"", "k", "#k", "local:#k", "local:/srv/orders", "local:/srv/orders#", "127.0.0.1:8500#k", "http://127.0.0.1:8500,#k",
 		"ssh:a=ops@10.0.0.1#SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"} {
-		if p, err := ParseInside(id, "key"); err == nil {
+		if p, err := ParseImportID(id, "key"); err == nil {
 			t.Errorf("%q is %+v", id, p)
 		}
 	}
 }
 
-func FuzzParseInside(f *testing.F) {
+func FuzzParseImportID(f *testing.F) {
 	f.Add("local:/srv/orders#k")
 	f.Add("http://127.0.0.1:8500,http://127.0.0.2:8500#k")
 	f.Add("local:#")
 	f.Add("api#k")
 	f.Add("ssh:a=ops@h#k")
 	f.Fuzz(func(t *testing.T, id string) {
-		p, err := ParseInside(id, "key")
+		p, err := ParseImportID(id, "key")
 		if err != nil {
 			return
 		}

@@ -25,8 +25,8 @@ type Cluster struct {
 	Machines map[string]platform.Machine
 }
 
-// ErrNotThere is wrapped by the error of Reach if the location definitely does not hold the cluster.
-var ErrNotThere = errors.New("the cluster does not exist")
+// ErrClusterNotFound is wrapped by the error of Reach if the location definitely does not hold the cluster.
+var ErrClusterNotFound = errors.New("the cluster does not exist")
 
 // Reach finds the cluster at l. If id is not empty, the cluster must have that ID.
 func (e *Env) Reach(ctx context.Context, l spec.Location, id string) (*Cluster, error) {
@@ -44,10 +44,10 @@ func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) 
 	case err != nil:
 		return nil, err
 	case !ok:
-		return nil, &problem.Error{Field: attribute, What: "The cluster does not exist", Why: l.String() + " holds no cluster", Err: ErrNotThere,
+		return nil, &problem.Error{Field: attribute, What: "The cluster does not exist", Why: l.String() + " holds no cluster", Err: ErrClusterNotFound,
 			Next: "Specify the location of a holdfast_cluster. If it is created in the same apply, set cluster_id = holdfast_cluster.NAME.id, so that it is created first."}
 	case id != "" && id != found:
-		return nil, &problem.Error{Field: "cluster_id", What: "Another cluster exists at this location", Err: ErrNotThere,
+		return nil, &problem.Error{Field: "cluster_id", What: "Another cluster exists at this location", Err: ErrClusterNotFound,
 			Why:  fmt.Sprintf("%s holds the cluster %q with the id %s, but cluster_id is %s", l, name, found, id),
 			Next: "Specify the location of the intended cluster."}
 	}
@@ -56,7 +56,7 @@ func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) 
 		return nil, err
 	}
 	if lostData(ctx, p, l, found, machines) {
-		return nil, &problem.Error{Field: attribute, What: "All data of the cluster is lost", Why: "no server in " + l.String() + " has a data disk", Err: ErrNotThere,
+		return nil, &problem.Error{Field: attribute, What: "All data of the cluster is lost", Why: "no server in " + l.String() + " has a data disk", Err: ErrClusterNotFound,
 			Next: "Set restore_from of the holdfast_cluster and apply."}
 	}
 	return &Cluster{Name: name, ID: found, Platform: p, Machines: machines}, nil
@@ -74,9 +74,9 @@ func lostData(ctx context.Context, p platform.Platform, l spec.Location, id stri
 	return loss != nil
 }
 
-// Unread returns the error for a data source that could not read its cluster. It explains how to skip the data source,
+// DataSourceError returns the error for a data source that could not read its cluster. It explains how to skip the data source,
 // because Terraform reads data sources for every plan, including a destroy plan.
-func Unread(what string, err error) problem.Error {
+func DataSourceError(what string, err error) problem.Error {
 	p := problem.From(what, err, "")
 	p.Next = strings.TrimSpace(p.Next + " To apply or destroy a damaged cluster without this data source, add -target=holdfast_cluster.NAME.")
 	return p
@@ -88,7 +88,7 @@ func Unread(what string, err error) problem.Error {
 func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
 	client, err := c.Nodes(ctx).Client(c.Platform)
 	if errors.Is(err, observe.ErrNoEngine) {
-		if hold, _ := c.Platform.Hold(ctx, c.ID); hold.IsRebuild() { // after an error the data may exist
+		if hold, _ := c.Platform.Ownership(ctx, c.ID); hold.IsRebuild() { // after an error the data may exist
 			err = fmt.Errorf("%w: %w", api.ErrSetupPending, err)
 		}
 	}

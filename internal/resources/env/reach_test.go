@@ -18,15 +18,15 @@ import (
 func TestClientWithoutEngines(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		hold    *platform.Hold
+		hold    *platform.Ownership
 		pending bool
 	}{
 		"no hold":    {nil, false},
-		"stopped":    {&platform.Hold{Word: "w"}, false},
-		"unfinished": {&platform.Hold{Word: "w", Unfinished: true}, false},
-		"rebuilding": {new(platform.RebuildHold("w", nil)), true},
+		"stopped":    {&platform.Ownership{OwnerID: "w"}, false},
+		"unfinished": {&platform.Ownership{OwnerID: "w", Unfinished: true}, false},
+		"rebuilding": {new(platform.RebuildOwnership("w", nil)), true},
 	} {
-		_, err := (&env.Cluster{Platform: &clustertest.Platform{Held: tc.hold}}).Client(t.Context())
+		_, err := (&env.Cluster{Platform: &clustertest.Platform{Owner: tc.hold}}).Client(t.Context())
 		if !errors.Is(err, observe.ErrNoEngine) || errors.Is(err, api.ErrSetupPending) != tc.pending {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -58,13 +58,13 @@ func known(ctx context.Context, values ...attr.Value) bool {
 	return true
 }
 
-// recipe returns the specification of the image, or false if part of it is not known yet.
-func (m *model) recipe(ctx context.Context, ds *diag.Diagnostics) (gce.Recipe, bool) {
+// imageSpec returns the specification of the image, or false if part of it is not known yet.
+func (m *model) imageSpec(ctx context.Context, ds *diag.Diagnostics) (gce.ImageSpec, bool) {
 	if !known(ctx, m.Name, m.Source, m.DiskGB, m.Provision, m.Triggers) {
-		return gce.Recipe{}, false
+		return gce.ImageSpec{}, false
 	}
-	r := gce.Recipe{Name: m.Name.ValueString(), Source: m.Source.ValueString(), SizeGB: m.DiskGB.ValueInt64(), Steps: m.steps(ctx, ds),
-		Triggers: texts(ctx, m.Triggers, ds), Family: m.Family.ValueString(), Labels: texts(ctx, m.Labels, ds)}
+	r := gce.ImageSpec{Name: m.Name.ValueString(), Source: m.Source.ValueString(), SizeGB: m.DiskGB.ValueInt64(), Steps: m.steps(ctx, ds),
+		Triggers: stringMap(ctx, m.Triggers, ds), Family: m.Family.ValueString(), Labels: stringMap(ctx, m.Labels, ds)}
 	return r, !ds.HasError()
 }
 
@@ -80,20 +80,20 @@ func (m *model) steps(ctx context.Context, ds *diag.Diagnostics) (all []agentapi
 	return all
 }
 
-// texts decodes a map of strings. It returns nil if the map is null or not fully known.
-func texts(ctx context.Context, m types.Map, ds *diag.Diagnostics) (out map[string]string) {
+// stringMap decodes a map of strings. It returns nil if the map is null or not fully known.
+func stringMap(ctx context.Context, m types.Map, ds *diag.Diagnostics) (out map[string]string) {
 	if !m.IsNull() && known(ctx, m) {
 		ds.Append(m.ElementsAs(ctx, &out, false)...)
 	}
 	return out
 }
 
-// oven returns the settings of the build machine, or false if one of them is not known yet.
-func (m *model) oven(ctx context.Context, ds *diag.Diagnostics) (gce.Oven, bool) {
+// buildMachine returns the settings of the build machine, or false if one of them is not known yet.
+func (m *model) buildMachine(ctx context.Context, ds *diag.Diagnostics) (gce.BuildMachine, bool) {
 	if !known(ctx, m.Zone, m.MachineType, m.Network, m.Subnetwork, m.BootDisk, m.Tags, m.External, m.User, m.OSLogin) {
-		return gce.Oven{}, false
+		return gce.BuildMachine{}, false
 	}
-	o := gce.Oven{Zone: m.Zone.ValueString(), MachineType: m.MachineType.ValueString(), Network: m.Network.ValueString(), Subnetwork: m.Subnetwork.ValueString(),
+	o := gce.BuildMachine{Zone: m.Zone.ValueString(), MachineType: m.MachineType.ValueString(), Network: m.Network.ValueString(), Subnetwork: m.Subnetwork.ValueString(),
 		DiskType: m.BootDisk.ValueString(), External: m.External.ValueBool(), User: m.User.ValueString(), OSLogin: m.OSLogin.ValueBool()}
 	if !m.Tags.IsNull() {
 		ds.Append(m.Tags.ElementsAs(ctx, &o.Tags, false)...)
@@ -106,7 +106,7 @@ func (m *model) show(ctx context.Context, i gce.Image, ds *diag.Diagnostics) {
 	m.ImageName, m.Image = types.StringValue(i.Name), types.StringValue("projects/"+m.Project.ValueString()+"/global/images/"+i.Name)
 	m.ID = types.StringValue(m.Project.ValueString() + "/" + i.Name)
 	m.MadeFrom, m.Binary = types.StringValue(i.Source), types.StringValue(i.Binary)
-	m.Name = types.StringValue(i.Recipe)
+	m.Name = types.StringValue(i.SpecName)
 	if i.Family != "" || !m.Family.IsNull() {
 		m.Family = types.StringValue(i.Family)
 	}

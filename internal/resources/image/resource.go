@@ -81,8 +81,8 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	}
 }
 
-// bakery returns the image builder for the project. It shares connections with a cluster of the same name.
-func (r *Resource) bakery(m *model) (*gce.Bakery, error) {
+// builder returns the image builder for the project. It shares connections with a cluster of the same name.
+func (r *Resource) builder(m *model) (*gce.Builder, error) {
 	p, err := r.env.Open(spec.Location{Project: m.Project.ValueString(), Cluster: m.Name.ValueString()})
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (r *Resource) bakery(m *model) (*gce.Bakery, error) {
 	if !ok {
 		return nil, fmt.Errorf("%T is not a Compute Engine location, which is a bug in the provider: please report it", p)
 	}
-	return at.Bakery(), nil
+	return at.Builder(), nil
 }
 
 // ModifyPlan implements resource.ResourceWithModifyPlan. It derives the image's name, and checks that the image can be
@@ -106,7 +106,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.GetAttribute(ctx, path.Root("image_name"), &was)...)
 	}
-	recipe, ok := m.recipe(ctx, &resp.Diagnostics)
+	recipe, ok := m.imageSpec(ctx, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -124,11 +124,11 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if !was.IsNull() {
 		resp.RequiresReplace = append(resp.RequiresReplace, path.Root("image_name"))
 	}
-	oven, ovenKnown := m.oven(ctx, &resp.Diagnostics)
+	oven, ovenKnown := m.buildMachine(ctx, &resp.Diagnostics)
 	if !ok || !ovenKnown || !known(ctx, m.Project) || resp.Diagnostics.HasError() {
 		return
 	}
-	b, err := r.bakery(&m)
+	b, err := r.builder(&m)
 	if err == nil {
 		_, err = r.env.FindBinary("")
 	}
@@ -159,11 +159,11 @@ func encode(hold string) []byte {
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	recipe, ok := m.recipe(ctx, &resp.Diagnostics)
-	oven, ovenKnown := m.oven(ctx, &resp.Diagnostics)
+	recipe, ok := m.imageSpec(ctx, &resp.Diagnostics)
+	oven, ovenKnown := m.buildMachine(ctx, &resp.Diagnostics)
 	var secrets types.Map
 	resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("provision_secrets"), &secrets)...)
-	with := gce.Ingredients{Oven: oven, Secrets: texts(ctx, secrets, &resp.Diagnostics)}
+	with := gce.BuildInputs{Machine: oven, Secrets: stringMap(ctx, secrets, &resp.Diagnostics)}
 	timeout, ds := m.Timeouts.Create(ctx, createTimeout)
 	resp.Diagnostics.Append(ds...)
 	if !ok || !ovenKnown || resp.Diagnostics.HasError() {
@@ -175,7 +175,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	fail := func(err error) {
 		resp.Diagnostics.Append(diags.Error(problem.From("The image could not be created", err, "Apply again: it removes leftover resources and starts over.")))
 	}
-	b, err := r.bakery(&m)
+	b, err := r.builder(&m)
 	if err == nil {
 		with.Binary, err = r.env.FindBinary("")
 	}
@@ -194,7 +194,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		return
 	}
 	m.show(ctx, made, &resp.Diagnostics)
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, encode(made.Hold))...)
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, encode(made.OwnerID))...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
 
@@ -209,7 +209,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	b, err := r.bakery(&m)
+	b, err := r.builder(&m)
 	var is *gce.Image
 	if err == nil {
 		is, err = b.Find(ctx, m.ImageName.ValueString())
@@ -220,7 +220,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	case is == nil:
 		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The image no longer exists", Why: m.Image.ValueString() + " was not found", Next: "It is removed from the state; an apply recreates it."}))
 		resp.State.RemoveResource(ctx)
-	case is.Recipe != m.Name.ValueString():
+	case is.SpecName != m.Name.ValueString():
 		resp.Diagnostics.Append(diags.Error(problem.Error{What: "Another image has the same name", Why: m.Image.ValueString() + " was not created by holdfast_image, or has lost its labels",
 			Next: "Delete that image, or remove this resource from the state: terraform state rm."}))
 	default:
@@ -233,7 +233,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	recipe, ok := m.recipe(ctx, &resp.Diagnostics)
+	recipe, ok := m.imageSpec(ctx, &resp.Diagnostics)
 	timeout, ds := m.Timeouts.Update(ctx, changeTimeout)
 	resp.Diagnostics.Append(ds...)
 	if !ok || resp.Diagnostics.HasError() {
@@ -241,7 +241,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	b, err := r.bakery(&m)
+	b, err := r.builder(&m)
 	var is gce.Image
 	if err == nil {
 		is, err = b.Change(ctx, recipe, r.progress(ctx, &m))
@@ -272,7 +272,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	b, err := r.bakery(&m)
+	b, err := r.builder(&m)
 	if err == nil {
 		err = b.Delete(ctx, m.Name.ValueString(), m.ImageName.ValueString(), h.Hold, r.progress(ctx, &m))
 	}
@@ -290,7 +290,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	}
 	refuse := func(p diag.Diagnostic) { resp.Diagnostics.Append(p) }
 	m := model{Project: types.StringValue(project), Name: types.StringValue(name)}
-	b, err := r.bakery(&m)
+	b, err := r.builder(&m)
 	var is *gce.Image
 	if err == nil {
 		is, err = b.Find(ctx, name)
@@ -302,7 +302,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	case is == nil:
 		refuse(diags.Error(problem.Error{What: "The image does not exist", Why: req.ID + " was not found", Next: "Run gcloud compute images list to see the existing images."}))
 		return
-	case is.Recipe == "" || is.Hold == "":
+	case is.SpecName == "" || is.OwnerID == "":
 		refuse(diags.Error(problem.Error{What: "The image was not created by holdfast_image", Why: req.ID + " lacks the required labels", Next: "Use it directly in gce.image of holdfast_cluster, which needs no resource."}))
 		return
 	}
@@ -310,5 +310,5 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	for name, v := range map[string]types.String{"project": m.Project, "name": m.Name, "id": m.ID, "image_name": m.ImageName, "image": m.Image, "made_from": m.MadeFrom, "binary_sha256": m.Binary} {
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root(name), v)...)
 	}
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, encode(is.Hold))...)
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, encode(is.OwnerID))...)
 }

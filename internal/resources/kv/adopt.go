@@ -58,7 +58,7 @@ func (r *Resource) restored(ctx context.Context, m *model) (*api.Restored, error
 
 // writeOrAdopt is write, but also replaces a version that came from the cluster's initial restore.
 func (r *Resource) writeOrAdopt(ctx context.Context, m *model, index uint64, ds *diag.Diagnostics) error {
-	if err := r.write(ctx, m, index); !errors.Is(err, errTaken) {
+	if err := r.write(ctx, m, index); !errors.Is(err, errConflict) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -68,7 +68,7 @@ func (r *Resource) writeOrAdopt(ctx context.Context, m *model, index uint64, ds 
 		return err
 	}
 	if restored == nil {
-		return errTaken
+		return errConflict
 	}
 	pair, err := r.get(ctx, m)
 	if errors.Is(err, api.ErrNotFound) { // the snapshot is older than the key
@@ -79,7 +79,7 @@ func (r *Resource) writeOrAdopt(ctx context.Context, m *model, index uint64, ds 
 	}
 	how := adoptionOf(restored, m, pair)
 	if how == foreign || !r.env.Adopted.Add(m.object()) {
-		return errTaken
+		return errConflict
 	}
 	if err := r.write(ctx, m, pair.ModifyIndex); err != nil {
 		return err

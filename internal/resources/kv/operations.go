@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// errTaken means that a check-and-set failed because the key has a different modify index.
-var errTaken = errors.New("the key has another version than expected")
+// errConflict means that a check-and-set failed because the key has a different modify index.
+var errConflict = errors.New("the key has another version than expected")
 
 func (m *model) read() api.Read {
 	return api.Read{Consistency: api.Consistent, Partition: m.Partition.ValueString()}
@@ -90,11 +90,11 @@ func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	case err != nil:
 		return err
 	case !ok:
-		return errTaken
+		return errConflict
 	case gerr != nil && !errors.Is(gerr, api.ErrNotFound):
 		return fmt.Errorf("it was written, but could not be read back: %w", gerr)
 	default:
-		return fmt.Errorf("it was written, but another client changed it immediately: %w", errTaken)
+		return fmt.Errorf("it was written, but another client changed it immediately: %w", errConflict)
 	}
 }
 
@@ -116,5 +116,5 @@ func (r *Resource) remove(ctx context.Context, m *model) error {
 	if err != nil {
 		return err
 	}
-	return errTaken
+	return errConflict
 }

@@ -125,12 +125,12 @@ func TestWrite(t *testing.T) {
 	}{
 		"a new key":                                  {holds: mine},
 		"an existing key":                            {there: true, index: 1, holds: mine},
-		"a new key that already exists":              {there: true, holds: old, err: errTaken},
-		"another client writes first":                {there: true, index: 1, engine: &engine{before: other}, holds: theirs, err: errTaken},
-		"another client deletes first":               {there: true, index: 1, engine: &engine{before: (*engine).remove}, err: errTaken},
-		"another client writes the same value first": {engine: &engine{before: func(e *engine) { e.set(mine, 7) }}, holds: mine, err: errTaken},
-		"another client writes immediately after":    {engine: &engine{after: other}, holds: theirs, err: errTaken},
-		"another client deletes immediately after":   {engine: &engine{after: (*engine).remove}, err: errTaken},
+		"a new key that already exists":              {there: true, holds: old, err: errConflict},
+		"another client writes first":                {there: true, index: 1, engine: &engine{before: other}, holds: theirs, err: errConflict},
+		"another client deletes first":               {there: true, index: 1, engine: &engine{before: (*engine).remove}, err: errConflict},
+		"another client writes the same value first": {engine: &engine{before: func(e *engine) { e.set(mine, 7) }}, holds: mine, err: errConflict},
+		"another client writes immediately after":    {engine: &engine{after: other}, holds: theirs, err: errConflict},
+		"another client deletes immediately after":   {engine: &engine{after: (*engine).remove}, err: errConflict},
 		"lost response, applied":                     {engine: &engine{lose: true}, holds: mine},
 		"lost response, not applied":                 {there: true, engine: &engine{lose: true}, holds: old, err: api.ErrOutcomeUnknown},
 		"lost response, then another client writes":  {engine: &engine{lose: true, after: other}, holds: theirs, err: api.ErrOutcomeUnknown},
@@ -173,7 +173,7 @@ func TestRemove(t *testing.T) {
 		err  error
 	}{
 		"unchanged key":                {gone: true},
-		"another client writes first":  {engine: &engine{before: func(e *engine) { e.set("theirs", 0) }}, err: errTaken},
+		"another client writes first":  {engine: &engine{before: func(e *engine) { e.set("theirs", 0) }}, err: errConflict},
 		"another client deletes first": {engine: &engine{before: (*engine).remove}, gone: true},
 		"lost response":                {engine: &engine{lose: true}, gone: true},
 	} {

@@ -29,11 +29,11 @@ import (
 // configuration requires.
 const foundKey = "found"
 
-// plannedTime limits the lookup of a key during a plan.
-const plannedTime = 5 * time.Second
+// planLookupTimeout limits the lookup of a key during a plan.
+const planLookupTimeout = 5 * time.Second
 
-// where holds the attributes that identify the cluster. They may be unknown.
-type where struct {
+// clusterRef holds the attributes that identify the cluster. They may be unknown.
+type clusterRef struct {
 	local     types.Object
 	location  types.String
 	id        types.String
@@ -45,7 +45,7 @@ type attributes interface {
 	GetAttribute(ctx context.Context, at path.Path, target any) diag.Diagnostics
 }
 
-func whereOf(ctx context.Context, from attributes, ds *diag.Diagnostics) (w where) {
+func clusterRefOf(ctx context.Context, from attributes, ds *diag.Diagnostics) (w clusterRef) {
 	ds.Append(from.GetAttribute(ctx, path.Root("local"), &w.local)...)
 	ds.Append(from.GetAttribute(ctx, path.Root("location"), &w.location)...)
 	ds.Append(from.GetAttribute(ctx, path.Root("cluster_id"), &w.id)...)
@@ -54,7 +54,7 @@ func whereOf(ctx context.Context, from attributes, ds *diag.Diagnostics) (w wher
 }
 
 // place returns the cluster's location. known is false if the attributes are unknown or only endpoints are used.
-func (w where) place(ctx context.Context) (l spec.Location, known bool) {
+func (w clusterRef) place(ctx context.Context) (l spec.Location, known bool) {
 	if w.local.IsUnknown() || w.location.IsUnknown() || w.local.IsNull() && w.location.IsNull() {
 		return l, false
 	}
@@ -67,12 +67,12 @@ func (w where) place(ctx context.Context) (l spec.Location, known bool) {
 			return l, false
 		}
 	}
-	l, err := env.Where(local, w.location)
+	l, err := env.LocationOf(local, w.location)
 	return l, err == nil
 }
 
 // problem returns an error if the attributes are incomplete or conflict with each other.
-func (w where) problem(ctx context.Context) *problem.Error {
+func (w clusterRef) problem(ctx context.Context) *problem.Error {
 	const next = "Set one of them: location = holdfast_cluster.NAME.location works for every cluster."
 	if w.local.IsUnknown() || w.location.IsUnknown() || w.endpoints.IsUnknown() {
 		return nil
@@ -83,8 +83,8 @@ func (w where) problem(ctx context.Context) *problem.Error {
 	case endpoints && (local || location):
 		return &problem.Error{Field: "endpoints", What: "The key's cluster is missing or ambiguous", Why: "endpoints is set together with local or location", Next: next}
 	case local && location:
-		a, aKnown := where{local: w.local}.place(ctx)
-		b, bKnown := where{location: w.location}.place(ctx)
+		a, aKnown := clusterRef{local: w.local}.place(ctx)
+		b, bKnown := clusterRef{location: w.location}.place(ctx)
 		if aKnown && bKnown && a.String() != b.String() {
 			return &problem.Error{Field: "location", What: "The key's cluster is missing or ambiguous", Why: fmt.Sprintf("local is %s, and location is %s", a, b), Next: next}
 		}
@@ -94,7 +94,7 @@ func (w where) problem(ctx context.Context) *problem.Error {
 
 // ValidateConfig implements resource.ResourceWithValidateConfig.
 func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
-	w := whereOf(ctx, req.Config, &resp.Diagnostics)
+	w := clusterRefOf(ctx, req.Config, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -109,15 +109,15 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if req.Plan.Raw.IsNull() {
 		return // a destroy
 	}
-	given := whereOf(ctx, req.Config, &resp.Diagnostics)
+	given := clusterRefOf(ctx, req.Config, &resp.Diagnostics)
 	if given.local.IsNull() && given.location.IsNull() && given.endpoints.IsNull() {
 		r.env.RequireEndpoints(&resp.Diagnostics)
 	}
-	none := where{local: types.ObjectNull(given.local.AttributeTypes(ctx)), location: types.StringNull(), id: types.StringNull()}
+	none := clusterRef{local: types.ObjectNull(given.local.AttributeTypes(ctx)), location: types.StringNull(), id: types.StringNull()}
 	was := none
 	created := req.State.Raw.IsNull()
 	if !created {
-		was = whereOf(ctx, req.State, &resp.Diagnostics)
+		was = clusterRefOf(ctx, req.State, &resp.Diagnostics)
 	}
 	if resp.Diagnostics.HasError() {
 		return
@@ -127,7 +127,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	open := !known && (!given.local.IsNull() || !given.location.IsNull())
 	switch {
 	case open: // the omitted attributes are unknown until the location is known
-		was = where{local: types.ObjectUnknown(given.local.AttributeTypes(ctx)), location: types.StringUnknown(), id: types.StringUnknown()}
+		was = clusterRef{local: types.ObjectUnknown(given.local.AttributeTypes(ctx)), location: types.StringUnknown(), id: types.StringUnknown()}
 	case created && known:
 		was.location = types.StringValue(next.String())
 		if !next.Remote() {
@@ -151,7 +151,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(resp.Private.SetKey(ctx, foundKey, []byte("false"))...)
 	}
 	if replaced, _ := req.Private.GetKey(ctx, plannedKey); created && replaced == nil {
-		r.warnOfTaken(ctx, req, resp)
+		r.warnIfExists(ctx, req, resp)
 	}
 	resp.Diagnostics.Append(resp.Private.SetKey(ctx, plannedKey, []byte("true"))...) // lets the plan of a replacement know that the existing key is its own
 }
@@ -171,9 +171,9 @@ func keepIndex(ctx context.Context, req resource.ModifyPlanRequest, resp *resour
 // plannedKey is a private state key. It marks a resource that already has a key.
 const plannedKey = "planned"
 
-// warnOfTaken warns if a new key already exists. This is not an error, because another resource in the same
+// warnIfExists warns if a new key already exists. This is not an error, because another resource in the same
 // configuration may be about to delete the key.
-func (r *Resource) warnOfTaken(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+func (r *Resource) warnIfExists(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if r.env == nil || !req.Config.Raw.IsFullyKnown() {
 		return
 	}
@@ -182,7 +182,7 @@ func (r *Resource) warnOfTaken(ctx context.Context, req resource.ModifyPlanReque
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, plannedTime)
+	ctx, cancel := context.WithTimeout(ctx, planLookupTimeout)
 	defer cancel()
 	pair, err := r.get(ctx, &m)
 	if err != nil {
@@ -191,7 +191,7 @@ func (r *Resource) warnOfTaken(ctx context.Context, req resource.ModifyPlanReque
 	if m.Partition.IsNull() { // the configuration has no defaults
 		m.Partition = types.StringValue("default")
 	}
-	p := taken(m.Key.ValueString())
+	p := alreadyExists(m.Key.ValueString())
 	if restored, _ := r.restored(ctx, &m); adoptionOf(restored, &m, pair) != foreign { // the apply reports an error
 		p = problem.Error{Field: "key", What: "This change adopts an existing key",
 			Why: fmt.Sprintf("the restored cluster already has %q, which gets the configured value and is deleted with this resource", m.Key.ValueString())}
@@ -199,13 +199,13 @@ func (r *Resource) warnOfTaken(ctx context.Context, req resource.ModifyPlanReque
 	resp.Diagnostics.Append(diags.Warning(p))
 }
 
-func taken(key string) problem.Error {
+func alreadyExists(key string) problem.Error {
 	return problem.Error{Field: "key", What: "The key already exists", Why: fmt.Sprintf("another client wrote %q, and creating it would overwrite that value", key),
 		Next: "Import it to manage it, or use another key."}
 }
 
-// found reports whether the state's cluster_id was discovered by an import.
-func found(ctx context.Context, from interface {
+// clusterIDImported reports whether the state's cluster_id was discovered by an import.
+func clusterIDImported(ctx context.Context, from interface {
 	GetKey(ctx context.Context, key string) ([]byte, diag.Diagnostics)
 }, ds *diag.Diagnostics) bool {
 	b, d := from.GetKey(ctx, foundKey)

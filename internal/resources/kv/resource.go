@@ -87,8 +87,8 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	if err := r.writeOrAdopt(ctx, &m, 0, &resp.Diagnostics); err != nil {
 		p := r.failure("The key could not be written", &m, err)
-		if errors.Is(err, errTaken) {
-			p = taken(m.Key.ValueString())
+		if errors.Is(err, errConflict) {
+			p = alreadyExists(m.Key.ValueString())
 		}
 		resp.Diagnostics.Append(diags.Error(p))
 		return
@@ -106,7 +106,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	asked := m
-	if found(ctx, req.Private, &resp.Diagnostics) {
+	if clusterIDImported(ctx, req.Private, &resp.Diagnostics) {
 		asked.ClusterID = types.StringNull() // the configuration does not require this ID, so accept a recreated cluster
 	}
 	pair, err := r.get(ctx, &asked)
@@ -142,7 +142,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 	if err != nil {
 		p := r.failure("The key could not be written", &m, err)
-		if errors.Is(err, errTaken) || errors.Is(err, api.ErrNotFound) {
+		if errors.Is(err, errConflict) || errors.Is(err, api.ErrNotFound) {
 			p = changed(m.Key.ValueString())
 		}
 		resp.Diagnostics.Append(diags.Error(p))
@@ -163,7 +163,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	err := r.remove(ctx, &m)
 	switch {
 	case m.target().Gone(err): // the key was deleted with its cluster
-	case errors.Is(err, errTaken):
+	case errors.Is(err, errConflict):
 		resp.Diagnostics.Append(diags.Error(changed(m.Key.ValueString())))
 	case err != nil && !env.Refused(err) && r.unprotected(ctx, &m): // a destroy deletes the cluster's keys first, and must not fail on them
 		resp.Diagnostics.Append(diags.Warning(problem.Error{Field: "key", What: "The key was not deleted", Why: fmt.Sprintf("%s: %v", m.Key.ValueString(), err),
@@ -182,7 +182,7 @@ func (r *Resource) unprotected(ctx context.Context, m *model) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	l, err := env.Where(m.Local, m.Location)
+	l, err := env.LocationOf(m.Local, m.Location)
 	if err != nil {
 		return false
 	}
@@ -198,7 +198,7 @@ func changed(key string) problem.Error {
 // ImportState implements resource.ResourceWithImportState.
 func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
 	id, writeOnly := strings.CutPrefix(req.ID, writeOnlyImport)
-	l, err := env.ParseInside(id, "key")
+	l, err := env.ParseImportID(id, "key")
 	if err != nil {
 		resp.Diagnostics.AddError("The key cannot be imported", err.Error())
 		return

@@ -62,13 +62,13 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			},
 			"key": schema.StringAttribute{
 				Required: true, MarkdownDescription: "The key, up to 512 bytes. A change deletes the old key and writes the new one.", PlanModifiers: replace,
-				Validators: []validator.String{bytesOf{"key", 1, maxKey, "Use a shorter key."}},
+				Validators: []validator.String{byteLength{"key", 1, maxKey, "Use a shorter key."}},
 			},
 			"value": schema.StringAttribute{
 				Optional: true, MarkdownDescription: "The value as text, up to 512 KiB. Set exactly one of `value`, `value_base64`, `value_wo` and `value_base64_wo`. It is stored in state as plain text.",
 				Validators: []validator.String{
 					stringvalidator.ExactlyOneOf(path.MatchRoot("value"), path.MatchRoot("value_base64"), path.MatchRoot("value_wo"), path.MatchRoot("value_base64_wo")),
-					bytesOf{"value", 0, maxValue, "Store less under one key."},
+					byteLength{"value", 0, maxValue, "Store less under one key."},
 				},
 			},
 			"value_base64": schema.StringAttribute{
@@ -79,7 +79,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			"value_wo": schema.StringAttribute{
 				Optional: true, WriteOnly: true,
 				MarkdownDescription: "Like `value`, but never stored in state or plan, and it may be ephemeral. Requires `value_wo_version`, and Terraform 1.11 or OpenTofu 1.11.",
-				Validators:          []validator.String{needsVersion, bytesOf{"value", 0, maxValue, "Store less under one key."}},
+				Validators:          []validator.String{needsVersion, byteLength{"value", 0, maxValue, "Store less under one key."}},
 			},
 			"value_base64_wo": schema.StringAttribute{
 				Optional: true, WriteOnly: true, MarkdownDescription: "Like `value_wo`, in base64.",

@@ -11,19 +11,19 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 )
 
-// bytesOf validates the length of a string in bytes, as the engine counts it.
-type bytesOf struct {
+// byteLength validates the length of a string in bytes, as the engine counts it.
+type byteLength struct {
 	what     string
 	min, max int
 	next     string // the remedy for a string that is too long
 }
 
-func (v bytesOf) Description(context.Context) string {
+func (v byteLength) Description(context.Context) string {
 	return fmt.Sprintf("%d to %d bytes", v.min, v.max)
 }
-func (v bytesOf) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
+func (v byteLength) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
 
-func (v bytesOf) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
+func (v byteLength) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
 	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
 		return
 	}

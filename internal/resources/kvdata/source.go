@@ -80,7 +80,7 @@ func (s *source) read(ctx context.Context, w Where, what string, ds *diag.Diagno
 	case target.Direct():
 		ds.Append(diags.Error(problem.From(what, s.env.Explain(target, err), "")))
 	default:
-		ds.Append(diags.Error(env.Unread(what, err)))
+		ds.Append(diags.Error(env.DataSourceError(what, err)))
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// lookTime limits the time to locate the cluster. Saving may continue for as long as data arrives.
-const lookTime = time.Minute
+// locateTimeout limits the time to locate the cluster. Saving may continue for as long as data arrives.
+const locateTimeout = time.Minute
 
 // Resource is the resource holdfast_snapshot.
 type Resource struct{ env *env.Env }
@@ -73,15 +73,15 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
-	if resp.Diagnostics.HasError() || m.another(&was) {
+	if resp.Diagnostics.HasError() || m.needsSnapshot(&was) {
 		return
 	}
 	m.SnapshotID, m.Created, m.Index, m.Keys = was.SnapshotID, was.Created, was.Index, was.Keys
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 }
 
-// another reports whether the configuration has changed in a way that requires a new snapshot.
-func (m *model) another(was *model) bool {
+// needsSnapshot reports whether the configuration has changed in a way that requires a new snapshot.
+func (m *model) needsSnapshot(was *model) bool {
 	return !m.Triggers.Equal(was.Triggers) || !m.File.Equal(was.File) || !m.Partition.Equal(was.Partition) || !m.Recipients.Equal(was.Recipients)
 }
 
@@ -104,7 +104,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	var m, was model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
-	if m.another(&was) {
+	if m.needsSnapshot(&was) {
 		r.save(ctx, &m, &resp.Diagnostics)
 	}
 	if !resp.Diagnostics.HasError() {
@@ -122,7 +122,7 @@ func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
 		return
 	}
 	m.SnapshotID, m.Created, m.Index, m.Keys = types.StringNull(), types.StringNull(), types.Int64Null(), types.Int64Null()
-	looking, cancel := context.WithTimeout(ctx, lookTime)
+	looking, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	c, err := r.client(looking, m)
 	if err == nil && c == nil {
@@ -150,7 +150,7 @@ func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 	if m.Location.IsNull() {
 		return r.env.Client(ctx, m.target())
 	}
-	l, err := env.Where(nil, m.Location)
+	l, err := env.LocationOf(nil, m.Location)
 	if err != nil {
 		return nil, err
 	}

@@ -130,9 +130,9 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	c, err := d.env.ReachWhere(ctx, m.Local, m.Location, m.ClusterID.ValueString())
+	c, err := d.env.ReachConfigured(ctx, m.Local, m.Location, m.ClusterID.ValueString())
 	if err != nil {
-		resp.Diagnostics.Append(diags.Error(env.Unread("The stores could not be read", err)))
+		resp.Diagnostics.Append(diags.Error(env.DataSourceError("The stores could not be read", err)))
 		return
 	}
 	nodes := c.Nodes(ctx)

@@ -19,14 +19,14 @@ type Access byte
 
 // Access levels, in ascending order.
 const (
-	Unsaid Access = iota // no rule applies
+	Unspecified Access = iota // no rule applies
 	Deny
 	Read
 	List // Read, and listing keys if the key list policy is enabled
 	Write
 )
 
-var accesses = [...]string{Unsaid: "", Deny: "deny", Read: "read", List: "list", Write: "write"}
+var accesses = [...]string{Unspecified: "", Deny: "deny", Read: "read", List: "list", Write: "write"}
 
 func (a Access) String() string { return accesses[a] }
 
@@ -81,7 +81,7 @@ var ErrRules = errors.New("Failed to parse ACL rules") //nolint:staticcheck // C
 // MaxRules is the maximum size of a policy's text in bytes.
 const MaxRules = 128 << 10
 
-func wrong(format string, args ...any) error {
+func parseError(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrRules, fmt.Errorf(format, args...))
 }
 
@@ -94,11 +94,11 @@ func wrong(format string, args ...any) error {
 // Unknown rule types and attributes are errors. Several rules for one name combine like those of several policies.
 func Parse(text string) ([]Rule, error) {
 	if len(text) > MaxRules {
-		return nil, wrong("%d bytes of rules, the limit is %d: split them over several policies", len(text), MaxRules)
+		return nil, parseError("%d bytes of rules, the limit is %d: split them over several policies", len(text), MaxRules)
 	}
 	tree, err := decode([]byte(text))
 	if err != nil {
-		return nil, wrong("%w", err)
+		return nil, parseError("%w", err)
 	}
 	var rules []Rule
 	for _, key := range slices.Sorted(maps.Keys(tree)) {
@@ -117,7 +117,7 @@ func Validate(text string) error {
 	if len(text) <= MaxRules { // Parse reports the length, and an invalid encoding
 		if decoded, err := textfile.Text([]byte(text)); err == nil {
 			if err := hcltext.CheckShape(decoded); err != nil {
-				return wrong("%w: write each rule as TYPE \"NAME\" { policy = \"read\" }", err)
+				return parseError("%w: write each rule as TYPE \"NAME\" { policy = \"read\" }", err)
 			}
 		}
 	}
@@ -136,7 +136,7 @@ func Repeats(text string) bool {
 	rules, _ := Parse(text) // an invalid policy has no rules
 	seen := map[Rule]bool{}
 	for _, r := range rules {
-		r.Name, r.Access = r.Resource.Fold(r.Name), Unsaid
+		r.Name, r.Access = r.Resource.Fold(r.Name), Unspecified
 		if seen[r] {
 			return true
 		}
@@ -153,7 +153,7 @@ func decode(text []byte) (map[string]any, error) {
 	}
 	once := attributesOnce
 	if textfile.IsJSON(text) {
-		once = textfile.Value.Once
+		once = textfile.Value.CheckUniqueKeys
 	}
 	tree, err := hcltext.Parse(text)
 	if err == nil {
@@ -190,12 +190,12 @@ func rulesOf(key string, value any) ([]Rule, error) {
 	name, prefix := strings.CutSuffix(key, "_prefix")
 	resource := Resource(slices.Index(resourceNames[:], name)) //nolint:gosec // -1 is no resource either
 	if resource >= Resources || prefix && !resource.Named() {
-		return nil, wrong("unknown rule type %q: the types are %s, and the first %d also have a _prefix form", key, strings.Join(resourceNames[:], ", "), ACL)
+		return nil, parseError("unknown rule type %q: the types are %s, and the first %d also have a _prefix form", key, strings.Join(resourceNames[:], ", "), ACL)
 	}
 	if !resource.Named() {
 		text, ok := value.(string)
 		if !ok {
-			return nil, wrong("%s takes no name: write %s = \"read\"", key, key)
+			return nil, parseError("%s takes no name: write %s = \"read\"", key, key)
 		}
 		access, err := accessOf(resource, key, text)
 		return []Rule{{Resource: resource, Access: access}}, err
@@ -204,12 +204,12 @@ func rulesOf(key string, value any) ([]Rule, error) {
 	for _, block := range blocks(value) {
 		of, ok := block.(map[string]any)
 		if !ok {
-			return nil, wrong("%s needs a name: write %s \"NAME\" { policy = \"read\" }", key, key)
+			return nil, parseError("%s needs a name: write %s \"NAME\" { policy = \"read\" }", key, key)
 		}
 		for _, name := range slices.Sorted(maps.Keys(of)) {
 			bodies := blocks(of[name])
 			if _, ok := of[name].(string); ok || len(bodies) == 0 {
-				return nil, wrong("%s needs a name: write %s \"NAME\" { policy = \"read\" }", key, key)
+				return nil, parseError("%s needs a name: write %s \"NAME\" { policy = \"read\" }", key, key)
 			}
 			for _, body := range bodies {
 				access, err := bodyOf(resource, key, name, body)
@@ -241,28 +241,28 @@ func blocks(v any) []any {
 func bodyOf(resource Resource, key, name string, body any) (Access, error) {
 	of, ok := body.(map[string]any)
 	if !ok {
-		return 0, wrong("%s %q is not { policy = \"read\" }", key, name)
+		return 0, parseError("%s %q is not { policy = \"read\" }", key, name)
 	}
 	for _, field := range slices.Sorted(maps.Keys(of)) {
 		if field != "policy" && (field != "intentions" || resource != Service) {
-			return 0, wrong("%s %q: unknown attribute %q: write policy", key, name, field)
+			return 0, parseError("%s %q: unknown attribute %q: write policy", key, name, field)
 		}
 	}
 	text, ok := of["policy"].(string)
 	if !ok {
-		return 0, wrong("%s %q has no policy: write policy = \"read\"", key, name)
+		return 0, parseError("%s %q has no policy: write policy = \"read\"", key, name)
 	}
 	return accessOf(resource, fmt.Sprintf("%s %q", key, name), text)
 }
 
 func accessOf(resource Resource, what, text string) (Access, error) {
 	a := Access(slices.Index(accesses[1:], strings.ToLower(text)) + 1) //nolint:gosec // few
-	if a == Unsaid || a == List && resource != Key {
+	if a == Unspecified || a == List && resource != Key {
 		choice := "read, write or deny"
 		if resource == Key {
 			choice = "read, list, write or deny"
 		}
-		return 0, wrong("%s = %q: write %s", what, text, choice)
+		return 0, parseError("%s = %q: write %s", what, text, choice)
 	}
 	return a, nil
 }

@@ -73,7 +73,7 @@ func (q *query) tokenFromFile(ctx context.Context) error {
 		return fmt.Errorf("credentials_file %s is not JSON. Use the key file of a service account", q.credentials)
 	}
 	// The library does not cancel every kind of token request with ctx.
-	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: answerTime})
+	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: requestTimeout})
 	found, err := google.CredentialsFromJSONWithType(ctx, text, head.Type, readScope)
 	if err == nil {
 		q.project = cmp.Or(q.project, found.ProjectID)

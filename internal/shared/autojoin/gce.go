@@ -82,14 +82,14 @@ func (q *query) filter() string {
 }
 
 const (
-	answerTime = 10 * time.Second
-	maxAnswer  = 16 << 20
-	maxPages   = 100
+	requestTimeout  = 10 * time.Second
+	maxResponseSize = 16 << 20
+	maxPages        = 100
 )
 
 // hosts returns the internal addresses of the matching machines. It may return a partial list with an error.
 func (q *query) hosts(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := q.authenticate(ctx); err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func newStatusError(resp *http.Response) *statusError {
 			Errors  []struct{ Reason string }
 		}
 	}
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&body) // the metadata server and proxies send text
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxResponseSize)).Decode(&body) // the metadata server and proxies send text
 	e := &statusError{code: resp.StatusCode, host: resp.Request.URL.Host, message: body.Error.Message}
 	if len(body.Error.Errors) > 0 {
 		e.reason = body.Error.Errors[0].Reason
@@ -182,5 +182,5 @@ func get(ctx context.Context, address string, header http.Header) ([]byte, error
 	if resp.StatusCode != http.StatusOK {
 		return nil, newStatusError(resp)
 	}
-	return io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	return io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 }

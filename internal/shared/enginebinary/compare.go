@@ -20,8 +20,8 @@ func stampOf(fi os.FileInfo) stamp {
 	return s
 }
 
-// changed returns a file's ctime, which is updated when the file is linked or renamed.
-func changed(fi os.FileInfo) time.Time {
+// ctime returns a file's ctime, which is updated when the file is linked or renamed.
+func ctime(fi os.FileInfo) time.Time {
 	if st, ok := fi.Sys().(*syscall.Stat_t); ok {
 		return time.Unix(st.Ctim.Unix())
 	}

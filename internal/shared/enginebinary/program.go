@@ -137,7 +137,7 @@ func (p *Program) Take() (bool, error) {
 	} else if err != nil {
 		return false, err
 	}
-	return true, errors.Join(ignore(os.Remove(p.path+refused)), put(p.source, p.path))
+	return true, errors.Join(ignoreNotExist(os.Remove(p.path+refused)), put(p.source, p.path))
 }
 
 // Offer is like Take, for a restart that was not requested through the agent. It does not retry a binary that was
@@ -145,11 +145,11 @@ func (p *Program) Take() (bool, error) {
 func (p *Program) Offer() error {
 	if differs, err := p.Differs(p.path + refused); err == nil && !differs {
 		return nil
-	} else if err = ignore(err); err != nil {
+	} else if err = ignoreNotExist(err); err != nil {
 		return err
 	}
 	if _, err := os.Stat(p.path); err != nil {
-		return ignore(err) // the agent creates it
+		return ignoreNotExist(err) // the agent creates it
 	}
 	_, err := p.Take()
 	return err
@@ -163,18 +163,18 @@ func (p *Program) Trial() time.Time {
 	if p.path == p.source || err != nil {
 		return time.Time{}
 	}
-	return changed(fi)
+	return ctime(fi)
 }
 
 // Keep ends the trial and accepts the new binary.
 func (p *Program) Keep() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return ignore(os.Remove(p.path + previous))
+	return ignoreNotExist(os.Remove(p.path + previous))
 }
 
-// Back ends the trial, marks the new binary as refused, and restores the previous one.
-func (p *Program) Back() error {
+// Rollback ends the trial, marks the new binary as refused, and restores the previous one.
+func (p *Program) Rollback() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := put(p.path, p.path+refused); err != nil {
@@ -191,12 +191,12 @@ func Remove(dir string) error {
 	path := filepath.Join(dir, Name)
 	var all []error
 	for _, end := range []string{"", previous, refused, ".new", previous + ".new", refused + ".new"} {
-		all = append(all, ignore(os.Remove(path+end)))
+		all = append(all, ignoreNotExist(os.Remove(path+end)))
 	}
 	return errors.Join(all...)
 }
 
-func ignore(err error) error {
+func ignoreNotExist(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -206,19 +206,19 @@ func ignore(err error) error {
 // put atomically and durably replaces the file to with a hard link to from, or with a copy if linking fails.
 func put(from, to string) error {
 	next := to + ".new"
-	if err := ignore(os.Remove(next)); err != nil {
+	if err := ignoreNotExist(os.Remove(next)); err != nil {
 		return err
 	}
 	if err := os.Link(from, next); err != nil {
 		if err := duplicate(from, next); err != nil {
-			return fmt.Errorf("save the engine binary as %s: %w", to, errors.Join(err, ignore(os.Remove(next))))
+			return fmt.Errorf("save the engine binary as %s: %w", to, errors.Join(err, ignoreNotExist(os.Remove(next))))
 		}
 	}
 	if err := os.Rename(next, to); err != nil {
 		return err
 	}
 	// If both names already refer to the same file, rename leaves both in place.
-	if err := ignore(os.Remove(next)); err != nil {
+	if err := ignoreNotExist(os.Remove(next)); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(to))

@@ -62,7 +62,7 @@ func TestProgram(t *testing.T) {
 	replace(t, source, "3") // while version 2 is still on trial
 	take(true)
 	want("3", false, true)
-	do(p.Back())
+	do(p.Rollback())
 	want("1", true, false)
 	do(p.Offer()) // version 3 was refused
 	want("1", true, false)
@@ -119,7 +119,7 @@ func TestProgramOfProcess(t *testing.T) {
 	}
 }
 
-func TestNowhere(t *testing.T) {
+func TestUnusableDirectory(t *testing.T) {
 	source := filepath.Join(t.TempDir(), "holdfast")
 	replace(t, source, "1")
 	p := New(source, filepath.Join(t.TempDir(), "missing")) // the directory does not exist

@@ -6,12 +6,12 @@ package nearest
 
 import "strings"
 
-// bound is the maximum edit distance of a suggestion.
-const bound = 2
+// maxDistance is the maximum edit distance of a suggestion.
+const maxDistance = 2
 
 // Of returns the known name that is closest to name, or "" if no name is close enough. In a tie, the first name wins.
 func Of(name string, known []string) string {
-	best, least := "", bound+1
+	best, least := "", maxDistance+1
 	for _, k := range known {
 		if d := distance(strings.ToLower(name), k); d < least && d < len(k) {
 			best, least = k, d

@@ -121,7 +121,7 @@ func TestTimeoutAdvice(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			never := func(context.Context) (string, error) { return "not yet", nil }
-			err := step.Run(ctx, func(context.Context) (*step.Step, error) { return &step.Step{May: never}, nil }, step.Options{})
+			err := step.Run(ctx, func(context.Context) (*step.Step, error) { return &step.Step{Precondition: never}, nil }, step.Options{})
 			if got := From("Apply", err, "Apply again.").Next; got != want {
 				t.Errorf("with %v: %q", timeout, got)
 			}

@@ -10,9 +10,9 @@ import "errors"
 var ErrNoAnswer = errors.New("no response")
 
 // NoAnswer returns an error that has the given text and matches ErrNoAnswer.
-func NoAnswer(text string) error { return &silence{text} }
+func NoAnswer(text string) error { return &noAnswerError{text} }
 
-type silence struct{ text string }
+type noAnswerError struct{ text string }
 
-func (s *silence) Error() string        { return s.text }
-func (s *silence) Is(target error) bool { return target == ErrNoAnswer }
+func (s *noAnswerError) Error() string        { return s.text }
+func (s *noAnswerError) Is(target error) bool { return target == ErrNoAnswer }

@@ -30,7 +30,7 @@ func TestPrepare(t *testing.T) {
 				}
 				return &Step{
 					Prepare: call("prepare"), Do: call("do"), Cancel: func(context.Context) { calls = append(calls, "cancel") },
-					May: func(context.Context) (string, error) {
+					Precondition: func(context.Context) (string, error) {
 						if fails == "gate" && len(calls) > 0 {
 							return "another server has failed", nil
 						}

@@ -18,11 +18,11 @@ import (
 type Step struct {
 	// Text describes the step in plans and progress reports.
 	Text string
-	// May is the step's precondition, and Done checks that the step has completed. Each is polled until it opens or
+	// Precondition is the step's precondition, and Done checks that the step has completed. Each is polled until it opens or
 	// Options.Gate expires. A nil gate is always open.
-	May, Done Gate
-	// Patience extends the timeout of Done beyond Options.Gate.
-	Patience time.Duration
+	Precondition, Done Gate
+	// ExtraTimeout extends the timeout of Done beyond Options.Gate.
+	ExtraTimeout time.Duration
 	// Busy describes work in progress whose duration grows with the data, or returns "". While the step is busy, for up
 	// to BusyFor, Done does not time out.
 	Busy    Gate
@@ -41,15 +41,15 @@ type Gate func(context.Context) (why string, err error)
 type Options struct {
 	// Gate is how long each gate may take to open. The default is 30 s.
 	Gate time.Duration
-	// Every is the interval between polls of a gate. The default is 100 ms.
-	Every time.Duration
+	// PollInterval is the interval between polls of a gate. The default is 100 ms.
+	PollInterval time.Duration
 	// Recovering, if set, describes an automatic recovery that is in progress, or returns "". During a recovery, a
 	// closed gate does not time out until it has waited for RecoveryTime.
 	Recovering   Gate
 	RecoveryTime time.Duration
-	// Tell, if set, receives the text of each step as it starts, and periodic updates while the step is busy or waits
+	// Progress, if set, receives the text of each step as it starts, and periodic updates while the step is busy or waits
 	// for a recovery.
-	Tell func(text string)
+	Progress func(text string)
 }
 
 // Incomplete is the error of a run that stopped early. It records the progress and the reason.
@@ -82,7 +82,7 @@ func Run(ctx context.Context, next func(context.Context) (*Step, error), o Optio
 		stop := func(why string, err error) error {
 			return &Incomplete{Done: done, Step: s.Text, Why: why, Err: err}
 		}
-		if why, err := s.May.wait(ctx, o); err != nil {
+		if why, err := s.Precondition.wait(ctx, o); err != nil {
 			return stop("its precondition is not met: "+why, err)
 		}
 		if why, err := s.perform(ctx, o); err != nil {
@@ -104,11 +104,11 @@ func (s *Step) perform(ctx context.Context, o Options) (why string, err error) {
 		if err := s.Prepare(ctx); err != nil {
 			return err.Error(), err
 		}
-		if why, err := s.May.wait(ctx, o); err != nil {
+		if why, err := s.Precondition.wait(ctx, o); err != nil {
 			return "its precondition is not met: " + why, err
 		}
 	}
-	o.Tell(s.Text)
+	o.Progress(s.Text)
 	if err := s.Do(ctx); err != nil {
 		return err.Error(), err
 	}
@@ -117,7 +117,7 @@ func (s *Step) perform(ctx context.Context, o Options) (why string, err error) {
 
 // await waits for Done. If the step was busy when a wait started, a timeout starts another wait.
 func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
-	o.Gate += s.Patience
+	o.Gate += s.ExtraTimeout
 	until := time.Now().Add(s.BusyFor)
 	for first := true; ; first = false {
 		busy := ""
@@ -127,7 +127,7 @@ func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
 			}
 		}
 		if busy != "" && !first {
-			o.Tell(busy)
+			o.Progress(busy)
 		}
 		if why, err = s.Done.wait(ctx, o); busy == "" || !errors.Is(err, ErrGateTimeout) {
 			return why, err
@@ -139,11 +139,11 @@ func (o Options) withDefaults() Options {
 	if o.Gate == 0 {
 		o.Gate = 30 * time.Second
 	}
-	if o.Every == 0 {
-		o.Every = 100 * time.Millisecond
+	if o.PollInterval == 0 {
+		o.PollInterval = 100 * time.Millisecond
 	}
-	if o.Tell == nil {
-		o.Tell = func(string) {}
+	if o.Progress == nil {
+		o.Progress = func(string) {}
 	}
 	return o
 }
@@ -165,7 +165,7 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 	defer cancel(nil)
 	limit := timeout{options: &o, start: time.Now(), timer: time.AfterFunc(o.Gate, func() { cancel(ErrGateTimeout) })}
 	defer limit.timer.Stop()
-	tick := time.NewTicker(o.Every)
+	tick := time.NewTicker(o.PollInterval)
 	defer tick.Stop()
 	last := "nothing was observed yet"
 	for first := true; ; first = false {
@@ -218,6 +218,6 @@ func (t *timeout) extend(ctx context.Context) {
 	t.timer.Reset(min(o.Gate, left))
 	if left > 0 && time.Since(t.reported) >= recoveryReport {
 		t.reported = time.Now()
-		o.Tell(fmt.Sprintf("%s (for at most %v more)", what, left.Round(time.Second)))
+		o.Progress(fmt.Sprintf("%s (for at most %v more)", what, left.Round(time.Second)))
 	}
 }

@@ -32,10 +32,10 @@ func TestRun(t *testing.T) {
 		is     error
 		done   string // the steps that ran
 	}{
-		"all succeed":            {second: func() *Step { return &Step{May: opens(time.Second, nil), Done: opens(3*time.Second, nil)} }, done: "012"},
-		"precondition times out": {second: func() *Step { return &Step{May: opens(time.Hour, nil)} }, done: "0", is: context.DeadlineExceeded, err: "1: its precondition is not met: not yet"},
+		"all succeed":            {second: func() *Step { return &Step{Precondition: opens(time.Second, nil), Done: opens(3*time.Second, nil)} }, done: "012"},
+		"precondition times out": {second: func() *Step { return &Step{Precondition: opens(time.Hour, nil)} }, done: "0", is: context.DeadlineExceeded, err: "1: its precondition is not met: not yet"},
 		"health check times out": {second: func() *Step { return &Step{Done: opens(time.Hour, nil)} }, done: "01", is: context.DeadlineExceeded, err: "1: the health check after this step failed: not yet"},
-		"observation fails":      {second: func() *Step { return &Step{May: opens(0, broken)} }, done: "0", is: broken, err: "1: its precondition is not met: broken"},
+		"observation fails":      {second: func() *Step { return &Step{Precondition: opens(0, broken)} }, done: "0", is: broken, err: "1: its precondition is not met: broken"},
 		"one fails":              {second: func() *Step { return &Step{Do: func(context.Context) error { return broken }} }, done: "0", is: broken, err: "1: broken"},
 		"planning fails":         {second: func() *Step { return nil }, done: "0", is: broken, err: "broken"},
 	} {
@@ -59,7 +59,7 @@ func TestRun(t *testing.T) {
 					}
 					n++
 					return s, nil
-				}, Options{Gate: 5 * time.Second, Tell: func(text string) { told.WriteString(text) }})
+				}, Options{Gate: 5 * time.Second, Progress: func(text string) { told.WriteString(text) }})
 				if !errors.Is(err, tc.is) || err != nil && err.Error() != tc.err || done.String() != tc.done || !strings.HasPrefix(told.String(), tc.done) {
 					t.Errorf("%v; done %s, reported %s", err, &done, &told)
 				}

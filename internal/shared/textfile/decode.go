@@ -139,7 +139,7 @@ func fresh(t reflect.Type) reflect.Value {
 func Decode(text []byte, v any) (Value, error) {
 	tree, err := ParseJSON(text)
 	if err == nil {
-		err = tree.Once()
+		err = tree.CheckUniqueKeys()
 	}
 	if err != nil {
 		return tree, err

@@ -74,7 +74,7 @@ func ReadKeys(path string, limit int64) ([]byte, error) { return open(path, limi
 // ReadKeysFrom is like ReadKeys for an open file.
 func ReadKeysFrom(r io.Reader, path string, limit int64) ([]byte, error) {
 	b, err := all(r, path, limit)
-	return Unmarked(b), err
+	return Normalize(b), err
 }
 
 func open(path string, limit int64, read func(io.Reader, string, int64) ([]byte, error)) ([]byte, error) {
@@ -96,7 +96,7 @@ func all(r io.Reader, path string, limit int64) ([]byte, error) {
 
 // Text strips a byte-order mark and normalizes line endings. It returns an error unless the result is UTF-8 text.
 func Text(b []byte) ([]byte, error) {
-	b = Unmarked(b)
+	b = Normalize(b)
 	for i := 0; i < len(b); {
 		r, size := utf8.DecodeRune(b[i:])
 		if r == 0 || r == utf8.RuneError && size == 1 {
@@ -109,9 +109,9 @@ func Text(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Unmarked removes a byte-order mark from b and converts its line endings to "\n". It converts UTF-16 with a byte-order
+// Normalize removes a byte-order mark from b and converts its line endings to "\n". It converts UTF-16 with a byte-order
 // mark, which PowerShell's > writes, to UTF-8.
-func Unmarked(b []byte) []byte {
+func Normalize(b []byte) []byte {
 	switch {
 	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
 		b = b[3:]

@@ -60,8 +60,8 @@ func (v Value) Noun() string {
 	return "a number"
 }
 
-// Once returns an error if an object in v repeats a key.
-func (v Value) Once() error { return v.once("") }
+// CheckUniqueKeys returns an error if an object in v repeats a key.
+func (v Value) CheckUniqueKeys() error { return v.once("") }
 
 func (v Value) once(field string) error {
 	switch is := v.Is.(type) {

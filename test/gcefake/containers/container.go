@@ -56,10 +56,10 @@ var nspawn = []string{
 //go:embed init.sh
 var initScript string
 
-// powered counts machine starts, to make names unique. systemd-nspawn names the network interface after the machine,
+// startCount counts machine starts, to make names unique. systemd-nspawn names the network interface after the machine,
 // and the kernel deletes an interface only shortly after its container exits. A reused name could collide with the old
 // interface, and the machine would fail to start.
-var powered atomic.Uint64
+var startCount atomic.Uint64
 
 var errBoot = errors.New("the first disk has no image to boot from")
 
@@ -69,7 +69,7 @@ func (c *Containers) start(ctx context.Context, m emulator.Machine) (_ *containe
 		return nil, errBoot
 	}
 	boot := c.files.Path(m.Disks[0].Disk)
-	k := &container{name: m.Name, prefix: fmt.Sprintf("p%d-", powered.Add(1)), root: filepath.Join(boot, "root"), world: c.world, done: make(chan struct{})}
+	k := &container{name: m.Name, prefix: fmt.Sprintf("p%d-", startCount.Add(1)), root: filepath.Join(boot, "root"), world: c.world, done: make(chan struct{})}
 	k.mu.disks = map[uint64]*loop{}
 	if k.address, err = netip.ParseAddr(m.Interfaces[0].Address); err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func (k *container) power(ctx context.Context, m emulator.Machine, argv []string
 // shutDown requests a clean shutdown and waits for as long as Compute Engine does.
 func (k *container) shutDown(ctx context.Context) {
 	const patience = 90 * time.Second
-	if pid, err := k.leader(); err == nil {
+	if pid, err := k.initPID(); err == nil {
 		_ = unix.Kill(pid, unix.Signal(34+4)) // SIGRTMIN+4: systemd powers off
 	}
 	timer := time.NewTimer(patience)
@@ -179,8 +179,8 @@ func (k *container) shutDown(ctx context.Context) {
 	}
 }
 
-// end simulates a power cut by killing the container.
-func (k *container) end() {
+// forceOff simulates a power cut by killing the container.
+func (k *container) forceOff() {
 	for _, pid := range k.children() {
 		kill(pid) // killing the namespace's init kills all its processes
 	}
@@ -247,8 +247,8 @@ func (k *container) children() (pids []int) {
 	return pids
 }
 
-// leader returns the PID of the container's systemd.
-func (k *container) leader() (int, error) {
+// initPID returns the PID of the container's systemd.
+func (k *container) initPID() (int, error) {
 	for _, pid := range k.children() {
 		if comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); err == nil && strings.TrimSpace(string(comm)) == "systemd" {
 			return pid, nil
@@ -259,7 +259,7 @@ func (k *container) leader() (int, error) {
 
 // exec runs a command in the container.
 func (k *container) exec(ctx context.Context, argv ...string) (string, error) {
-	pid, err := k.leader()
+	pid, err := k.initPID()
 	if err != nil {
 		return "", fmt.Errorf("machine %s: %w", k.name, err)
 	}

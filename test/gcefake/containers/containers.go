@@ -65,7 +65,7 @@ func New(ctx context.Context, w *world.World) (*Containers, error) {
 func (c *Containers) Close() error {
 	var errs []error
 	for _, m := range c.powered.TakeAll() {
-		m.end()
+		m.forceOff()
 		errs = append(errs, m.release())
 	}
 	return errors.Join(append(errs, c.files.Close())...)
@@ -76,7 +76,7 @@ var errImage = errors.New("machines of this kind begin as projects/debian-cloud/
 // imagePath returns the directory of a custom image. It holds the source disk's changes to the base image.
 func (c *Containers) imagePath(link string) string {
 	sum := sha256.Sum256([]byte(link))
-	return c.files.Aside("image-" + hex.EncodeToString(sum[:8]))
+	return c.files.AuxPath("image-" + hex.EncodeToString(sum[:8]))
 }
 
 // CreateImage implements emulator.Machines.
@@ -137,7 +137,7 @@ func (c *Containers) ResizeDisk(_ context.Context, d emulator.Disk, m *emulator.
 	if err != nil {
 		return err
 	}
-	return k.grown(d.ID)
+	return k.refreshCapacity(d.ID)
 }
 
 // DeleteDisk implements emulator.Machines.
@@ -170,7 +170,7 @@ func (c *Containers) Stop(ctx context.Context, m emulator.Machine) error {
 		return nil // it has already shut itself down
 	}
 	k.shutDown(ctx)
-	k.end()
+	k.forceOff()
 	return k.release()
 }
 
@@ -188,7 +188,7 @@ func (c *Containers) cut(m emulator.Machine) error {
 	if !ok {
 		return nil
 	}
-	k.end()
+	k.forceOff()
 	return k.release()
 }
 

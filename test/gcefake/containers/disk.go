@@ -117,9 +117,9 @@ func (k *container) insert(file string, a emulator.Attachment) (*loop, error) {
 	return l, nil
 }
 
-// tellUdev returns a script that notifies a machine's udev of an added or removed device and waits for the event. A
+// udevTriggerScript returns a script that notifies a machine's udev of an added or removed device and waits for the event. A
 // busy machine may lose the event, so the script times out and retries.
-func tellUdev(action string) string {
+func udevTriggerScript(action string) string {
 	return `for attempt in 1 2 3; do timeout 20 udevadm trigger --settle --action=` + action + ` "/sys/block/${1#/dev/}" && break; done`
 }
 
@@ -129,7 +129,7 @@ func (k *container) plug(ctx context.Context, file string, a emulator.Attachment
 	if err != nil {
 		return err
 	}
-	script := `mknod "$1" b 7 "$2"; chgrp disk "$1"; chmod 660 "$1"; ` + tellUdev("add")
+	script := `mknod "$1" b 7 "$2"; chgrp disk "$1"; chmod 660 "$1"; ` + udevTriggerScript("add")
 	_, err = k.exec(ctx, "/bin/sh", "-euc", script, "sh", l.path, strconv.Itoa(l.number))
 	return err
 }
@@ -151,13 +151,13 @@ func (k *container) unplug(ctx context.Context, id uint64) error {
 	umount --lazy "$at"
 done
 umount "$1" 2>/dev/null # a machine that started with the disk has its node by a mount
-rm -f "$1"; ` + tellUdev("remove")
+rm -f "$1"; ` + udevTriggerScript("remove")
 	_, err := k.exec(ctx, "/bin/sh", "-c", script, "sh", l.path, strconv.Itoa(l.number))
 	return errors.Join(err, os.Remove(l.name), l.detach())
 }
 
-// grown updates a loop device's capacity to the current size of its file.
-func (k *container) grown(id uint64) error {
+// refreshCapacity updates a loop device's capacity to the current size of its file.
+func (k *container) refreshCapacity(id uint64) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	l := k.mu.disks[id]

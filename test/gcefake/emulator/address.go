@@ -82,13 +82,13 @@ func (s *Server) usersLocked(subnetwork, ip string) []string {
 	return users
 }
 
-// keptLocked reports whether an address is reserved, which excludes it from automatic assignment.
-func (s *Server) keptLocked(subnetwork string, a netip.Addr) bool {
+// isReservedLocked reports whether an address is reserved, which excludes it from automatic assignment.
+func (s *Server) isReservedLocked(subnetwork string, a netip.Addr) bool {
 	return s.reservedLocked(subnetwork, a.String()) != nil
 }
 
-// shownLocked returns a copy of a reservation with its users and status filled in.
-func (s *Server) shownLocked(a *computepb.Address) *computepb.Address {
+// withUsersLocked returns a copy of a reservation with its users and status filled in.
+func (s *Server) withUsersLocked(a *computepb.Address) *computepb.Address {
 	out := &computepb.Address{}
 	proto.Merge(out, a)
 	out.Users, out.Status = s.usersLocked(a.GetSubnetwork(), a.GetAddress()), new("RESERVED")
@@ -107,7 +107,7 @@ func deleteAddress(s *Server, r *request) (answer, error) {
 	if err := s.readyLocked(self); err != nil {
 		return nil, err
 	}
-	if users := s.shownLocked(a).GetUsers(); len(users) > 0 {
+	if users := s.withUsersLocked(a).GetUsers(); len(users) > 0 {
 		return nil, inUse("address", self.path(), users[0])
 	}
 	return s.beginLocked(r, work{verb: "delete", target: self, id: a.GetId(), commit: func() { s.mu.addresses.remove(self.scope, a.GetName()) }}), nil
@@ -118,13 +118,13 @@ func getAddress(s *Server, r *request) (answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.shownLocked(a), nil
+	return s.withUsersLocked(a), nil
 }
 
 func listAddresses(s *Server, r *request) (answer, error) {
 	var rows []*computepb.Address
 	for _, a := range s.mu.addresses.in(r.scope()) {
-		rows = append(rows, s.shownLocked(a))
+		rows = append(rows, s.withUsersLocked(a))
 	}
 	return list(r, &computepb.AddressList{Kind: new("compute#addressList")}, rows)
 }
@@ -132,7 +132,7 @@ func listAddresses(s *Server, r *request) (answer, error) {
 func aggregatedAddresses(s *Server, r *request) (answer, error) {
 	shown := newTable[*computepb.Address]("addresses")
 	for key, a := range s.mu.addresses.rows {
-		shown.rows[key] = s.shownLocked(a)
+		shown.rows[key] = s.withUsersLocked(a)
 	}
 	return aggregated(s, r, &computepb.AddressAggregatedList{Kind: new("compute#addressAggregatedList")}, shown)
 }

@@ -142,7 +142,7 @@ type diskType struct {
 }
 
 // provision holds the minimum, maximum and default of provisioned IOPS or throughput.
-type provision struct{ least, most, unasked int64 }
+type provision struct{ least, most, defaultValue int64 }
 
 const tib = 1024
 
@@ -191,7 +191,7 @@ func (s *Server) machineTypeMessage(zone, name string) *computepb.MachineType {
 		Kind: new("compute#machineType"), Id: new(catalogueID(name)), Name: &name, SelfLink: new(self.link()), Zone: &zone,
 		Description: new(fmt.Sprintf("%d vCPUs, %d GB RAM", t.cpus, t.memoryMB/1024)), GuestCpus: new(int32(t.cpus)), MemoryMb: new(int32(t.memoryMB)),
 		IsSharedCpu: new(t.sharedCore), MaximumPersistentDisks: new(int32(t.maxDisks)), MaximumPersistentDisksSizeGb: new(int64(263168)),
-		Architecture: &architecture, CreationTimestamp: new(beginning), ImageSpaceGb: new(int32(0)),
+		Architecture: &architecture, CreationTimestamp: new(catalogueTimestamp), ImageSpaceGb: new(int32(0)),
 	}
 	if t.bundledSSDs > 0 {
 		m.BundledLocalSsds = &computepb.BundledLocalSsds{DefaultInterface: new("NVME"), PartitionCount: new(int32(t.bundledSSDs))}
@@ -207,12 +207,12 @@ func (s *Server) diskTypeMessage(zone, name string) *computepb.DiskType {
 	self := ref{s.config.Project, "zones/" + zone, "diskTypes", name}
 	return &computepb.DiskType{
 		Kind: new("compute#diskType"), Id: new(catalogueID(name)), Name: &name, SelfLink: new(self.link()), Zone: new(s.zoneLink(zone)),
-		DefaultDiskSizeGb: &t.defaultGB, ValidDiskSize: new(fmt.Sprintf("%dGB-%dGB", t.minGB, t.maxGB)), CreationTimestamp: new(beginning),
+		DefaultDiskSizeGb: &t.defaultGB, ValidDiskSize: new(fmt.Sprintf("%dGB-%dGB", t.minGB, t.maxGB)), CreationTimestamp: new(catalogueTimestamp),
 	}
 }
 
-// beginning is the creation timestamp of catalogue entries.
-const beginning = "1969-12-31T16:00:00.000-08:00"
+// catalogueTimestamp is the creation timestamp of catalogue entries.
+const catalogueTimestamp = "1969-12-31T16:00:00.000-08:00"
 
 // catalogueID derives a stable ID from a name.
 func catalogueID(name string) uint64 {

@@ -29,7 +29,7 @@ func insertDisk(s *Server, r *request) (answer, error) {
 	if err := s.prepareDiskLocked("resource", d, self); err != nil {
 		return nil, err
 	}
-	if err := s.affordLocked(regionOf(self.zone()), diskUsage(d)); err != nil {
+	if err := s.checkQuotaLocked(regionOf(self.zone()), diskUsage(d)); err != nil {
 		return nil, err
 	}
 	s.mu.disks.put(self.scope, d)
@@ -217,7 +217,7 @@ func (s *Server) replaceDiskLocked(r *request, verb string, self ref, d, next *c
 	for metric, n := range diskUsage(next) {
 		more[metric] = n - diskUsage(d)[metric]
 	}
-	if err := s.affordLocked(regionOf(self.zone()), more); err != nil {
+	if err := s.checkQuotaLocked(regionOf(self.zone()), more); err != nil {
 		return nil, err
 	}
 	maps.DeleteFunc(more, func(_ string, n float64) bool { return n <= 0 })

@@ -49,7 +49,7 @@ func completePerformance(field string, d *computepb.Disk, kind string) error {
 	if t.iops != nil {
 		limits := t.iops(d.GetSizeGb())
 		if d.ProvisionedIops == nil {
-			d.ProvisionedIops = &limits.unasked
+			d.ProvisionedIops = &limits.defaultValue
 		}
 		if err := limits.check(field+".provisionedIops", "iops", d.GetProvisionedIops(), kind, d.GetSizeGb()); err != nil {
 			return err
@@ -58,7 +58,7 @@ func completePerformance(field string, d *computepb.Disk, kind string) error {
 	if t.throughput != nil {
 		limits := t.throughput(d.GetSizeGb(), d.GetProvisionedIops())
 		if d.ProvisionedThroughput == nil {
-			d.ProvisionedThroughput = &limits.unasked
+			d.ProvisionedThroughput = &limits.defaultValue
 		}
 		return limits.check(field+".provisionedThroughput", "throughput", d.GetProvisionedThroughput(), kind, d.GetSizeGb())
 	}

@@ -135,8 +135,8 @@ func TestExhausted(t *testing.T) {
 	c.must(c.instances.Start(ctx, &computepb.StartInstanceRequest{Project: project, Zone: zone, Instance: "a"}))
 }
 
-// TestLostAnswers closes connections before and after a request is executed.
-func TestLostAnswers(t *testing.T) {
+// TestLostResponses closes connections before and after a request is executed.
+func TestLostResponses(t *testing.T) {
 	c := newCloud(t, Config{})
 	insert := func(name string, id *string) error {
 		_, err := c.done(c.disks.Insert(t.Context(), &computepb.InsertDiskRequest{Project: project, Zone: zone, RequestId: id, DiskResource: blankDisk(name)}))

@@ -125,7 +125,7 @@ func (f comparison) compare(value any) (bool, error) {
 // parsed applies a filter to protobuf messages.
 type parsed struct{ filter }
 
-func (p parsed) takes(m proto.Message) (bool, error) {
+func (p parsed) matchesMessage(m proto.Message) (bool, error) {
 	if _, ok := p.filter.(every); ok {
 		return true, nil
 	}

@@ -37,7 +37,7 @@ func insertFirewall(s *Server, r *request) (answer, error) {
 	if _, taken := s.mu.firewalls.find(self); taken {
 		return nil, exists(self.path())
 	}
-	if err := s.affordLocked("", usage{"FIREWALLS": 1}); err != nil {
+	if err := s.checkQuotaLocked("", usage{"FIREWALLS": 1}); err != nil {
 		return nil, err
 	}
 	fillFirewall(f)

@@ -148,7 +148,7 @@ func insertImage(s *Server, r *request) (answer, error) {
 	if _, taken := s.mu.images.find(self); taken {
 		return nil, exists(self.path())
 	}
-	if err := s.affordLocked("", usage{"IMAGES": 1}); err != nil {
+	if err := s.checkQuotaLocked("", usage{"IMAGES": 1}); err != nil {
 		return nil, err
 	}
 	i.Kind, i.Id, i.SelfLink, i.CreationTimestamp = new("compute#image"), new(s.nextIDLocked()), new(self.link()), new(timestamp(s.config.Clock.Now()))

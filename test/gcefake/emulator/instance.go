@@ -51,10 +51,10 @@ func insertInstance(s *Server, r *request) (answer, error) {
 	}
 	i.MachineType = new(ref{s.config.Project, self.scope, "machineTypes", kind}.link())
 	want := instanceUsage(i)
-	for _, d := range plan.made {
+	for _, d := range plan.created {
 		want.add(diskUsage(d))
 	}
-	if err := s.affordLocked(regionOf(self.zone()), want); err != nil {
+	if err := s.checkQuotaLocked(regionOf(self.zone()), want); err != nil {
 		return nil, err
 	}
 	if r.fail == nil {
@@ -64,7 +64,7 @@ func insertInstance(s *Server, r *request) (answer, error) {
 	s.completeInstanceLocked(i, self, kind)
 	s.mu.instances.put(self.scope, i)
 	s.mu.guests[i.GetId()] = &guest{server: s, instance: self, id: i.GetId()}
-	for _, d := range plan.made {
+	for _, d := range plan.created {
 		s.mu.disks.put(self.scope, d)
 	}
 	for _, d := range plan.all {
@@ -72,9 +72,9 @@ func insertInstance(s *Server, r *request) (answer, error) {
 	}
 	return s.beginLocked(r, work{
 		verb: "insert", target: self, id: i.GetId(), hold: s.diskRefs(plan.all),
-		act: func(ctx context.Context) error { return s.create(ctx, i, plan.made) },
+		act: func(ctx context.Context) error { return s.create(ctx, i, plan.created) },
 		commit: func() {
-			for _, d := range plan.made {
+			for _, d := range plan.created {
 				d.Status = new("READY")
 			}
 			i.Status, i.LastStartTimestamp = new("RUNNING"), new(timestamp(s.config.Clock.Now()))
@@ -83,7 +83,7 @@ func insertInstance(s *Server, r *request) (answer, error) {
 			for _, d := range plan.all {
 				s.unuseLocked(d, i)
 			}
-			for _, d := range plan.made {
+			for _, d := range plan.created {
 				s.mu.disks.remove(self.scope, d.GetName())
 			}
 			s.mu.instances.remove(self.scope, i.GetName())
@@ -254,8 +254,8 @@ func deleteInstance(s *Server, r *request) (answer, error) {
 	}), nil
 }
 
-// on returns a work action that calls do with the state that the instance has when the action runs.
-func (s *Server) on(i *computepb.Instance, do func(context.Context, Machine) error) func(context.Context) error {
+// machineAction returns a work action that calls do with the state that the instance has when the action runs.
+func (s *Server) machineAction(i *computepb.Instance, do func(context.Context, Machine) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		s.mu.Lock()
 		m := s.machineLocked(i)

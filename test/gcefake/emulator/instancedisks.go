@@ -14,9 +14,9 @@ import (
 
 // diskPlan lists the disks of a new instance.
 type diskPlan struct {
-	boot *computepb.Disk
-	made []*computepb.Disk // new ones, not in the table yet
-	all  []*computepb.Disk // new and existing disks
+	boot    *computepb.Disk
+	created []*computepb.Disk // new ones, not in the table yet
+	all     []*computepb.Disk // new and existing disks
 }
 
 // planDisksLocked validates the disks of a new instance and fills in their attachments.
@@ -55,7 +55,7 @@ func (s *Server) planDisksLocked(i *computepb.Instance, self ref, kind string) (
 			}
 			plan.all = append(plan.all, d)
 			if isNew {
-				plan.made = append(plan.made, d)
+				plan.created = append(plan.created, d)
 			}
 			if n == 0 {
 				plan.boot = d
@@ -269,7 +269,7 @@ func attachDisk(s *Server, r *request) (answer, error) {
 		s.unuseLocked(d, i)
 	}}
 	if i.GetStatus() == "RUNNING" {
-		w.act = s.onDisk(i, a, s.config.Machines.AttachDisk)
+		w.act = s.diskAction(i, a, s.config.Machines.AttachDisk)
 	}
 	return s.beginLocked(r, w), nil
 }
@@ -300,13 +300,13 @@ func detachDisk(s *Server, r *request) (answer, error) {
 		s.unuseLocked(d, i)
 	}}
 	if i.GetStatus() == "RUNNING" {
-		w.act = s.onDisk(i, a, s.config.Machines.DetachDisk)
+		w.act = s.diskAction(i, a, s.config.Machines.DetachDisk)
 	}
 	return s.beginLocked(r, w), nil
 }
 
-// onDisk returns a work action that calls do with the state that the instance and the disk have when the action runs.
-func (s *Server) onDisk(i *computepb.Instance, a *computepb.AttachedDisk, do func(context.Context, Machine, Attachment) error) func(context.Context) error {
+// diskAction returns a work action that calls do with the state that the instance and the disk have when the action runs.
+func (s *Server) diskAction(i *computepb.Instance, a *computepb.AttachedDisk, do func(context.Context, Machine, Attachment) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		s.mu.Lock()
 		m, at := s.machineLocked(i), s.attachmentLocked(a)

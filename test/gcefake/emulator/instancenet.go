@@ -135,7 +135,7 @@ func (s *Server) addressLocked(field string, sub *computepb.Subnetwork, want str
 		return a, nil
 	}
 	for offset := uint32(2); offset < size-2; offset++ {
-		if a := usable(offset); taken[a] == "" && !s.keptLocked(sub.GetSelfLink(), a) {
+		if a := usable(offset); taken[a] == "" && !s.isReservedLocked(sub.GetSelfLink(), a) {
 			return a, nil
 		}
 	}

@@ -52,7 +52,7 @@ func setInstanceMetadata(s *Server, r *request) (answer, error) {
 	i.Metadata = want
 	w := work{verb: "setMetadata", target: self, id: i.GetId(), undo: func() { i.Metadata = before }}
 	if i.GetStatus() == "RUNNING" {
-		w.act = s.on(i, s.config.Machines.SetMetadata)
+		w.act = s.machineAction(i, s.config.Machines.SetMetadata)
 	}
 	return s.beginLocked(r, w), nil
 }

@@ -29,7 +29,7 @@ func page[T resource](r *request, rows []listed[T]) ([]listed[T], string, error)
 	}
 	var kept []listed[T]
 	for _, l := range rows {
-		ok, err := keep.takes(l.row)
+		ok, err := keep.matchesMessage(l.row)
 		if err != nil {
 			return nil, "", invalid("filter", r.query.Get("filter"), "Invalid list filter expression: %v.", err)
 		}

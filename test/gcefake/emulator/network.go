@@ -30,7 +30,7 @@ func insertNetwork(s *Server, r *request) (answer, error) {
 	if n.GetAutoCreateSubnetworks() {
 		want["SUBNETWORKS"] = float64(len(s.regions()))
 	}
-	if err := s.affordLocked("", want); err != nil {
+	if err := s.checkQuotaLocked("", want); err != nil {
 		return nil, err
 	}
 	s.addNetworkLocked(n)
@@ -145,7 +145,7 @@ func insertSubnetwork(s *Server, r *request) (answer, error) {
 			return nil, badRequest("invalid", "Invalid IPCidrRange: %s conflicts with existing subnetwork '%s' in region '%s'.", cidr, other.GetName(), lastPart(other.GetRegion()))
 		}
 	}
-	if err := s.affordLocked("", usage{"SUBNETWORKS": 1}); err != nil {
+	if err := s.checkQuotaLocked("", usage{"SUBNETWORKS": 1}); err != nil {
 		return nil, err
 	}
 	sub.Network = new(network.GetSelfLink())

@@ -54,14 +54,14 @@ func (s *Server) zoneMessageLocked(zone string) *computepb.Zone {
 	}
 	return &computepb.Zone{
 		Kind: new("compute#zone"), Id: new(catalogueID(zone)), Name: &zone, Description: &zone, SelfLink: new(s.zoneLink(zone)),
-		Region: new(s.regionLink(regionOf(zone))), Status: &status, CreationTimestamp: new(beginning),
+		Region: new(s.regionLink(regionOf(zone))), Status: &status, CreationTimestamp: new(catalogueTimestamp),
 	}
 }
 
 func (s *Server) regionMessageLocked(region string) *computepb.Region {
 	m := &computepb.Region{
 		Kind: new("compute#region"), Id: new(catalogueID(region)), Name: &region, Description: &region, SelfLink: new(s.regionLink(region)),
-		Status: new("UP"), CreationTimestamp: new(beginning), Quotas: s.quotasLocked(region),
+		Status: new("UP"), CreationTimestamp: new(catalogueTimestamp), Quotas: s.quotasLocked(region),
 	}
 	for _, z := range s.config.Zones {
 		if regionOf(z) == region {
@@ -104,7 +104,7 @@ func listRegions(s *Server, r *request) (answer, error) {
 func getProject(s *Server, r *request) (answer, error) {
 	name := s.config.Project
 	return &computepb.Project{
-		Kind: new("compute#project"), Id: new(catalogueID(name)), Name: &name, SelfLink: new(apiRoot + "projects/" + name), CreationTimestamp: new(beginning),
+		Kind: new("compute#project"), Id: new(catalogueID(name)), Name: &name, SelfLink: new(apiRoot + "projects/" + name), CreationTimestamp: new(catalogueTimestamp),
 		DefaultServiceAccount: new(s.defaultServiceAccount()), CommonInstanceMetadata: &computepb.Metadata{Kind: new("compute#metadata"), Fingerprint: new(fingerprint()), Items: s.mu.metadata},
 		Quotas: s.quotasLocked(""), DefaultNetworkTier: new("PREMIUM"),
 	}, nil

@@ -23,7 +23,7 @@ func startInstance(s *Server, r *request) (answer, error) {
 	delete(want, "INSTANCES")
 	delete(want, "LOCAL_SSD_TOTAL_GB")
 	i.Status = new("TERMINATED")
-	if err := s.affordLocked(regionOf(self.zone()), want); err != nil {
+	if err := s.checkQuotaLocked(regionOf(self.zone()), want); err != nil {
 		return nil, err
 	}
 	if r.fail == nil {
@@ -36,7 +36,7 @@ func startInstance(s *Server, r *request) (answer, error) {
 		}
 	}
 	return s.beginLocked(r, work{
-		verb: "start", target: self, id: i.GetId(), act: s.on(i, s.config.Machines.Start),
+		verb: "start", target: self, id: i.GetId(), act: s.machineAction(i, s.config.Machines.Start),
 		commit: func() {
 			i.Status, i.LastStartTimestamp = new("RUNNING"), new(timestamp(s.config.Clock.Now()))
 		},
@@ -60,7 +60,7 @@ func stopInstance(s *Server, r *request) (answer, error) {
 	}
 	i.Status = new("STOPPING")
 	return s.beginLocked(r, work{
-		verb: "stop", target: self, id: i.GetId(), act: s.on(i, s.config.Machines.Stop),
+		verb: "stop", target: self, id: i.GetId(), act: s.machineAction(i, s.config.Machines.Stop),
 		commit: func() { s.terminatedLocked(i) },
 		undo:   func() { i.Status = new("RUNNING") },
 	}), nil
@@ -81,7 +81,7 @@ func resetInstance(s *Server, r *request) (answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.beginLocked(r, work{verb: "reset", target: self, id: i.GetId(), act: s.on(i, s.config.Machines.Reset)}), nil
+	return s.beginLocked(r, work{verb: "reset", target: self, id: i.GetId(), act: s.machineAction(i, s.config.Machines.Reset)}), nil
 }
 
 // suspendInstance and resumeInstance change only the status in the API. They do not call Machines.

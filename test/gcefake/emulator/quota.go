@@ -107,8 +107,8 @@ func instanceUsage(i *computepb.Instance) usage {
 	return u
 }
 
-// affordLocked returns an error if want would exceed a quota of the region, or of the project if region is "".
-func (s *Server) affordLocked(region string, want usage) error {
+// checkQuotaLocked returns an error if want would exceed a quota of the region, or of the project if region is "".
+func (s *Server) checkQuotaLocked(region string, want usage) error {
 	used := s.usageLocked(region)
 	for _, metric := range slices.Sorted(maps.Keys(want)) {
 		if limit := s.limit(metric); want[metric] > 0 && used[metric]+want[metric] > limit {

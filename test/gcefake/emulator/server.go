@@ -130,7 +130,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	}
 	call.Violations = violations
 
-	defer s.tell(call)
+	defer s.notifyCall(call)
 	s.mu.Lock()
 	s.mu.calls = append(s.mu.calls, call)
 	fault := *s.faultLocked(call.Method, r.target(call.Name))
@@ -166,8 +166,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	_, _ = w.Write(out) // the client may have gone
 }
 
-// tell passes a copy of call to Config.OnCall.
-func (s *Server) tell(call *Call) {
+// notifyCall passes a copy of call to Config.OnCall.
+func (s *Server) notifyCall(call *Call) {
 	if s.config.OnCall == nil {
 		return
 	}

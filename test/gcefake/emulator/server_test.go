@@ -11,8 +11,8 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// TestAnswersAreChecked checks that a response that violates the document is replaced by a 500.
-func TestAnswersAreChecked(t *testing.T) {
+// TestResponsesAreValidated checks that a response that violates the document is replaced by a 500.
+func TestResponsesAreValidated(t *testing.T) {
 	c := newCloud(t, Config{})
 	was := handlers["compute.projects.get"]
 	t.Cleanup(func() { handlers["compute.projects.get"] = was })

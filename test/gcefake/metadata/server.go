@@ -34,8 +34,8 @@ const (
 	google = "Google"
 	// attributesBelow is the path prefix of guest attributes.
 	attributesBelow = "instance/guest-attributes/"
-	// longest is the timeout of wait_for_change if the client does not set timeout_sec.
-	longest = 5 * time.Minute
+	// defaultWaitTimeout is the timeout of wait_for_change if the client does not set timeout_sec.
+	defaultWaitTimeout = 5 * time.Minute
 )
 
 // Server serves the metadata of instances. The zero value is ready to use, and it is safe for concurrent use.
@@ -120,7 +120,7 @@ const AccessToken = "emulated-access-token"
 
 // token responds with the token of the service account at a path, if the instance has that account.
 func (s *Server) token(w http.ResponseWriter, r *http.Request, address netip.Addr, account string) {
-	tree, _ := s.now(address)
+	tree, _ := s.current(address)
 	if _, _, ok := render(tree, account+"/email", false, ""); !ok {
 		http.NotFound(w, r)
 		return
@@ -129,8 +129,8 @@ func (s *Server) token(w http.ResponseWriter, r *http.Request, address netip.Add
 	_, _ = io.WriteString(w, toJSON(map[string]any{"access_token": AccessToken, "expires_in": 3600, "token_type": "Bearer"})) // the client reports a short response
 }
 
-// now returns an instance's metadata, and a channel that is closed when it changes.
-func (s *Server) now(address netip.Addr) (tree map[string]any, changed <-chan struct{}) {
+// current returns an instance's metadata, and a channel that is closed when it changes.
+func (s *Server) current(address netip.Addr) (tree map[string]any, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := s.mu.instances[address]
@@ -142,7 +142,7 @@ func (s *Server) now(address netip.Addr) (tree map[string]any, changed <-chan st
 
 func (s *Server) read(w http.ResponseWriter, r *http.Request, address netip.Addr, path string) {
 	q := r.URL.Query()
-	wait := longest
+	wait := defaultWaitTimeout
 	if n, err := strconv.Atoi(q.Get("timeout_sec")); err == nil && n >= 0 {
 		wait = time.Duration(n) * time.Second
 	}
@@ -150,7 +150,7 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, address netip.Addr
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	for {
-		tree, changed := s.now(address)
+		tree, changed := s.current(address)
 		text, json, ok := render(tree, path, isTrue(q.Get("recursive")), q.Get("alt"))
 		if !ok {
 			http.NotFound(w, r)

@@ -30,8 +30,8 @@ func (f Files) Path(d emulator.Disk) string {
 	return filepath.Join(f.dir, "disk-"+strconv.FormatUint(d.ID, 10))
 }
 
-// Aside returns the path of an auxiliary file in the project's directory.
-func (f Files) Aside(name string) string { return filepath.Join(f.dir, name) }
+// AuxPath returns the path of an auxiliary file in the project's directory.
+func (f Files) AuxPath(name string) string { return filepath.Join(f.dir, name) }
 
 // Create creates a blank disk.
 func (f Files) Create(d emulator.Disk) error {

@@ -152,8 +152,8 @@ func (f *Network) Reset(name, peer string) {
 	}
 }
 
-// silent is how long a peer takes to notice that a machine is down.
-const silent = 11 * time.Second
+// peerTimeout is how long a peer takes to notice that a machine is down.
+const peerTimeout = 11 * time.Second
 
 // Port is one process's access to the network. It implements node.Network.
 type Port struct {
@@ -184,7 +184,7 @@ func (p *Port) Die(machine bool) {
 	for _, s := range streams {
 		s.mute()
 	}
-	time.AfterFunc(silent, func() {
+	time.AfterFunc(peerTimeout, func() {
 		for _, s := range streams {
 			s.fail(syscall.ETIMEDOUT)
 		}

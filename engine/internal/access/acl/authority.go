@@ -57,10 +57,10 @@ const (
 	maxMerged = 10_000
 )
 
-// Who resolves a secret in the given state. An empty secret selects the anonymous token. allows is the default policy.
+// Resolve resolves a secret in the given state. An empty secret selects the anonymous token. allows is the default policy.
 // It returns ErrUnknown if the token does not exist or has expired.
-func (a *Authority) Who(c kv.Catalog, secret string, allows bool) (*Identity, error) {
-	return a.Holder(c, AliasOf(secret), allows)
+func (a *Authority) Resolve(c kv.Catalog, secret string, allows bool) (*Identity, error) {
+	return a.ResolveHash(c, AliasOf(secret), allows)
 }
 
 // AliasOf is the hash of a request's secret, or the empty string for the anonymous token.
@@ -71,8 +71,8 @@ func AliasOf(secret string) string {
 	return HashSecret(secret)
 }
 
-// Holder is like Who, but takes the hash of the secret.
-func (a *Authority) Holder(c kv.Catalog, alias string, allows bool) (*Identity, error) {
+// ResolveHash is like Who, but takes the hash of the secret.
+func (a *Authority) ResolveHash(c kv.Catalog, alias string, allows bool) (*Identity, error) {
 	at, mode := c.Index(kv.Query{Kind: kv.QueryACL}), modeOf(c.Settings(), allows)
 	mode.KeyList = mode.KeyList || a.KeyList
 	a.mu.Lock()
@@ -167,7 +167,7 @@ func (a *Authority) rulesLocked(p *api.ACLPolicy) []Rule {
 	}
 	rules, err := Parse(p.Rules)
 	if err != nil {
-		rules = nothing()
+		rules = denyAll()
 	}
 	if len(a.mu.parsed) > maxMerged || a.mu.parsed == nil {
 		a.mu.parsed = map[string][]Rule{}
@@ -176,7 +176,7 @@ func (a *Authority) rulesLocked(p *api.ACLPolicy) []Rule {
 	return rules
 }
 
-func nothing() []Rule {
+func denyAll() []Rule {
 	var all []Rule
 	for r := range resources {
 		all = append(all, Rule{Resource: r, Prefix: r.Named(), Access: Deny})

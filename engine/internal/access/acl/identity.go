@@ -39,9 +39,9 @@ func NewIdentity(accessor string, rules *Set, allows bool) *Identity {
 	return &Identity{Accessor: accessor, rules: rules, allows: allows}
 }
 
-// otherwise returns the access that applies if no rule matches. The default policy never grants ACL or Enroll, because
+// defaultAccess returns the access that applies if no rule matches. The default policy never grants ACL or Enroll, because
 // those allow granting further permissions.
-func (i *Identity) otherwise(r Resource) Access {
+func (i *Identity) defaultAccess(r Resource) Access {
 	if i.allows && r != ACL && r != Enroll {
 		return Write
 	}
@@ -55,14 +55,14 @@ func (i *Identity) May(r Resource, name string, a Access) bool {
 	}
 	is := i.rules.access(r, name)
 	if is == Unsaid {
-		is = i.otherwise(r)
+		is = i.defaultAccess(r)
 	}
 	return is >= a
 }
 
 // MayAll reports whether the identity has access a to every resource whose name starts with prefix.
 func (i *Identity) MayAll(r Resource, prefix string, a Access) bool {
-	return i == nil || i.manages || i.rules.below(r, prefix, a, i.otherwise(r))
+	return i == nil || i.manages || i.rules.below(r, prefix, a, i.defaultAccess(r))
 }
 
 // Check is like May, but returns an error that names the missing permission.

@@ -15,7 +15,7 @@ type (
 
 // Access levels.
 const (
-	Unsaid = aclrules.Unsaid
+	Unsaid = aclrules.Unspecified
 	Deny   = aclrules.Deny
 	Read   = aclrules.Read
 	List   = aclrules.List

@@ -29,8 +29,8 @@ import (
 const (
 	gsEndpoint = "https://storage.googleapis.com"
 	gsScope    = "https://www.googleapis.com/auth/devstorage.read_write"
-	// maxAnswer limits the size of API responses and credentials files, but not of objects.
-	maxAnswer = 4 << 20
+	// maxResponseBytes limits the size of API responses and credentials files, but not of objects.
+	maxResponseBytes = 4 << 20
 )
 
 // gsBucket is a Store in Google Cloud Storage, where an object becomes visible only when it is complete.
@@ -62,11 +62,11 @@ func gsCredentials(ctx context.Context, file string) (*google.Credentials, error
 	if file == "" {
 		found, err := google.FindDefaultCredentials(ctx, gsScope)
 		if err != nil {
-			return nil, errNone(options.GS, err)
+			return nil, errNoCredentials(options.GS, err)
 		}
 		return found, nil
 	}
-	b, err := textfile.ReadKeys(file, maxAnswer)
+	b, err := textfile.ReadKeys(file, maxResponseBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (g *gsBucket) List(ctx context.Context) (files []File, _ error) {
 				return err
 			}
 			defer func() { _ = resp.Body.Close() }() // it was only read
-			text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+			text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 			if err != nil {
 				err = transientError{err}
 			} else if err = json.Unmarshal(text, &page); err == nil {
@@ -203,7 +203,7 @@ func (g *gsBucket) do(ctx context.Context, method, target string, header http.He
 		return resp, nil
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if id := req.URL.Query().Get("upload_id"); id != "" { // a proxy's error page may quote the URL
 		text = bytes.ReplaceAll(text, []byte(id), []byte("REDACTED"))
 	}

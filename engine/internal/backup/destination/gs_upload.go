@@ -84,7 +84,7 @@ func (u *upload) part(ctx context.Context, b []byte, last bool) error {
 				return nil // the object was created
 			}
 			unsure = false
-			has, err := taken(resp.Header.Get("Range"))
+			has, err := receivedBytes(resp.Header.Get("Range"))
 			if err != nil || has < u.sent || has > end || has == u.sent && !asks && len(rest) > 0 {
 				return fmt.Errorf("the bucket %s reports the byte range %q for an upload of which %d bytes were sent", u.bucket.bucket, resp.Header.Get("Range"), end)
 			}
@@ -95,9 +95,9 @@ func (u *upload) part(ctx context.Context, b []byte, last bool) error {
 	})
 }
 
-// taken returns the number of bytes that the server has received, given a Range header of the form "bytes=0-N". An
+// receivedBytes returns the number of bytes that the server has received, given a Range header of the form "bytes=0-N". An
 // empty header means zero.
-func taken(header string) (int64, error) {
+func receivedBytes(header string) (int64, error) {
 	if header == "" {
 		return 0, nil
 	}

@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// cleanTime is the timeout for removing a failed upload.
-const cleanTime = 10 * time.Second
+// cleanupTimeout is the timeout for removing a failed upload.
+const cleanupTimeout = 10 * time.Second
 
-// findTime is the timeout for obtaining credentials. Outside a cloud, the metadata service never responds.
-const findTime = 10 * time.Second
+// credentialsTimeout is the timeout for obtaining credentials. Outside a cloud, the metadata service never responds.
+const credentialsTimeout = 10 * time.Second
 
-// errNone returns the error for a destination that has neither configured nor default credentials.
-func errNone(kind string, err error) error {
+// errNoCredentials returns the error for a destination that has neither configured nor default credentials.
+func errNoCredentials(kind string, err error) error {
 	return fmt.Errorf("this machine has no credentials for %s://, and backup.credentials_file is not set: %w", kind, err)
 }
 
@@ -36,8 +36,8 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 		filled <- err
 	}()
 	err := put(ctx, r)
-	_ = r.CloseWithError(errGivenUp) // unblocks fill if put returned early; never fails
-	if why := <-filled; why != nil && !errors.Is(why, errGivenUp) {
+	_ = r.CloseWithError(errUploadAborted) // unblocks fill if put returned early; never fails
+	if why := <-filled; why != nil && !errors.Is(why, errUploadAborted) {
 		return why // more informative than the server's response to a truncated upload
 	}
 	if err != nil {
@@ -54,7 +54,7 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 	if download.r == nil || download.failed || ctx.Err() != nil { // only its content can show that it is corrupt
 		return fmt.Errorf("%s %w: %w", name, ErrUnverified, err)
 	}
-	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTime)
+	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if left := s.Remove(clean, name); left != nil {
 		return fmt.Errorf("%w; %s still exists and cannot be removed: %w", err, name, left)
@@ -63,8 +63,8 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 }
 
 var (
-	errGivenUp    = errors.New("the destination accepts no more data")
-	errIncomplete = errors.New("the file is incomplete")
+	errUploadAborted = errors.New("the destination accepts no more data")
+	errIncomplete    = errors.New("the file is incomplete")
 )
 
 // ErrUnverified is returned by Store.Write for a file that exists although it was not checked.

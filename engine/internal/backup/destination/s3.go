@@ -28,9 +28,9 @@ import (
 
 const (
 	defaultRegion = "us-east-1"
-	// An upload buffers partsAtOnce parts of partSize bytes in memory. S3 allows 10,000 parts per object.
-	partSize    = 8 << 20
-	partsAtOnce = 2
+	// An upload buffers concurrentParts parts of partSize bytes in memory. S3 allows 10,000 parts per object.
+	partSize        = 8 << 20
+	concurrentParts = 2
 )
 
 // s3Bucket is a Store in Amazon S3 or a compatible server, where an object becomes visible only when it is complete.
@@ -58,13 +58,13 @@ func openS3(ctx context.Context, d options.Destination, credentialsFile string) 
 	if err != nil {
 		return nil, err
 	}
-	asking, cancel := context.WithTimeout(ctx, findTime)
+	asking, cancel := context.WithTimeout(ctx, credentialsTimeout)
 	defer cancel()
 	if _, err := cfg.Credentials.Retrieve(asking); err != nil { // cfg caches the result
 		if _, ok := errors.AsType[*processcreds.ProviderError](err); ok { // it quotes the output of the process
 			err = errors.New("credential_process failed, or its output is invalid")
 		}
-		return nil, errNone(options.S3, err)
+		return nil, errNoCredentials(options.S3, err)
 	}
 	return newS3(cfg, d), nil
 }
@@ -101,8 +101,8 @@ func newS3(cfg aws.Config, d options.Destination) *s3Bucket {
 		}
 	})
 	s.uploads = transfermanager.New(s.client, func(o *transfermanager.Options) {
-		o.PartSizeBytes, o.MultipartUploadThreshold, o.Concurrency = partSize, partSize, partsAtOnce
-		o.FailTimeout = cleanTime // for removing the parts of an interrupted upload
+		o.PartSizeBytes, o.MultipartUploadThreshold, o.Concurrency = partSize, partSize, concurrentParts
+		o.FailTimeout = cleanupTimeout // for removing the parts of an interrupted upload
 		o.RequestChecksumCalculation = s.client.Options().RequestChecksumCalculation
 	})
 	return s
@@ -114,7 +114,7 @@ func (s *s3Bucket) List(ctx context.Context) (files []File, _ error) {
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return nil, s.told(err)
+			return nil, s.convertError(err)
 		}
 		for _, o := range page.Contents {
 			files = append(files, File{strings.TrimPrefix(aws.ToString(o.Key), s.prefix), aws.ToInt64(o.Size)})
@@ -127,7 +127,7 @@ func (s *s3Bucket) List(ctx context.Context) (files []File, _ error) {
 func (s *s3Bucket) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
 	return writeObject(ctx, s, name, fill, check, func(ctx context.Context, body io.Reader) error {
 		_, err := s.uploads.UploadObject(ctx, &transfermanager.UploadObjectInput{Bucket: &s.bucket, Key: aws.String(s.prefix + name), Body: body})
-		return s.told(err)
+		return s.convertError(err)
 	})
 }
 
@@ -141,9 +141,9 @@ func (s *s3Bucket) Read(ctx context.Context, name string, take func(io.Reader) e
 		o, err := s.client.GetObject(ctx, in)
 		if err != nil {
 			if s3Retryables.IsErrorRetryable(err).Bool() {
-				return nil, transientError{s.told(err)}
+				return nil, transientError{s.convertError(err)}
 			}
-			return nil, s.told(err)
+			return nil, s.convertError(err)
 		}
 		if offset > 0 && o.ContentRange == nil {
 			return nil, errors.Join(errNoRange, o.Body.Close())
@@ -155,14 +155,14 @@ func (s *s3Bucket) Read(ctx context.Context, name string, take func(io.Reader) e
 // Remove implements Store.
 func (s *s3Bucket) Remove(ctx context.Context, name string) error {
 	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: aws.String(s.prefix + name)})
-	return s.told(err)
+	return s.convertError(err)
 }
 
 // Close implements Store. Idle connections time out automatically.
 func (s *s3Bucket) Close() error { return nil }
 
-// told reduces an API error to the server's code and message, without the request details that the SDK prepends.
-func (s *s3Bucket) told(err error) error {
+// convertError reduces an API error to the server's code and message, without the request details that the SDK prepends.
+func (s *s3Bucket) convertError(err error) error {
 	answer, ok := errors.AsType[smithy.APIError](err)
 	if !ok {
 		return err

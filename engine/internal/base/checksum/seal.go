@@ -37,8 +37,8 @@ func Of(sum []byte) []byte {
 var (
 	// ErrDamaged means that the seal is missing or does not match the contents.
 	ErrDamaged = errors.New("the archive is corrupt")
-	// ErrCut means that the seal is missing. It wraps ErrDamaged.
-	ErrCut = fmt.Errorf("%w: it is truncated, or has trailing data", ErrDamaged)
+	// ErrTruncated means that the seal is missing. It wraps ErrDamaged.
+	ErrTruncated = fmt.Errorf("%w: it is truncated, or has trailing data", ErrDamaged)
 )
 
 // Reader reads the contents that precede the seal. At the end it returns io.EOF if the seal is valid, and ErrDamaged
@@ -73,7 +73,7 @@ func (u *Reader) Read(b []byte) (int, error) {
 	case !errors.Is(u.end, io.EOF):
 		return 0, fmt.Errorf("reading the archive: %w", u.end)
 	case !Is(u.held):
-		return 0, ErrCut
+		return 0, ErrTruncated
 	case !bytes.Equal(u.held, Of(u.hash.Sum(nil))):
 		return 0, fmt.Errorf("%w: its contents do not match its checksum", ErrDamaged)
 	}

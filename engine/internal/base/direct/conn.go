@@ -20,9 +20,9 @@ import (
 const (
 	// maxHead is the maximum size of a response's headers in bytes.
 	maxHead = 1 << 20
-	// wholeBody is the size up to which a body is read before the response is returned. That frees the connection
+	// maxBufferedBody is the size up to which a body is read before the response is returned. That frees the connection
 	// regardless of what the caller does with the response.
-	wholeBody = 64 << 10
+	maxBufferedBody = 64 << 10
 )
 
 // conn is a connection that carries one request at a time.
@@ -35,8 +35,8 @@ type conn struct {
 	used      time.Time
 	allowed   int64 // how many bytes the server may still send
 
-	sent, came bool // whether any byte of the request was sent, and of the response received
-	broke      bool // a write failed
+	sent, received bool // whether any byte of the request was sent, and of the response received
+	writeFailed    bool // a write failed
 }
 
 func newConn(raw net.Conn, t *Transport, name string) *conn {
@@ -52,7 +52,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(p)
 	c.allowed -= int64(n)
-	c.came = c.came || n > 0
+	c.received = c.received || n > 0
 	return n, err
 }
 
@@ -60,25 +60,25 @@ func (c *conn) Read(p []byte) (int, error) {
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.sent = c.sent || n > 0
-	c.broke = c.broke || err != nil
+	c.writeFailed = c.writeFailed || err != nil
 	return n, err
 }
 
 // exchange sends a request and reads its response. After an error the connection is unusable.
 func (c *conn) exchange(req *http.Request) (*http.Response, error) {
-	c.sent, c.came = false, false
+	c.sent, c.received = false, false
 	ctx := req.Context()
 	stop := func() bool { return true }
 	if ctx.Done() != nil {
 		stop = context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // unblocks pending I/O
 	}
-	resp, err := c.ask(req)
+	resp, err := c.roundTrip(req)
 	if err != nil {
 		stop()
 		return nil, err
 	}
-	if resp.ContentLength < 0 || resp.ContentLength > wholeBody {
-		resp.Body = &rest{ReadCloser: resp.Body, conn: c, stop: stop, ctx: ctx, last: resp.Close}
+	if resp.ContentLength < 0 || resp.ContentLength > maxBufferedBody {
+		resp.Body = &streamedBody{ReadCloser: resp.Body, conn: c, stop: stop, ctx: ctx, last: resp.Close}
 		return resp, nil
 	}
 	whole := make([]byte, resp.ContentLength)
@@ -91,14 +91,14 @@ func (c *conn) exchange(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-func (c *conn) ask(req *http.Request) (*http.Response, error) {
+func (c *conn) roundTrip(req *http.Request) (*http.Response, error) {
 	err := req.Write(c.w)
 	if err == nil {
 		err = c.w.Flush()
 	}
 	c.allowed = maxHead
 	if err != nil {
-		if c.sent && c.broke { // the server may have sent a reason, such as a TLS alert
+		if c.sent && c.writeFailed { // the server may have sent a reason, such as a TLS alert
 			if _, why := c.r.Peek(1); why != nil {
 				err = fmt.Errorf("%w: %w", err, why)
 			}
@@ -108,7 +108,7 @@ func (c *conn) ask(req *http.Request) (*http.Response, error) {
 	for {
 		resp, err := http.ReadResponse(c.r, req)
 		if err != nil {
-			if !c.came && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
+			if !c.received && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
 				err = errClosed
 			}
 			return nil, err
@@ -130,8 +130,8 @@ func (c *conn) release(again bool) {
 	_ = c.Close() // no response is pending
 }
 
-// rest streams the body of a large response, and releases the connection at EOF.
-type rest struct {
+// streamedBody streams the body of a large response, and releases the connection at EOF.
+type streamedBody struct {
 	io.ReadCloser
 	conn *conn
 	ctx  context.Context //nolint:containedctx // the request's, which bounds its body too
@@ -143,7 +143,7 @@ type rest struct {
 }
 
 // Read implements io.Reader.
-func (b *rest) Read(p []byte) (int, error) {
+func (b *streamedBody) Read(p []byte) (int, error) {
 	if b.closed.Load() {
 		return 0, http.ErrBodyReadAfterClose
 	}
@@ -160,7 +160,7 @@ func (b *rest) Read(p []byte) (int, error) {
 }
 
 // Close implements io.Closer.
-func (b *rest) Close() error {
+func (b *streamedBody) Close() error {
 	b.closed.Store(true)
 	if !b.done.Swap(true) {
 		b.stop()

@@ -20,7 +20,7 @@ import (
 // After a partly read body is closed, both later and concurrent reads fail instead of returning EOF.
 func TestClosedBody(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = w.Write(bytes.Repeat([]byte("x"), 2*wholeBody))
+		_, _ = w.Write(bytes.Repeat([]byte("x"), 2*maxBufferedBody))
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	}))
@@ -30,7 +30,7 @@ func TestClosedBody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.ReadFull(resp.Body, make([]byte, 2*wholeBody)); err != nil {
+	if _, err := io.ReadFull(resp.Body, make([]byte, 2*maxBufferedBody)); err != nil {
 		t.Fatal(err)
 	}
 	meanwhile := make(chan error)
@@ -46,7 +46,7 @@ func TestClosedBody(t *testing.T) {
 }
 
 // Nothing is sent if the context is already canceled.
-func TestGoneBefore(t *testing.T) {
+func TestCanceledBeforeSend(t *testing.T) {
 	got := make(chan string, 1)
 	url := script(t, func(c net.Conn, r *bufio.Reader) {
 		answerTo(t, c, r, ok)
@@ -74,7 +74,7 @@ func TestGoneBefore(t *testing.T) {
 }
 
 // An endless stream of 103 responses hits the header limit, and a connection is not reused after a 101 response.
-func TestOddAnswers(t *testing.T) {
+func TestInformationalResponses(t *testing.T) {
 	url := script(t, func(c net.Conn, r *bufio.Reader) {
 		answerTo(t, c, r, "")
 		for err := error(nil); err == nil; {
@@ -98,7 +98,7 @@ func TestOddAnswers(t *testing.T) {
 }
 
 // Unsolicited data after a response is not mistaken for the next response, even if it arrives later.
-func TestMoreThanSaid(t *testing.T) {
+func TestUnsolicitedData(t *testing.T) {
 	sent := make(chan struct{})
 	url := script(t, func(c net.Conn, r *bufio.Reader) {
 		answerTo(t, c, r, ok)

@@ -15,7 +15,7 @@ const looks = true
 
 // stands reports whether an idle connection is reusable: the server has neither closed it nor sent unsolicited data.
 func (c *conn) stands() bool {
-	s, ok := below(c.Conn).(syscall.Conn)
+	s, ok := innermostConn(c.Conn).(syscall.Conn)
 	if !ok {
 		return false
 	}
@@ -33,8 +33,8 @@ func (c *conn) stands() bool {
 	return err == nil && quiet
 }
 
-// below returns the innermost connection of c.
-func below(c net.Conn) net.Conn {
+// innermostConn returns the innermost connection of c.
+func innermostConn(c net.Conn) net.Conn {
 	for {
 		t, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {

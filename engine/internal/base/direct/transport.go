@@ -42,7 +42,7 @@ func New(base *http.Transport) *Transport {
 
 // RoundTrip implements http.RoundTripper.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if !t.takes(req) {
+	if !t.supports(req) {
 		return t.base.RoundTrip(req)
 	}
 	ctx := req.Context()
@@ -70,7 +70,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			return nil, context.Cause(ctx)
 		}
 		// A server may close an idle connection just as it is reused. Retry on a new connection if that is safe.
-		if !reused || c.came || c.sent && req.Method != http.MethodGet {
+		if !reused || c.received || c.sent && req.Method != http.MethodGet {
 			return nil, err
 		}
 		if req.GetBody != nil {
@@ -82,7 +82,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-func (t *Transport) takes(req *http.Request) bool {
+func (t *Transport) supports(req *http.Request) bool {
 	if !looks || req.URL.Scheme != "http" && req.URL.Scheme != "https" || !plain(req.URL.Host) || req.Body != nil && req.Body != http.NoBody && (req.GetBody == nil || req.ContentLength <= 0 || req.ContentLength > maxBody) || req.Close ||
 		req.Method != http.MethodGet && req.Method != http.MethodPut && req.Method != http.MethodDelete && req.Method != http.MethodPost ||
 		httptrace.ContextClientTrace(req.Context()) != nil {

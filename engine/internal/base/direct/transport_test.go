@@ -195,7 +195,7 @@ func TestContext(t *testing.T) {
 			close(arrived)
 		}
 		if r.URL.Path == "/half" {
-			_, _ = w.Write(bytes.Repeat([]byte("x"), 2*wholeBody))
+			_, _ = w.Write(bytes.Repeat([]byte("x"), 2*maxBufferedBody))
 			_ = http.NewResponseController(w).Flush()
 		}
 		if r.URL.Path != "/" {

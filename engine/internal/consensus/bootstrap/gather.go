@@ -151,7 +151,7 @@ func (g *gatherer) run(ctx context.Context, join func(context.Context) []string)
 				g.mu.self.Promised, g.mu.self.Set = false, nil
 			}
 			g.mu.Unlock()
-			if step == quorum.Found {
+			if step == quorum.Bootstrap {
 				return g.bootstrap(set, append(others, self.Founder)), nil
 			}
 			if why != "" {

@@ -106,7 +106,7 @@ func same(a, b kv.Answer) bool {
 var listA = kv.Query{Kind: kv.QueryList, Key: "a/"}
 
 // A forwarded list is a point-in-time snapshot despite concurrent writes, and every page respects the size limit.
-func TestListInPieces(t *testing.T) {
+func TestListInPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 200, 10_000)
 		n := follower(t, func(conn net.Conn) { _ = Serve(conn, leader) })
@@ -343,7 +343,7 @@ func TestAnswersAreNotDropped(t *testing.T) {
 }
 
 // A leader that does not support confirmations refuses the first one. The link then omits the tail.
-func TestVouchForFirstVersion(t *testing.T) {
+func TestConfirmationToFirstVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 1, 10)
 		n := follower(t, func(conn net.Conn) { firstVersion(t, leader, conn) })

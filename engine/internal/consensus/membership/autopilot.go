@@ -76,7 +76,7 @@ func newAutopilot(m *Manager, t *contract.Timing) *autopilot {
 // instead.
 func (a *autopilot) handleHello(h hello) (why, replaced string) {
 	servers := a.m.r.Raft().Servers()
-	if h.State == quorum.Begun && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == h.ID }) {
+	if h.State == quorum.Bootstrapped && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == h.ID }) {
 		replaced = noReplacement
 		for _, s := range servers {
 			if peernet.NodeOf(string(s.ID)) == h.Node {
@@ -161,19 +161,19 @@ func (a *autopilot) lead(v *replica.View) {
 		return
 	}
 	view := a.view(v, now)
-	view.Asking = a.asking(now)
+	view.Requests = a.asking(now)
 	rules := a.currentRules()
 	if now.Before(a.noDemoteUntil) {
 		rules.DemoteAfter = 0
 	}
 	change, why := quorum.Next(view, rules)
 	if change.Kind != quorum.None {
-		if err := a.apply(change, view.Asking); err != nil {
+		if err := a.apply(change, view.Requests); err != nil {
 			if change.Kind == quorum.Demote { // not urgent
 				a.noDemoteUntil = now.Add(time.Minute)
 			}
 			a.m.log.Warn("could not change the raft configuration", "change", describe(change), "error", err)
-			for _, s := range view.Asking {
+			for _, s := range view.Requests {
 				why[s.ID] = err.Error()
 			}
 		}
@@ -248,7 +248,7 @@ func (a *autopilot) view(leads *replica.View, now time.Time) *quorum.View {
 			a.healthySince[id] = now
 		}
 		if since := a.healthySince[id]; !since.IsZero() {
-			h.Well = now.Sub(since)
+			h.CaughtUpFor = now.Sub(since)
 		}
 		v.Health[id] = h
 	}

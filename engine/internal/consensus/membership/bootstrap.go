@@ -56,7 +56,7 @@ func (m *Manager) stateOfLog() (quorum.State, error) {
 	}
 	switch {
 	case last > 0 || len(kept) > 0 && term > 0:
-		return quorum.Begun, nil
+		return quorum.Bootstrapped, nil
 	case st.Identity.ServerID != "" || slices.Contains(st.Identity.Bootstrapped, st.Partition) || len(kept) > 0:
 		return quorum.Lost, nil
 	case len(promised) > 0:
@@ -87,7 +87,7 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 		greetings := m.greetAll(ctx)
 		states, unresponsive, level := survey(greetings)
 		founder := st.Identity.New && state != quorum.Lost
-		step, err := m.lineage.bootstrap(quorum.Begin(state, states, m.opts.New || st.Identity.New), greetings, founder)
+		step, err := m.lineage.bootstrap(quorum.NextBootstrapStep(state, states, m.opts.New || st.Identity.New), greetings, founder)
 		if err != nil {
 			return err
 		}
@@ -99,12 +99,12 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			m.setState(quorum.Promised)
 			delay = minRetry
 			continue
-		case quorum.Found:
+		case quorum.Bootstrap:
 			if err := m.createLog(level); err != nil {
 				return fmt.Errorf("bootstrapping the log: %w", err)
 			}
 			err := m.run(m.node) // before the state changes: a new server has no vote floor to restore
-			m.setState(quorum.Begun)
+			m.setState(quorum.Bootstrapped)
 			return err
 		case quorum.Join:
 			if founder && len(m.lineage.Record().ID.Recoveries) == 0 {
@@ -113,7 +113,7 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 				if err := m.createLog(kv.FirstLevel); err != nil { // the leader has the rest
 					return fmt.Errorf("bootstrapping the log after the other servers: %w", err)
 				}
-				m.setState(quorum.Begun) // it restores its vote floor, because the store may be a copy
+				m.setState(quorum.Bootstrapped) // it restores its vote floor, because the store may be a copy
 				return m.run(m.node)
 			}
 			id, err := m.joinAs()

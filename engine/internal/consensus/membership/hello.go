@@ -126,8 +126,8 @@ func (m *Manager) hello() hello {
 	if m.r.Running() {
 		h.ID, h.Asks = m.r.ID(), !m.isConfigured()
 		if slices.ContainsFunc(m.r.Raft().Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
-			h.State = quorum.Begun // a joining server has been admitted
-			m.setState(h.State)    // and remembers that, in case it is removed
+			h.State = quorum.Bootstrapped // a joining server has been admitted
+			m.setState(h.State)           // and remembers that, in case it is removed
 		}
 	}
 	h.Lineage = new(m.lineageReport())

@@ -32,7 +32,7 @@ func TestSettlesWithTheFirstProgram(t *testing.T) {
 		endpoint := peernet.NewMux(peernet.Options{ClusterID: "ours", Node: "b", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()}).Endpoint("default")
 		r := replica.New(replica.Options{Log: &stores.Log{}, Logger: hclog.NewNullLogger()}, nil)
 		m := New(r, Options{Node: "b", Servers: []contract.Server{{Name: "b"}}, Endpoint: endpoint})
-		m.setState(quorum.Begun)
+		m.setState(quorum.Bootstrapped)
 		if _, got := m.aclPolicyOf(t.Context(), peernet.Peer{ID: "a", Addr: leader.Addr().String()}); got != want {
 			t.Errorf("with a leader of the cluster %q: %v", cluster, got)
 		}

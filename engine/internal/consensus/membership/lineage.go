@@ -103,13 +103,13 @@ func (h *hello) lineagePeer() (p lineage.Peer) {
 
 // runsRaft reports whether the sender takes part in a raft group.
 func (h *hello) runsRaft() bool {
-	return h.State == quorum.Begun && (h.Lineage == nil || h.Lineage.Term > 0)
+	return h.State == quorum.Bootstrapped && (h.Lineage == nil || h.Lineage.Term > 0)
 }
 
 // checkLineage returns ErrOtherLineage if nothing that the sender of h reports about the cluster applies to this server.
 func (m *Manager) checkLineage(h *hello) error {
 	other := h.lineagePeer()
-	if !m.r.Running() || h.State != quorum.Begun && other.Term == 0 {
+	if !m.r.Running() || h.State != quorum.Bootstrapped && other.Term == 0 {
 		return nil // one of the two has no log
 	}
 	if other.Request != nil {

@@ -21,7 +21,7 @@ func (l *lineageTracker) bootstrap(step quorum.Step, greetings []greeting, found
 		return step, nil
 	case step == quorum.Promise:
 		return step, l.save(lineage.Record{Nonce: lineage.NewNonce()})
-	case slices.ContainsFunc(greetings, func(g greeting) bool { return g.State == quorum.Begun }):
+	case slices.ContainsFunc(greetings, func(g greeting) bool { return g.State == quorum.Bootstrapped }):
 		return l.join(step, lineagePeers(greetings))
 	case step == quorum.Join && founder:
 		return quorum.Wait, nil

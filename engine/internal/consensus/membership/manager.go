@@ -112,7 +112,7 @@ func (m *Manager) Start() error {
 		return err
 	}
 	m.opts.Endpoint.Guard(&m.lineage.Fence)
-	if m.setState(state); state != quorum.Begun {
+	if m.setState(state); state != quorum.Bootstrapped {
 		m.r.MarkEmpty()
 	}
 	m.opts.Endpoint.Handle(peernet.KindHello, m.node, m.acceptHello)
@@ -122,9 +122,9 @@ func (m *Manager) Start() error {
 		return err
 	}
 	switch {
-	case state != quorum.Begun && len(m.others.all()) == 0:
+	case state != quorum.Bootstrapped && len(m.others.all()) == 0:
 		return m.bootstrap(m.ctx)
-	case state != quorum.Begun:
+	case state != quorum.Bootstrapped:
 		m.r.Spawn(func() {
 			if err := m.bootstrap(m.ctx); err != nil && m.ctx.Err() == nil {
 				m.r.Fail(err)
@@ -141,7 +141,7 @@ func (m *Manager) Start() error {
 
 // run starts raft as the server with the given ID, and then the manager's goroutines.
 func (m *Manager) run(id string) error {
-	if *m.logState.Load() != quorum.Begun || len(m.others.all()) == 0 {
+	if *m.logState.Load() != quorum.Bootstrapped || len(m.others.all()) == 0 {
 		m.r.VoteFloor().Set(lineage.Position{}, 0) // it has never voted, or no other server could know
 	}
 	if err := m.lineage.prepare(id); err != nil {

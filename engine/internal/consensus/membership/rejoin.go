@@ -69,7 +69,7 @@ func (j Rejoiner) Ask(ctx context.Context, cause *vfs.CorruptError) error {
 	text := cause.Error()
 	h := hello{Level: kv.LatestLevel(), Node: j.Node, ID: j.ID, State: quorum.Lost, Rejoin: &rejoinRequest{text[:min(len(text), maxCause)]}}
 	if j.Lineage != nil {
-		h.State, h.Lineage = quorum.Begun, &lineage.Peer{Record: *j.Lineage}
+		h.State, h.Lineage = quorum.Bootstrapped, &lineage.Peer{Record: *j.Lineage}
 	}
 	var greetings []greeting
 	for _, s := range j.Servers {
@@ -136,7 +136,7 @@ func (m *Manager) AskToRejoin(ctx context.Context, cause *vfs.CorruptError) erro
 func (a *autopilot) mayRejoin(leads *replica.View, id string) (quorum.Change, string) {
 	now := time.Now()
 	view := a.view(leads, now)
-	view.Asking = a.asking(now)
+	view.Requests = a.asking(now)
 	for other, h := range view.Health {
 		if other == a.granted.id { // it has been in contact, although not through raft
 			h.Silent = min(h.Silent, now.Sub(a.granted.at))

@@ -18,13 +18,13 @@ import (
 // others.
 
 const (
-	// clearly is the factor by which a follower's disk must be faster than the leader's. With equal disks, a write that
+	// speedupFactor is the factor by which a follower's disk must be faster than the leader's. With equal disks, a write that
 	// queues behind others already takes two or three times as long.
-	clearly = 4
+	speedupFactor = 4
 	// fastWrite is the longest append of a healthy disk.
 	fastWrite = 100 * time.Millisecond
 	// SlowWrite is the latency above which a leader's disks count as slow.
-	SlowWrite = clearly * fastWrite
+	SlowWrite = speedupFactor * fastWrite
 	// stallPause is the base of the backoff for stalls. A stall of longStall overrides it.
 	stallPause = time.Second
 	longStall  = 3 * time.Second
@@ -154,7 +154,7 @@ func (s Symptom) decide(followers []Follower) Verdict {
 			if c := f.Check; c != nil && (c.Age+c.took() > s.For || c.Disk != nil && c.Disk.Skipped && !v.IfFit) {
 				working[i].Check, f.Check = nil, nil // the check is not evidence about this trouble
 			}
-			if f.Check == nil || f.Check.Age > checkLifetime+clearly*f.Check.took() {
+			if f.Check == nil || f.Check.Age > checkLifetime+speedupFactor*f.Check.took() {
 				v.Check = append(v.Check, f.ID)
 			}
 		}
@@ -209,7 +209,7 @@ func (s Symptom) seemsToWork(f Follower) bool {
 	case Stalled:
 		return f.Responds && 2*f.Storing <= s.For
 	case Uncommitted: // on disks that are known to be this slow, a check would only delay the commit further
-		return f.Responds && clearly*f.Stored <= s.For
+		return f.Responds && speedupFactor*f.Stored <= s.For
 	default:
 		return f.Responds
 	}
@@ -219,7 +219,7 @@ func (s Symptom) seemsToWork(f Follower) bool {
 func (s Symptom) seemsHealthier(f Follower) bool {
 	switch latency := max(f.Storing, f.Stored); s.Trouble {
 	case Stalled:
-		return f.Complete && clearly*latency <= s.For
+		return f.Complete && speedupFactor*latency <= s.For
 	case Uncommitted:
 		return true // missing acknowledgements are the trouble itself
 	default:
@@ -233,7 +233,7 @@ func (s Symptom) works(f Follower) bool {
 	case c == nil:
 		return false
 	case s.Trouble == Uncommitted: // otherwise its disks may be the cause, or may have just recovered
-		return c.Disk != nil && c.Disk.Written && clearly*c.took() <= s.For && c.Age >= ackTime+2*c.took()
+		return c.Disk != nil && c.Disk.Written && speedupFactor*c.took() <= s.For && c.Age >= ackTime+2*c.took()
 	case s.Trouble == Stalled:
 		return c.Disk == nil || c.Disk.Written
 	}
@@ -244,7 +244,7 @@ func (s Symptom) works(f Follower) bool {
 func (s Symptom) isHealthier(f Follower) bool {
 	switch c := f.Check; s.Trouble {
 	case Stalled:
-		return clearly*c.took() <= s.For
+		return speedupFactor*c.took() <= s.For
 	case Uncommitted:
 		return true
 	default: // the test takes two flushes

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestBegin(t *testing.T) {
+func TestNextBootstrapStep(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		self   State
@@ -18,23 +18,23 @@ func TestBegin(t *testing.T) {
 		want   Step
 	}{
 		{"a server alone promises", Blank, nil, false, Promise},
-		{"a server alone bootstraps", Promised, nil, false, Found},
+		{"a server alone bootstraps", Promised, nil, false, Bootstrap},
 		{"all are blank", Blank, []State{Blank, Promised}, false, Promise},
 		{"one has not promised yet", Promised, []State{Promised, Blank}, false, Wait},
-		{"all have promised", Promised, []State{Promised, Promised}, false, Found},
-		{"another was faster", Promised, []State{Begun, Promised}, false, Found},
+		{"all have promised", Promised, []State{Promised, Promised}, false, Bootstrap},
+		{"another was faster", Promised, []State{Bootstrapped, Promised}, false, Bootstrap},
 		{"an unresponsive server may have the log", Blank, []State{Blank, Silent}, false, Wait},
 		{"also when all others have promised", Promised, []State{Promised, Silent}, false, Wait},
 		{"a majority promises if the cluster is declared new", Blank, []State{Blank, Silent}, true, Promise},
-		{"a majority bootstraps if the cluster is declared new", Promised, []State{Promised, Silent}, true, Found},
+		{"a majority bootstraps if the cluster is declared new", Promised, []State{Promised, Silent}, true, Bootstrap},
 		{"a minority waits even if the cluster is declared new", Blank, []State{Silent, Silent}, true, Wait},
-		{"the disk was not mounted", Blank, []State{Begun, Silent}, false, Join},
-		{"an existing log overrides the claim that the cluster is new", Blank, []State{Begun, Blank}, true, Join},
+		{"the disk was not mounted", Blank, []State{Bootstrapped, Silent}, false, Join},
+		{"an existing log overrides the claim that the cluster is new", Blank, []State{Bootstrapped, Blank}, true, Join},
 		{"another one has lost its log, too", Blank, []State{Lost, Blank}, false, Join},
-		{"the log is gone, and another has it", Lost, []State{Begun, Silent}, false, Join},
+		{"the log is gone, and another has it", Lost, []State{Bootstrapped, Silent}, false, Join},
 		{"the log is gone, and no server has it", Lost, []State{Blank, Blank}, true, Wait},
 	} {
-		if got := Begin(tc.self, tc.others, tc.isNew); got != tc.want {
+		if got := NextBootstrapStep(tc.self, tc.others, tc.isNew); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
 	}
@@ -42,7 +42,7 @@ func TestBegin(t *testing.T) {
 
 // A server that lost its disk never bootstraps a second log, in any order of responses, bootstraps and the disk loss.
 // The test fails if Begin does not wait for all promises.
-func TestOneBeginning(t *testing.T) {
+func TestBootstrapsOnlyOnce(t *testing.T) {
 	for seed := range uint64(5000) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		n := 2 + rnd.IntN(4)
@@ -55,7 +55,7 @@ func TestOneBeginning(t *testing.T) {
 		ran := func(except int) bool {
 			begun := 0
 			for i, s := range states {
-				if s == Begun && i != except {
+				if s == Bootstrapped && i != except {
 					begun++
 				}
 			}
@@ -64,7 +64,7 @@ func TestOneBeginning(t *testing.T) {
 		forgot := -1
 		for range 60 {
 			i := rnd.IntN(n)
-			if !lost && rnd.IntN(20) == 0 && states[i] == Begun && ran(i) {
+			if !lost && rnd.IntN(20) == 0 && states[i] == Bootstrapped && ran(i) {
 				states[i], lost, forgot = Blank, true, i
 				trace = append(trace, fmt.Sprintf("%d loses its disk", i))
 				continue
@@ -79,19 +79,19 @@ func TestOneBeginning(t *testing.T) {
 				}
 				others = append(others, s)
 			}
-			if states[i] == Begun || states[i] == Lost {
+			if states[i] == Bootstrapped || states[i] == Lost {
 				continue
 			}
-			step := Begin(states[i], others, false)
+			step := NextBootstrapStep(states[i], others, false)
 			trace = append(trace, fmt.Sprintf("%d (%s) sees %v: %v", i, states[i], others, step))
 			switch step {
 			case Promise:
 				states[i] = Promised
-			case Found:
+			case Bootstrap:
 				if i == forgot {
 					t.Fatalf("seed %d: server %d bootstrapped after losing its log:\n%v", seed, i, trace)
 				}
-				states[i] = Begun
+				states[i] = Bootstrapped
 			case Join:
 				states[i] = Lost
 			}

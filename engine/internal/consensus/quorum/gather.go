@@ -60,7 +60,7 @@ func Gather(self Founder, others []Founder) (set []string, step Step, why string
 	if !agree(self.Set, all, self, func(f *Founder) bool { return f.Promised }) {
 		return self.Set, Wait, "the servers are about to bootstrap the cluster: " + strings.Join(self.Set, ", ")
 	}
-	return self.Set, Found, ""
+	return self.Set, Bootstrap, ""
 }
 
 // agree reports whether every other member of set announces the same set and satisfies the predicate.

@@ -30,7 +30,7 @@ func TestGather(t *testing.T) {
 		{"the others do not see all yet", founder("a", 3), []Founder{founder("b", 3), founder("c", 3, abc...)}, Wait, "discovering each other"},
 		{"all see the same", founder("a", 3, abc...), []Founder{founder("b", 3, abc...), founder("c", 3, abc...)}, Promise, ""},
 		{"one has not promised", promised(founder("a", 3, abc...)), []Founder{promised(founder("b", 3, abc...)), founder("c", 3, abc...)}, Wait, "about to bootstrap"},
-		{"all have promised", promised(founder("a", 3, abc...)), []Founder{promised(founder("b", 3, abc...)), promised(founder("c", 3, abc...))}, Found, ""},
+		{"all have promised", promised(founder("a", 3, abc...)), []Founder{promised(founder("b", 3, abc...)), promised(founder("c", 3, abc...))}, Bootstrap, ""},
 		{"one more than expected", founder("d", 3), []Founder{founder("a", 3), founder("b", 3), founder("c", 3)}, Wait, "this server joins"},
 		{"different bootstrap_expect", founder("a", 3), []Founder{founder("b", 5)}, Wait, "the same bootstrap_expect"},
 		{"one name twice", founder("a", 3), []Founder{founder("a", 3)}, Wait, "two servers are named a"},
@@ -43,7 +43,7 @@ func TestGather(t *testing.T) {
 
 // No server belongs to two clusters, in any order of starts, responses and restarts. The test fails if Gather does not
 // wait for all promises.
-func TestOneGathering(t *testing.T) {
+func TestClustersShareNoFounder(t *testing.T) {
 	founded := 0
 	for seed := range uint64(4000) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
@@ -76,7 +76,7 @@ func TestOneGathering(t *testing.T) {
 			switch step {
 			case Promise:
 				all[i].Promised = true
-			case Found:
+			case Bootstrap:
 				founded++
 				cluster := strings.Join(set, ",")
 				for _, key := range set {

@@ -24,10 +24,10 @@ type Server struct {
 // Health is what the leader knows of another server.
 type Health struct {
 	// Unheard means that the server has not responded to this leader yet. Silent then counts from the election.
-	Unheard bool
-	Silent  time.Duration // time since its last response
-	Behind  uint64        // entries that it lacks
-	Well    time.Duration // how long it has been caught up
+	Unheard     bool
+	Silent      time.Duration // time since its last response
+	Behind      uint64        // entries that it lacks
+	CaughtUpFor time.Duration // how long it has been caught up
 }
 
 // A View is what the leader of a partition knows.
@@ -35,8 +35,8 @@ type View struct {
 	Self    string   // its own ID
 	Servers []Server // the configuration
 	Health  map[string]Health
-	// Asking are the servers that request to join, or to gain or lose their vote.
-	Asking []Server
+	// Requests are the servers that request to join, or to gain or lose their vote.
+	Requests []Server
 }
 
 // Rules are the thresholds for automatic membership changes.
@@ -80,7 +80,7 @@ type Change struct {
 // Invariant: after a change, a majority of the new configuration's voters is responding.
 func Next(v *View, r Rules) (c Change, why map[string]string) {
 	why = map[string]string{}
-	for _, s := range v.Asking {
+	for _, s := range v.Requests {
 		c, reason := v.place(s, r)
 		if c.Kind != None {
 			return c, why
@@ -125,7 +125,7 @@ func (v *View) place(s Server, r Rules) (Change, string) {
 		if old.Node != s.Node {
 			continue
 		}
-		if reason := v.keep(old, r); reason != "" {
+		if reason := v.whyNotReplace(old, r); reason != "" {
 			return Change{}, reason
 		}
 		return Change{Remove, old}, ""
@@ -150,8 +150,8 @@ func MayRemove(v *View, id string, r Rules) string {
 	return ""
 }
 
-// keep returns why old may not be replaced by a new server on the same node, or the empty string.
-func (v *View) keep(old Server, r Rules) string {
+// whyNotReplace returns why old may not be replaced by a new server on the same node, or the empty string.
+func (v *View) whyNotReplace(old Server, r Rules) string {
 	h := v.Health[old.ID]
 	switch {
 	case old.ID == v.Self:
@@ -180,7 +180,7 @@ func (v *View) promote(is, wanted Server, r Rules) (Change, string) {
 		return v.resign(is, r)
 	}
 	h := v.Health[is.ID]
-	if h.Well < r.Settle {
+	if h.CaughtUpFor < r.Settle {
 		return Change{}, fmt.Sprintf("it lags by %d entries, and becomes a voter once it has been caught up for %v", h.Behind, r.Settle)
 	}
 	is.Voter = true

@@ -41,10 +41,10 @@ func TestNext(t *testing.T) {
 		{name: "the new server is added as a non-voter", servers: []Server{voter("a"), voter("c")}, asks: voter("b.1"), want: Change{Add, nonvoter("b.1")}},
 		{name: "it catches up", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {Behind: 700}}, asks: voter("b.1"),
 			why: "lags by 700 entries"},
-		{name: "it votes", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {Well: 10 * time.Second}}, asks: voter("b.1"),
+		{name: "it votes", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {CaughtUpFor: 10 * time.Second}}, asks: voter("b.1"),
 			want: Change{Vote, voter("b.1")}},
 		{name: "nothing is left to do", servers: []Server{voter("a"), voter("c"), voter("b.1")}, asks: voter("b.1")},
-		{name: "a non-voting server never votes", servers: []Server{voter("a"), nonvoter("b")}, health: map[string]Health{"b": {Well: time.Hour}}, asks: nonvoter("b")},
+		{name: "a non-voting server never votes", servers: []Server{voter("a"), nonvoter("b")}, health: map[string]Health{"b": {CaughtUpFor: time.Hour}}, asks: nonvoter("b")},
 		{name: "a voter requests its demotion", servers: three, asks: nonvoter("b"), want: Change{Demote, nonvoter("b")}},
 		{name: "no demotion of a voter that the quorum needs", servers: three, health: map[string]Health{"c": {Silent: time.Hour}}, asks: nonvoter("b"), why: "not form a quorum"},
 		{name: "a non-voter loses its disk again", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, asks: voter("b.2"),
@@ -52,7 +52,7 @@ func TestNext(t *testing.T) {
 		{name: "a second machine with the leader's name", servers: three, asks: voter("a.1"), why: "two machines"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got, why := Next(&View{Self: "a", Servers: tc.servers, Health: tc.health, Asking: []Server{tc.asks}}, testRules)
+			got, why := Next(&View{Self: "a", Servers: tc.servers, Health: tc.health, Requests: []Server{tc.asks}}, testRules)
 			if d := cmp.Diff(tc.want, got); d != "" {
 				t.Error(d)
 			}
@@ -121,7 +121,7 @@ func TestMajorityStays(t *testing.T) {
 			v.Servers = append(v.Servers, s)
 			h := Health{Silent: []time.Duration{0, 0, 3 * time.Second, time.Hour}[rnd.IntN(4)]}
 			if rnd.IntN(3) > 0 {
-				h.Well = time.Minute
+				h.CaughtUpFor = time.Minute
 			}
 			v.Health[id] = h
 		}
@@ -130,7 +130,7 @@ func TestMajorityStays(t *testing.T) {
 		if rnd.IntN(2) == 0 {
 			asks.ID += ".1"
 		}
-		v.Asking = []Server{asks}
+		v.Requests = []Server{asks}
 		was := 0
 		for _, s := range v.Servers {
 			if s.Voter && answering(s.ID) {
@@ -170,10 +170,10 @@ func TestMajorityStays(t *testing.T) {
 func TestUnheardServerIsNoMajority(t *testing.T) {
 	for unheard, want := range map[bool]Kind{false: Demote, true: None} {
 		v := &View{
-			Self:    "a",
-			Servers: []Server{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}},
-			Asking:  []Server{{ID: "b"}},
-			Health:  map[string]Health{"c": {Unheard: unheard}},
+			Self:     "a",
+			Servers:  []Server{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}},
+			Requests: []Server{{ID: "b"}},
+			Health:   map[string]Health{"c": {Unheard: unheard}},
 		}
 		if got, _ := Next(v, Rules{}); got.Kind != want {
 			t.Errorf("c unheard %t: change %v, want %v", unheard, got.Kind, want)

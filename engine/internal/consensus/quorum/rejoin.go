@@ -48,5 +48,5 @@ func (v *View) regainsVote(node string, r Rules) bool {
 		return false
 	}
 	return i >= 0 && v.Health[v.Servers[i].ID].Silent < r.ReplaceAfter ||
-		slices.ContainsFunc(v.Asking, func(s Server) bool { return s.Node == node })
+		slices.ContainsFunc(v.Requests, func(s Server) bool { return s.Node == node })
 }

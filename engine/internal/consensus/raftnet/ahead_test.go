@@ -62,7 +62,7 @@ func (l *leaderLog) close(t *testing.T) {
 //
 // The test fails if acknowledgements are not held, if the majority counts the leader or non-voters, or if the voters
 // stay known during a configuration change.
-func TestAnswersAreHeld(t *testing.T) {
+func TestAcksAreHeld(t *testing.T) {
 	three, five := []raft.ServerID{"a", "b", "c"}, []raft.ServerID{"a", "b", "c", "d", "e"}
 	for name, tc := range map[string]struct {
 		voters  []raft.ServerID
@@ -121,7 +121,7 @@ func TestAnswersAreHeld(t *testing.T) {
 }
 
 // Closing the transport fails a held acknowledgement, even while the disk hangs.
-func TestHeldAnswersEnd(t *testing.T) {
+func TestCloseFailsHeldAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeaderLog(t, "a", "b")
 		defer l.close(t)

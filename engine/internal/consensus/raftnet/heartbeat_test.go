@@ -82,7 +82,7 @@ func (a *voter) next() (loop, past *raft.RPC) {
 
 // A heartbeat bypasses raft's main loop only if it changes nothing. Otherwise raft would write a new term concurrently
 // with that loop.
-func TestHeartbeatPasses(t *testing.T) {
+func TestHeartbeatBypassesMainLoop(t *testing.T) {
 	for name, tc := range map[string]struct {
 		from   string
 		term   uint64

@@ -35,7 +35,7 @@ func newLocalTransport(t *testing.T) *raft.NetworkTransport {
 
 // A TimeoutNow request is delivered promptly or refused, never queued. Otherwise raft would act on it after its disk
 // recovers, and depose the current leader. The test fails if the request is queued like the others.
-func TestStand(t *testing.T) {
+func TestTimeoutNowIsNeverQueued(t *testing.T) {
 	var stalled atomic.Bool
 	heard := make(chan struct{}, 1) // one is enough
 	peer := newLocalTransport(t)

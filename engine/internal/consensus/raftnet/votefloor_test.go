@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestPromise(t *testing.T) {
+func TestVoteFloor(t *testing.T) {
 	var p VoteFloor
 	if !errors.Is(p.allowsVote(9, position{Term: 9, Index: 900}, 9), errVoteFloor) || !errors.Is(p.AllowsCandidate(position{Term: 9, Index: 900}), errVoteFloor) {
 		t.Error("a server takes part in an election before it has heard of the others")
@@ -38,7 +38,7 @@ func TestPromise(t *testing.T) {
 	}
 }
 
-func TestMemory(t *testing.T) {
+func TestAckHistory(t *testing.T) {
 	var m ackHistory
 	m.acked("b", &raft.AppendEntriesRequest{PrevLogEntry: 10, PrevLogTerm: 2})
 	m.acked("b", &raft.AppendEntriesRequest{PrevLogEntry: 10, PrevLogTerm: 2, Entries: []*raft.Log{{Index: 11, Term: 2}, {Index: 12, Term: 3}}})
@@ -52,7 +52,7 @@ func TestMemory(t *testing.T) {
 }
 
 // After a recovery, only a server that holds the recovered membership is elected.
-func TestPromiseAfterRecovery(t *testing.T) {
+func TestVoteFloorAfterRecovery(t *testing.T) {
 	var p VoteFloor
 	p.Set(position{}, 0)
 	p.Require(6)

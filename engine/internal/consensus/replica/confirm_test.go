@@ -18,7 +18,7 @@ import (
 
 // passOn forwards a consistent read to the leader, with the confirmation of server id in the given term. The returned
 // call receives the reply.
-func (l *led) passOn(id string, term uint64) *forward.Call {
+func (l *testLeader) passOn(id string, term uint64) *forward.Call {
 	c := l.calls.Read(&kv.Query{Kind: kv.QueryGet, Key: "k"}, contract.Consistent, time.Minute)
 	c.Confirm(term, id)
 	c.Serve(l.Replica)
@@ -28,8 +28,8 @@ func (l *led) passOn(id string, term uint64) *forward.Call {
 
 // A leader serves a consistent read without a round trip if the forwarding server is in the same term and the two form
 // a majority.
-func TestVouchedRead(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+func TestReadConfirmedByForwarder(t *testing.T) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
 		l.holdBack(isAppend)
 		term := l.raft.CurrentTerm()
@@ -67,8 +67,8 @@ func TestVouchedRead(t *testing.T) {
 
 // A leader that has voted for its successor serves no read, even with the confirmation of a server that is still in the
 // old term.
-func TestNoVouchedReadAfterVote(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+func TestNoForwarderConfirmationAfterVote(t *testing.T) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
 		term := l.raft.CurrentTerm()
 		req := &raft.RequestVoteRequest{RPCHeader: raftnettest.Header("b"), Term: term + 1, LastLogIndex: 100, LastLogTerm: term, LeadershipTransfer: true}

@@ -22,12 +22,12 @@ import (
 )
 
 // replay applies an entry from an earlier leader, whose clock is an hour behind.
-func (l *led) replay(cmds ...kv.Command) {
+func (l *testLeader) replay(cmds ...kv.Command) {
 	l.Apply(&raft.Log{Data: kv.AppendBatch(nil, cmds...), AppendedAt: time.Now().Add(-time.Hour)})
 }
 
 // wantDelay checks that session b can lock the key only after delay.
-func (l *led) wantDelay(t *testing.T, delay time.Duration) {
+func (l *testLeader) wantDelay(t *testing.T, delay time.Duration) {
 	t.Helper()
 	for _, step := range []time.Duration{delay - 1, 1} {
 		time.Sleep(step)
@@ -54,7 +54,7 @@ func TestNewLeaderHeedsLockDelay(t *testing.T) {
 		snapshot bool
 	}{{5, false}, {6, false}, {6, true}} {
 		t.Run(fmt.Sprintf("%+v", tc), func(t *testing.T) {
-			bubble(t, func(t *testing.T, l *led) {
+			bubble(t, func(t *testing.T, l *testLeader) {
 				start := time.Now()
 				cmds := append(heldLock(tc.level), kv.Command{Op: kv.OpEndSession, Key: "a"})
 				if tc.snapshot {
@@ -93,7 +93,7 @@ func TestRestoreBelowLevel6(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		bubble(t, func(t *testing.T, l *led) {
+		bubble(t, func(t *testing.T, l *testLeader) {
 			bootstrap, err := kv.ChangeObjects(kv.ACL.Set(&kv.Object{Name: kv.BootstrapName, JSON: []byte("{}")}))
 			if err != nil {
 				t.Fatal(err)

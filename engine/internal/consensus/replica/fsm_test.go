@@ -21,7 +21,7 @@ func (*observed) Restored()                  {}
 
 // TestStoppedStateIsNotObserved checks that no marker hashes a state that lacks an entry.
 func TestStoppedStateIsNotObserved(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		var (
 			seen    observed
 			failure error

@@ -28,9 +28,9 @@ import (
 
 const ledLease = time.Second
 
-// led is a replica that leads, with an in-memory raft. The test plays the other voter, b, which accepts every request that
+// testLeader is a replica that leads, with an in-memory raft. The test plays the other voter, b, which accepts every request that
 // the test does not hold back.
-type led struct {
+type testLeader struct {
 	*Replica
 	sessions *session.Manager
 	peer     *raft.NetworkTransport
@@ -42,22 +42,22 @@ type led struct {
 }
 
 // Apply implements raft.FSM.
-func (l *led) Apply(e *raft.Log) any {
+func (l *testLeader) Apply(e *raft.Log) any {
 	l.gate <- struct{}{}
 	defer func() { <-l.gate }()
 	return (&fsm{l.Replica}).Apply(e)
 }
 
-func (l *led) Snapshot() (raft.FSMSnapshot, error) { return (&fsm{l.Replica}).Snapshot() }
-func (l *led) Restore(in io.ReadCloser) error      { return (&fsm{l.Replica}).Restore(in) }
+func (l *testLeader) Snapshot() (raft.FSMSnapshot, error) { return (&fsm{l.Replica}).Snapshot() }
+func (l *testLeader) Restore(in io.ReadCloser) error      { return (&fsm{l.Replica}).Restore(in) }
 
-// newLed starts raft. Call elect to make it the leader. Both must run in a synctest bubble.
-func newLed(t *testing.T) *led {
+// newTestLeader starts raft. Call elect to make it the leader. Both must run in a synctest bubble.
+func newTestLeader(t *testing.T) *testLeader {
 	t.Helper()
 	a, b := raftnettest.NewPipes("a"), raftnettest.NewPipes("b")
 	a.To, b.To = b, a
 	log := hclog.NewNullLogger()
-	l := &led{gate: make(chan struct{}, 1), hold: func(any) bool { return false }}
+	l := &testLeader{gate: make(chan struct{}, 1), hold: func(any) bool { return false }}
 	l.peer = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: b, MaxPool: 3, Timeout: time.Minute, Logger: log})
 	timing := contract.Timing{HeartbeatTimeout: 2 * ledLease, ElectionTimeout: 2 * ledLease, LeaderLeaseTimeout: ledLease,
 		CommitTimeout: ledLease / 10, SnapshotInterval: time.Hour, SnapshotThreshold: 1 << 20, TrailingLogs: 1 << 20, EntriesInFlight: 1}
@@ -90,7 +90,7 @@ func newLed(t *testing.T) *led {
 }
 
 // agree acts as server b.
-func (l *led) agree() {
+func (l *testLeader) agree() {
 	for {
 		select {
 		case rpc := <-l.peer.Consumer():
@@ -123,17 +123,17 @@ func agreeTo(rpc raft.RPC) {
 }
 
 // holdBack makes b withhold its responses to the matching requests from now on.
-func (l *led) holdBack(match func(command any) bool) {
+func (l *testLeader) holdBack(match func(command any) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.hold = match
 }
 
 // release responds to the held requests, and returns their number.
-func (l *led) release() int { return l.releaseFirst(math.MaxInt) }
+func (l *testLeader) release() int { return l.releaseFirst(math.MaxInt) }
 
 // releaseFirst is like release, but responds only to the oldest requests, up to the given number.
-func (l *led) releaseFirst(most int) int {
+func (l *testLeader) releaseFirst(most int) int {
 	l.mu.Lock()
 	most = min(most, len(l.held))
 	held := l.held[:most:most]
@@ -146,7 +146,7 @@ func (l *led) releaseFirst(most int) int {
 }
 
 // elect waits until raft leads, and refreshes the view.
-func (l *led) elect() {
+func (l *testLeader) elect() {
 	for !l.leads() {
 		time.Sleep(ledLease / 10)
 	}
@@ -155,7 +155,7 @@ func (l *led) elect() {
 	synctest.Wait()
 }
 
-func (l *led) stop(t *testing.T) {
+func (l *testLeader) stop(t *testing.T) {
 	t.Helper()
 	l.holdBack(func(any) bool { return false })
 	l.release()
@@ -174,7 +174,7 @@ func (l *led) stop(t *testing.T) {
 }
 
 // read starts a read, and returns a channel that reports whether it succeeded.
-func (l *led) read(consistency contract.Consistency) <-chan bool {
+func (l *testLeader) read(consistency contract.Consistency) <-chan bool {
 	out := make(chan bool, 1)
 	go func() {
 		_, _, err := l.Read(context.Background(), kv.Query{Kind: kv.QueryGet, Key: "k"}, consistency)
@@ -194,14 +194,14 @@ func answered(read <-chan bool) bool {
 	}
 }
 
-func isAppend(command any) bool { _, ok := command.(*raft.AppendEntriesRequest); return ok }
-func isStand(command any) bool  { _, ok := command.(*raft.TimeoutNowRequest); return ok }
+func isAppend(command any) bool     { _, ok := command.(*raft.AppendEntriesRequest); return ok }
+func isTimeoutNow(command any) bool { _, ok := command.(*raft.TimeoutNowRequest); return ok }
 
 // bubble runs a test with a new replica in a synctest bubble.
-func bubble(t *testing.T, test func(t *testing.T, l *led)) {
+func bubble(t *testing.T, test func(t *testing.T, l *testLeader)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLed(t)
+		l := newTestLeader(t)
 		defer l.stop(t)
 		test(t, l)
 	})
@@ -209,7 +209,7 @@ func bubble(t *testing.T, test func(t *testing.T, l *led)) {
 
 // A new leader serves no read until it has applied the entries that earlier leaders committed.
 func TestReadsWaitForEarlierTerms(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.gate <- struct{}{}
 		l.elect()
 		if answered(l.read(contract.Default)) || answered(l.read(contract.Consistent)) {
@@ -225,8 +225,8 @@ func TestReadsWaitForEarlierTerms(t *testing.T) {
 
 // A follower may switch to another leader right after it responds. A consistent read therefore counts only responses to
 // requests that were sent after the read started, unlike raft's own check.
-func TestConsistentReadAsksAnew(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+func TestConsistentReadIgnoresEarlierHeartbeats(t *testing.T) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
 		l.holdBack(isAppend)
 		time.Sleep(ledLease / 2) // a heartbeat is in flight
@@ -253,7 +253,7 @@ func TestConsistentReadAsksAnew(t *testing.T) {
 // A server that has voted for the next leader serves no consistent read, even if its followers do not know of the new
 // term yet.
 func TestNoReadAfterVote(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
 		if !answered(l.read(contract.Consistent)) {
 			t.Fatal("the read was not served")
@@ -273,21 +273,21 @@ func TestNoReadAfterVote(t *testing.T) {
 // from then on.
 func TestDefaultReadsAreConfirmed(t *testing.T) {
 	to := raft.Server{ID: "b", Address: "b"}
-	for name, give := range map[string]func(*led){
-		"every disk hangs":            func(l *led) { l.forceTransfer(to) },
-		"the log is on the side disk": func(l *led) { l.TransferTo(to, "a test asks for it") },
-		"transfer-leader":             func(l *led) { _ = l.TransferLeader(context.Background(), Transfer{To: "b"}) },
+	for name, give := range map[string]func(*testLeader){
+		"every disk hangs":            func(l *testLeader) { l.forceTransfer(to) },
+		"the log is on the side disk": func(l *testLeader) { l.TransferTo(to, "a test asks for it") },
+		"transfer-leader":             func(l *testLeader) { _ = l.TransferLeader(context.Background(), Transfer{To: "b"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, l *led) {
+			bubble(t, func(t *testing.T, l *testLeader) {
 				l.elect()
 				if !answered(l.read(contract.Default)) {
 					t.Fatal("the default read was not served")
 				}
-				l.holdBack(func(c any) bool { return isAppend(c) || isStand(c) })
+				l.holdBack(func(c any) bool { return isAppend(c) || isTimeoutNow(c) })
 				l.Spawn(func() { give(l) })
 				synctest.Wait()
-				if !slices.ContainsFunc(l.held, func(rpc raft.RPC) bool { return isStand(rpc.Command) }) {
+				if !slices.ContainsFunc(l.held, func(rpc raft.RPC) bool { return isTimeoutNow(rpc.Command) }) {
 					t.Fatal("b did not receive TimeoutNow")
 				}
 				if answered(l.read(contract.Default)) {
@@ -300,9 +300,9 @@ func TestDefaultReadsAreConfirmed(t *testing.T) {
 
 // A stopping node transfers leadership, and serves no reads from then on.
 func TestReadsEndWithHandOver(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
-		l.holdBack(isStand)
+		l.holdBack(isTimeoutNow)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		l.Spawn(func() { l.Resign(ctx) })
@@ -322,7 +322,7 @@ func TestReadsEndWithHandOver(t *testing.T) {
 // A leader whose main loop hangs learns of its successor through the transport, although raft does not. It must then
 // count as a follower, so that it starts no leadership transfer.
 func TestDeposedWhileHung(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
 		l.trans.Observe(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: raftnettest.Header("b"), Term: l.raft.CurrentTerm() + 1}})
 		if l.leads() || l.raft.State() != raft.Leader {
@@ -333,7 +333,7 @@ func TestDeposedWhileHung(t *testing.T) {
 
 // A server that may have voted in a term still grants a pre-vote for it, so that the candidate can move past that term.
 func TestPreVoteInRememberedTerm(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.floor.Set(lineage.Position{}, 7)
 		var resp raft.RequestPreVoteResponse
 		req := &raft.RequestPreVoteRequest{RPCHeader: raftnettest.Header("b"), Term: 7, LastLogIndex: 100, LastLogTerm: 6}

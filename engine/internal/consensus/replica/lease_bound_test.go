@@ -13,7 +13,7 @@ import (
 
 // A leader with long timeouts must not rely on its followers having them too.
 func TestLeaseIsBounded(t *testing.T) {
-	bubble(t, func(t *testing.T, l *led) {
+	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
 		if _, err := l.sessions.Renew(t.Context(), "unknown"); !errors.Is(err, contract.ErrNoSession) {
 			t.Fatalf("a renewal under the lease: %v", err)

@@ -110,7 +110,7 @@ func (bs *Backups) candidates(ctx context.Context, store destination.Store, pref
 		if f.Name == prefix { // an archive that is selected by its name need not be a scheduled backup
 			return []api.BackupFile{{Name: f.Name, SizeBytes: f.Size}}, nil
 		}
-		if _, isOwn := backup.Begun(own, f.Name); !isOwn && strings.HasPrefix(f.Name, prefix) {
+		if _, isOwn := backup.StartTime(own, f.Name); !isOwn && strings.HasPrefix(f.Name, prefix) {
 			names, sizes[f.Name] = append(names, f.Name), f.Size
 		}
 	}

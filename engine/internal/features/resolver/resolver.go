@@ -176,7 +176,7 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 		if !m.on { // the node has just caught up
 			return nil, nil //nolint:nilnil // the identity with every permission
 		}
-		if id, err := a.authority.Who(a.state(), secret, m.allows); err == nil {
+		if id, err := a.authority.Resolve(a.state(), secret, m.allows); err == nil {
 			return id, nil
 		}
 		if a.opts.Config.IsInitialManagement(secret) && a.initialTokenMissing() { // the level may not allow tokens yet
@@ -199,7 +199,7 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 	if err != nil {
 		return nil, err
 	}
-	return a.authority.Who(all, secret, m.allows)
+	return a.authority.Resolve(all, secret, m.allows)
 }
 
 // Exists reports whether the local state has a token with this secret. It does not block.
@@ -214,7 +214,7 @@ func (a *Resolver) Holder(ctx context.Context, hash string) (*acl.Identity, erro
 	if err != nil {
 		return nil, err
 	}
-	return a.authority.Holder(a.state(), hash, m.allows)
+	return a.authority.ResolveHash(a.state(), hash, m.allows)
 }
 
 // Again implements httpapi.Access.

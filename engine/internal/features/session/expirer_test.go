@@ -13,7 +13,7 @@ import (
 )
 
 // The steps check which sessions are due to expire as time passes and terms change.
-func TestKeeper(t *testing.T) {
+func TestExpirer(t *testing.T) {
 	start := time.Now()
 	heard := map[string]time.Time{"a": start.Add(time.Hour), "b": start}
 	e := &expirer{all: []kv.Session{

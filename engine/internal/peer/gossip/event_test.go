@@ -6,7 +6,7 @@ package gossip
 import "testing"
 
 // A node accepts an event if the filters match its name, one of its services, and one of that service's tags.
-func TestWhomAnEventIsFor(t *testing.T) {
+func TestEventFilters(t *testing.T) {
 	web := &Config{Node: "web-1", Services: func(yield func(string, []string) bool) {
 		_ = yield("cache", []string{"v1"}) && yield("web", []string{"v2", "blue"})
 	}}

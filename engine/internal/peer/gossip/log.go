@@ -15,7 +15,7 @@ import (
 
 // Serf and memberlist report misconfiguration only in their logs, and repeatedly. plain maps such lines to actionable
 // warnings, each logged at most once per quietTime. Their original lines are logged at trace level.
-var plain = []struct {
+var knownWarnings = []struct {
 	pattern *regexp.Regexp
 	text    string
 }{
@@ -31,19 +31,19 @@ const quietTime = 10 * time.Minute
 type translator struct {
 	log hclog.Logger
 
-	mu   sync.Mutex
-	said map[string]time.Time // when each warning was last logged; at most maxSaid entries
+	mu         sync.Mutex
+	lastLogged map[string]time.Time // when each warning was last logged; at most maxWarnings entries
 }
 
-const maxSaid = 64
+const maxWarnings = 64
 
 // Write implements io.Writer. It gets one line at a time.
 func (t *translator) Write(b []byte) (int, error) {
 	line := string(bytes.TrimSpace(b))
-	for _, p := range plain {
+	for _, p := range knownWarnings {
 		if m := p.pattern.FindStringSubmatchIndex(line); m != nil {
 			text := string(p.pattern.ExpandString(nil, p.text, line, m))
-			if t.news(text) {
+			if t.shouldLog(text) {
 				t.log.Warn(text)
 			}
 			break
@@ -56,15 +56,15 @@ func (t *translator) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (t *translator) news(text string) bool {
+func (t *translator) shouldLog(text string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if time.Since(t.said[text]) < quietTime {
+	if time.Since(t.lastLogged[text]) < quietTime {
 		return false
 	}
-	if t.said == nil || len(t.said) >= maxSaid {
-		t.said = map[string]time.Time{}
+	if t.lastLogged == nil || len(t.lastLogged) >= maxWarnings {
+		t.lastLogged = map[string]time.Time{}
 	}
-	t.said[text] = time.Now()
+	t.lastLogged[text] = time.Now()
 	return true
 }

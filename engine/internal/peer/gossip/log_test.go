@@ -12,7 +12,7 @@ import (
 )
 
 // Serf's repeated messages about misconfiguration become one actionable warning each.
-func TestPlainWords(t *testing.T) {
+func TestLogTranslation(t *testing.T) {
 	var out bytes.Buffer
 	w := &translator{log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: &out})}
 	for range 3 {

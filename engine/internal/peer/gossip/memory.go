@@ -25,8 +25,8 @@ const MemoryFile = "members.json"
 
 const memoryVersion = 1
 
-// memory is the content of MemoryFile.
-type memory struct {
+// savedMembers is the content of MemoryFile.
+type savedMembers struct {
 	Version int `json:"version"`
 	// Left means that the node left gracefully, and does not rejoin automatically.
 	Left    bool   `json:"left"`
@@ -51,7 +51,7 @@ func RememberedAddresses(dir string, rejoin bool) (all []string) {
 	if dir == "" {
 		return nil
 	}
-	if m, err := recall(dir); err == nil && (!m.Left || rejoin) { // the pool logs the error
+	if m, err := loadMembers(dir); err == nil && (!m.Left || rejoin) { // the pool logs the error
 		for _, s := range m.Members {
 			all = append(all, s.Address)
 		}
@@ -62,33 +62,33 @@ func RememberedAddresses(dir string, rejoin bool) (all []string) {
 // maxMemory is the maximum size of MemoryFile in bytes.
 const maxMemory = 4 << 20
 
-func recall(dir string) (memory, error) {
+func loadMembers(dir string) (savedMembers, error) {
 	name := filepath.Join(dir, MemoryFile)
 	info, err := os.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return memory{}, nil
+		return savedMembers{}, nil
 	}
 	if err == nil && info.Size() > maxMemory {
 		err = fmt.Errorf("%s has %d bytes", name, info.Size())
 	}
 	if err != nil {
-		return memory{}, err
+		return savedMembers{}, err
 	}
 	b, err := os.ReadFile(name)
 	if err != nil {
-		return memory{}, err
+		return savedMembers{}, err
 	}
-	var m memory
+	var m savedMembers
 	if err := checked.Unmarshal(b, &m); err != nil {
-		return memory{}, fmt.Errorf("%s: %w", name, err)
+		return savedMembers{}, fmt.Errorf("%s: %w", name, err)
 	}
 	if m.Version != memoryVersion {
-		return memory{}, fmt.Errorf("%s has version %d, but this binary supports %d", name, m.Version, memoryVersion)
+		return savedMembers{}, fmt.Errorf("%s has version %d, but this binary supports %d", name, m.Version, memoryVersion)
 	}
 	return m, nil
 }
 
-func (m memory) save(dir string) error {
+func (m savedMembers) save(dir string) error {
 	m.Version = memoryVersion
 	b, err := checked.Marshal(m)
 	if err != nil {
@@ -100,10 +100,12 @@ func (m memory) save(dir string) error {
 	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, MemoryFile), append(b, '\n'))
 }
 
-func (m memory) equal(o memory) bool { return m.Left == o.Left && slices.Equal(m.Members, o.Members) }
+func (m savedMembers) equal(o savedMembers) bool {
+	return m.Left == o.Left && slices.Equal(m.Members, o.Members)
+}
 
-// worthKeeping returns the other live members, sorted by name.
-func worthKeeping(members []Member, self string) []Seed {
+// liveSeeds returns the other live members, sorted by name.
+func liveSeeds(members []Member, self string) []Seed {
 	var seeds []Seed
 	for _, m := range members {
 		if m.Name != self && m.Status == Alive {

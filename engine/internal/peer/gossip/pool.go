@@ -96,23 +96,23 @@ const addressTag = "addr"
 // Besides serf's goroutines, it starts run and listen, which Close waits for, and the two that save members and keys,
 // which Close does not wait for because a disk may hang.
 type Pool struct {
-	cfg     Config
-	log     hclog.Logger
-	serf    atomic.Pointer[serf.Serf] // nil until run has created it
-	wires   atomic.Pointer[transport]
-	view    atomic.Pointer[view]
-	looking sync.Mutex // serializes updates of view
-	events  ring
-	heard   chan serf.Event        // events from serf; must be drained promptly; never closed
-	dirty   chan struct{}          // signals that the members must be saved; depth 1; never closed
-	known   atomic.Pointer[memory] // the file's content at startup; nil until it is read
-	started time.Time
-	reaped  sync.Map // name → when serf forgot the member
-	left    atomic.Bool
-	leaving chan struct{} // closed when Leave has completed
-	stop    chan struct{} // closed by Close
-	once    sync.Once
-	wg      sync.WaitGroup
+	cfg        Config
+	log        hclog.Logger
+	serf       atomic.Pointer[serf.Serf] // nil until run has created it
+	transport  atomic.Pointer[transport]
+	view       atomic.Pointer[view]
+	viewMu     sync.Mutex // serializes updates of view
+	events     ring
+	serfEvents chan serf.Event              // events from serf; must be drained promptly; never closed
+	dirty      chan struct{}                // signals that the members must be saved; depth 1; never closed
+	known      atomic.Pointer[savedMembers] // the file's content at startup; nil until it is read
+	started    time.Time
+	reaped     sync.Map // name → when serf forgot the member
+	left       atomic.Bool
+	leaving    chan struct{} // closed when Leave has completed
+	stop       chan struct{} // closed by Close
+	once       sync.Once
+	wg         sync.WaitGroup
 
 	external externalCoordinates
 	keys     *keyringFile          // set before serf; nil unless a keyring is stored
@@ -127,7 +127,7 @@ func Start(cfg Config) *Pool {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	p := &Pool{cfg: cfg, log: cfg.Logger, started: time.Now(), heard: make(chan serf.Event, 256), dirty: make(chan struct{}, 1), leaving: make(chan struct{}), stop: make(chan struct{})}
+	p := &Pool{cfg: cfg, log: cfg.Logger, started: time.Now(), serfEvents: make(chan serf.Event, 256), dirty: make(chan struct{}, 1), leaving: make(chan struct{}), stop: make(chan struct{})}
 	p.events.changed = make(chan struct{})
 	p.view.Store(&view{[]Member{{Name: cfg.Node, Address: cfg.Address, Tags: cfg.Tags, Status: Alive}}})
 	p.wg.Go(p.run)
@@ -136,7 +136,7 @@ func Start(cfg Config) *Pool {
 
 // Take takes ownership of an incoming gossip connection. It does not block.
 func (p *Pool) Take(conn net.Conn) {
-	if t := p.wires.Load(); t != nil {
+	if t := p.transport.Load(); t != nil {
 		t.take(conn)
 		return
 	}
@@ -153,7 +153,7 @@ func (p *Pool) run() {
 	}
 	p.wg.Go(p.listen)
 	if p.cfg.Dir != "" {
-		go p.remember() // not awaited: its disk may hang
+		go p.saveMembers() // not awaited: its disk may hang
 	}
 	if p.keys != nil {
 		go p.saveKeys() // likewise
@@ -169,11 +169,11 @@ func (p *Pool) run() {
 	})
 	joined := false // until a join succeeds, contact all seeds: members that found this node first may have stale information about it
 	for wait := p.cfg.Probe / 10; ; wait = min(2*wait, p.cfg.JoinEvery) {
-		seeds := p.seeds(ctx, p.remembered())
+		seeds := p.seeds(ctx, p.savedSeeds())
 		if joined {
 			seeds = p.missing(seeds)
 			if wait >= 2*p.cfg.Probe && wait <= 16*p.cfg.Probe {
-				seeds = append(seeds, p.some()...)
+				seeds = append(seeds, p.randomMembers()...)
 			}
 		}
 		seeds = p.reachable(ctx, append(seeds, sample(p.awaited(), maxAwaited)...))
@@ -211,9 +211,9 @@ func (p *Pool) seeds(ctx context.Context, remembered []Seed) []Seed {
 	return slices.DeleteFunc(seeds, func(s Seed) bool { return s.Address == p.cfg.Address })
 }
 
-// some returns up to two random live members. A node exchanges its full state with them during its first half minute,
+// randomMembers returns up to two random live members. A node exchanges its full state with them during its first half minute,
 // because broadcasts can be lost when many nodes join concurrently.
-func (p *Pool) some() (seeds []Seed) {
+func (p *Pool) randomMembers() (seeds []Seed) {
 	members := p.Members()
 	for _, i := range rand.Perm(len(members)) {
 		if m := members[i]; m.Status == Alive && m.Name != p.cfg.Node && len(seeds) < 2 {
@@ -257,14 +257,14 @@ func (p *Pool) create() bool {
 		p.keysErr.Store(nil)
 	}
 	t := newTransport(p.cfg.Dial, ip, port)
-	s, err := serf.Create(p.settings(t))
+	s, err := serf.Create(p.serfConfig(t))
 	if err != nil {
 		p.log.Error("could not start gossip", "error", err)
 		_ = t.Shutdown() // always nil
 		return false
 	}
 	p.serf.Store(s)
-	p.wires.Store(t)
+	p.transport.Store(t)
 	select {
 	case <-p.stop: // a concurrent Close may have missed s
 		_ = s.Shutdown() // returns the transport's error, which is always nil
@@ -273,8 +273,8 @@ func (p *Pool) create() bool {
 	return true
 }
 
-// settings returns serf's LAN defaults, scaled to Config.Probe.
-func (p *Pool) settings(t *transport) *serf.Config {
+// serfConfig returns serf's LAN defaults, scaled to Config.Probe.
+func (p *Pool) serfConfig(t *transport) *serf.Config {
 	probe := p.cfg.Probe
 	logger := log.New(&translator{log: p.log}, "", 0)
 	m := memberlist.DefaultLANConfig()
@@ -292,7 +292,7 @@ func (p *Pool) settings(t *transport) *serf.Config {
 	if host, _, _ := net.SplitHostPort(p.cfg.Address); net.ParseIP(host) == nil {
 		c.Tags[addressTag] = p.cfg.Address
 	}
-	c.EventCh = p.heard
+	c.EventCh = p.serfEvents
 	c.EnableNameConflictResolution = false // it would shut down serf on the node that loses the vote
 	c.ReconnectInterval, c.ReapInterval = 10*probe, 15*probe
 	c.ReconnectTimeout, c.TombstoneTimeout = p.cfg.ReconnectTimeout, 24*time.Hour
@@ -312,11 +312,11 @@ func (p *Pool) listen() {
 	tick := time.NewTicker(p.cfg.Probe)
 	defer tick.Stop()
 	for {
-		p.look()
+		p.refreshView()
 		select {
 		case <-tick.C:
 			p.expireReaped()
-		case e := <-p.heard:
+		case e := <-p.serfEvents:
 			switch e := e.(type) {
 			case serf.UserEvent:
 				p.events.add(&e, &p.cfg)
@@ -330,10 +330,10 @@ func (p *Pool) listen() {
 	}
 }
 
-// look publishes a new view if the members have changed.
-func (p *Pool) look() {
-	p.looking.Lock()
-	defer p.looking.Unlock()
+// refreshView publishes a new view if the members have changed.
+func (p *Pool) refreshView() {
+	p.viewMu.Lock()
+	defer p.viewMu.Unlock()
 	var members []Member
 	for _, m := range p.serf.Load().Members() {
 		members = append(members, Member{
@@ -353,17 +353,17 @@ func (p *Pool) look() {
 	}
 }
 
-// remembered returns the members that were saved before this start.
-func (p *Pool) remembered() []Seed {
+// savedSeeds returns the members that were saved before this start.
+func (p *Pool) savedSeeds() []Seed {
 	if m := p.known.Load(); m != nil && (!m.Left || p.cfg.Rejoin) {
 		return m.Members
 	}
 	return nil
 }
 
-// remember reads MemoryFile and keeps it up to date.
-func (p *Pool) remember() {
-	saved, err := recall(p.cfg.Dir)
+// saveMembers reads MemoryFile and keeps it up to date.
+func (p *Pool) saveMembers() {
+	saved, err := loadMembers(p.cfg.Dir)
 	if err != nil {
 		p.log.Warn("cannot read the saved member list: using the configured addresses to discover members", "error", err)
 	}
@@ -375,7 +375,7 @@ func (p *Pool) remember() {
 		case <-p.stop:
 			return
 		}
-		now := memory{Left: p.left.Load(), Members: append(worthKeeping(p.Members(), p.cfg.Node), p.awaited()...)}
+		now := savedMembers{Left: p.left.Load(), Members: append(liveSeeds(p.Members(), p.cfg.Node), p.awaited()...)}
 		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // an isolated node keeps its saved members
 			continue
 		}
@@ -484,7 +484,7 @@ func (p *Pool) ForceLeave(name string, prune bool) error {
 	if err := force(name); err != nil {
 		return err
 	}
-	p.look()
+	p.refreshView()
 	return nil
 }
 
@@ -498,7 +498,7 @@ func (p *Pool) Close() {
 			go func() {
 				for {
 					select {
-					case <-p.heard:
+					case <-p.serfEvents:
 					case <-done:
 						return
 					}

@@ -29,7 +29,7 @@ func (p *Pool) awaited() []Seed {
 	if time.Since(p.started) > p.SettleTime() {
 		return nil
 	}
-	return p.missing(slices.Clone(p.remembered()))
+	return p.missing(slices.Clone(p.savedSeeds()))
 }
 
 func sample(seeds []Seed, n int) []Seed {

@@ -36,8 +36,8 @@ const (
 	// idleTime is how long an idle packet connection stays open. With 100 members, each probes every other once in 100
 	// s, so about a third of the pairs are connected.
 	idleTime = 30 * time.Second
-	// restTime is how long packets to an address are dropped after a failure.
-	restTime = 500 * time.Millisecond
+	// redialDelay is how long packets to an address are dropped after a failure.
+	redialDelay = 500 * time.Millisecond
 	// maxWaiting is the maximum number of queued packets per address.
 	maxWaiting = 64
 )
@@ -240,11 +240,11 @@ func (o *outlet) run() {
 		case b := <-o.waiting:
 			idle.Reset(idleTime)
 			var err error
-			if conn, err = o.send(conn, b); err != nil && !o.rest() {
+			if conn, err = o.send(conn, b); err != nil && !o.backOff() {
 				return
 			}
 		case <-idle.C:
-			if o.leave() {
+			if o.unregister() {
 				return
 			}
 			idle.Reset(idleTime)
@@ -273,9 +273,9 @@ func (o *outlet) send(conn net.Conn, b []byte) (net.Conn, error) {
 	return conn, nil
 }
 
-// rest drops packets for restTime. It returns false if the transport shuts down.
-func (o *outlet) rest() bool {
-	end := time.NewTimer(restTime)
+// backOff drops packets for redialDelay. It returns false if the transport shuts down.
+func (o *outlet) backOff() bool {
+	end := time.NewTimer(redialDelay)
 	defer end.Stop()
 	for {
 		select {
@@ -288,8 +288,8 @@ func (o *outlet) rest() bool {
 	}
 }
 
-// leave removes the outlet from the transport. It returns false instead if a packet is queued.
-func (o *outlet) leave() bool {
+// unregister removes the outlet from the transport. It returns false instead if a packet is queued.
+func (o *outlet) unregister() bool {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
 	if len(o.waiting) > 0 {

@@ -41,9 +41,9 @@ func server(readiness int, leader string, api behavior) behavior {
 	return func(r *http.Request) (*http.Response, error) {
 		switch r.URL.Path {
 		case "/_status/ready":
-			return says(readiness, "")(r)
+			return responds(readiness, "")(r)
 		case "/v1/status/leader":
-			return says(200, `"`+leader+`"`)(r)
+			return responds(200, `"`+leader+`"`)(r)
 		}
 		return api(r)
 	}
@@ -82,7 +82,7 @@ func blocks(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return after(wait, says(200, "unchanged"))(r)
+	return after(wait, responds(200, "unchanged"))(r)
 }
 
 func newRelay(t *testing.T, a, b behavior) (*Relay, *network) {
@@ -101,7 +101,7 @@ func TestFailover(t *testing.T) {
 		watch = "GET /v1/kv/k?index=1&wait=5m"
 		s     = time.Second
 	)
-	good, stuck, noLeader := healthy(says(200, "b")), healthy(hangs), says(500, textNoLeader)
+	good, stuck, noLeader := healthy(responds(200, "b")), healthy(hangs), responds(500, textNoLeader)
 	truncated := func(r *http.Request) (*http.Response, error) {
 		_, _ = breaks(r)
 		return &http.Response{StatusCode: 200, Body: io.NopCloser(broken{})}, nil
@@ -123,27 +123,27 @@ func TestFailover(t *testing.T) {
 		{name: "leaderless from the start", request: write, a: server(503, "", hangs), b: good, want: "b"},
 		{name: "leaderless but looks ready", request: write, a: healthy(after(window, noLeader)), b: good, want: "b", within: window},
 		{name: "one connection lost", request: write, a: stuck, b: good, want: "b", within: 20 * s},
-		{name: "stopping", request: write, a: healthy(says(500, textStopping)), b: good, want: "b"},
+		{name: "stopping", request: write, a: healthy(responds(500, textStopping)), b: good, want: "b"},
 		{name: "response truncated", request: write, a: healthy(truncated), b: good, want: "b"},
 		{name: "watch keeps its deadline", request: watch, a: stuck, at: 200 * s, then: hangs, b: healthy(blocks), want: "unchanged", within: 300 * s},
 		{name: "watch, cut off", request: watch, a: stuck, at: 60 * s, then: hangs, b: hangs, want: textNoLeader, within: 70 * s},
 		{name: "watch, cut off with an older server", request: watch, a: stuck, at: 60 * s, then: server(404, "", hangs), b: hangs, want: textNoLeader, within: 70 * s},
 		{name: "watch, one partition leaderless", request: watch, a: server(503, "x", after(6*s, noLeader)), b: server(503, "x", hangs), want: textNoLeader, within: 6 * s},
-		{name: "watch, always declined", request: watch, a: healthy(after(s, says(503, ""))), b: refuses, want: textNoLeader, within: 10 * s},
+		{name: "watch, always declined", request: watch, a: healthy(after(s, responds(503, ""))), b: refuses, want: textNoLeader, within: 10 * s},
 		{name: "stale watch without a leader", request: watch + "&stale", a: server(503, "", blocks), b: refuses, want: "unchanged", within: 300 * s},
-		{name: "slow restore", request: "PUT /v1/snapshot", a: healthy(after(600*s, says(200, "a"))), b: good, want: "a", within: 600 * s},
+		{name: "slow restore", request: "PUT /v1/snapshot", a: healthy(after(600*s, responds(200, "a"))), b: good, want: "a", within: 600 * s},
 
 		{name: "never sent", request: write, a: refuses, b: hangs, want: textNoLeader, within: 8 * s},
-		{name: "declined by all", request: write, a: healthy(withHeader(notReadyHeader, says(503, ""))), b: healthy(noLeader), want: textNoLeader},
+		{name: "declined by all", request: write, a: healthy(withHeader(notReadyHeader, responds(503, ""))), b: healthy(noLeader), want: textNoLeader},
 		{name: "sent, then all servers die", request: write, a: healthy(breaks), then: refuses, b: refuses, want: textUnknown, within: 8 * s},
 		{name: "sent, then no leader", request: write, a: healthy(breaks), b: healthy(noLeader), want: textUnknown},
-		{name: "canceled, then no leader", request: write, a: healthy(says(503, "context canceled")), b: healthy(noLeader), want: textUnknown},
-		{name: "retry rejected", request: write, a: healthy(breaks), b: healthy(says(403, "ACL not found")), want: textUnknown},
-		{name: "rejection from the log", request: write, a: healthy(breaks), b: healthy(withHeader(resultHeader, says(409, "b"))), want: "b"},
+		{name: "canceled, then no leader", request: write, a: healthy(responds(503, "context canceled")), b: healthy(noLeader), want: textUnknown},
+		{name: "retry rejected", request: write, a: healthy(breaks), b: healthy(responds(403, "ACL not found")), want: textUnknown},
+		{name: "rejection from the log", request: write, a: healthy(breaks), b: healthy(withHeader(resultHeader, responds(409, "b"))), want: "b"},
 		{name: "token retried at an older server", request: "PUT /v1/acl/token", a: healthy(breaks), b: good, want: textUnknown},
-		{name: "lock retried at an older server", request: write + "?acquire=s", a: healthy(breaks), b: healthy(says(200, "false")), want: textUnknown},
+		{name: "lock retried at an older server", request: write + "?acquire=s", a: healthy(breaks), b: healthy(responds(200, "false")), want: textUnknown},
 		{name: "restore is not repeated", request: "PUT /v1/snapshot", a: stuck, then: hangs, b: good, want: textUnknown, within: 10 * s},
-		{name: "renewal of an expired session", request: "PUT /v1/session/renew/s", a: healthy(breaks), b: healthy(says(404, "b")), want: "b"},
+		{name: "renewal of an expired session", request: "PUT /v1/session/renew/s", a: healthy(breaks), b: healthy(responds(404, "b")), want: "b"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -169,7 +169,7 @@ func TestFailover(t *testing.T) {
 // net/http cancels the context of a client that has closed its sending side.
 func TestHalfClosedClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := newRelay(t, healthy(after(time.Millisecond, says(200, "true"))), refuses)
+		r, _ := newRelay(t, healthy(after(time.Millisecond, responds(200, "true"))), refuses)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		put, get := httptest.NewRecorder(), httptest.NewRecorder()
@@ -204,8 +204,8 @@ func TestStalledStream(t *testing.T) {
 func TestMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newRelay(t, refuses, refuses)
-		n.Store("stray", server(404, "", says(200, `[]`)))
-		n.Store("alone", healthy(says(200, `["alone"]`)))
+		n.Store("stray", server(404, "", responds(200, `[]`)))
+		n.Store("alone", healthy(responds(200, `["alone"]`)))
 		m := &Members{
 			Relay: r, Seeds: func(context.Context) []string { return []string{"stray", "a"} },
 			Gossiped: func() map[string]string {
@@ -221,12 +221,12 @@ func TestMembers(t *testing.T) {
 			ready   bool
 		}{
 			{"only non-members", nil, nil, false},
-			{"a seed without a leader", servers{"a": server(503, "", says(200, `["a"]`))}, []string{"a"}, false},
-			{"a server is added", servers{"a": healthy(says(200, `["a","b"]`))}, []string{"a", "b"}, true},
+			{"a seed without a leader", servers{"a": server(503, "", responds(200, `["a"]`))}, []string{"a"}, false},
+			{"a server is added", servers{"a": healthy(responds(200, `["a","b"]`))}, []string{"a", "b"}, true},
 			{"all members are down", servers{"a": hangs}, []string{"a", "b"}, false},
-			{"a server was added unnoticed", servers{"c": healthy(says(200, `["b","c"]`))}, []string{"b", "c"}, true},
-			{"a removed server returns", servers{"a": server(503, "", says(200, `["a","b"]`)), "c": refuses}, []string{"b", "c"}, false},
-			{"a member changes its address", servers{"moved": healthy(says(200, `["moved"]`))}, []string{"moved"}, true},
+			{"a server was added unnoticed", servers{"c": healthy(responds(200, `["b","c"]`))}, []string{"b", "c"}, true},
+			{"a removed server returns", servers{"a": server(503, "", responds(200, `["a","b"]`)), "c": refuses}, []string{"b", "c"}, false},
+			{"a member changes its address", servers{"moved": healthy(responds(200, `["moved"]`))}, []string{"moved"}, true},
 		} {
 			for name, b := range step.changes {
 				n.Store(name, b)
@@ -245,13 +245,13 @@ func TestWatchesStayOnAnOverloadedServer(t *testing.T) {
 		"requests are dropped": healthy(refuses),
 		"probes are dropped": func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/kv/other" {
-				return says(429, "")(r)
+				return responds(429, "")(r)
 			}
 			return after(pause, refuses)(r)
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r, n := newRelay(t, healthy(blocks), healthy(says(200, "b")))
+			r, n := newRelay(t, healthy(blocks), healthy(responds(200, "b")))
 			watch, done := httptest.NewRecorder(), make(chan struct{})
 			go func() {
 				defer close(done)

@@ -24,12 +24,12 @@ type servers map[string]func(*http.Request) (*http.Response, error)
 // RoundTrip implements http.RoundTripper.
 func (s servers) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/_status/ready" {
-		return says(200, "")(r)
+		return responds(200, "")(r)
 	}
 	return s[r.URL.Host](r)
 }
 
-func says(status int, text string) func(*http.Request) (*http.Response, error) {
+func responds(status int, text string) func(*http.Request) (*http.Response, error) {
 	return func(r *http.Request) (*http.Response, error) {
 		body := text
 		if r.Body != nil {
@@ -57,20 +57,20 @@ func TestRelay(t *testing.T) {
 		status             int
 		want               string
 	}{
-		{name: "the first server responds", method: "GET", first: says(200, "a"), status: 200, want: "a"},
+		{name: "the first server responds", method: "GET", first: responds(200, "a"), status: 200, want: "a"},
 		{name: "a server that is down", method: "GET", first: refuses, status: 200, want: "b"},
-		{name: "a server that is stopping", method: "GET", first: says(503, ""), status: 200, want: "b"},
+		{name: "a server that is stopping", method: "GET", first: responds(503, ""), status: 200, want: "b"},
 		{name: "a read whose connection breaks", method: "GET", first: breaks, status: 200, want: "b"},
 		{name: "a write that a server may have applied", method: "PUT", body: "v", first: breaks, status: 500, want: "outcome of the write is unknown"},
 		{name: "the same with a number", method: "PUT", body: "v", first: breaks, numbered: true, status: 200, want: "bv"},
 		{name: "a write that no server received", method: "PUT", body: "v", first: refuses, status: 200, want: "bv"},
-		{name: "a long write", method: "PUT", body: long, first: says(200, "a"), status: 200, want: "a" + long},
+		{name: "a long write", method: "PUT", body: long, first: responds(200, "a"), status: 200, want: "a" + long},
 		{name: "a long write is sent once", method: "PUT", body: long, first: refuses, numbered: true, status: 500, want: "No cluster leader"},
-		{name: "a server's error is passed through", method: "GET", first: says(404, ""), status: 404},
+		{name: "a server's error is passed through", method: "GET", first: responds(404, ""), status: 404},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var open atomic.Int32
-			r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: servers{"a": tc.first, "b": says(200, "b")}, Logger: hclog.NewNullLogger()}
+			r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: servers{"a": tc.first, "b": responds(200, "b")}, Logger: hclog.NewNullLogger()}
 			if tc.numbered {
 				r.Number = func(r *http.Request) (func(), bool) {
 					open.Add(1)
@@ -96,7 +96,7 @@ func TestNoForeignNumbers(t *testing.T) {
 		if v := r.Header.Get("Holdfast-Write"); v != "" {
 			t.Errorf("the server got the number %q", v)
 		}
-		return says(200, "")(r)
+		return responds(200, "")(r)
 	}}}
 	in := httptest.NewRequest(http.MethodPut, "/v1/kv/k", http.NoBody)
 	in.Header.Set("Holdfast-Write", "1-2-3")

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// answer is the http.ResponseWriter of a connection. It buffers the body until the handler returns, and then sends
+// responseWriter is the http.ResponseWriter of a connection. It buffers the body until the handler returns, and then sends
 // headers and body in one write.
-type answer struct {
+type responseWriter struct {
 	conn   *Conn
 	header http.Header
 	names  []string // sorted keys of header
@@ -29,8 +29,8 @@ type answer struct {
 const (
 	// headRoom is the space reserved for headers in front of the body. Most responses need less.
 	headRoom = 1 << 10
-	// keptBytes is the capacity of the largest buffer that is returned to the pool.
-	keptBytes = 64 << 10
+	// maxPooledBytes is the capacity of the largest buffer that is returned to the pool.
+	maxPooledBytes = 64 << 10
 	// longBytes is the size from which a body that is written in one call is sent unbuffered. Otherwise a slow client
 	// would pin a copy in memory.
 	longBytes = 32 << 10
@@ -39,17 +39,17 @@ const (
 var buffers = sync.Pool{New: func() any { b := make([]byte, headRoom, 2*headRoom); return &b }}
 
 // Header implements http.ResponseWriter.
-func (a *answer) Header() http.Header { return a.header }
+func (a *responseWriter) Header() http.Header { return a.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *answer) WriteHeader(status int) {
+func (a *responseWriter) WriteHeader(status int) {
 	if a.status == 0 && status >= http.StatusOK {
 		a.status = status
 	}
 }
 
 // Write implements http.ResponseWriter.
-func (a *answer) Write(p []byte) (int, error) {
+func (a *responseWriter) Write(p []byte) (int, error) {
 	if err := a.body(); err != nil {
 		return 0, err
 	}
@@ -68,7 +68,7 @@ func (a *answer) Write(p []byte) (int, error) {
 }
 
 // WriteString implements io.StringWriter.
-func (a *answer) WriteString(s string) (int, error) {
+func (a *responseWriter) WriteString(s string) (int, error) {
 	if err := a.body(); err != nil {
 		return 0, err
 	}
@@ -78,7 +78,7 @@ func (a *answer) WriteString(s string) (int, error) {
 }
 
 // body sets the default status, and returns an error if no more body may be written.
-func (a *answer) body() error {
+func (a *responseWriter) body() error {
 	a.WriteHeader(http.StatusOK)
 	switch {
 	case !hasBody(a.status):
@@ -93,7 +93,7 @@ func hasBody(status int) bool {
 	return status != http.StatusNoContent && status != http.StatusNotModified
 }
 
-func (a *answer) buffer() *[]byte {
+func (a *responseWriter) buffer() *[]byte {
 	if a.out == nil {
 		a.out = buffers.Get().(*[]byte) //nolint:forcetypeassert // New's
 	}
@@ -101,19 +101,19 @@ func (a *answer) buffer() *[]byte {
 }
 
 // SetReadDeadline supports http.ResponseController.
-func (a *answer) SetReadDeadline(t time.Time) error {
+func (a *responseWriter) SetReadDeadline(t time.Time) error {
 	a.conn.readUntil = time.Time{}
 	return a.conn.SetReadDeadline(t)
 }
 
 // SetWriteDeadline supports http.ResponseController.
-func (a *answer) SetWriteDeadline(t time.Time) error {
+func (a *responseWriter) SetWriteDeadline(t time.Time) error {
 	a.conn.writeUntil = t
 	return a.conn.SetWriteDeadline(t)
 }
 
 // finish sends the response, and reports whether the connection may be reused.
-func (a *answer) finish(now time.Time) bool {
+func (a *responseWriter) finish(now time.Time) bool {
 	a.WriteHeader(http.StatusOK)
 	if !a.sent {
 		a.send(now)
@@ -125,7 +125,7 @@ func (a *answer) finish(now time.Time) bool {
 }
 
 // begin builds the headers for body and sets the write deadline.
-func (a *answer) begin(body []byte, now time.Time) {
+func (a *responseWriter) begin(body []byte, now time.Time) {
 	a.sent = true
 	if len(body) > 0 && a.header["Content-Type"] == nil {
 		a.header["Content-Type"] = []string{http.DetectContentType(body)}
@@ -143,7 +143,7 @@ func (a *answer) begin(body []byte, now time.Time) {
 }
 
 // send writes the buffered response.
-func (a *answer) send(now time.Time) {
+func (a *responseWriter) send(now time.Time) {
 	out := *a.buffer()
 	body := out[headRoom:]
 	a.begin(body, now)
@@ -153,14 +153,14 @@ func (a *answer) send(now time.Time) {
 	} else {
 		_, a.err = a.conn.Write(slices.Concat(a.head, body))
 	}
-	if cap(out) <= keptBytes {
+	if cap(out) <= maxPooledBytes {
 		*a.out = out[:headRoom]
 		buffers.Put(a.out)
 	}
 	a.out = nil
 }
 
-func (a *answer) appendHead(b []byte, length int, now time.Time) []byte {
+func (a *responseWriter) appendHead(b []byte, length int, now time.Time) []byte {
 	b = append(b, "HTTP/1.1 "...)
 	b = strconv.AppendInt(b, int64(a.status), 10)
 	b = append(append(append(b, ' '), http.StatusText(a.status)...), "\r\n"...)
@@ -187,7 +187,7 @@ func (a *answer) appendHead(b []byte, length int, now time.Time) []byte {
 	return append(b, "\r\n"...)
 }
 
-func (a *answer) appendLength(b []byte, length int) []byte {
+func (a *responseWriter) appendLength(b []byte, length int) []byte {
 	if !hasBody(a.status) {
 		return b
 	}

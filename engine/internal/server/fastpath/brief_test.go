@@ -188,7 +188,7 @@ func TestAnswers(t *testing.T) {
 				}
 				var here bool
 				_, ours := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					_, here = w.(*answer)
+					_, here = w.(*responseWriter)
 					here = here && r.URL.Path != "/brief/before"
 					echo(w, r)
 				}))

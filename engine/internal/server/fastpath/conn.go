@@ -45,7 +45,7 @@ type Conn struct {
 
 	// The current deadlines. They are set 25% later than required, so that they need not be moved for every request.
 	readUntil, writeUntil time.Time
-	again                 bool // a request was served; the first request's deadline counts from the accept
+	reused                bool // a request was served; the first request's deadline counts from the accept
 
 	left int64 // unread bytes of the request body
 	*exchange
@@ -59,7 +59,7 @@ type exchange struct {
 	url      url.URL
 	header   http.Header
 	values   [maxHeaders]string // backing array for header's one-element slices
-	answer   answer
+	answer   responseWriter
 }
 
 const (
@@ -80,8 +80,8 @@ func (c *Conn) Receiving() (since time.Time, ok bool) {
 	return time.Unix(0, ns), ns != 0
 }
 
-// Here reports whether the connection is on the fast path.
-func (c *Conn) Here() bool { return c.idle.Load() != gone }
+// OnFastPath reports whether the connection is on the fast path.
+func (c *Conn) OnFastPath() bool { return c.idle.Load() != gone }
 
 // Leave stops an idle connection from accepting requests, so that it can be closed safely. It returns false if a
 // request is in progress or the connection has left the fast path.
@@ -131,25 +131,25 @@ func (c *Conn) serve(ctx context.Context, l *listener) {
 		if handOver {
 			_ = c.SetDeadline(time.Time{}) // http.Server sets its own
 			c.exchange = nil
-			l.give(c)
+			l.handOver(c)
 			return
 		}
 		_ = c.Close()
 		c.server.state(c, http.StateClosed)
 	}()
-	template := c.greet(ctx)
+	template := c.handshake(ctx)
 	if template == nil {
 		handOver = true
 		return
 	}
 	c.buf = make([]byte, headBytes)
-	c.exchange = &exchange{template: template, header: make(http.Header, maxHeaders), answer: answer{conn: c, header: make(http.Header, maxHeaders)}}
+	c.exchange = &exchange{template: template, header: make(http.Header, maxHeaders), answer: responseWriter{conn: c, header: make(http.Header, maxHeaders)}}
 	handOver = c.loop()
 }
 
-// greet performs the TLS handshake, if any, and returns the template for the connection's requests. It returns nil if
+// handshake performs the TLS handshake, if any, and returns the template for the connection's requests. It returns nil if
 // the handshake fails.
-func (c *Conn) greet(ctx context.Context) *http.Request {
+func (c *Conn) handshake(ctx context.Context) *http.Request {
 	_ = c.SetDeadline(after(time.Now(), c.server.ReadHeaderTimeout)) // the next read reports a broken connection
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		if t.HandshakeContext(ctx) != nil {
@@ -181,14 +181,14 @@ func (c *Conn) loop() bool {
 		c.server.handler.ServeHTTP(&c.answer, &c.request)
 		now := time.Now()
 		again := c.answer.finish(now)
-		if !c.drop() || !again { // closing while the client is still sending could lose the response
+		if !c.discardBody() || !again { // closing while the client is still sending could lose the response
 			return false
 		}
 		if c.idle.Store(now.UnixNano()); c.server.ending.Load() && c.Leave() {
 			return false
 		}
-		if idle := c.server.IdleTimeout; c.readUntil.Sub(now) < idle || !c.again {
-			c.readUntil, c.again = after(now, idle+idle/4), true
+		if idle := c.server.IdleTimeout; c.readUntil.Sub(now) < idle || !c.reused {
+			c.readUntil, c.reused = after(now, idle+idle/4), true
 			_ = c.SetReadDeadline(c.readUntil) // the next read reports a broken connection
 		}
 	}
@@ -201,14 +201,14 @@ var endOfHead = []byte("\r\n\r\n")
 func (c *Conn) head() (int, error) {
 	for {
 		if i := bytes.Index(c.buf[c.from:c.to], endOfHead); i >= 0 {
-			return i + len(endOfHead), c.wake()
+			return i + len(endOfHead), c.markInUse()
 		}
 		c.from, c.to = 0, copy(c.buf, c.buf[c.from:c.to])
 		if c.to == len(c.buf) || isOdd(c.buf[:c.to]) {
-			return 0, c.wake()
+			return 0, c.markInUse()
 		}
 		if c.to > 0 {
-			if err := c.hurry(); err != nil {
+			if err := c.startHeaderTimeout(); err != nil {
 				return 0, err
 			}
 		}
@@ -231,13 +231,13 @@ func isOdd(head []byte) bool {
 	return ended && !bytes.HasSuffix(line, []byte(" HTTP/1.1"))
 }
 
-// hurry switches from the idle timeout to the header timeout once the first bytes of a request have arrived.
-func (c *Conn) hurry() error {
+// startHeaderTimeout switches from the idle timeout to the header timeout once the first bytes of a request have arrived.
+func (c *Conn) startHeaderTimeout() error {
 	c.partial.CompareAndSwap(0, time.Now().UnixNano())
-	if c.again && c.idle.Load() != inUse {
+	if c.reused && c.idle.Load() != inUse {
 		c.setRead(c.server.ReadHeaderTimeout)
 	}
-	return c.wake()
+	return c.markInUse()
 }
 
 // after returns the deadline for timeout d, or no deadline if d is 0.
@@ -254,8 +254,8 @@ func (c *Conn) setRead(d time.Duration) {
 	_ = c.SetReadDeadline(after(time.Now(), d)) // the next read reports a broken connection
 }
 
-// wake marks the connection as in use. It returns errGone if Leave was called first.
-func (c *Conn) wake() error {
+// markInUse marks the connection as in use. It returns errGone if Leave was called first.
+func (c *Conn) markInUse() error {
 	since := c.idle.Load()
 	if since == inUse {
 		return nil
@@ -266,8 +266,8 @@ func (c *Conn) wake() error {
 	return nil
 }
 
-// drop discards the unread part of the body, and reports whether that succeeded.
-func (c *Conn) drop() bool {
+// discardBody discards the unread part of the body, and reports whether that succeeded.
+func (c *Conn) discardBody() bool {
 	if c.left == 0 {
 		return true
 	}

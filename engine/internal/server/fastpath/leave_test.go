@@ -17,7 +17,7 @@ func TestLeave(t *testing.T) {
 		served, leaves := 0, false
 		s, ln := start(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			served++
-			leaves = w.(*answer).conn.Leave() //nolint:forcetypeassert // the request is brief
+			leaves = w.(*responseWriter).conn.Leave() //nolint:forcetypeassert // the request is brief
 		}))
 		c := ln.dial()
 		c.send(t, get)

@@ -216,8 +216,8 @@ func (l *listener) Close() error {
 	return l.Listener.Close()
 }
 
-// give hands a connection over to http.Server, or closes it if the listener is closed.
-func (l *listener) give(c *Conn) {
+// handOver hands a connection over to http.Server, or closes it if the listener is closed.
+func (l *listener) handOver(c *Conn) {
 	var conn net.Conn = c
 	if t, ok := c.Conn.(*tls.Conn); ok && c.tls == nil {
 		conn = t // the handshake failed: http.Server reports that to the client

@@ -15,18 +15,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
-// ends is a peernet.Security whose certificates have only a validity period.
-type ends struct {
+// fakeCertificates is a peernet.Security whose certificates have only a validity period.
+type fakeCertificates struct {
 	peernet.Security
 	certs map[string]*x509.Certificate
 }
 
-func (ends) Expirations() map[string]time.Time     { return nil }
-func (e ends) InUse() map[string]*x509.Certificate { return e.certs }
+func (fakeCertificates) Expirations() map[string]time.Time     { return nil }
+func (e fakeCertificates) InUse() map[string]*x509.Certificate { return e.certs }
 
 // An expiring certificate is logged and reported in the status. Otherwise it would expire without warning and make the
 // node unreachable.
-func TestCertificatesAreSaidToEnd(t *testing.T) {
+func TestCertificateExpiryIsReported(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
@@ -44,7 +44,7 @@ func TestCertificatesAreSaidToEnd(t *testing.T) {
 			var log bytes.Buffer
 			end := now.Add(c.left)
 			n := New(Options{Logger: hclog.New(&hclog.LoggerOptions{Output: &log, DisableTime: true})})
-			n.opts.Security = ends{certs: map[string]*x509.Certificate{
+			n.opts.Security = fakeCertificates{certs: map[string]*x509.Certificate{
 				"node": {NotBefore: end.Add(-c.life), NotAfter: end}, "ca": {NotBefore: now, NotAfter: now.Add(3650 * day)},
 			}}
 			told := reminders{}

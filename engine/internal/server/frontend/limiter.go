@@ -107,7 +107,7 @@ type clientConn struct {
 // current returns the up-to-date state. The fast path tracks the state of its connections itself, so that its requests do
 // not contend for the limiter's mutex.
 func (cc *clientConn) current() (http.ConnState, time.Time) {
-	if cc.fast == nil || !cc.fast.Here() {
+	if cc.fast == nil || !cc.fast.OnFastPath() {
 		return cc.state, cc.since
 	}
 	if since, idle := cc.fast.Idle(); idle {
@@ -131,7 +131,7 @@ func (cc *clientConn) replaceable(now time.Time) (since time.Time, ok bool) {
 // retire reports whether a replaceable connection may be closed, because it has not started a request meanwhile, which
 // could be a write. Only the fast path can guarantee that; http.Server cannot.
 func (cc *clientConn) retire(now time.Time) bool {
-	if cc.fast == nil || !cc.fast.Here() || cc.fast.Leave() {
+	if cc.fast == nil || !cc.fast.OnFastPath() || cc.fast.Leave() {
 		return true
 	}
 	_, idle := cc.fast.Idle()

@@ -96,14 +96,14 @@ func (a *Agent) repeat(ctx context.Context, c *check) {
 		status, output, ok := a.probe(ctx, c)
 		a.mu.Lock()
 		if ok && ctx.Err() == nil {
-			a.setLocked(c, c.counted(status), output)
+			a.setLocked(c, c.applyThresholds(status), output)
 		}
 		a.mu.Unlock()
 	}
 }
 
-// counted records a result and returns the new status, applying the thresholds for consecutive successes and failures.
-func (c *check) counted(status string) string {
+// applyThresholds records a result and returns the new status, applying the thresholds for consecutive successes and failures.
+func (c *check) applyThresholds(status string) string {
 	if status != api.HealthCritical {
 		c.good, c.bad = c.good+1, 0
 		if c.good >= c.def.SuccessBeforePassing {

@@ -24,8 +24,8 @@ const (
 	watchEvery = time.Second
 	// callTimeout bounds one call of the Catalog.
 	callTimeout = 30 * time.Second
-	// checksAtATime is the maximum number of checks in one registration.
-	checksAtATime = 100
+	// maxChecksPerWrite is the maximum number of checks in one registration.
+	maxChecksPerWrite = 100
 )
 
 // run syncs the catalog until the agent is closed.
@@ -173,7 +173,7 @@ func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 			registrations, written[k.id] = append(registrations, w), true
 		case c != nil:
 			i, ok := open[batch{c.def.ServiceID, w.token}]
-			if !ok || len(registrations[i].register.Checks) == checksAtATime {
+			if !ok || len(registrations[i].register.Checks) == maxChecksPerWrite {
 				i, w.register = len(registrations), entry
 				open[batch{c.def.ServiceID, w.token}], registrations = i, append(registrations, w)
 			}

@@ -40,7 +40,7 @@ func Find(all Stored, name string) (*api.PreparedQuery, error) {
 	for n := len(alias); n >= 0; n-- {
 		of := alias[:n]
 		if n == 0 {
-			of = everything
+			of = catchAllAlias
 		}
 		q, ok := all.ByAlias(of)
 		switch {
@@ -57,14 +57,14 @@ func Find(all Stored, name string) (*api.PreparedQuery, error) {
 func Choose(q *api.ServiceQuery, all []api.ServiceEntry) []api.ServiceEntry {
 	chosen := []api.ServiceEntry{}
 	for i := range all {
-		if e := &all[i]; well(q, e.Checks) && tagged(q.Tags, e.Service.Tags) && has(e.Node.Meta, q.NodeMeta) && has(e.Service.Meta, q.ServiceMeta) {
+		if e := &all[i]; isHealthy(q, e.Checks) && tagged(q.Tags, e.Service.Tags) && has(e.Node.Meta, q.NodeMeta) && has(e.Service.Meta, q.ServiceMeta) {
 			chosen = append(chosen, *e)
 		}
 	}
 	return chosen
 }
 
-func well(q *api.ServiceQuery, checks []api.HealthCheck) bool {
+func isHealthy(q *api.ServiceQuery, checks []api.HealthCheck) bool {
 	return !slices.ContainsFunc(checks, func(c api.HealthCheck) bool {
 		bad := c.Status == api.HealthCritical || q.OnlyPassing && c.Status != api.HealthPassing
 		return bad && !slices.Contains(q.IgnoreCheckIDs, c.CheckID)
@@ -90,9 +90,9 @@ func has(is, wanted map[string]string) bool {
 	return true
 }
 
-// elsewhere returns the failover datacenters in order, without duplicates. nearest lists the known datacenters, nearest
+// failoverOrder returns the failover datacenters in order, without duplicates. nearest lists the known datacenters, nearest
 // first. Unknown ones are skipped.
-func elsewhere(f *api.QueryFailover, nearest []string) []string {
+func failoverOrder(f *api.QueryFailover, nearest []string) []string {
 	all := slices.Clone(nearest[:min(max(f.NearestN, 0), len(nearest))])
 	named := slices.Clone(f.Datacenters)
 	for _, t := range f.Targets {

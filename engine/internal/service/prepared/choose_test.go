@@ -42,7 +42,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-func TestElsewhere(t *testing.T) {
+func TestFailoverOrder(t *testing.T) {
 	for _, tc := range []struct{ failover, want string }{
 		{`{}`, ""},
 		{`{"NearestN": 2}`, "near far"},
@@ -53,7 +53,7 @@ func TestElsewhere(t *testing.T) {
 		{`{"Targets": [{"Datacenter": "far"}, {"Datacenter": "near"}]}`, "far near"},
 	} {
 		f := define(t, `{"Service": {"Failover": `+tc.failover+`}}`).Service.Failover
-		if got := strings.Join(elsewhere(&f, []string{"near", "far", "last"}), " "); got != tc.want {
+		if got := strings.Join(failoverOrder(&f, []string{"near", "far", "last"}), " "); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.failover, got, tc.want)
 		}
 	}

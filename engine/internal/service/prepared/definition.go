@@ -23,8 +23,8 @@ const (
 	prefixMatch = "name_prefix_match"
 )
 
-// ErrUnbuilt means that a definition uses a Consul feature that Holdfast does not support.
-var ErrUnbuilt = errors.New("not supported by Holdfast")
+// ErrUnsupported means that a definition uses a Consul feature that Holdfast does not support.
+var ErrUnsupported = errors.New("not supported by Holdfast")
 
 // Check validates a definition, using Consul's error texts where they exist. It does not check that the service, the
 // session or the datacenters exist.
@@ -45,7 +45,7 @@ func Check(q *api.PreparedQuery) error {
 	case s.Service == "":
 		return invalid("Must provide a Service name to query")
 	case s.Connect:
-		return fmt.Errorf("Service.Connect: a service mesh is %w", ErrUnbuilt)
+		return fmt.Errorf("Service.Connect: a service mesh is %w", ErrUnsupported)
 	case f.NearestN < 0:
 		return invalid("Bad NearestN '%d', must be >= 0", f.NearestN)
 	case len(f.Targets) > 0 && (f.NearestN > 0 || len(f.Datacenters) > 0):
@@ -53,7 +53,7 @@ func Check(q *api.PreparedQuery) error {
 	}
 	for _, t := range f.Targets {
 		if t.Peer != "" {
-			return fmt.Errorf("the target %q: peers are %w: set its Datacenter", t.Peer, ErrUnbuilt)
+			return fmt.Errorf("the target %q: peers are %w: set its Datacenter", t.Peer, ErrUnsupported)
 		}
 		if t.Datacenter == "" {
 			return invalid("a target has no Datacenter")
@@ -100,13 +100,13 @@ func checkRegexp(text string) error {
 	return nil
 }
 
-// everything is the alias of the catch-all template, whose name is empty. No valid name equals it.
-const everything = "\x00"
+// catchAllAlias is the alias of the catch-all template, whose name is empty. No valid name equals it.
+const catchAllAlias = "\x00"
 
 // Alias returns the unique key under which a query is found by name. It is empty if the query can be found only by ID.
 func Alias(q *api.PreparedQuery) string {
 	if q.Name == "" && q.Template.Type != "" {
-		return everything
+		return catchAllAlias
 	}
 	return lower(q.Name)
 }

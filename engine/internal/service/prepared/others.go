@@ -21,18 +21,18 @@ import (
 )
 
 const (
-	// askTime is the timeout for a request to another datacenter. The caller's deadline may shorten it.
-	askTime = 2 * time.Second
+	// remoteTimeout is the timeout for a request to another datacenter. The caller's deadline may shorten it.
+	remoteTimeout = 2 * time.Second
 	// measureEvery is how long a measured distance stays valid.
 	measureEvery = time.Minute
-	// silence is how long an unresponsive datacenter is tried last.
-	silence   = 10 * time.Second
-	maxAnswer = 16 << 20
+	// unresponsivePenalty is how long an unresponsive datacenter is tried last.
+	unresponsivePenalty = 10 * time.Second
+	maxResponseBytes    = 16 << 20
 )
 
 // Others queries the clusters of other datacenters. It is safe for concurrent use.
 type Others struct {
-	there map[string]http.RoundTripper
+	transports map[string]http.RoundTripper
 
 	measuring chan struct{} // held during a measurement; depth 1; never closed
 	mu        struct {
@@ -48,17 +48,17 @@ const Unknown = time.Duration(math.MaxInt64)
 
 // NewOthers takes a transport for each datacenter, keyed by lowercase name.
 func NewOthers[T http.RoundTripper](there map[string]T) *Others {
-	o := &Others{there: map[string]http.RoundTripper{}, measuring: make(chan struct{}, 1)}
+	o := &Others{transports: map[string]http.RoundTripper{}, measuring: make(chan struct{}, 1)}
 	o.mu.silent = map[string]time.Time{}
 	for name, t := range there {
-		o.there[name] = t
+		o.transports[name] = t
 	}
 	return o
 }
 
 // names returns the names of all datacenters, sorted alphabetically or by distance.
 func (o *Others) names(ctx context.Context, byDistance bool) []string {
-	names := slices.Sorted(maps.Keys(o.there))
+	names := slices.Sorted(maps.Keys(o.transports))
 	if byDistance && len(names) > 1 {
 		far := o.Distances(ctx)
 		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(far[a], far[b]) })
@@ -92,7 +92,7 @@ func (o *Others) Distances(ctx context.Context) map[string]time.Duration {
 	var mu sync.Mutex // guards next
 	next := map[string]time.Duration{}
 	var wg sync.WaitGroup
-	for name := range o.there {
+	for name := range o.transports {
 		wg.Go(func() {
 			d := o.measure(ctx, name)
 			mu.Lock()
@@ -116,12 +116,12 @@ func (o *Others) measured() (far map[string]time.Duration, fresh bool) {
 	return o.mu.far, o.mu.far != nil && time.Since(o.mu.at) < measureEvery
 }
 
-// lately moves recently unresponsive datacenters to the end, so that a query need not wait for them again.
-func (o *Others) lately(names []string) []string {
+// unresponsiveLast moves recently unresponsive datacenters to the end, so that a query need not wait for them again.
+func (o *Others) unresponsiveLast(names []string) []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	silent := func(name string) int {
-		if since, ok := o.mu.silent[name]; ok && time.Since(since) < silence {
+		if since, ok := o.mu.silent[name]; ok && time.Since(since) < unresponsivePenalty {
 			return 1
 		}
 		return 0
@@ -143,7 +143,7 @@ func (o *Others) note(name string, err error) {
 
 // measure times a request that any node serves from memory. It sends two, because the first may have to connect.
 func (o *Others) measure(ctx context.Context, name string) time.Duration {
-	ctx, cancel := patience(ctx)
+	ctx, cancel := withRemoteTimeout(ctx)
 	defer cancel()
 	took := Unknown
 	for range 2 {
@@ -156,9 +156,9 @@ func (o *Others) measure(ctx context.Context, name string) time.Duration {
 	return took
 }
 
-// patience returns the context for one remote request. It leaves half of the remaining time for other datacenters.
-func patience(ctx context.Context) (context.Context, context.CancelFunc) {
-	wait := askTime
+// withRemoteTimeout returns the context for one remote request. It leaves half of the remaining time for other datacenters.
+func withRemoteTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	wait := remoteTimeout
 	if until, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(until)/2)
 	}
@@ -166,8 +166,8 @@ func patience(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // instances returns all instances of a service in another datacenter, regardless of health.
-func (o *Others) instances(ctx context.Context, name, service string, a *Ask) (all []api.ServiceEntry, err error) {
-	bound, cancel := patience(ctx)
+func (o *Others) instances(ctx context.Context, name, service string, a *Request) (all []api.ServiceEntry, err error) {
+	bound, cancel := withRemoteTimeout(ctx)
 	defer cancel()
 	err = o.get(bound, name, "/v1/health/service/"+service, a.Query, a.Header, &all)
 	if ctx.Err() == nil { // a canceled caller is not the datacenter's fault
@@ -183,7 +183,7 @@ func (o *Others) get(ctx context.Context, name, path, query string, h http.Heade
 		return err
 	}
 	maps.Copy(r.Header, h)
-	resp, err := o.there[name].RoundTrip(r)
+	resp, err := o.transports[name].RoundTrip(r)
 	if err != nil {
 		return err
 	}
@@ -191,5 +191,5 @@ func (o *Others) get(ctx context.Context, name, path, query string, h http.Heade
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("the datacenter %s returned %s", name, resp.Status)
 	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(into)
+	return json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes)).Decode(into)
 }

@@ -20,15 +20,15 @@ import (
 type Runner struct {
 	Datacenter string
 	Others     *Others
-	// Where returns the network coordinates of the nodes.
-	Where func() proximity.Map
+	// Coordinates returns the network coordinates of the nodes.
+	Coordinates func() proximity.Map
 	// Holder resolves the hash of a token's secret. A query that was created with a token runs with that token's
 	// permissions, and any other query with the caller's.
 	Holder func(ctx context.Context, hash string) (*acl.Identity, error)
 }
 
-// Ask holds the parameters of one execution.
-type Ask struct {
+// Request holds the parameters of one execution.
+type Request struct {
 	Name    string // or ID
 	Near    string // overrides the query's Near
 	Agent   string // the node that received the request, for _agent
@@ -73,7 +73,7 @@ func Definition(o kv.Object, ok bool) (*api.PreparedQuery, bool) {
 func Explain(c Catalog, name string) (*api.PreparedQuery, error) { return Find(catalog{c}, name) }
 
 // Run executes a query. The instances are shuffled, and then sorted by distance if the query or the request sets Near.
-func (r *Runner) Run(ctx context.Context, c acl.View, a *Ask) (*api.QueryResult, error) {
+func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryResult, error) {
 	q, err := Explain(c.All, a.Name) // executing a query requires no query permission, only access to the instances
 	if err == nil && q.Token != "" {
 		c.ID, err = r.Holder(ctx, q.Token)
@@ -84,14 +84,14 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Ask) (*api.QueryResult,
 	found := Choose(&q.Service, c.Service(q.Service.Service))
 	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 	if from := From(c, cmp.Or(a.Near, q.Service.Near), a.Agent, a.Address); from != "" {
-		proximity.Sort(found, from, r.Where(), func(e *api.ServiceEntry) string { return e.Node.Node })
+		proximity.Sort(found, from, r.Coordinates(), func(e *api.ServiceEntry) string { return e.Node.Node })
 	}
 	result := &api.QueryResult{Service: q.Service.Service, Nodes: limited(found, a.Limit), DNS: q.DNS, Datacenter: r.Datacenter}
 	if len(found) > 0 || !c.ID.May(acl.Service, q.Service.Service, acl.Read) { // another datacenter may have no ACLs
 		return result, nil
 	}
 	f := &q.Service.Failover
-	for _, name := range r.Others.lately(elsewhere(f, r.Others.names(ctx, f.NearestN > 0))) {
+	for _, name := range r.Others.unresponsiveLast(failoverOrder(f, r.Others.names(ctx, f.NearestN > 0))) {
 		result.Failovers++
 		all, err := r.Others.instances(ctx, name, q.Service.Service, a)
 		if err != nil {

@@ -90,20 +90,20 @@ func TestRun(t *testing.T) {
 		Datacenter, Failed string
 	}
 	for _, tc := range []struct {
-		ask  Ask
+		ask  Request
 		want result
 	}{
-		{Ask{Name: "here", Agent: "on-10.0.0.3"}, result{"on-10.0.0.3", 5, 0, "dc1", ""}},
-		{Ask{Name: "here", Agent: "on-10.0.0.3", Near: "ON-10.0.0.5", Limit: 2}, result{"on-10.0.0.5", 2, 0, "dc1", ""}},
-		{Ask{Name: "client", Address: "10.0.0.4"}, result{"on-10.0.0.4", 5, 0, "dc1", ""}},
-		{Ask{Name: "id-of-here", Agent: "on-10.0.0.2", Limit: 9}, result{"on-10.0.0.2", 5, 0, "dc1", ""}},
-		{Ask{Name: "near"}, result{"", 0, 1, "dc1", ""}}, // only the nearest datacenter is queried
-		{Ask{Name: "nearer"}, result{"there", 1, 1, "close", ""}},
-		{Ask{Name: "named"}, result{"there", 1, 2, "far", ""}},
-		{Ask{Name: "none"}, result{Failed: ErrNotFound.Error()}},
+		{Request{Name: "here", Agent: "on-10.0.0.3"}, result{"on-10.0.0.3", 5, 0, "dc1", ""}},
+		{Request{Name: "here", Agent: "on-10.0.0.3", Near: "ON-10.0.0.5", Limit: 2}, result{"on-10.0.0.5", 2, 0, "dc1", ""}},
+		{Request{Name: "client", Address: "10.0.0.4"}, result{"on-10.0.0.4", 5, 0, "dc1", ""}},
+		{Request{Name: "id-of-here", Agent: "on-10.0.0.2", Limit: 9}, result{"on-10.0.0.2", 5, 0, "dc1", ""}},
+		{Request{Name: "near"}, result{"", 0, 1, "dc1", ""}}, // only the nearest datacenter is queried
+		{Request{Name: "nearer"}, result{"there", 1, 1, "close", ""}},
+		{Request{Name: "named"}, result{"there", 1, 2, "far", ""}},
+		{Request{Name: "none"}, result{Failed: ErrNotFound.Error()}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			run := Runner{Datacenter: "dc1", Where: func() proximity.Map { return nil }, Others: NewOthers(map[string]*datacenter{
+			run := Runner{Datacenter: "dc1", Coordinates: func() proximity.Map { return nil }, Others: NewOthers(map[string]*datacenter{
 				"far": {far: 90 * time.Millisecond, service: "far-off"}, "close": {far: 10 * time.Millisecond, service: "close"}, "silent": {},
 			})}
 			tc.ask.Header, tc.ask.Query = http.Header{"X-Consul-Token": {"secret"}}, "stale"
@@ -121,11 +121,11 @@ func TestRun(t *testing.T) {
 				t.Errorf("%+v: %s", tc.ask, diff)
 			}
 			if tc.want.Failovers == 2 { // the unresponsive datacenter is tried last for a while
-				for _, wait := range []time.Duration{0, silence} {
+				for _, wait := range []time.Duration{0, unresponsivePenalty} {
 					time.Sleep(wait)
 					begun := time.Now()
 					found, err = run.Run(t.Context(), acl.View{All: m.Catalog()}, &tc.ask)
-					if took := time.Since(begun); err != nil || found.Datacenter != "far" || (took < askTime) != (wait == 0) {
+					if took := time.Since(begun); err != nil || found.Datacenter != "far" || (took < remoteTimeout) != (wait == 0) {
 						t.Errorf("after %v it took %v: %+v, %v", wait, took, found, err)
 					}
 				}
@@ -135,7 +135,7 @@ func TestRun(t *testing.T) {
 	// Without Near, results are shuffled to spread the load.
 	first := map[string]bool{}
 	for range 200 {
-		found, err := (&Runner{}).Run(t.Context(), acl.View{All: m.Catalog()}, &Ask{Name: "web"})
+		found, err := (&Runner{}).Run(t.Context(), acl.View{All: m.Catalog()}, &Request{Name: "web"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,13 +160,13 @@ func TestDistances(t *testing.T) {
 				t.Error(diff)
 			}
 		}
-		if took := time.Since(begun); took != askTime {
+		if took := time.Since(begun); took != remoteTimeout {
 			t.Errorf("it took %v", took)
 		}
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		time.Sleep(measureEvery)
-		if o.Distances(gone); time.Since(begun) != askTime+measureEvery {
+		if o.Distances(gone); time.Since(begun) != remoteTimeout+measureEvery {
 			t.Error("a canceled caller started a measurement")
 		}
 	})
@@ -178,11 +178,11 @@ func BenchmarkRun(b *testing.B) {
 		`{"Name": "plain", "Service": {"Service": "web", "Near": "_agent"}}`,
 		`{"Name": "find-", "Template": {"Type": "name_prefix_match", "Regexp": "^find-(.+)-([a-z]+)$"}, "Service": {"Service": "${match(1)}", "Near": "_agent"}}`,
 	}, "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5")
-	run := Runner{Where: func() proximity.Map { return nil }}
+	run := Runner{Coordinates: func() proximity.Map { return nil }}
 	for _, name := range []string{"plain", "find-web-eu"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				if found, err := run.Run(b.Context(), acl.View{All: m.Catalog()}, &Ask{Name: name, Agent: "on-10.0.0.3", Limit: 1}); err != nil || found.Nodes[0].Node.Node != "on-10.0.0.3" {
+				if found, err := run.Run(b.Context(), acl.View{All: m.Catalog()}, &Request{Name: name, Agent: "on-10.0.0.3", Limit: 1}); err != nil || found.Nodes[0].Node.Node != "on-10.0.0.3" {
 					b.Fatal(found, err)
 				}
 			}

@@ -31,7 +31,7 @@ func (f *filler) check(d *document, c *Cluster) {
 			f.problems = append(f.problems, *p)
 		}
 	}
-	f.places(d)
+	f.checkPlatform(d)
 	if len(f.problems) > 0 {
 		return
 	}
@@ -73,7 +73,7 @@ func (f *filler) check(d *document, c *Cluster) {
 	if len(f.problems) == 0 {
 		f.nodes(meant)
 	}
-	c.Cautions = spec.Cautions(meant)
+	c.Cautions = spec.Warnings(meant)
 	if _, set := f.lines["side_disk"]; set {
 		c.Cautions = append(c.Cautions, spec.UnusedSideDisk(meant.FailoverMode)...)
 	}
@@ -98,44 +98,44 @@ func invalid(at string, value any, why, next string) *problem.Error {
 	return &problem.Error{Field: at, What: "Invalid value", Why: fmt.Sprintf("%s = %q: %s", at, fmt.Sprint(value), why), Next: next}
 }
 
-// places validates the choice of platform and the platform-specific attributes.
-func (f *filler) places(d *document) {
+// checkPlatform validates the choice of platform and the platform-specific attributes.
+func (f *filler) checkPlatform(d *document) {
 	var given []config.Kind
 	for _, k := range []config.Kind{config.OnLocal, config.OnSSH, config.OnGCE} {
 		if _, ok := f.lines[string(k)]; ok {
 			given = append(given, k)
 		}
 	}
-	if p := config.OnePlace(given); p != nil {
+	if p := config.CheckOnePlatform(given); p != nil {
 		f.problems = append(f.problems, *p)
 		return
 	}
 	for at := range f.lines {
-		if p := config.Foreign(at, kindsOf(at), given[0]); p != nil {
+		if p := config.CheckPlatformAttribute(at, kindsOf(at), given[0]); p != nil {
 			f.problems = append(f.problems, *p)
 		}
 	}
 	for name, n := range d.Nodes {
-		for _, attribute := range config.OfServers() {
+		for _, attribute := range config.ServerOnlyAttributes() {
 			if _, given := f.lines["nodes."+name+"."+attribute]; given && n.Client() {
-				f.problems = append(f.problems, config.ForServer(name, attribute))
+				f.problems = append(f.problems, config.ServerOnlyError(name, attribute))
 			}
 		}
 	}
 	if given[0] != config.OnSSH {
 		return
 	}
-	machines := map[string]config.Reach{}
+	machines := map[string]config.Connection{}
 	for name, n := range d.Nodes {
-		machines[name] = config.Reach{User: cmp.Or(n.User, d.SSH.User), Address: n.Address, ClusterAddress: n.ClusterAddress, Port: *cmp.Or(n.Port, &d.SSH.Port)}
-		if p := config.MoreDisks(name, len(n.Stores), len(d.Stores)); p != nil {
+		machines[name] = config.Connection{User: cmp.Or(n.User, d.SSH.User), Address: n.Address, ClusterAddress: n.ClusterAddress, Port: *cmp.Or(n.Port, &d.SSH.Port)}
+		if p := config.CheckDiskCount(name, len(n.Stores), len(d.Stores)); p != nil {
 			f.problems = append(f.problems, *p)
 		}
 	}
 	f.problems = append(f.problems, config.MachineProblems(machines)...)
 	for _, name := range slices.Sorted(maps.Keys(d.Nodes)) {
 		if !d.Nodes[name].Client() {
-			f.problems = append(f.problems, config.OneDeviceTwice(name, d.Disks(name))...)
+			f.problems = append(f.problems, config.CheckDistinctDevices(name, d.Disks(name))...)
 		}
 	}
 }
@@ -143,12 +143,12 @@ func (f *filler) places(d *document) {
 // kindsOf returns the platforms to which an attribute applies.
 func kindsOf(at string) []config.Kind {
 	words := strings.Split(at, ".")
-	kinds, ok := config.Belongs.Cluster[at]
+	kinds, ok := config.PlatformAttributes.Cluster[at]
 	switch {
 	case len(words) == 3 && words[0] == "nodes":
-		kinds, ok = config.Belongs.Node[words[2]]
+		kinds, ok = config.PlatformAttributes.Node[words[2]]
 	case len(words) == 4 && words[0] == "stores" && words[2] == "disk", len(words) == 2 && words[0] == "side_disk":
-		kinds, ok = config.Belongs.Disk[words[len(words)-1]]
+		kinds, ok = config.PlatformAttributes.Disk[words[len(words)-1]]
 	}
 	if !ok {
 		return []config.Kind{config.OnLocal, config.OnSSH, config.OnGCE}

@@ -122,26 +122,26 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 		f.check(&d, c)
 	}
 	if len(f.problems) > 0 {
-		return nil, f.told()
+		return nil, f.sortedProblems()
 	}
 	for i := range c.Cautions {
-		c.Cautions[i] = f.placed(c.Cautions[i])
+		c.Cautions[i] = f.withLine(c.Cautions[i])
 	}
 	return c, nil
 }
 
-// told returns the problems in file order, each with its line number.
-func (f *filler) told() Problems {
+// sortedProblems returns the problems in file order, each with its line number.
+func (f *filler) sortedProblems() Problems {
 	all := Problems{}
 	for _, p := range f.problems {
-		all = append(all, f.placed(p))
+		all = append(all, f.withLine(p))
 	}
 	slices.SortStableFunc(all, func(a, b problem.Error) int { return f.line(a.Field) - f.line(b.Field) })
 	return all
 }
 
-// placed prefixes the problem's reason with its line number.
-func (f *filler) placed(p problem.Error) problem.Error {
+// withLine prefixes the problem's reason with its line number.
+func (f *filler) withLine(p problem.Error) problem.Error {
 	if line := f.line(p.Field); line > 0 {
 		p.Why = fmt.Sprintf("line %d: %s", line, p.Why)
 	}

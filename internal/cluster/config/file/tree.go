@@ -28,7 +28,7 @@ func (f *filler) parse(text []byte) (tree textfile.Value, _ *problem.Error) {
 		err = f.prepare("", &tree, !textfile.IsJSON(text), 0)
 	}
 	if err == nil {
-		err = tree.Once()
+		err = tree.CheckUniqueKeys()
 	}
 	if err == nil {
 		return tree, nil
@@ -77,16 +77,16 @@ func (f *filler) prepare(at string, v *textfile.Value, hcl bool, depth int) erro
 			break
 		}
 		var ok bool
-		if v.Is, ok = plain(is); !ok {
+		if v.Is, ok = unescapeTemplates(is); !ok {
 			return &textfile.Error{Line: v.Line, What: "${…} and %{…} are Terraform syntax: write the value itself, or $${ and %%{ for the literal characters"}
 		}
 	}
 	return nil
 }
 
-// plain unescapes $${ and %%{ in an HCL string, as Terraform does. ok is false if the string contains an unescaped
+// unescapeTemplates unescapes $${ and %%{ in an HCL string, as Terraform does. ok is false if the string contains an unescaped
 // template.
-func plain(text string) (_ string, ok bool) {
+func unescapeTemplates(text string) (_ string, ok bool) {
 	for _, mark := range []string{"${", "%{"} {
 		escaped := mark[:1] + mark
 		if strings.Contains(strings.ReplaceAll(text, escaped, ""), mark) {

@@ -92,15 +92,15 @@ func (o OnNode) Spec() agentapi.Step {
 // Of is the inverse of [OnNode.Spec].
 func Of(s agentapi.Step) OnNode {
 	o := Object{
-		Name: s.Name, PauseBefore: own(s.PauseBefore, ""), Timeout: own(s.Timeout, ""),
-		Retries: own(int64(s.Retries), 0), Backoff: own(s.Backoff, ""), Then: own(s.Then, ""),
+		Name: s.Name, PauseBefore: nilIfEqual(s.PauseBefore, ""), Timeout: nilIfEqual(s.Timeout, ""),
+		Retries: nilIfEqual(int64(s.Retries), 0), Backoff: nilIfEqual(s.Backoff, ""), Then: nilIfEqual(s.Then, ""),
 	}
 	if f := s.File; f != nil {
-		o.File = &File{Path: f.Path, Content: own(f.Content, ""), Template: own(f.Template, ""),
-			Vars: f.Vars, SecretVars: f.SecretVars, Owner: own(f.Owner, ""), Group: own(f.Group, ""), Mode: own(f.Mode, "")}
+		o.File = &File{Path: f.Path, Content: nilIfEqual(f.Content, ""), Template: nilIfEqual(f.Template, ""),
+			Vars: f.Vars, SecretVars: f.SecretVars, Owner: nilIfEqual(f.Owner, ""), Group: nilIfEqual(f.Group, ""), Mode: nilIfEqual(f.Mode, "")}
 	}
 	if sh := s.Shell; sh != nil {
-		o.Shell = &Shell{Inline: sh.Inline, Script: own(sh.Script, ""), Env: sh.Env, SecretEnv: sh.SecretEnv, User: own(sh.User, ""), Dir: own(sh.Dir, "")}
+		o.Shell = &Shell{Inline: sh.Inline, Script: nilIfEqual(sh.Script, ""), Env: sh.Env, SecretEnv: sh.SecretEnv, User: nilIfEqual(sh.User, ""), Dir: nilIfEqual(sh.Dir, "")}
 		for _, c := range sh.ValidExitCodes {
 			o.Shell.ValidExitCodes = append(o.Shell.ValidExitCodes, int64(c))
 		}
@@ -155,7 +155,7 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 					Next: "Add it to provision_secrets, which is not stored in the plan or the state."})
 			}
 		}
-		readable = append(readable, legible(s))
+		readable = append(readable, withoutUnparsable(s))
 	}
 	if b, err := json.Marshal(steps); err == nil && len(b) > maxSteps {
 		all = append(all, problem.Error{Field: "provision", What: "The provisioning steps are too large", Why: fmt.Sprintf("the steps have %d bytes in total, and the limit is %d", len(b), maxSteps),
@@ -179,9 +179,9 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 	return append(all, problem.Error{Field: at, What: "Invalid provisioning step", Why: refused.Why, Next: refused.Next})
 }
 
-// legible returns s without unparsable durations and file mode. The schema's validators report those, and clearing them
+// withoutUnparsable returns s without unparsable durations and file mode. The schema's validators report those, and clearing them
 // lets the step's other errors surface.
-func legible(s agentapi.Step) agentapi.Step {
+func withoutUnparsable(s agentapi.Step) agentapi.Step {
 	for _, text := range []*string{&s.PauseBefore, &s.Timeout, &s.Backoff} {
 		if _, err := time.ParseDuration(*text); err != nil {
 			*text = ""
@@ -205,8 +205,8 @@ func deref[T any](p *T) T {
 	return *p
 }
 
-// own returns a pointer to value, or nil if value equals base.
-func own[T comparable](value, base T) *T {
+// nilIfEqual returns a pointer to value, or nil if value equals base.
+func nilIfEqual[T comparable](value, base T) *T {
 	if value == base {
 		return nil
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// able checks that the project can create or change the machines as planned. It rejects a plan before a machine is
+// checkFeasible checks that the project can create or change the machines as planned. It rejects a plan before a machine is
 // stopped for a type that its zone lacks, or deleted for an image that cannot boot on it.
-func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have observed) error {
-	f := &flight{p: p, ctx: ctx, c: c, have: have}
+func (p *Platform) checkFeasible(ctx context.Context, c platform.Cluster, todo plan, have observed) error {
+	f := &preflightRun{p: p, ctx: ctx, c: c, have: have}
 	regions, kinds, images, nodes := map[string]bool{}, map[[2]string]bool{}, map[string]bool{}, map[string]string{}
 	zones := map[string][]string{} // nodes by zone, for zones that may be unused so far or in which a machine is replaced
 	for _, t := range slices.Concat(todo.parallel, todo.serial) {
@@ -34,11 +34,11 @@ func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have
 	if len(nodes) == 0 {
 		return nil
 	}
-	f.askProject()
+	f.lookUpProject()
 	for zone, names := range zones {
-		f.ask(func() error { return f.zone(zone, names) })
+		f.start(func() error { return f.zone(zone, names) })
 	}
-	f.askKinds(regions, kinds, images)
+	f.lookUpTypes(regions, kinds, images)
 	f.wg.Wait()
 	if f.project != nil {
 		return f.project
@@ -51,7 +51,7 @@ func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have
 		m := p.cfg.Nodes[n.Name]
 		f.fits(n.Name, image, f.types[m.Zone+"/"+m.MachineType])
 		for _, kind := range p.cfg.kinds(c, n.Name) {
-			if err := checkTaken(kind, m.MachineType); err != nil {
+			if err := checkDiskSupported(kind, m.MachineType); err != nil {
 				f.found.add(nodeError{n.Name, err})
 			}
 		}

@@ -60,7 +60,7 @@ func addressIn(row *computepb.Address) address {
 // planAddress reserves a machine's address unless it is already reserved. If the node has a reservation for another
 // address, that reservation is released first.
 func planAddress(cluster string, machine instance, have observed) []action {
-	if have.unreserved || slices.ContainsFunc(have.everybodys, func(a address) bool { return a.ip == machine.address && a.subnetwork == machine.subnetwork }) {
+	if have.unreserved || slices.ContainsFunc(have.allReserved, func(a address) bool { return a.ip == machine.address && a.subnetwork == machine.subnetwork }) {
 		return nil
 	}
 	for _, a := range have.reserved {
@@ -81,7 +81,7 @@ func (c *client) listAddresses(ctx context.Context) (out []address, allowed bool
 		return nil, false, nil
 	}
 	pairs, err := all(ctx, c, "addresses.aggregatedList", c.project, func(ctx context.Context) func() (compute.AddressesScopedListPair, error) {
-		return c.addresses.AggregatedList(ctx, &computepb.AggregatedListAddressesRequest{Project: c.project, ReturnPartialSuccess: new(true)}, onceOnly).Next
+		return c.addresses.AggregatedList(ctx, &computepb.AggregatedListAddressesRequest{Project: c.project, ReturnPartialSuccess: new(true)}, noRetry).Next
 	})
 	if errors.Is(err, ErrPermission) {
 		c.unreserved.Store(true)
@@ -102,7 +102,7 @@ func (c *client) listAddresses(ctx context.Context) (out []address, allowed bool
 func (c *client) changeAddress(ctx context.Context, a action) error {
 	at := a.address
 	if a.do == releaseAddress {
-		return gone(c.mutate(ctx, "addresses.delete", at.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
+		return ignoreNotFound(c.mutate(ctx, "addresses.delete", at.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.addresses.Delete(ctx, &computepb.DeleteAddressRequest{Project: c.project, Region: at.region, Address: at.name, RequestId: id})
 		}))
 	}
@@ -122,7 +122,7 @@ func (c *client) changeAddress(ctx context.Context, a action) error {
 
 func (c *client) getAddress(ctx context.Context, region, name string) (address, error) {
 	row, err := one(ctx, c, "addresses.get", name, func(ctx context.Context) (*computepb.Address, error) {
-		return c.addresses.Get(ctx, &computepb.GetAddressRequest{Project: c.project, Region: region, Address: name}, onceOnly)
+		return c.addresses.Get(ctx, &computepb.GetAddressRequest{Project: c.project, Region: region, Address: name}, noRetry)
 	})
 	return addressIn(row), err
 }

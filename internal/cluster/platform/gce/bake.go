@@ -21,26 +21,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Bakery builds images in a project, each on its own temporary machine:
+// Builder builds images in a project, each on its own temporary machine:
 //
 //	source image ─▶ machine ─▶ binary, steps ─▶ seal ─▶ stop ─▶ image ─▶ machine deleted
 //
 // The next build with the same name finds the leftovers of a killed build by their label and deletes them. An existing
 // image with the same name and fingerprint is adopted instead of rebuilt. Builds with different names may run
 // concurrently.
-type Bakery struct {
+type Builder struct {
 	client *client
 	place  Place
 	// bake provisions the temporary machine. It is ssh.Bake except in tests.
-	bake func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error)
+	bake func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error)
 	// killed skips the cleanup after the context is canceled. Tests set it to simulate a killed process.
 	killed bool
-	// word generates a random identifier. Tests replace it with a deterministic function.
-	word func() string
+	// newID generates a random identifier. Tests replace it with a deterministic function.
+	newID func() string
 }
 
-// Oven configures the temporary machine on which an image is built.
-type Oven struct {
+// BuildMachine configures the temporary machine on which an image is built.
+type BuildMachine struct {
 	Zone                string
 	MachineType         string
 	Network, Subnetwork string
@@ -51,21 +51,21 @@ type Oven struct {
 	OSLogin             bool // see Machines.OSLogin
 }
 
-// Ingredients are the inputs of a build that do not affect the image's name: the machine, the binary and the secrets.
-type Ingredients struct {
-	Oven    Oven
+// BuildInputs are the inputs of a build that do not affect the image's name: the machine, the binary and the secrets.
+type BuildInputs struct {
+	Machine BuildMachine
 	Binary  string // path of the holdfast binary
 	Secrets map[string]string
 }
 
-// Bakery returns an image builder for the platform's project. It makes no API call. Closing the platform closes the
+// Builder returns an image builder for the platform's project. It makes no API call. Closing the platform closes the
 // builder's connections.
-func (p *Platform) Bakery() *Bakery {
-	return &Bakery{client: p.client, place: p.cfg.Place, bake: ssh.Bake, word: word}
+func (p *Platform) Builder() *Builder {
+	return &Builder{client: p.client, place: p.cfg.Place, bake: ssh.Bake, newID: randomID}
 }
 
 // config describes the build machine as a single-node cluster.
-func (b *Bakery) config(r Recipe, o Oven) Config {
+func (b *Builder) config(r ImageSpec, o BuildMachine) Config {
 	return Config{Place: b.place, Machines: Machines{
 		Nodes: map[string]Node{r.Name: {Zone: o.Zone, Subnetwork: o.Subnetwork}}, Network: o.Network, MachineType: o.MachineType,
 		Image: r.Source, BootDisk: o.DiskType, BootSizeGB: r.SizeGB, Tags: o.Tags, External: o.External, User: o.User, OSLogin: o.OSLogin,
@@ -73,7 +73,7 @@ func (b *Bakery) config(r Recipe, o Oven) Config {
 }
 
 // check validates the configuration without calling the API.
-func (b *Bakery) check(r Recipe, o Oven) (Config, error) {
+func (b *Builder) check(r ImageSpec, o BuildMachine) (Config, error) {
 	var all problems
 	all.add(r.validate())
 	cfg := b.config(r, o)
@@ -101,19 +101,19 @@ func (b *Bakery) check(r Recipe, o Oven) (Config, error) {
 const cannotBake = "the image cannot be created on Compute Engine"
 
 // Preflight checks that the image can be built in the project, and returns all problems that it finds.
-func (b *Bakery) Preflight(ctx context.Context, r Recipe, o Oven) error {
+func (b *Builder) Preflight(ctx context.Context, r ImageSpec, o BuildMachine) error {
 	cfg, err := b.check(r, o)
 	if err != nil {
 		return err
 	}
-	f := &flight{p: &Platform{site: &site{client: b.client}, cfg: cfg}, ctx: ctx, baking: true,
+	f := &preflightRun{p: &Platform{site: &site{client: b.client}, cfg: cfg}, ctx: ctx, baking: true,
 		c: platform.Cluster{Name: r.Name, Nodes: []platform.Node{{Name: r.Name}}}}
 	var there *Image
-	f.ask(func() (err error) {
+	f.start(func() (err error) {
 		there, err = b.client.findImage(ctx, r.Image())
 		return advised("image "+r.Image(), err)
 	})
-	f.askPlaces()
+	f.lookUpLocations()
 	f.wg.Wait()
 	if f.project != nil {
 		return f.project
@@ -133,7 +133,7 @@ func (b *Bakery) Preflight(ctx context.Context, r Recipe, o Oven) error {
 		needs[""]["IMAGES"] = 1
 	}
 	for place, need := range needs {
-		f.found = append(f.found, short(place, need, f.quotas[place])...)
+		f.found = append(f.found, exceededQuotas(place, need, f.quotas[place])...)
 	}
 	return f.found.join(cannotBake)
 }
@@ -143,30 +143,30 @@ func notOurs(i Image) error {
 }
 
 // Find returns the named image, or nil if it does not exist.
-func (b *Bakery) Find(ctx context.Context, name string) (*Image, error) {
+func (b *Builder) Find(ctx context.Context, name string) (*Image, error) {
 	i, err := b.client.findImage(ctx, name)
 	return i, advised("image "+name, err)
 }
 
 // Bake builds the image or adopts an existing one. In both cases the image gets a new random owner ID, which Delete
 // requires.
-func (b *Bakery) Bake(ctx context.Context, r Recipe, with Ingredients, progress func(string)) (Image, error) {
-	cfg, err := b.check(r, with.Oven)
+func (b *Builder) Bake(ctx context.Context, r ImageSpec, with BuildInputs, progress func(string)) (Image, error) {
+	cfg, err := b.check(r, with.Machine)
 	if err != nil {
 		return Image{}, err
 	}
-	there, err := b.settled(ctx, r)
+	there, err := b.awaitImage(ctx, r)
 	if err != nil {
 		return Image{}, err
 	}
-	if err := b.sweep(ctx, r.Name, with.Oven.Zone, progress); err != nil {
+	if err := b.sweep(ctx, r.Name, with.Machine.Zone, progress); err != nil {
 		return Image{}, err
 	}
-	hold := b.word()
+	hold := b.newID()
 	if there != nil {
 		progress("image " + there.Name + " already exists")
-		err := b.patiently(ctx, func() error {
-			is, err := b.made(ctx, r)
+		err := b.retryConflicts(ctx, func() error {
+			is, err := b.mustFind(ctx, r)
 			if err != nil {
 				return err
 			}
@@ -175,56 +175,56 @@ func (b *Bakery) Bake(ctx context.Context, r Recipe, with Ingredients, progress 
 		if err != nil {
 			return Image{}, err
 		}
-		return b.made(ctx, r)
+		return b.mustFind(ctx, r)
 	}
 	source, err := b.client.getImage(ctx, r.Source)
 	if err != nil {
 		return Image{}, advised("image "+r.Source, err)
 	}
 	machine := b.machine(cfg, r)
-	err = b.cook(ctx, cfg, r, machine, with, path(source.GetSelfLink(), b.place.Project), hold, progress)
+	err = b.build(ctx, cfg, r, machine, with, path(source.GetSelfLink(), b.place.Project), hold, progress)
 	if b.killed && ctx.Err() != nil {
 		return Image{}, errors.Join(err, context.Cause(ctx))
 	}
 	// Delete the machine even if the build failed or was canceled.
 	rest, cancel := context.WithTimeout(context.WithoutCancel(ctx), sweepBound)
 	defer cancel()
-	if sweepErr := b.sweep(rest, r.Name, with.Oven.Zone, progress); sweepErr != nil {
+	if sweepErr := b.sweep(rest, r.Name, with.Machine.Zone, progress); sweepErr != nil {
 		return Image{}, errors.Join(err, sweepErr)
 	}
 	if err != nil {
 		return Image{}, err
 	}
-	return b.made(ctx, r)
+	return b.mustFind(ctx, r)
 }
 
 // sweepBound is the timeout for deleting the build machine.
 const sweepBound = 5 * time.Minute
 
-// word returns a random identifier that is valid as a label value and as the suffix of a name.
-func word() string {
-	b := make([]byte, (wordLength-1)/2)
+// randomID returns a random identifier that is valid as a label value and as the suffix of a name.
+func randomID() string {
+	b := make([]byte, (randomIDLength-1)/2)
 	_, _ = rand.Read(b) // never fails
 	return "h" + hex.EncodeToString(b)
 }
 
-const wordLength = 13
+const randomIDLength = 13
 
 // bakePrefix starts the names of the machines on which images are built, and of their disks.
 const bakePrefix = "holdfast-bake-"
 
 // machine returns the instance on which the image is built.
-func (b *Bakery) machine(cfg Config, r Recipe) instance {
+func (b *Builder) machine(cfg Config, r ImageSpec) instance {
 	n := cfg.Nodes[r.Name]
 	return instance{
-		name: fit(bakePrefix+r.Name, maxName-wordLength-1) + "-" + b.word(), zone: n.Zone, machineType: n.MachineType, image: n.Image,
+		name: fit(bakePrefix+r.Name, maxName-randomIDLength-1) + "-" + b.newID(), zone: n.Zone, machineType: n.MachineType, image: n.Image,
 		labels: with(r.Labels, labelImage, r.Name), tags: cfg.Tags, subnetwork: cfg.subnetwork(n), public: cfg.External, bootGB: cfg.BootSizeGB,
 		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: flag(cfg.OSLogin), metaBlockKeys: flag(true)},
 	}
 }
 
-// cook creates and provisions the build machine, and creates the image from its boot disk.
-func (b *Bakery) cook(ctx context.Context, cfg Config, r Recipe, m instance, in Ingredients, source, hold string, progress func(string)) error {
+// build creates and provisions the build machine, and creates the image from its boot disk.
+func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m instance, in BuildInputs, source, hold string, progress func(string)) error {
 	if project, err := b.client.getProject(ctx); err == nil && cfg.overridesOSLogin(enablesOSLogin(project)) {
 		progress("machine " + m.name + " disables the project's OS Login; set os_login to use it")
 	}
@@ -243,11 +243,11 @@ func (b *Bakery) cook(ctx context.Context, cfg Config, r Recipe, m instance, in 
 			return err
 		}
 	}
-	at := ssh.Node{User: in.Oven.User, Address: cmp.Or(is.external, is.address), HostKeys: keys, Instance: is.in(b.place.Project)}
+	at := ssh.Node{User: in.Machine.User, Address: cmp.Or(is.external, is.address), HostKeys: keys, Instance: is.in(b.place.Project)}
 	if len(keys) > 0 {
 		at.MoreHostKeys = func(ctx context.Context) ([]string, error) { return b.client.readKeys(ctx, is) }
 	}
-	binary, err := b.bake(ctx, at, b.place.Access, ssh.Baking{Binary: in.Binary, Steps: r.Steps, Secrets: in.Secrets}, progress)
+	binary, err := b.bake(ctx, at, b.place.Access, ssh.BakeInputs{Binary: in.Binary, Steps: r.Steps, Secrets: in.Secrets}, progress)
 	if err != nil {
 		return err
 	}
@@ -263,8 +263,8 @@ func (b *Bakery) cook(ctx context.Context, cfg Config, r Recipe, m instance, in 
 	return nil
 }
 
-// made returns the image of r, or an error if it does not exist.
-func (b *Bakery) made(ctx context.Context, r Recipe) (Image, error) {
+// mustFind returns the image of r, or an error if it does not exist.
+func (b *Builder) mustFind(ctx context.Context, r ImageSpec) (Image, error) {
 	i, err := b.client.findImage(ctx, r.Image())
 	switch {
 	case err != nil:
@@ -275,12 +275,12 @@ func (b *Bakery) made(ctx context.Context, r Recipe) (Image, error) {
 	return *i, nil
 }
 
-// settled returns the image of r if it is ready, or nil if it does not exist. It deletes a failed image, and waits for
+// awaitImage returns the image of r if it is ready, or nil if it does not exist. It deletes a failed image, and waits for
 // one that is being created or deleted.
-func (b *Bakery) settled(ctx context.Context, r Recipe) (*Image, error) {
+func (b *Builder) awaitImage(ctx context.Context, r ImageSpec) (*Image, error) {
 	const patience = 15 * time.Minute
 	give := time.Now().Add(patience)
-	for pause := b.client.first; ; pause = min(pause*2, 5*time.Second) {
+	for pause := b.client.initialBackoff; ; pause = min(pause*2, 5*time.Second) {
 		i, err := b.client.findImage(ctx, r.Image())
 		switch {
 		case err != nil:
@@ -306,15 +306,15 @@ func (b *Bakery) settled(ctx context.Context, r Recipe) (*Image, error) {
 
 // sweep deletes the temporary machines and disks of the named build. It fails if the given zone does not respond.
 // Leftovers in other unresponsive zones remain for a later run.
-func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(string)) error {
+func (b *Builder) sweep(ctx context.Context, recipe, zone string, progress func(string)) error {
 	filter := fmt.Sprintf("labels.%s=%q", labelImage, recipe)
 	for range rounds {
 		found, err := b.client.list(ctx, filter)
 		if err != nil {
 			return advised("the resources of image "+recipe+" cannot be inspected", err)
 		}
-		if slices.Contains(found.silent, zone) {
-			return &problem.Cause{What: "the resources of image " + recipe + " cannot be inspected", Err: fmt.Errorf("%w: %s", errUnseen, zone), Next: "Use another zone, or try again later."}
+		if slices.Contains(found.unresponsive, zone) {
+			return &problem.Cause{What: "the resources of image " + recipe + " cannot be inspected", Err: fmt.Errorf("%w: %s", errZoneUnresponsive, zone), Next: "Use another zone, or try again later."}
 		}
 		machines := slices.DeleteFunc(found.instances, func(i instance) bool { return !strings.HasPrefix(i.name, bakePrefix) })
 		disks := slices.DeleteFunc(found.disks, func(d disk) bool { return !strings.HasPrefix(d.name, bakePrefix) })
@@ -327,7 +327,7 @@ func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(s
 			for _, stage := range t.stages {
 				for _, a := range stage {
 					progress(strings.TrimSpace(a.line("")))
-					err := b.patiently(ctx, func() error { return b.client.act(ctx, Config{}, a) })
+					err := b.retryConflicts(ctx, func() error { return b.client.act(ctx, Config{}, a) })
 					if err != nil && !stale(err) { // after a stale error, the next round observes the outcome
 						failed.add(advised(string(a.do)+" "+a.name, err))
 					}
@@ -352,12 +352,12 @@ func unused(machines []instance, disks []disk) []disk {
 	return out
 }
 
-// patiently retries try for up to two minutes while it conflicts with another operation on the same resource, such as
+// retryConflicts retries try for up to two minutes while it conflicts with another operation on the same resource, such as
 // one that an interrupted run started.
-func (b *Bakery) patiently(ctx context.Context, try func() error) error {
+func (b *Builder) retryConflicts(ctx context.Context, try func() error) error {
 	const patience = 2 * time.Minute
 	give := time.Now().Add(patience)
-	for pause := b.client.first; ; pause = min(pause*2, 5*time.Second) {
+	for pause := b.client.initialBackoff; ; pause = min(pause*2, 5*time.Second) {
 		err := try()
 		if !errors.Is(err, ErrNotReady) && !errors.Is(err, ErrConflict) || time.Now().Add(pause).After(give) {
 			return err
@@ -369,24 +369,24 @@ func (b *Bakery) patiently(ctx context.Context, try func() error) error {
 }
 
 // Change sets the image's family and labels to those of r.
-func (b *Bakery) Change(ctx context.Context, r Recipe, progress func(string)) (Image, error) {
+func (b *Builder) Change(ctx context.Context, r ImageSpec, progress func(string)) (Image, error) {
 	var i Image
-	err := b.patiently(ctx, func() (err error) {
+	err := b.retryConflicts(ctx, func() (err error) {
 		i, err = b.change(ctx, r, progress)
 		return err
 	})
 	return i, err
 }
 
-func (b *Bakery) change(ctx context.Context, r Recipe, progress func(string)) (Image, error) {
-	i, err := b.made(ctx, r)
+func (b *Builder) change(ctx context.Context, r ImageSpec, progress func(string)) (Image, error) {
+	i, err := b.mustFind(ctx, r)
 	if err != nil {
 		return i, err
 	}
 	if !i.ours(r.Name) {
 		return i, notOurs(i)
 	}
-	if want := r.labelled(i.Hold); !sameLabels(want, i.all) {
+	if want := r.labelled(i.OwnerID); !sameLabels(want, i.all) {
 		progress("labelling image " + i.Name)
 		if err := b.client.labelImage(ctx, i, want); err != nil {
 			return i, advised("label image "+i.Name, err)
@@ -398,12 +398,12 @@ func (b *Bakery) change(ctx context.Context, r Recipe, progress func(string)) (I
 			return i, advised("set the family of image "+i.Name, err)
 		}
 	}
-	return b.made(ctx, r)
+	return b.mustFind(ctx, r)
 }
 
 // Delete deletes an image if it still has the given build name and owner ID. It does nothing if the image does not
 // exist or another resource has adopted it. Disks that were created from the image are not affected.
-func (b *Bakery) Delete(ctx context.Context, recipe, image, hold string, progress func(string)) error {
+func (b *Builder) Delete(ctx context.Context, recipe, image, hold string, progress func(string)) error {
 	i, err := b.client.findImage(ctx, image)
 	if err != nil {
 		return advised("image "+image, err)
@@ -411,10 +411,10 @@ func (b *Bakery) Delete(ctx context.Context, recipe, image, hold string, progres
 	if i == nil {
 		return nil
 	}
-	if i.Recipe != recipe || i.Hold != hold {
+	if i.SpecName != recipe || i.OwnerID != hold {
 		progress("image " + image + " is kept: another resource has adopted it")
 		return nil
 	}
 	progress("deleting image " + image)
-	return b.patiently(ctx, func() error { return advised("delete image "+image, b.client.deleteImage(ctx, image)) })
+	return b.retryConflicts(ctx, func() error { return advised("delete image "+image, b.client.deleteImage(ctx, image)) })
 }

@@ -23,28 +23,28 @@ import (
 )
 
 var (
-	testRecipe = Recipe{Name: "base", Source: debian, Family: "base", Steps: []agentapi.Step{{Name: "packages", Shell: &agentapi.ShellStep{Script: "true"}}}}
-	testOven   = Oven{Zone: "us-east4-a", MachineType: "e2-medium", Network: "default", User: "ops"}
+	testImageSpec    = ImageSpec{Name: "base", Source: debian, Family: "base", Steps: []agentapi.Step{{Name: "packages", Shell: &agentapi.ShellStep{Script: "true"}}}}
+	testBuildMachine = BuildMachine{Zone: "us-east4-a", MachineType: "e2-medium", Network: "default", User: "ops"}
 )
 
 // baked returns a stub for provisioning the build machine, which returns err.
-func baked(err error) func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error) {
-	return func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error) {
+func baked(err error) func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error) {
+	return func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error) {
 		return "b1a2", err
 	}
 }
 
-// bakery returns an image builder that provisions its machines with bake.
-func (c *cloud) bakery(bake func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error)) *Bakery {
+// builder returns an image builder that provisions its machines with bake.
+func (c *cloud) builder(bake func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error)) *Builder {
 	c.t.Helper()
-	b := c.open().Bakery()
+	b := c.open().Builder()
 	b.bake = bake
 	return b
 }
 
 func (c *cloud) bake() Image {
 	c.t.Helper()
-	i, err := c.bakery(baked(nil)).Bake(c.t.Context(), testRecipe, Ingredients{Oven: testOven}, func(string) {})
+	i, err := c.builder(baked(nil)).Bake(c.t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func (c *cloud) images() (lines []string) {
 	for _, row := range rows {
 		i := imageOf(row)
 		line := fmt.Sprintf("image %s: %s, %s", i.Name, i.status, i.Family)
-		if i.Hold != "" {
+		if i.OwnerID != "" {
 			line += ", held"
 		}
 		for _, k := range sortedKeys(i.Labels) {
@@ -81,17 +81,17 @@ func TestBake(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	var said []string
 	var at ssh.Node
-	var got ssh.Baking
-	b := c.bakery(func(_ context.Context, n ssh.Node, _ ssh.Access, in ssh.Baking, _ func(string)) (string, error) {
+	var got ssh.BakeInputs
+	b := c.builder(func(_ context.Context, n ssh.Node, _ ssh.Access, in ssh.BakeInputs, _ func(string)) (string, error) {
 		at, got = n, in
 		return "b1a2", nil
 	})
-	with := Ingredients{Oven: testOven, Binary: "/bin/holdfast", Secrets: agentapi.Secrets{"token": "t"}}
-	first, err := b.Bake(t.Context(), testRecipe, with, func(line string) { said = append(said, line) })
+	with := BuildInputs{Machine: testBuildMachine, Binary: "/bin/holdfast", Secrets: agentapi.Secrets{"token": "t"}}
+	first, err := b.Bake(t.Context(), testImageSpec, with, func(line string) { said = append(said, line) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(ssh.Baking{Binary: "/bin/holdfast", Steps: testRecipe.Steps, Secrets: agentapi.Secrets{"token": "t"}}, got); diff != "" {
+	if diff := cmp.Diff(ssh.BakeInputs{Binary: "/bin/holdfast", Steps: testImageSpec.Steps, Secrets: agentapi.Secrets{"token": "t"}}, got); diff != "" {
 		t.Error(diff)
 	}
 	if at.User != "ops" || at.Address == "" || !slices.Equal(at.HostKeys, []string{hostKeyType + " " + hostKey}) {
@@ -100,7 +100,7 @@ func TestBake(t *testing.T) {
 	if at.MoreHostKeys == nil {
 		t.Error("MoreHostKeys is nil, so keys that are published later would be missed")
 	}
-	if first.Name != testRecipe.Image() || first.Recipe != "base" || first.Family != "base" || first.Binary != "b1a2" || first.SizeGB != 10 ||
+	if first.Name != testImageSpec.Image() || first.SpecName != "base" || first.Family != "base" || first.Binary != "b1a2" || first.SizeGB != 10 ||
 		!strings.HasPrefix(first.Source, "projects/debian-cloud/global/images/debian-12-") {
 		t.Errorf("unexpected image: %+v", first)
 	}
@@ -113,18 +113,18 @@ func TestBake(t *testing.T) {
 		}
 	}
 
-	b.bake = func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error) {
+	b.bake = func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error) {
 		t.Error("the image was rebuilt")
 		return "", nil
 	}
-	second, err := b.Bake(t.Context(), testRecipe, with, func(string) {})
-	if err != nil || second.Hold == first.Hold {
+	second, err := b.Bake(t.Context(), testImageSpec, with, func(string) {})
+	if err != nil || second.OwnerID == first.OwnerID {
 		t.Fatalf("adoption: got %+v, %v, want a new owner ID", second, err)
 	}
 	for _, tc := range []struct {
 		hold string
 		want int
-	}{{first.Hold, 1}, {second.Hold, 0}, {second.Hold, 0}} {
+	}{{first.OwnerID, 1}, {second.OwnerID, 0}, {second.OwnerID, 0}} {
 		if err := b.Delete(t.Context(), "base", first.Name, tc.hold, func(string) {}); err != nil || len(c.images()) != tc.want {
 			t.Errorf("deleted with %s: %v, %v", tc.hold, err, c.images())
 		}
@@ -135,15 +135,15 @@ func TestBake(t *testing.T) {
 func TestBakeFails(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	failure := &problem.Cause{What: "the step", Err: errors.New("exit 3"), Next: "Mend it."}
-	_, err := c.bakery(baked(failure)).Bake(t.Context(), testRecipe, Ingredients{Oven: testOven}, func(string) {})
+	_, err := c.builder(baked(failure)).Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
 	if !errors.Is(err, failure) {
 		t.Error(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err = c.bakery(func(ctx context.Context, _ ssh.Node, _ ssh.Access, _ ssh.Baking, _ func(string)) (string, error) {
+	_, err = c.builder(func(ctx context.Context, _ ssh.Node, _ ssh.Access, _ ssh.BakeInputs, _ func(string)) (string, error) {
 		cancel()
 		return "", ctx.Err()
-	}).Bake(ctx, testRecipe, Ingredients{Oven: testOven}, func(string) {})
+	}).Bake(ctx, testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
 	if !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
@@ -155,22 +155,22 @@ func TestBakeFails(t *testing.T) {
 // An image with the same name that Holdfast did not build is neither adopted nor deleted.
 func TestNotOurs(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.behind("disks.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("disks.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: testProject, Zone: "us-east4-a", RequestId: id, DiskResource: &computepb.Disk{Name: new("d"), SizeGb: new(int64(10))}})
 	})
-	c.behind("images.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("images.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.images.Insert(ctx, &computepb.InsertImageRequest{Project: testProject, RequestId: id,
-			ImageResource: &computepb.Image{Name: new(testRecipe.Image()), SourceDisk: new("zones/us-east4-a/disks/d")}})
+			ImageResource: &computepb.Image{Name: new(testImageSpec.Image()), SourceDisk: new("zones/us-east4-a/disks/d")}})
 	})
 	before := c.images()
-	b := c.bakery(baked(nil))
-	if err := b.Preflight(t.Context(), testRecipe, testOven); !errors.Is(err, ErrTaken) {
+	b := c.builder(baked(nil))
+	if err := b.Preflight(t.Context(), testImageSpec, testBuildMachine); !errors.Is(err, ErrTaken) {
 		t.Error(err)
 	}
-	if _, err := b.Bake(t.Context(), testRecipe, Ingredients{Oven: testOven}, func(string) {}); !errors.Is(err, ErrTaken) {
+	if _, err := b.Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {}); !errors.Is(err, ErrTaken) {
 		t.Error(err)
 	}
-	if err := b.Delete(t.Context(), "base", testRecipe.Image(), "", func(string) {}); err != nil {
+	if err := b.Delete(t.Context(), "base", testImageSpec.Image(), "", func(string) {}); err != nil {
 		t.Error(err)
 	}
 	if diff := cmp.Diff(before, c.images()); diff != "" {
@@ -181,34 +181,36 @@ func TestNotOurs(t *testing.T) {
 // Preflight reports all problems and changes nothing.
 func TestBakePreflight(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	b := c.bakery(baked(nil))
-	if err := b.Preflight(t.Context(), testRecipe, testOven); err != nil {
+	b := c.builder(baked(nil))
+	if err := b.Preflight(t.Context(), testImageSpec, testBuildMachine); err != nil {
 		t.Error(err)
 	}
 	for name, tc := range map[string]struct {
-		change func(*Recipe, *Oven)
+		change func(*ImageSpec, *BuildMachine)
 		want   []string
 	}{
-		"every field is invalid": {func(r *Recipe, o *Oven) {
-			*r = Recipe{Name: "Base", Source: "debian", Family: "-", Labels: map[string]string{"holdfast-x": "", "A": "b"}}
-			*o = Oven{Network: "default", Tags: []string{"A"}}
+		"every field is invalid": {func(r *ImageSpec, o *BuildMachine) {
+			*r = ImageSpec{Name: "Base", Source: "debian", Family: "-", Labels: map[string]string{"holdfast-x": "", "A": "b"}}
+			*o = BuildMachine{Network: "default", Tags: []string{"A"}}
 		}, []string{`name "Base"`, `source image "debian"`, `family "-"`, "holdfast-x", "A=b", "zone", "machine type", "user", `tag "A"`}},
-		"too long":     {func(r *Recipe, _ *Oven) { r.Name = strings.Repeat("a", maxRecipe+1) }, []string{"up to 52"}},
-		"zone":         {func(_ *Recipe, o *Oven) { o.Zone = "us-east9-z" }, []string{"zone us-east9-z: it does not exist"}},
-		"machine type": {func(_ *Recipe, o *Oven) { o.MachineType = "z9-mega" }, []string{"machine type z9-mega in us-east4-a"}},
-		"source":       {func(r *Recipe, _ *Oven) { r.Source = "projects/debian-cloud/global/images/family/debian-1" }, []string{"debian-1"}},
-		"arm":          {func(r *Recipe, _ *Oven) { r.Source = "projects/debian-cloud/global/images/family/debian-13-arm64" }, []string{errArch.Error()}},
-		"too small":    {func(r *Recipe, _ *Oven) { r.SizeGB = 5 }, []string{errImageLarge.Error()}},
-		"network":      {func(_ *Recipe, o *Oven) { o.Network = "none" }, []string{"network none"}},
-		"subnetwork":   {func(_ *Recipe, o *Oven) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
-		"other region": {func(_ *Recipe, o *Oven) {
+		"too long":     {func(r *ImageSpec, _ *BuildMachine) { r.Name = strings.Repeat("a", maxSpecName+1) }, []string{"up to 52"}},
+		"zone":         {func(_ *ImageSpec, o *BuildMachine) { o.Zone = "us-east9-z" }, []string{"zone us-east9-z: it does not exist"}},
+		"machine type": {func(_ *ImageSpec, o *BuildMachine) { o.MachineType = "z9-mega" }, []string{"machine type z9-mega in us-east4-a"}},
+		"source":       {func(r *ImageSpec, _ *BuildMachine) { r.Source = "projects/debian-cloud/global/images/family/debian-1" }, []string{"debian-1"}},
+		"arm": {func(r *ImageSpec, _ *BuildMachine) {
+			r.Source = "projects/debian-cloud/global/images/family/debian-13-arm64"
+		}, []string{errArch.Error()}},
+		"too small":  {func(r *ImageSpec, _ *BuildMachine) { r.SizeGB = 5 }, []string{errImageLarge.Error()}},
+		"network":    {func(_ *ImageSpec, o *BuildMachine) { o.Network = "none" }, []string{"network none"}},
+		"subnetwork": {func(_ *ImageSpec, o *BuildMachine) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
+		"other region": {func(_ *ImageSpec, o *BuildMachine) {
 			o.Subnetwork = "projects/" + testProject + "/regions/us-west2/subnetworks/default"
 		}, []string{errRegion.Error()}},
-		"type of disk": {func(_ *Recipe, o *Oven) { o.DiskType = "floppy" }, []string{"floppy"}},
-		"no network":   {func(_ *Recipe, o *Oven) { o.Network = "" }, []string{"network"}},
+		"type of disk": {func(_ *ImageSpec, o *BuildMachine) { o.DiskType = "floppy" }, []string{"floppy"}},
+		"no network":   {func(_ *ImageSpec, o *BuildMachine) { o.Network = "" }, []string{"network"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, o := testRecipe, testOven
+			r, o := testImageSpec, testBuildMachine
 			tc.change(&r, &o)
 			err := b.Preflight(t.Context(), r, o)
 			for _, want := range tc.want {
@@ -227,22 +229,22 @@ func TestBakePreflight(t *testing.T) {
 
 // An image's name changes with its content, but not with its family or labels.
 func TestImageName(t *testing.T) {
-	name := testRecipe.Image()
+	name := testImageSpec.Image()
 	if len(name) != len("base-")+fingerprintLength || !nameRE.MatchString(name) {
 		t.Error(name)
 	}
-	for what, change := range map[string]func(*Recipe){
-		"source":  func(r *Recipe) { r.Source += "x" },
-		"size":    func(r *Recipe) { r.SizeGB = 20 },
-		"steps":   func(r *Recipe) { r.Steps = append(slices.Clone(r.Steps), agentapi.Step{Name: "x"}) },
-		"trigger": func(r *Recipe) { r.Triggers = map[string]string{"version": "2"} },
+	for what, change := range map[string]func(*ImageSpec){
+		"source":  func(r *ImageSpec) { r.Source += "x" },
+		"size":    func(r *ImageSpec) { r.SizeGB = 20 },
+		"steps":   func(r *ImageSpec) { r.Steps = append(slices.Clone(r.Steps), agentapi.Step{Name: "x"}) },
+		"trigger": func(r *ImageSpec) { r.Triggers = map[string]string{"version": "2"} },
 	} {
-		r := testRecipe
+		r := testImageSpec
 		if change(&r); r.Image() == name {
 			t.Errorf("%s: %s", what, r.Image())
 		}
 	}
-	r := testRecipe
+	r := testImageSpec
 	r.Family, r.Labels = "x", map[string]string{"x": "y"}
 	if r.Image() != name {
 		t.Errorf("family and labels: %s", r.Image())
@@ -253,9 +255,9 @@ func TestImageName(t *testing.T) {
 func TestBakeSilent(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.guests.silent.Store("*", nil)
-	b := c.bakery(baked(nil))
+	b := c.builder(baked(nil))
 	b.place.BootTimeout = 50 * time.Millisecond
-	_, err := b.Bake(t.Context(), testRecipe, Ingredients{Oven: testOven}, func(string) {})
+	_, err := b.Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
 	if !errors.Is(err, errSilent) || !strings.Contains(err.Error(), "login:") {
 		t.Error(err)
 	}

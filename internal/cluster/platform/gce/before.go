@@ -12,13 +12,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// bringBack lists the actions that may be needed to get a machine running again.
-var bringBack = []verb{waitDisk, waitInstance, deleteDisk, createInstance, setType, setAccount, startInstance, resumeInstance, joinGroup}
+// rollbackVerbs lists the actions that may be needed to get a machine running again.
+var rollbackVerbs = []verb{waitDisk, waitInstance, deleteDisk, createInstance, setType, setAccount, startInstance, resumeInstance, joinGroup}
 
-// asBefore restarts or recreates the machines that were stopped or deleted for a rejected change, with their previous
+// rollBack restarts or recreates the machines that were stopped or deleted for a rejected change, with their previous
 // type, image and service account. Otherwise a value that Google rejects would leave a node down until an operator
 // intervenes.
-func (p *Platform) asBefore(ctx context.Context, want wanted, before observed) error {
+func (p *Platform) rollBack(ctx context.Context, want wanted, before observed) error {
 	want.nodes = slices.DeleteFunc(slices.Clone(want.nodes), func(n wantedNode) bool {
 		return !slices.ContainsFunc(before.instances, func(i instance) bool { return i.node() == n.name })
 	})
@@ -39,13 +39,13 @@ func (p *Platform) asBefore(ctx context.Context, want wanted, before observed) e
 		all, err := planFor(want, have)
 		todo := plan{}
 		for _, t := range all.parallel {
-			if t = t.only(bringBack); t.node != "" && len(t.stages) > 0 {
+			if t = t.only(rollbackVerbs); t.node != "" && len(t.stages) > 0 {
 				todo.parallel = append(todo.parallel, t)
 			}
 		}
 		if !told && err == nil && !todo.empty() {
 			told = true
-			p.told.step("a change was rejected: machines that were stopped for it are running again unchanged, and the next apply provisions any new machine")
+			p.progress.step("a change was rejected: machines that were stopped for it are running again unchanged, and the next apply provisions any new machine")
 		}
 		return todo, err
 	})

@@ -98,7 +98,7 @@ func TestRefusedWhileStopped(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), testCluster("a"))
 	before := c.machines()
-	c.behind("stop", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("stop", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: testProject, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
 	})
 	c.Inject(emulator.Fault{Method: "compute.instances.setMachineType", HTTP: &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}})
@@ -119,7 +119,7 @@ func TestImpossibleChange(t *testing.T) {
 		want   error
 	}{
 		{"a type that the zone does not have", func(cfg *Config) { cfg.MachineType = "c3-standard-5" }, errMachineType},
-		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, errNotTaken},
+		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, errDiskUnsupported},
 		{"a missing image", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, ErrNotFound},
 		{"another CPU architecture", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, errArch},
 		{"more vCPUs than the quota allows", func(cfg *Config) { cfg.MachineType = "c3-standard-88" }, ErrQuota},
@@ -145,10 +145,10 @@ func TestImpossibleChange(t *testing.T) {
 
 // A node whose zone never had capacity for its machine can move to another zone, and gets new disks there. Unless the
 // blank disks in the old zone are deleted, the move is refused.
-func TestZoneWithoutRoom(t *testing.T) {
+func TestZoneWithoutCapacity(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	cl := testCluster("a")
-	cl.Hold = &platform.Hold{Word: "word", Revision: 1}
+	cl.Ownership = &platform.Ownership{OwnerID: "word", Revision: 1}
 	c.SetExhausted("us-east4-a", true)
 	if _, err := ensureAll(t.Context(), c.open(), cl, nil); !errors.Is(err, ErrExhausted) {
 		t.Fatal(err)

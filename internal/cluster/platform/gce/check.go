@@ -54,17 +54,17 @@ func lost(want wantedNode, machine *instance, disks map[string]disk) []disk {
 
 func holdsStore(d disk) bool { return d.role() != sideRole }
 
-// kept returns why lost data disks must not be recreated, or the empty string if they may be. The agent creates an
+// whyNotRecreate returns why lost data disks must not be recreated, or the empty string if they may be. The agent creates an
 // empty store on a new disk, and the server rejoins as a new member. That is safe only for one node at a time, while
 // the others are a majority. A side disk is always recreated: an engine that needs the old one reports that and refuses
 // to start.
-func kept(want wanted, have observed) string {
+func whyNotRecreate(want wanted, have observed) string {
 	var names, silent []string
 	servers := slices.DeleteFunc(slices.Clone(want.nodes), func(n wantedNode) bool { return n.client })
 	for _, n := range servers {
 		if have.hides(n.name, n.instance.zone, n.known) {
 			silent = append(silent, n.name)
-		} else if machine, disks, err := have.nodes(n.name); err == nil && (blanked(n, machine, disks) || slices.ContainsFunc(lost(n, machine, disks), holdsStore)) {
+		} else if machine, disks, err := have.partsOf(n.name); err == nil && (blanked(n, machine, disks) || slices.ContainsFunc(lost(n, machine, disks), holdsStore)) {
 			names = append(names, n.name)
 		}
 	}

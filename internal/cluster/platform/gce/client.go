@@ -30,10 +30,10 @@ import (
 // client wraps Google's API clients. It adds request IDs and retries, waits for operations, and classifies errors. It
 // is safe for concurrent use.
 type client struct {
-	project  string
-	api      API
-	first    time.Duration // initial retry backoff
-	inFlight chan struct{} // semaphore for calls in flight, except those that wait for an operation
+	project        string
+	api            API
+	initialBackoff time.Duration // initial retry backoff
+	inFlight       chan struct{} // semaphore for calls in flight, except those that wait for an operation
 
 	// unreserved is set once the credentials or the quota turn out not to allow address reservations.
 	unreserved atomic.Bool
@@ -69,7 +69,7 @@ type apis struct {
 }
 
 const (
-	callsAtOnce = 24
+	maxInFlight = 24
 	// callTimeout limits one attempt of a call. waitTimeout limits one attempt to wait for an operation, to which the
 	// API responds within two minutes.
 	callTimeout = time.Minute
@@ -77,7 +77,7 @@ const (
 )
 
 func newClient(c Config) *client {
-	return &client{project: c.Project, api: c.API, first: 500 * time.Millisecond, inFlight: make(chan struct{}, callsAtOnce)}
+	return &client{project: c.Project, api: c.API, initialBackoff: 500 * time.Millisecond, inFlight: make(chan struct{}, maxInFlight)}
 }
 
 // open creates Google's clients on first use.
@@ -159,8 +159,8 @@ func opened[C any](ctx context.Context, into *C, open func(context.Context, ...o
 	return err
 }
 
-// onceOnly disables the retries of Google's client, because this package retries calls itself.
-var onceOnly = gax.WithRetry(func() gax.Retryer { return nil })
+// noRetry disables the retries of Google's client, because this package retries calls itself.
+var noRetry = gax.WithRetry(func() gax.Retryer { return nil })
 
 // do makes one call and retries it after temporary errors. name identifies the resource in errors.
 func (c *client) do(ctx context.Context, call, name string, f func(context.Context) error) error {
@@ -181,7 +181,7 @@ func (c *client) repeat(ctx context.Context, call, name string, each time.Durati
 	}
 	began := time.Now()
 	give := c.outage.deadline(began, c.api.RetryFor)
-	for pause := c.first; ; pause = min(pause*2, 30*time.Second) {
+	for pause := c.initialBackoff; ; pause = min(pause*2, 30*time.Second) {
 		if each < waitTimeout { // a call that hangs must not overrun the retry period
 			each = min(each, max(time.Until(give), probeTimeout))
 		}
@@ -231,12 +231,12 @@ func (c *client) mutate(ctx context.Context, call, name string, begin func(ctx c
 			var err error
 			switch {
 			case op.Zone != nil:
-				next, err = c.zoneOps.Wait(ctx, &computepb.WaitZoneOperationRequest{Project: c.project, Zone: last(op.GetZone()), Operation: op.GetName()}, onceOnly)
+				next, err = c.zoneOps.Wait(ctx, &computepb.WaitZoneOperationRequest{Project: c.project, Zone: last(op.GetZone()), Operation: op.GetName()}, noRetry)
 			case op.Region != nil:
-				next, err = c.regionOps.Wait(ctx, &computepb.WaitRegionOperationRequest{Project: c.project, Region: last(op.GetRegion()), Operation: op.GetName()}, onceOnly)
+				next, err = c.regionOps.Wait(ctx, &computepb.WaitRegionOperationRequest{Project: c.project, Region: last(op.GetRegion()), Operation: op.GetName()}, noRetry)
 			default:
 				project := cmp.Or(projectOf(op.GetSelfLink()), c.project) // a firewall rule may be in a host project
-				next, err = c.globalOps.Wait(ctx, &computepb.WaitGlobalOperationRequest{Project: project, Operation: op.GetName()}, onceOnly)
+				next, err = c.globalOps.Wait(ctx, &computepb.WaitGlobalOperationRequest{Project: project, Operation: op.GetName()}, noRetry)
 			}
 			if err == nil {
 				op = next

@@ -34,7 +34,7 @@ func TestClient(t *testing.T) {
 	if left := disks(); len(left) > 0 {
 		t.Errorf("the client has the disks %v", left)
 	}
-	c.behind("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-west2-a", Instance: "orders-d", RequestId: id})
 	})
 	if again := c.ensure(p, cluster); again["d"].Address != made["d"].Address || !strings.Contains(c.machines()["d"], "RUNNING") {

@@ -40,11 +40,11 @@ type Place struct {
 	// BootTimeout is how long a new machine may take to publish its host keys. The default is 5 minutes.
 	BootTimeout time.Duration
 	// Connect returns the platform that does the work on running machines. The default is ssh.New.
-	Connect func(ssh.Config) (Reached, error)
+	Connect func(ssh.Config) (Connected, error)
 }
 
-// Reached is a platform for machines that are running and reachable.
-type Reached interface {
+// Connected is a platform for machines that are running and reachable.
+type Connected interface {
 	platform.Platform
 	io.Closer
 }
@@ -100,7 +100,7 @@ const defaultScope = "https://www.googleapis.com/auth/cloud-platform"
 func (c Config) withDefaults() Config {
 	c.BootTimeout = cmp.Or(c.BootTimeout, 5*time.Minute)
 	if c.Connect == nil {
-		c.Connect = func(c ssh.Config) (Reached, error) { return ssh.New(c) }
+		c.Connect = func(c ssh.Config) (Connected, error) { return ssh.New(c) }
 	}
 	c.API.RetryFor = cmp.Or(c.API.RetryFor, 3*time.Minute)
 	if len(c.Scopes) == 0 {
@@ -202,7 +202,7 @@ func (c Config) checkNodes(check func(field, value string, ok bool, err error, n
 		if n.DataDisk != "" {
 			check(at+"data disk", n.DataDisk, n.Local(), errData, "Use local-ssd, or omit it.")
 		}
-		if _, takes := askSSDs(n.MachineType, len(c.Stores)); n.Local() && n.MachineType != "" {
+		if _, takes := ssdsToRequest(n.MachineType, len(c.Stores)); n.Local() && n.MachineType != "" {
 			check(at+"machine type", n.MachineType, takes, errNoSSD, "Use one that does, such as n2-standard-4 or c3-standard-4-lssd, or keep the node on a persistent disk.")
 		}
 		if n.Subnetwork == "" {

@@ -138,7 +138,7 @@ func (c *client) delete(ctx context.Context, a action) error {
 	if a.do == deleteDisk {
 		now, err := c.getDisk(ctx, a.disk.zone, a.name)
 		if err != nil {
-			return gone(err)
+			return ignoreNotFound(err)
 		}
 		g, err := permitDisk(a, now)
 		if err != nil {
@@ -148,7 +148,7 @@ func (c *client) delete(ctx context.Context, a action) error {
 	}
 	now, err := c.getInstance(ctx, a.instance.zone, a.name)
 	if err != nil {
-		return gone(err)
+		return ignoreNotFound(err)
 	}
 	g, err := permitMachine(a, now)
 	if err != nil {
@@ -158,13 +158,13 @@ func (c *client) delete(ctx context.Context, a action) error {
 }
 
 func (c *client) deleteInstance(ctx context.Context, g grant) error {
-	return gone(c.mutate(ctx, "instances.delete", g.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
+	return ignoreNotFound(c.mutate(ctx, "instances.delete", g.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 		return c.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: c.project, Zone: g.zone, Instance: g.name, RequestId: id})
 	}))
 }
 
 func (c *client) deleteDisk(ctx context.Context, g grant) error {
-	return gone(c.mutate(ctx, "disks.delete", g.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
+	return ignoreNotFound(c.mutate(ctx, "disks.delete", g.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 		return c.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: c.project, Zone: g.zone, Disk: g.name, RequestId: id})
 	}))
 }

@@ -56,7 +56,7 @@ func differing(want, have map[string]string) string {
 	slices.Sort(keys)
 	var d differences
 	for _, key := range slices.Compact(keys) {
-		if !googles(key) {
+		if !isGoogleLabel(key) {
 			d.compare(key, value(have, key), value(want, key))
 		}
 	}
@@ -101,7 +101,7 @@ func planBootDisk(want instance, have disk) []action {
 		return []action{{do: growDisk, name: have.name, why: fmt.Sprintf("%d → %d GB", have.sizeGB, want.bootGB), disk: next}}
 	}
 	if labels := with(want.labels, labelDisk, bootRole); !sameLabels(labels, have.actual()) {
-		next.labels = withGoogles(labels, have.labels)
+		next.labels = withGoogleLabels(labels, have.labels)
 		return []action{{do: labelDisks, name: have.name, why: differing(labels, have.actual()), disk: next}}
 	}
 	return nil

@@ -196,7 +196,7 @@ func TestDriftIsRepaired(t *testing.T) {
 			return g.instances.SetDiskAutoDelete(ctx, &computepb.SetDiskAutoDeleteInstanceRequest{Project: testProject, Zone: zone, Instance: machine, RequestId: id, DeviceName: bootRole})
 		},
 	} {
-		c.behind("change", do)
+		c.outOfBand("change", do)
 	}
 	repaired := func(p *Platform, steps ...string) {
 		t.Helper()

@@ -23,8 +23,8 @@ import (
 // changes which the API acknowledged did not take effect.
 const rounds = 5
 
-// patience is how long converge keeps retrying while other operations are in progress on its resources.
-const patience = 10 * time.Minute
+// busyTimeout is how long converge keeps retrying while other operations are in progress on its resources.
+const busyTimeout = 10 * time.Minute
 
 // ensure makes all changes that stop no running machine. It returns the resulting resources and the remaining tasks.
 func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have observed, left []task, err error) {
@@ -35,7 +35,7 @@ func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have observe
 		}, &have)
 	}
 	if run(); errors.Is(err, errDestroys) {
-		if err := p.endDestruction(ctx); err != nil {
+		if err := p.finishDestroy(ctx); err != nil {
 			return have, nil, err
 		}
 		run()
@@ -65,7 +65,7 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(pla
 			before = new(have.of(c.ID))
 		}
 		if err == nil && slices.ContainsFunc(todo.actions(), action.needsSuccessor) {
-			if err := p.able(ctx, c, plan{serial: todo.parallel}, have); err != nil {
+			if err := p.checkFeasible(ctx, c, plan{serial: todo.parallel}, have); err != nil {
 				return plan{}, err
 			}
 			if err := p.permitted(ctx, todo.actions()); err != nil {
@@ -78,7 +78,7 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(pla
 	if err == nil || before == nil || ctx.Err() != nil || errors.Is(err, ErrTemporary) {
 		return err
 	}
-	if left := p.asBefore(ctx, want, *before); left != nil {
+	if left := p.rollBack(ctx, want, *before); left != nil {
 		return errors.Join(err, left)
 	}
 	return err
@@ -107,10 +107,10 @@ func (p *Platform) onMachines(ctx context.Context, c platform.Cluster, have obse
 
 // converge observes, plans and acts until there is nothing left to do.
 func (p *Platform) converge(ctx context.Context, id string, decide func(observed) (plan, error)) (observed, error) {
-	give := time.Now().Add(patience)
+	give := time.Now().Add(busyTimeout)
 	before, same := "", 0
 	doubted := false // a planning error was already retried
-	for pause := p.client.first; ; pause = min(pause*2, 15*time.Second) {
+	for pause := p.client.initialBackoff; ; pause = min(pause*2, 15*time.Second) {
 		have, err := p.client.observe(ctx, p.cfg)
 		if err != nil {
 			return have, advised("the project cannot be inspected", err)
@@ -141,7 +141,7 @@ func (p *Platform) converge(ctx context.Context, id string, decide func(observed
 		}
 		lines := strings.Join(todo.lines(), "\n")
 		if same++; lines != before {
-			before, same, pause = lines, 1, p.client.first
+			before, same, pause = lines, 1, p.client.initialBackoff
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -186,13 +186,13 @@ func (p *Platform) perform(ctx context.Context, t task) problems {
 		var wg sync.WaitGroup
 		for i, a := range stage {
 			wg.Go(func() {
-				if p.told.step("%s", a.line(t.node)); ctx.Err() == nil {
+				if p.progress.step("%s", a.line(t.node)); ctx.Err() == nil {
 					errs[i] = p.client.act(ctx, p.cfg, a)
 				} else {
 					errs[i] = context.Cause(ctx)
 				}
 				if errs[i] != nil && t.node != "" {
-					errs[i] = nodeError{t.node, p.cfg.elsewhereToo(advised(string(a.do)+" "+a.name, errs[i]))}
+					errs[i] = nodeError{t.node, p.cfg.withZoneAdvice(advised(string(a.do)+" "+a.name, errs[i]))}
 				} else {
 					errs[i] = advised(string(a.do)+" "+a.name, errs[i])
 				}
@@ -230,7 +230,7 @@ func (p *Platform) destroy(ctx context.Context, id string) error {
 	_, err := p.converge(ctx, id, func(have observed) (plan, error) {
 		have = have.of(id)
 		if !begun {
-			if err := have.complete("not all resources can be removed"); err != nil {
+			if err := have.checkComplete("not all resources can be removed"); err != nil {
 				return plan{}, err
 			}
 			if err := p.permitted(ctx, everyRemoval(have, destroyed)); err != nil {
@@ -252,7 +252,7 @@ func (p *Platform) remove(ctx context.Context, id, node string) error {
 	_, err := p.converge(ctx, id, func(have observed) (plan, error) {
 		have = have.of(id).node(node)
 		if !begun {
-			if err := have.complete("not all resources can be removed"); err != nil {
+			if err := have.checkComplete("not all resources can be removed"); err != nil {
 				return plan{}, err
 			}
 			if err := p.permitted(ctx, everyRemoval(have, removed)); err != nil {

@@ -59,7 +59,7 @@ func deploy(t *testing.T, project emulator.Config, released bool, servers []stri
 		maps.DeleteFunc(c.Nodes, func(name string, _ Node) bool { return !slices.Contains(servers, name) })
 	}}, changes...)
 	p, cl := d.platform(), d.want.Platform(testID, "", nil)
-	cl.Hold = &platform.Hold{Word: testWord, Protected: true, Revision: 1}
+	cl.Ownership = &platform.Ownership{OwnerID: testWord, Protected: true, Revision: 1}
 	if released {
 		want := p.cfg.want(cl, p.cfg.network())
 		for i := range want.nodes {
@@ -239,7 +239,7 @@ func TestEvidenceSweep(t *testing.T) {
 					}
 					now := d.labels()
 					for r, labels := range now { // a hold that is recorded again starts over
-						if h := holdOf(labels[labelHold]); h != nil && h.Word == testWord && h.Protected {
+						if h := parseOwnership(labels[labelHold]); h != nil && h.OwnerID == testWord && h.Protected {
 							labels[labelHold] = intact[r][labelHold]
 						}
 					}
@@ -417,7 +417,7 @@ func TestUnprotectWithoutLabels(t *testing.T) {
 	if err := (&run.Apply{Platform: p, ID: testID}).Protect(t.Context(), testWord, true); err != nil {
 		t.Fatal(err)
 	}
-	if hold, err := p.Hold(t.Context(), testID); err != nil || hold == nil || hold.Foreign(testWord) || hold.Protected {
+	if hold, err := p.Ownership(t.Context(), testID); err != nil || hold == nil || hold.Foreign(testWord) || hold.Protected {
 		t.Errorf("the hold is %+v: %v", hold, err)
 	}
 }

@@ -27,11 +27,11 @@ func (p *Platform) Find(ctx context.Context) (*Found, error) {
 	if err != nil {
 		return nil, advised("the project cannot be inspected", err)
 	}
-	id, err := whose(p.cfg.Cluster, have)
+	id, err := clusterID(p.cfg.Cluster, have)
 	if err != nil || id == "" || have.destroying() {
 		return nil, err
 	}
-	if err := have.of(id).complete("not all resources can be read"); err != nil {
+	if err := have.of(id).checkComplete("not all resources can be read"); err != nil {
 		return nil, err
 	}
 	f := read(p.cfg, id, have.of(id))
@@ -58,7 +58,7 @@ func read(cfg Config, id string, have observed) Found {
 			cfg.Scopes = i.scopes
 		}
 		cfg.Labels = maps.Clone(i.labels)
-		maps.DeleteFunc(cfg.Labels, func(k, _ string) bool { return strings.HasPrefix(k, "holdfast-") || googles(k) })
+		maps.DeleteFunc(cfg.Labels, func(k, _ string) bool { return strings.HasPrefix(k, "holdfast-") || isGoogleLabel(k) })
 		cfg.Tags = slices.DeleteFunc(slices.Clone(i.tags), func(t string) bool { return t == tagOf(cfg.Cluster) })
 		cfg.UnmanagedFirewall = i.labels[labelFirewall] == noFirewall
 		cfg.OSLogin = strings.EqualFold(i.metadata[metaOSLogin], "TRUE")

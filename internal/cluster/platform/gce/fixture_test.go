@@ -138,12 +138,12 @@ func (m *reached) Observe(context.Context) (map[string]platform.Machine, error) 
 	return out, nil
 }
 
-func (m *reached) Hold(context.Context, string) (*platform.Hold, error) { return nil, nil }
-func (m *reached) SetHold(context.Context, string, platform.Hold) error { return nil }
-func (m *reached) Adopt(context.Context) (string, string, bool, error)  { return "", "", false, nil }
-func (m *reached) Node(string) platform.Communicator                    { return agentAt{address: m.agent} }
-func (m *reached) Destroy(context.Context, string, func(string)) error  { return nil }
-func (m *reached) Close() error                                         { return nil }
+func (m *reached) Ownership(context.Context, string) (*platform.Ownership, error) { return nil, nil }
+func (m *reached) SetOwnership(context.Context, string, platform.Ownership) error { return nil }
+func (m *reached) Adopt(context.Context) (string, string, bool, error)            { return "", "", false, nil }
+func (m *reached) Node(string) platform.Communicator                              { return agentAt{address: m.agent} }
+func (m *reached) Destroy(context.Context, string, func(string)) error            { return nil }
+func (m *reached) Close() error                                                   { return nil }
 
 // open returns a platform for the project, with the changes applied to the test configuration.
 func (c *cloud) open(changes ...func(*Config)) *Platform {
@@ -158,14 +158,14 @@ func (c *cloud) openWith(on *reached, changes ...func(*Config)) *Platform {
 	for _, change := range changes {
 		change(&cfg)
 	}
-	cfg.Connect = func(s ssh.Config) (Reached, error) {
+	cfg.Connect = func(s ssh.Config) (Connected, error) {
 		return &reached{nodes: s.Nodes, asked: on.asked, failed: on.failed, agent: on.agent}, nil
 	}
 	p, err := New(cfg)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	p.client.first = time.Millisecond
+	p.client.initialBackoff = time.Millisecond
 	c.t.Cleanup(func() { _ = p.Close() })
 	return p
 }
@@ -317,7 +317,7 @@ func (c *cloud) google() *client {
 	return p.client
 }
 
-func (c *cloud) behind(call string, begin func(g *client, ctx context.Context, id *string) (*compute.Operation, error)) {
+func (c *cloud) outOfBand(call string, begin func(g *client, ctx context.Context, id *string) (*compute.Operation, error)) {
 	c.t.Helper()
 	g := c.google()
 	if err := g.mutate(c.t.Context(), call, "", func(ctx context.Context, id *string) (*compute.Operation, error) { return begin(g, ctx, id) }); err != nil {

@@ -23,24 +23,24 @@ import (
 // Platform manages a cluster on Compute Engine. It is safe for concurrent use.
 type Platform struct {
 	*site
-	cfg  Config
-	made bool // cfg.Machines is set
-	told *progress
+	cfg         Config
+	hasMachines bool // cfg.Machines is set
+	progress    *progress
 }
 
 // site is the state shared by all Platforms for one location.
 type site struct {
 	client *client
 
-	looking sync.Mutex // held during a machine lookup, so that concurrent callers share its result
-	looked  time.Time  // time of the last lookup; guarded by looking
+	lookupMu   sync.Mutex // held during a machine lookup, so that concurrent callers share its result
+	lastLookup time.Time  // time of the last lookup; guarded by looking
 
 	mu struct {
 		sync.Mutex
 		closed bool
 		keys   map[uint64][]string // host keys by instance ID
 		// way connects to the machines in wayConfig, whose addresses and host keys were known when it was created.
-		way       Reached
+		way       Connected
 		wayConfig map[string]ssh.Node
 		old       []io.Closer // replaced connections, which may be in use until Close
 	}
@@ -74,7 +74,7 @@ func Open(at Place) (*Platform, error) {
 	}
 	s := &site{client: newClient(cfg)}
 	s.mu.keys = map[uint64][]string{}
-	return &Platform{site: s, cfg: cfg, told: &progress{}}, nil
+	return &Platform{site: s, cfg: cfg, progress: &progress{}}, nil
 }
 
 // For returns a platform for the same location with the machine configuration m. Both platforms share connections and
@@ -84,7 +84,7 @@ func (p *Platform) For(m Machines) (*Platform, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	return &Platform{site: p.site, cfg: cfg, made: true, told: &progress{}}, nil
+	return &Platform{site: p.site, cfg: cfg, hasMachines: true, progress: &progress{}}, nil
 }
 
 // Close closes all connections. Processes on the machines keep running.
@@ -110,15 +110,15 @@ func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err err
 	if err != nil {
 		return "", "", false, advised("the project cannot be inspected", err)
 	}
-	id, err = whose(p.cfg.Cluster, have)
+	id, err = clusterID(p.cfg.Cluster, have)
 	if err != nil || id == "" {
 		return "", "", false, err
 	}
 	return p.cfg.Cluster, id, !have.destroying(), nil
 }
 
-// whose returns the ID of the existing cluster with the given name, or the empty string.
-func whose(cluster string, have observed) (string, error) {
+// clusterID returns the ID of the existing cluster with the given name, or the empty string.
+func clusterID(cluster string, have observed) (string, error) {
 	ids := have.ids()
 	for _, f := range have.firewalls { // an interrupted run may have left only rules
 		if id := ownerOf(f.description); id != "" && len(ids) == 0 {
@@ -157,7 +157,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	want := p.cfg.want(c, network)
 	todo, err := planFor(want, have)
 	if errors.Is(err, errDestroys) {
-		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.doomed(), ", ") + ", and create it again", Irreversible: true}}}, nil
+		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.destroyingIDs(), ", ") + ", and create it again", Irreversible: true}}}, nil
 	}
 	if errors.Is(err, errLost) && !have.of(c.ID).hasData() { // explain why restore_from does not apply
 		if _, doubt := p.Loss(ctx, c.ID); doubt != nil {
@@ -165,7 +165,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 		}
 	}
 	if err == nil {
-		err = p.able(ctx, c, todo, have)
+		err = p.checkFeasible(ctx, c, todo, have)
 	}
 	if err == nil {
 		err = unseen(have.of(c.ID).hidden(want))
@@ -175,7 +175,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 
 // Ensure implements platform.Platform. It reconciles machines and disks, and then sets up the machines.
 func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
-	defer p.told.to(progress)()
+	defer p.progress.to(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 
 // Stops implements platform.Stopper.
 func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(string)) ([]platform.Stop, error) {
-	defer p.told.to(progress)()
+	defer p.progress.to(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return nil, err
@@ -198,7 +198,7 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 	if err != nil {
 		return nil, err
 	}
-	if err := p.able(ctx, c, plan{serial: left}, have); err != nil {
+	if err := p.checkFeasible(ctx, c, plan{serial: left}, have); err != nil {
 		return nil, err
 	}
 	if err := p.permitted(ctx, plan{serial: left}.actions()); err != nil { // before a node is drained or its engine is stopped
@@ -217,7 +217,7 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 
 // Stop implements platform.Stopper.
 func (p *Platform) Stop(ctx context.Context, c platform.Cluster, node string, progress func(string)) error {
-	defer p.told.to(progress)()
+	defer p.progress.to(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err
@@ -236,7 +236,7 @@ func (p *Platform) Stop(ctx context.Context, c platform.Cluster, node string, pr
 
 // Clean implements platform.Cleaner.
 func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(string)) error {
-	defer p.told.to(progress)()
+	defer p.progress.to(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err
@@ -257,14 +257,14 @@ func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(
 	}, new(observed))
 }
 
-// endDestruction completes any interrupted destroy of a cluster with this name.
-func (p *Platform) endDestruction(ctx context.Context) error {
+// finishDestroy completes any interrupted destroy of a cluster with this name.
+func (p *Platform) finishDestroy(ctx context.Context) error {
 	have, err := p.client.observe(ctx, p.cfg)
 	if err != nil {
 		return advised("the project cannot be inspected", err)
 	}
-	for _, id := range have.doomed() {
-		p.told.step("finishing the interrupted destruction of cluster %s", id)
+	for _, id := range have.destroyingIDs() {
+		p.progress.step("finishing the interrupted destruction of cluster %s", id)
 		if err := p.destroy(ctx, id); err != nil {
 			return err
 		}
@@ -274,18 +274,18 @@ func (p *Platform) endDestruction(ctx context.Context) error {
 
 // located validates c and returns a platform in whose configuration every node has a zone.
 func (p *Platform) located(ctx context.Context, c platform.Cluster) (*Platform, error) {
-	if err := p.asked(c); err != nil {
+	if err := p.checkCluster(c); err != nil {
 		return nil, err
 	}
 	at, _, err := p.placed(ctx, c)
 	return at, err
 }
 
-// asked checks that c matches the platform's configuration: it must have the same name, and a machine for every node.
-func (p *Platform) asked(c platform.Cluster) error {
+// checkCluster checks that c matches the platform's configuration: it must have the same name, and a machine for every node.
+func (p *Platform) checkCluster(c platform.Cluster) error {
 	var all problems
-	if !p.made {
-		return &problem.Cause{What: "cluster " + c.Name + " cannot be created", Err: errUnsaid, Next: "Open the platform with the cluster's machines."}
+	if !p.hasMachines {
+		return &problem.Cause{What: "cluster " + c.Name + " cannot be created", Err: errNoMachineConfig, Next: "Open the platform with the cluster's machines."}
 	}
 	if c.Name != p.cfg.Cluster {
 		all.add(&problem.Cause{What: "cluster " + c.Name + " cannot be created", Err: fmt.Errorf("%w: %s", errElsewhere, p.cfg.Cluster), Next: "Use the name that the platform was opened with."})
@@ -300,9 +300,9 @@ func (p *Platform) asked(c platform.Cluster) error {
 }
 
 var (
-	errNoMachine = errors.New("no machine is configured for it")
-	errElsewhere = errors.New("the location belongs to another cluster")
-	errUnsaid    = errors.New("its machines were not specified")
+	errNoMachine       = errors.New("no machine is configured for it")
+	errElsewhere       = errors.New("the location belongs to another cluster")
+	errNoMachineConfig = errors.New("its machines were not specified")
 )
 
 func named(c platform.Cluster, node string) bool {
@@ -315,7 +315,7 @@ func (p *Platform) onGCE(c platform.Cluster) platform.Cluster {
 	device := func(role string) platform.Device {
 		return platform.Device{Match: agentapi.DiskMatch{ByID: "google-" + role}}
 	}
-	c.Hold = nil // ownership is recorded in the disk labels
+	c.Ownership = nil // ownership is recorded in the disk labels
 	nodes := slices.Clone(c.Nodes)
 	for i := range nodes {
 		nodes[i].Stores = nil
@@ -340,13 +340,13 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 	if err != nil {
 		return machines, advised("the project cannot be inspected", err)
 	}
-	id, err := whose(p.cfg.Cluster, have)
+	id, err := clusterID(p.cfg.Cluster, have)
 	if err != nil || id == "" || have.destroying() {
 		return machines, err
 	}
 	have = have.of(id)
 	for _, a := range have.reserved {
-		if slices.Contains(have.silent, a.zone) { // the machine may still be running
+		if slices.Contains(have.unresponsive, a.zone) { // the machine may still be running
 			machines[a.node] = platform.Machine{Name: a.node, Address: a.ip, Zone: a.zone}
 		}
 	}
@@ -370,7 +370,7 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 }
 
 // reach returns a platform for the running machines whose host keys are known, or nil if no machine qualifies.
-func (p *Platform) reach(instances []instance, keys map[string][]string) (Reached, error) {
+func (p *Platform) reach(instances []instance, keys map[string][]string) (Connected, error) {
 	nodes := map[string]ssh.Node{}
 	for _, i := range instances {
 		n := ssh.Node{User: p.cfg.user(i), Address: i.address, HostKeys: keys[i.node()], ClusterAddress: i.address, Instance: i.in(p.cfg.Project)}
@@ -391,7 +391,7 @@ func (p *Platform) reach(instances []instance, keys map[string][]string) (Reache
 		return nil, errClosed
 	case len(nodes) == 0:
 		return nil, nil
-	case p.mu.way != nil && maps.EqualFunc(nodes, p.mu.wayConfig, sameWay):
+	case p.mu.way != nil && maps.EqualFunc(nodes, p.mu.wayConfig, sameSSHNode):
 		return p.mu.way, nil
 	}
 	way, err := p.cfg.Connect(ssh.Config{Nodes: nodes, Access: p.cfg.Access, Replaceable: true})
@@ -407,18 +407,18 @@ func (p *Platform) reach(instances []instance, keys map[string][]string) (Reache
 
 var errClosed = errors.New("the platform is closed")
 
-func sameWay(a, b ssh.Node) bool {
+func sameSSHNode(a, b ssh.Node) bool {
 	return a.User == b.User && a.Instance == b.Instance && a.Address == b.Address && a.ClusterAddress == b.ClusterAddress && slices.Equal(a.HostKeys, b.HostKeys)
 }
 
 // Destroy implements platform.Platform. Deleting the machines also stops their engines and agents.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
-	defer p.told.to(progress)()
+	defer p.progress.to(progress)()
 	return p.destroy(ctx, id)
 }
 
 // Remove implements platform.Platform.
 func (p *Platform) Remove(ctx context.Context, id, node string, progress func(string)) error {
-	defer p.told.to(progress)()
+	defer p.progress.to(progress)()
 	return p.remove(ctx, id, node)
 }

@@ -81,13 +81,13 @@ func TestRetry(t *testing.T) {
 func TestNameTaken(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	stranger := func(name string) {
-		c.behind("insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		c.outOfBand("insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: testProject, Zone: "us-east4-a", RequestId: id,
 				DiskResource: &computepb.Disk{Name: &name, SizeGb: new(int64(50)), Type: new("zones/us-east4-a/diskTypes/pd-ssd")}})
 		})
 	}
 	stranger("orders-a-side") // the name of a side disk
-	c.behind("rule", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("rule", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.firewalls.Insert(ctx, &computepb.InsertFirewallRequest{Project: testProject, RequestId: id,
 			FirewallResource: &computepb.Firewall{Name: new("holdfast-orders-ssh"), Network: new("global/networks/default"), Allowed: []*computepb.Allowed{{IPProtocol: new("icmp")}}}})
 	})
@@ -218,7 +218,7 @@ func TestDeletionProtection(t *testing.T) {
 }
 
 // An interrupted destroy is completed before a new cluster is created at the same location.
-func TestDestructionIsEnded(t *testing.T) {
+func TestInterruptedDestroyIsFinished(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), testCluster())
 	old := c.ids()
@@ -343,8 +343,8 @@ func TestPreflight(t *testing.T) {
 		{name: "quota", project: emulator.Config{Quota: map[string]float64{"C3_CPUS": 3, "HDB_TOTAL_GB": 50, "FIREWALLS": 1}}, want: []error{ErrQuota},
 			says: []string{"C3_CPUS in region us-east4", "HDB_TOTAL_GB in region us-west2", "4 are needed, 3 of 3 are free", "FIREWALLS in the project"}},
 		{name: "limits", cluster: func(c *platform.Cluster) { c.SideDisk.SizeBytes = 20 * gib }, want: []error{errSideSmall}},
-		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{errUnasked}},
-		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{errNotTaken}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
+		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{errNotProvisionable}},
+		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{errDiskUnsupported}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
 		{name: "too few vCPUs for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{errFewCPUs}, says: []string{"88 vCPUs or more"}},
 		{name: "more disks than the machine supports", change: func(c *Config) { c.MachineType, c.SideDisk = "c4d-standard-2", DiskKind{Type: "hyperdisk-balanced"} },
 			cluster: func(c *platform.Cluster) { c.Stores = slices.Repeat(c.Stores, 3) }, want: []error{errManyDisks}, says: []string{"4, but 5 are needed"}},
@@ -355,7 +355,7 @@ func TestPreflight(t *testing.T) {
 			c.Nodes["a"] = Node{Zone: "us-east9-a"}
 			c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n9-standard-4"}
 			c.SideDisk = DiskKind{Type: "pd-balanced", IOPS: 5}
-		}, want: []error{ErrNotFound, errMachineType, errUnasked}},
+		}, want: []error{ErrNotFound, errMachineType, errNotProvisionable}},
 		{name: "API disabled", fault: emulator.Fault{HTTP: emulator.AccessNotConfigured(testProject)}, want: []error{ErrDisabled}, says: []string{"gcloud services enable"}},
 		{name: "no credentials", project: emulator.Config{Token: "secret"}, want: []error{ErrCredentials}, says: []string{"gcloud auth application-default login"}},
 		{name: "no project", change: func(c *Config) { c.Project = "nobodys" }, want: []error{ErrNotFound}, says: []string{"project nobodys"}},
@@ -412,26 +412,26 @@ func TestBareMetal(t *testing.T) {
 	c.ensure(c.open(func(c *Config) { c.MachineType = "c3-standard-192-metal" }), testCluster("a"))
 }
 
-// Package gce accepts the addresses and host keys that were looked up, and provides a dialer for the agents.
+// Package ssh accepts the addresses and host keys that were looked up, and provides a dialer for the agents.
 func TestReachedBySSH(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	external := func(cfg *Config) { cfg.External = true }
 	c.ensure(c.open(external), testCluster("a"))
 	p := c.open(external)
 	var got ssh.Config
-	p.cfg.Connect = func(s ssh.Config) (Reached, error) {
+	p.cfg.Connect = func(s ssh.Config) (Connected, error) {
 		got = s
 		return ssh.New(s)
 	}
-	if err := p.look(t.Context()); err != nil {
+	if err := p.lookUpMachines(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	n := got.Nodes["a"]
 	if !strings.HasPrefix(n.Address, "198.18.") || !strings.HasPrefix(n.ClusterAddress, "10.") || n.User != "ops" || !slices.Equal(n.HostKeys, []string{hostKeyType + " " + hostKey}) {
 		t.Errorf("%+v", n)
 	}
-	if _, ok := p.wayTo("a").(agentDialer); !ok {
-		t.Errorf("%T does not dial agents", p.wayTo("a"))
+	if _, ok := p.knownCommunicator("a").(agentDialer); !ok {
+		t.Errorf("%T does not dial agents", p.knownCommunicator("a"))
 	}
 	// Keys that the guest agent publishes later are cached too.
 	later, rsa, _ := strings.Cut(sshdtest.NewRSAKey(t).Line(), " ")
@@ -440,7 +440,7 @@ func TestReachedBySSH(t *testing.T) {
 	if keys, err := n.MoreHostKeys(t.Context()); err != nil || !slices.Equal(slices.Sorted(slices.Values(keys)), want) {
 		t.Errorf("keys published later: %q, %v", keys, err)
 	}
-	if err := p.look(t.Context()); err != nil || !slices.Equal(slices.Sorted(slices.Values(got.Nodes["a"].HostKeys)), want) {
+	if err := p.lookUpMachines(t.Context()); err != nil || !slices.Equal(slices.Sorted(slices.Values(got.Nodes["a"].HostKeys)), want) {
 		t.Errorf("cached keys: %q, %v", got.Nodes["a"].HostKeys, err)
 	}
 	// Concurrent requests for a node without a machine share one lookup.
@@ -448,7 +448,7 @@ func TestReachedBySSH(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 20 {
 		wg.Go(func() {
-			if _, err := p.Node("z").DialContext(t.Context(), "tcp", "127.0.0.1:8500"); !errors.Is(err, errNoWay) {
+			if _, err := p.Node("z").DialContext(t.Context(), "tcp", "127.0.0.1:8500"); !errors.Is(err, errNotReachable) {
 				t.Errorf("%v", err)
 			}
 			if _, err := p.Node("z").Agent().Status(t.Context()); !errors.Is(err, agentapi.ErrUnreachable) {
@@ -491,7 +491,7 @@ func TestFind(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.settled(p, f.Cluster)
-	if _, err := at.Ensure(t.Context(), f.Cluster, nil); !errors.Is(err, errUnsaid) {
+	if _, err := at.Ensure(t.Context(), f.Cluster, nil); !errors.Is(err, errNoMachineConfig) {
 		t.Errorf("Ensure without a machine configuration: %v", err)
 	}
 }

@@ -73,7 +73,7 @@ func (c *client) listMembers(ctx context.Context, groups map[string]group, silen
 			continue
 		}
 		rows, err := all(ctx, c, "instanceGroups.listInstances", g.name, func(ctx context.Context) func() (*computepb.InstanceWithNamedPorts, error) {
-			return c.groups.ListInstances(ctx, &computepb.ListInstancesInstanceGroupsRequest{Project: c.project, Zone: g.zone, InstanceGroup: g.name}, onceOnly).Next
+			return c.groups.ListInstances(ctx, &computepb.ListInstancesInstanceGroupsRequest{Project: c.project, Zone: g.zone, InstanceGroup: g.name}, noRetry).Next
 		})
 		if err != nil && !errors.Is(err, ErrNotFound) {
 			return nil, err

@@ -16,9 +16,9 @@ import (
 func TestHold(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	p, cl := c.open(), testCluster()
-	hold := func() *platform.Hold {
+	hold := func() *platform.Ownership {
 		t.Helper()
-		h, err := p.Hold(t.Context(), cl.ID)
+		h, err := p.Ownership(t.Context(), cl.ID)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -28,8 +28,8 @@ func TestHold(t *testing.T) {
 	if h := hold(); h != nil {
 		t.Errorf("cluster created without ownership: got %v, want nil", h)
 	}
-	for _, want := range []platform.Hold{{Word: "w", Protected: true, Unfinished: true, Revision: 1}, {Word: "w2", Revision: 2}} {
-		if err := p.SetHold(t.Context(), cl.ID, want); err != nil {
+	for _, want := range []platform.Ownership{{OwnerID: "w", Protected: true, Unfinished: true, Revision: 1}, {OwnerID: "w2", Revision: 2}} {
+		if err := p.SetOwnership(t.Context(), cl.ID, want); err != nil {
 			t.Fatal(err)
 		}
 		c.ensure(p, cl)
@@ -43,9 +43,9 @@ func TestHold(t *testing.T) {
 	if err := p.Destroy(t.Context(), cl.ID, nil); err != nil {
 		t.Fatal(err)
 	}
-	cl.Hold = &platform.Hold{Word: "w3", Unfinished: true, Revision: 1}
+	cl.Ownership = &platform.Ownership{OwnerID: "w3", Unfinished: true, Revision: 1}
 	c.ensure(p, cl)
-	if d := cmp.Diff(cl.Hold, hold()); d != "" {
+	if d := cmp.Diff(cl.Ownership, hold()); d != "" {
 		t.Errorf("new cluster (-want +got): %s", d)
 	}
 }

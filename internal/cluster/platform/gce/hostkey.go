@@ -60,7 +60,7 @@ func (p *Platform) keysOf(ctx context.Context, i instance, wait bool) ([]string,
 		return keys, nil
 	}
 	if wait {
-		p.told.step("node %s: waiting for machine %s to publish its host keys", i.node(), i.name)
+		p.progress.step("node %s: waiting for machine %s to publish its host keys", i.node(), i.name)
 	}
 	patience := p.cfg.BootTimeout
 	if !wait {
@@ -93,7 +93,7 @@ func (p *Platform) moreKeys(i instance) func(context.Context) ([]string, error) 
 // returns nil if they are missing or may not be read.
 func (c *client) awaitKeys(ctx context.Context, i instance, patience time.Duration) ([]string, error) {
 	give := time.Now().Add(patience)
-	for pause := c.first; ; pause = min(pause*2, 5*time.Second) {
+	for pause := c.initialBackoff; ; pause = min(pause*2, 5*time.Second) {
 		keys, err := c.readKeys(ctx, i)
 		missing := errors.Is(err, ErrNotFound) || err == nil && len(keys) == 0
 		switch {
@@ -104,7 +104,7 @@ func (c *client) awaitKeys(ctx context.Context, i instance, patience time.Durati
 		case !missing:
 			return nil, advised("its host keys are not known", err)
 		case time.Now().Add(pause).After(give):
-			return nil, c.silent(ctx, i)
+			return nil, c.bootError(ctx, i)
 		}
 		if err := gax.Sleep(ctx, pause); err != nil {
 			return nil, err
@@ -115,7 +115,7 @@ func (c *client) awaitKeys(ctx context.Context, i instance, patience time.Durati
 func (c *client) readKeys(ctx context.Context, i instance) (keys []string, err error) {
 	err = c.do(ctx, "instances.getGuestAttributes", i.name, func(ctx context.Context) error {
 		got, err := c.instances.GetGuestAttributes(ctx, &computepb.GetGuestAttributesInstanceRequest{
-			Project: c.project, Zone: i.zone, Instance: i.name, QueryPath: new(keysPath)}, onceOnly)
+			Project: c.project, Zone: i.zone, Instance: i.name, QueryPath: new(keysPath)}, noRetry)
 		keys = nil
 		for _, item := range got.GetQueryValue().GetItems() {
 			keys = append(keys, item.GetKey()+" "+item.GetValue())
@@ -127,8 +127,8 @@ func (c *client) readKeys(ctx context.Context, i instance) (keys []string, err e
 
 var errSilent = errors.New("its guest agent wrote no host keys")
 
-// silent returns the error for a machine that does not come up, including the end of its serial console output.
-func (c *client) silent(ctx context.Context, i instance) error {
+// bootError returns the error for a machine that does not come up, including the end of its serial console output.
+func (c *client) bootError(ctx context.Context, i instance) error {
 	return &problem.Cause{What: "machine " + i.name + " does not come up", Err: fmt.Errorf("%w\n%s", errSilent, c.serial(ctx, i)),
 		Next: "The image needs Google's guest agent, and the machine needs access to its metadata server. Otherwise, specify a known_hosts file."}
 }
@@ -139,7 +139,7 @@ func (c *client) serial(ctx context.Context, i instance) string {
 	var text string
 	err := c.do(ctx, "instances.getSerialPortOutput", i.name, func(ctx context.Context) error {
 		got, err := c.instances.GetSerialPortOutput(ctx, &computepb.GetSerialPortOutputInstanceRequest{
-			Project: c.project, Zone: i.zone, Instance: i.name, Start: new(int64(-tail))}, onceOnly)
+			Project: c.project, Zone: i.zone, Instance: i.name, Start: new(int64(-tail))}, noRetry)
 		text = got.GetContents()
 		return err
 	})
@@ -164,7 +164,7 @@ func plain(text string) string {
 }
 
 // withSerial adds the last serial console output of every unreachable machine to err.
-func (p *Platform) withSerial(ctx context.Context, err error, way Reached, instances []instance) error {
+func (p *Platform) withSerial(ctx context.Context, err error, way Connected, instances []instance) error {
 	machines, lookErr := way.Observe(ctx)
 	if lookErr != nil {
 		return err

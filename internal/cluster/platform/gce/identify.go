@@ -197,7 +197,7 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 		if other.node == c.node {
 			siblings = append(siblings, other)
 		}
-		if h := holdOf(other.labels[labelHold]); h != nil && (hold == "" || h.Revision > holdOf(hold).Revision) {
+		if h := parseOwnership(other.labels[labelHold]); h != nil && (hold == "" || h.Revision > parseOwnership(hold).Revision) {
 			hold = other.labels[labelHold]
 		}
 	}
@@ -208,7 +208,7 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 		labels[labelStores] = strconv.Itoa(storesAmong(siblings))
 	}
 	// An unfinished hold is evidence that the cluster has no data, so it is never copied.
-	if c.disk != nil && c.role != bootRole && labels[labelHold] == "" && hold != "" && !holdOf(hold).Unfinished {
+	if c.disk != nil && c.role != bootRole && labels[labelHold] == "" && hold != "" && !parseOwnership(hold).Unfinished {
 		labels = with(labels, labelHold, hold)
 	}
 	if maps.Equal(labels, c.labels) {
@@ -223,7 +223,7 @@ func onLocalSSD(i instance, siblings []*candidate) bool {
 	if i.ssds == 0 || slices.ContainsFunc(i.disks, func(a attachment) bool { return storeNumber(a.device) > 0 }) {
 		return false
 	}
-	return !bringsSSDs(i.machineType) || !slices.ContainsFunc(siblings, func(c *candidate) bool {
+	return !bundlesSSDs(i.machineType) || !slices.ContainsFunc(siblings, func(c *candidate) bool {
 		return c.role == bootRole && c.labels[labelCluster] != "" && c.labels[labelData] == ""
 	})
 }

@@ -21,9 +21,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Recipe specifies an image's name and content. Only one resource per project may use a given name, because a build
+// ImageSpec specifies an image's name and content. Only one resource per project may use a given name, because a build
 // deletes the temporary machine of any other build with that name.
-type Recipe struct {
+type ImageSpec struct {
 	Name   string // prefix of the image names
 	Source string // path of the base image or image family
 	// SizeGB is the size of the build machine's boot disk, and thus of the image. Zero means the size of the source.
@@ -38,7 +38,7 @@ type Recipe struct {
 }
 
 // fingerprint returns a hash of the fields that determine the image's content.
-func (r Recipe) fingerprint() string {
+func (r ImageSpec) fingerprint() string {
 	b, err := json.Marshal(map[string]any{"version": 1, "source": r.Source, "size_gb": r.SizeGB, "steps": r.Steps, "triggers": r.Triggers})
 	if err != nil {
 		panic(fmt.Sprintf("encode strings and numbers as JSON: %v", err)) // all values can be encoded
@@ -49,22 +49,22 @@ func (r Recipe) fingerprint() string {
 
 const fingerprintLength = 10
 
-// maxRecipe is the longest name for which image names need no truncation.
-const maxRecipe = maxName - 1 - fingerprintLength
+// maxSpecName is the longest name for which image names need no truncation.
+const maxSpecName = maxName - 1 - fingerprintLength
 
 // Image returns the name of the image, which changes with the fingerprint. A newer image in the source family or
 // another holdfast binary does not change it; use a trigger for that.
-func (r Recipe) Image() string { return r.Name + "-" + r.fingerprint() }
+func (r ImageSpec) Image() string { return r.Name + "-" + r.fingerprint() }
 
-var errRecipe = fmt.Errorf("not a valid name: up to %d lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen", maxRecipe)
+var errSpecName = fmt.Errorf("not a valid name: up to %d lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen", maxSpecName)
 
-func (r Recipe) validate() error {
+func (r ImageSpec) validate() error {
 	var all problems
 	wrong := func(field, value string, err error) {
 		all.add(&problem.Cause{What: fmt.Sprintf("%s %q cannot be used", field, value), Err: err, Next: "Use another one."})
 	}
-	if !nameRE.MatchString(r.Name) || len(r.Name) > maxRecipe {
-		wrong("the image's name", r.Name, errRecipe)
+	if !nameRE.MatchString(r.Name) || len(r.Name) > maxSpecName {
+		wrong("the image's name", r.Name, errSpecName)
 	}
 	if !imageRE.MatchString(r.Source) {
 		wrong("source image", r.Source, errPath)
@@ -92,12 +92,12 @@ const (
 
 // Image is an image in the project.
 type Image struct {
-	Name   string
-	Recipe string // value of labelImage
-	Hold   string // value of labelBake
-	Family string
-	Labels map[string]string // without Holdfast's and Google's labels
-	SizeGB int64
+	Name     string
+	SpecName string // value of labelImage
+	OwnerID  string // value of labelBake
+	Family   string
+	Labels   map[string]string // without Holdfast's and Google's labels
+	SizeGB   int64
 	// Source is the base image, and Binary is the SHA-256 of the installed holdfast binary. Both are read from the
 	// description.
 	Source, Binary string
@@ -108,7 +108,7 @@ type Image struct {
 }
 
 // ours reports whether Holdfast built the image under the given name.
-func (i Image) ours(recipe string) bool { return i.Recipe == recipe && i.Hold != "" }
+func (i Image) ours(recipe string) bool { return i.SpecName == recipe && i.OwnerID != "" }
 
 // These prefixes mark the lines of an image's description that imageOf parses.
 const (
@@ -126,10 +126,10 @@ func imageOf(row *computepb.Image) Image {
 	for k, v := range row.GetLabels() {
 		switch {
 		case k == labelImage:
-			i.Recipe = v
+			i.SpecName = v
 		case k == labelBake:
-			i.Hold = v
-		case !googles(k):
+			i.OwnerID = v
+		case !isGoogleLabel(k):
 			i.Labels[k] = v
 		}
 	}
@@ -146,7 +146,7 @@ func imageOf(row *computepb.Image) Image {
 }
 
 // labelled returns the image's labels for the given owner ID.
-func (r Recipe) labelled(hold string) map[string]string {
+func (r ImageSpec) labelled(hold string) map[string]string {
 	return with(r.Labels, labelImage, r.Name, labelBake, hold)
 }
 
@@ -162,7 +162,7 @@ func (c *client) findImage(ctx context.Context, name string) (*Image, error) {
 	return new(imageOf(row)), nil
 }
 
-func (c *client) insertImage(ctx context.Context, r Recipe, zone, disk, hold, description string) error {
+func (c *client) insertImage(ctx context.Context, r ImageSpec, zone, disk, hold, description string) error {
 	row := &computepb.Image{Name: new(r.Image()), SourceDisk: new(c.zonal(zone, "disks", disk)), Labels: r.labelled(hold), Description: &description}
 	if r.Family != "" {
 		row.Family = &r.Family
@@ -175,7 +175,7 @@ func (c *client) insertImage(ctx context.Context, r Recipe, zone, disk, hold, de
 // labelImage sets an image's labels. The call has no request ID, so a retry after a lost response fails with a
 // conflict. In that case the image is read to check whether the labels were set.
 func (c *client) labelImage(ctx context.Context, i Image, labels map[string]string) error {
-	labels = withGoogles(labels, i.all)
+	labels = withGoogleLabels(labels, i.all)
 	err := c.mutate(ctx, "images.setLabels", i.Name, func(ctx context.Context, _ *string) (*compute.Operation, error) {
 		return c.images.SetLabels(ctx, &computepb.SetLabelsImageRequest{Project: c.project, Resource: i.Name,
 			GlobalSetLabelsRequestResource: &computepb.GlobalSetLabelsRequest{LabelFingerprint: &i.print, Labels: labels}})
@@ -195,7 +195,7 @@ func (c *client) setFamily(ctx context.Context, image, family string) error {
 }
 
 func (c *client) deleteImage(ctx context.Context, name string) error {
-	return gone(c.mutate(ctx, "images.delete", name, func(ctx context.Context, id *string) (*compute.Operation, error) {
+	return ignoreNotFound(c.mutate(ctx, "images.delete", name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 		return c.images.Delete(ctx, &computepb.DeleteImageRequest{Project: c.project, Image: name, RequestId: id})
 	}))
 }

@@ -76,14 +76,14 @@ func storesOf(labels map[string]string) int {
 	return n
 }
 
-// googles reports whether a label is managed by Google's own services.
-func googles(key string) bool { return strings.HasPrefix(key, "goog-") }
+// isGoogleLabel reports whether a label is managed by Google's own services.
+func isGoogleLabel(key string) bool { return strings.HasPrefix(key, "goog-") }
 
 // sameLabels reports whether the labels are equal, ignoring Google's.
 func sameLabels(want, have map[string]string) bool {
 	n := 0
 	for k, v := range have {
-		if googles(k) {
+		if isGoogleLabel(k) {
 			continue
 		}
 		if w, ok := want[k]; !ok || w != v {
@@ -94,11 +94,11 @@ func sameLabels(want, have map[string]string) bool {
 	return n == len(want)
 }
 
-// withGoogles returns want plus Google's labels from have.
-func withGoogles(want, have map[string]string) map[string]string {
+// withGoogleLabels returns want plus Google's labels from have.
+func withGoogleLabels(want, have map[string]string) map[string]string {
 	out := maps.Clone(want)
 	for k, v := range have {
-		if googles(k) {
+		if isGoogleLabel(k) {
 			out[k] = v
 		}
 	}

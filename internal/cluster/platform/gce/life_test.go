@@ -117,7 +117,7 @@ func TestDrift(t *testing.T) {
 	ids := c.ids()
 	g := func(call string, f func(g *client, ctx context.Context, id *string) (*compute.Operation, error)) {
 		t.Helper()
-		c.behind(call, f)
+		c.outOfBand(call, f)
 	}
 	at := func(name string) (string, string) {
 		return map[string]string{"a": "us-east4-a", "b": "us-central1-a", "c": "us-west2-a"}[name], "orders-" + name
@@ -189,11 +189,11 @@ func (c *cloud) neighbour(zone string) func() {
 	row := &computepb.Instance{Name: new("neighbour"), MachineType: new("zones/" + zone + "/machineTypes/e2-small"),
 		Disks:             []*computepb.AttachedDisk{{Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{SourceImage: new(debian)}}},
 		NetworkInterfaces: []*computepb.NetworkInterface{{Network: new("global/networks/default")}}}
-	c.behind("insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Insert(ctx, &computepb.InsertInstanceRequest{Project: testProject, Zone: zone, RequestId: id, InstanceResource: row})
 	})
 	return func() {
-		c.behind("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		c.outOfBand("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: zone, Instance: "neighbour", RequestId: id})
 		})
 	}

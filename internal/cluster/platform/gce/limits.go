@@ -146,19 +146,19 @@ func machine(machineType string) (series string, cpus int64) {
 	return parts[0], n
 }
 
-// leastSideGB is the minimum size of a side disk.
-const leastSideGB = 25
+// minSideDiskGB is the minimum size of a side disk.
+const minSideDiskGB = 25
 
 var (
-	errType      = errors.New("not a supported disk type")
-	errLocal     = errors.New("a local SSD is blank after its machine was stopped")
-	errSize      = errors.New("the type has no disks of that size")
-	errUnasked   = errors.New("it cannot be set: it depends on the disk size and the machine type")
-	errProvision = errors.New("out of range for the type and size")
-	errNotTaken  = errors.New("the machine type does not support such disks")
-	errFewCPUs   = errors.New("the machine has too few vCPUs for such a disk")
-	errSideSmall = errors.New("a side disk needs at least 25 GiB")
-	errSideSlow  = errors.New("a side disk needs at least a tenth of the data disks' performance")
+	errType             = errors.New("not a supported disk type")
+	errLocal            = errors.New("a local SSD is blank after its machine was stopped")
+	errSize             = errors.New("the type has no disks of that size")
+	errNotProvisionable = errors.New("it cannot be set: it depends on the disk size and the machine type")
+	errProvision        = errors.New("out of range for the type and size")
+	errDiskUnsupported  = errors.New("the machine type does not support such disks")
+	errFewCPUs          = errors.New("the machine has too few vCPUs for such a disk")
+	errSideSmall        = errors.New("a side disk needs at least 25 GiB")
+	errSideSlow         = errors.New("a side disk needs at least a tenth of the data disks' performance")
 )
 
 // ofType prefixes err with the name of a disk type.
@@ -180,7 +180,7 @@ func checkDisk(k DiskKind, field string, sizeGB int64) error {
 	}
 	if k.IOPS != 0 {
 		if t.askIOPS == nil {
-			return wrong("iops", fmt.Sprint(k.IOPS), ofType(k.Type, errUnasked), "Omit it, or use a Hyperdisk type.")
+			return wrong("iops", fmt.Sprint(k.IOPS), ofType(k.Type, errNotProvisionable), "Omit it, or use a Hyperdisk type.")
 		}
 		if least, most := t.askIOPS(sizeGB); k.IOPS < least || k.IOPS > most {
 			return wrong("iops", fmt.Sprint(k.IOPS), errProvision, fmt.Sprintf("A %s of %d GB supports %d to %d IOPS.", k.Type, sizeGB, least, most))
@@ -188,7 +188,7 @@ func checkDisk(k DiskKind, field string, sizeGB int64) error {
 	}
 	if k.ThroughputMiBs != 0 {
 		if t.askThroughput == nil {
-			return wrong("throughput", fmt.Sprint(k.ThroughputMiBs), ofType(k.Type, errUnasked), "Omit it, or use a Hyperdisk type.")
+			return wrong("throughput", fmt.Sprint(k.ThroughputMiBs), ofType(k.Type, errNotProvisionable), "Omit it, or use a Hyperdisk type.")
 		}
 		iops := speedOf(k, sizeGB, "").iops
 		if least, most := t.askThroughput(sizeGB, iops); k.ThroughputMiBs < least || k.ThroughputMiBs > most {
@@ -204,7 +204,7 @@ func checkSide(side DiskKind, sideGB int64, data DiskKind, dataGB int64, machine
 	wrong := func(value string, err error, next string) error {
 		return &problem.Cause{What: "side_disk " + value + " cannot be used", Err: err, Next: next}
 	}
-	if sideGB < leastSideGB {
+	if sideGB < minSideDiskGB {
 		return wrong(fmt.Sprintf("of %d GB", sideGB), errSideSmall, "Make it 25 GB or larger.")
 	}
 	s, d := speedOf(side, sideGB, machineType), speedOf(data, dataGB, machineType)
@@ -251,7 +251,7 @@ func (c Config) checkLimits(p platform.Cluster) problems {
 			once(checkSide(c.SideDisk, sideGB, c.store(i), gigabytes(s.SizeBytes), machineType))
 		}
 		for _, kind := range c.kinds(p, n.Name) {
-			once(checkTaken(kind, machineType))
+			once(checkDiskSupported(kind, machineType))
 		}
 	}
 	return all
@@ -272,14 +272,14 @@ func (c Config) kinds(p platform.Cluster, node string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(kinds)))
 }
 
-// checkTaken returns an error if the machine type does not support the disk type.
-func checkTaken(kind, machineType string) error {
+// checkDiskSupported returns an error if the machine type does not support the disk type.
+func checkDiskSupported(kind, machineType string) error {
 	what := "a disk of type " + kind + " on a " + machineType
 	s := allSeries[series(machineType)]
 	_, cpus := machine(machineType)
 	switch {
-	case !takes(machineType, kind):
-		return &problem.Cause{What: what, Err: errNotTaken, Next: "Use one of these: " + strings.Join(strings.Fields(s.disks), ", ") + "."}
+	case !supportsDisk(machineType, kind):
+		return &problem.Cause{What: what, Err: errDiskUnsupported, Next: "Use one of these: " + strings.Join(strings.Fields(s.disks), ", ") + "."}
 	case kind == "hyperdisk-extreme" && cpus > 0 && cpus < s.extremeCPUs:
 		return &problem.Cause{What: what, Err: errFewCPUs, Next: fmt.Sprintf("Use hyperdisk-balanced, or a machine type with %d vCPUs or more.", s.extremeCPUs)}
 	}

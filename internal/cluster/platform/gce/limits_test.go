@@ -53,9 +53,9 @@ func TestCheckDisk(t *testing.T) {
 		{DiskKind{Type: "pd-ssd"}, 10, nil},
 		{DiskKind{Type: "pd-ssd"}, 9, errSize},
 		{DiskKind{Type: "pd-ssd"}, 64*tib + 1, errSize},
-		{DiskKind{Type: "pd-ssd", IOPS: 3000}, 100, errUnasked},
-		{DiskKind{Type: "pd-balanced", ThroughputMiBs: 140}, 100, errUnasked},
-		{DiskKind{Type: "pd-extreme", ThroughputMiBs: 140}, 500, errUnasked},
+		{DiskKind{Type: "pd-ssd", IOPS: 3000}, 100, errNotProvisionable},
+		{DiskKind{Type: "pd-balanced", ThroughputMiBs: 140}, 100, errNotProvisionable},
+		{DiskKind{Type: "pd-extreme", ThroughputMiBs: 140}, 500, errNotProvisionable},
 		{DiskKind{Type: "pd-extreme", IOPS: 2499}, 500, errProvision},
 		{DiskKind{Type: "pd-extreme", IOPS: 2500}, 500, nil},
 		{hdb(0, 0), 4, nil},
@@ -70,7 +70,7 @@ func TestCheckDisk(t *testing.T) {
 		{hdb(3000, 751), 100, errProvision},  // at most a quarter of the IOPS
 		{hdb(50000, 195), 100, errProvision}, // at least 1/256 of the IOPS
 		{DiskKind{Type: "hyperdisk-throughput", ThroughputMiBs: 181}, 2048, errProvision},
-		{DiskKind{Type: "hyperdisk-throughput", IOPS: 100}, 2048, errUnasked},
+		{DiskKind{Type: "hyperdisk-throughput", IOPS: 100}, 2048, errNotProvisionable},
 		{DiskKind{Type: "local-ssd"}, 375, errLocal},
 		{DiskKind{Type: "pd-sdd"}, 100, errType},
 	} {
@@ -190,7 +190,7 @@ func TestAskSSDs(t *testing.T) {
 		{"c3-standard-8-lssd", 2, 0, true}, {"z3-highmem-14-standardlssd", 1, 0, true},
 		{"c3-standard-8", 1, 0, false}, {"e2-standard-4", 1, 0, false}, {"n4-standard-4", 1, 0, false}, {"c2-standard-4", 9, 0, false},
 	} {
-		if ask, ok := askSSDs(tc.machineType, tc.stores); ask != tc.ask || ok != tc.ok {
+		if ask, ok := ssdsToRequest(tc.machineType, tc.stores); ask != tc.ask || ok != tc.ok {
 			t.Errorf("%s with %d stores: %d, %t", tc.machineType, tc.stores, ask, ok)
 		}
 	}

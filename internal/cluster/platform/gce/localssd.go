@@ -43,14 +43,14 @@ var (
 	errData    = errors.New("a node's data disk type must be local-ssd or unset")
 )
 
-// bringsSSDs reports whether a machine type has bundled local SSDs, such as c3-standard-8-lssd or
+// bundlesSSDs reports whether a machine type has bundled local SSDs, such as c3-standard-8-lssd or
 // z3-highmem-14-standardlssd.
-func bringsSSDs(machineType string) bool { return strings.HasSuffix(machineType, "lssd") }
+func bundlesSSDs(machineType string) bool { return strings.HasSuffix(machineType, "lssd") }
 
-// askSSDs returns how many local SSDs to request so that a machine has at least n, or 0 if its type bundles them. ok is
+// ssdsToRequest returns how many local SSDs to request so that a machine has at least n, or 0 if its type bundles them. ok is
 // false if the type does not support that many.
-func askSSDs(machineType string, n int) (ask int, ok bool) {
-	if bringsSSDs(machineType) {
+func ssdsToRequest(machineType string, n int) (ask int, ok bool) {
+	if bundlesSSDs(machineType) {
 		return 0, true
 	}
 	series, cpus := machine(machineType)
@@ -129,7 +129,7 @@ func (n *wantedNode) asWas(was instance, disks []disk) {
 		delete(n.instance.labels, labelData)
 	}
 	n.disks, n.instance.disks, n.instance.ssds = nil, nil, 0
-	if was.local() && !bringsSSDs(was.machineType) {
+	if was.local() && !bundlesSSDs(was.machineType) {
 		n.instance.ssds = was.ssds
 	}
 	for _, a := range was.disks {

@@ -115,7 +115,7 @@ func TestLocalSSDsRefused(t *testing.T) {
 		c.Stores[0].SizeBytes = tc.gb * gib
 		p, err := New(cfg)
 		if err == nil {
-			err = p.asked(c)
+			err = p.checkCluster(c)
 			_ = p.Close() // no connection was opened
 		}
 		if !errors.Is(err, tc.want) {

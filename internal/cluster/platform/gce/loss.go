@@ -67,7 +67,7 @@ func (p *Platform) idle(ctx context.Context, i instance) error {
 // Reset implements platform.Resetter. Only disks record a hold, and none survives. Nothing is deleted unless the
 // cluster can be created again.
 func (p *Platform) Reset(ctx context.Context, c platform.Cluster, progress func(string)) error {
-	defer p.told.to(progress)()
+	defer p.progress.to(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (p *Platform) Reset(ctx context.Context, c platform.Cluster, progress func(
 // rebuildable runs the preflight for the project as it will be without the remains of the servers.
 func (p *Platform) rebuildable(ctx context.Context, c platform.Cluster, all observed) error {
 	ofServer := func(labels map[string]string) bool { return labels[labelCluster] == c.ID && !isClientPart(labels) }
-	f := &flight{p: p, ctx: ctx, c: c, have: all, freed: all.of(c.ID).servers()}
+	f := &preflightRun{p: p, ctx: ctx, c: c, have: all, freed: all.of(c.ID).servers()}
 	f.have.instances = slices.DeleteFunc(slices.Clone(all.instances), func(i instance) bool { return ofServer(i.labels) })
 	f.have.disks = slices.DeleteFunc(slices.Clone(all.disks), func(d disk) bool { return ofServer(d.labels) })
 	todo, err := f.run()
@@ -118,7 +118,7 @@ func (o observed) loss(cluster, id string) (*platform.Loss, error) {
 	if o.hasData() {
 		return nil, nil //nolint:nilnil // nothing is lost
 	}
-	if err := o.complete("the data disks cannot be inspected"); err != nil {
+	if err := o.checkComplete("the data disks cannot be inspected"); err != nil {
 		return nil, err
 	}
 	for _, x := range o.outsiders {

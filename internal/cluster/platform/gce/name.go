@@ -32,8 +32,8 @@ func storeNumber(role string) int {
 
 const (
 	maxName = 63 // Google's limit on resource names
-	// room is the longest instance name that leaves space for the suffixes of its disks.
-	room = maxName - len("-data-999")
+	// maxInstanceName is the longest instance name that leaves space for the suffixes of its disks.
+	maxInstanceName = maxName - len("-data-999")
 )
 
 // fit returns name, or if it is longer than most, a prefix of it followed by a hash of the whole name.
@@ -46,7 +46,7 @@ func fit(name string, most int) string {
 	return strings.TrimRight(name[:most-len(tail)], "-") + tail
 }
 
-func instanceName(cluster, node string) string { return fit(cluster+"-"+node, room) }
+func instanceName(cluster, node string) string { return fit(cluster+"-"+node, maxInstanceName) }
 
 func diskName(cluster, node, role string) string {
 	if role == bootRole {
@@ -56,7 +56,7 @@ func diskName(cluster, node, role string) string {
 }
 
 // tagOf returns the network tag of a cluster's machines, which is also the prefix of its firewall rules' names.
-func tagOf(cluster string) string { return fit("holdfast-"+cluster, room) }
+func tagOf(cluster string) string { return fit("holdfast-"+cluster, maxInstanceName) }
 
 // last returns the final path element of a link.
 func last(link string) string { return link[strings.LastIndexByte(link, '/')+1:] }

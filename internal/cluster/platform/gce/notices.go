@@ -109,6 +109,6 @@ func (p *Platform) bucketNotices(ctx context.Context, c platform.Cluster, b Buck
 
 func (c *client) listRouters(ctx context.Context, project, region string) ([]*computepb.Router, error) {
 	return all(ctx, c, "routers.list", region, func(ctx context.Context) func() (*computepb.Router, error) {
-		return c.routers.List(ctx, &computepb.ListRoutersRequest{Project: project, Region: region}, onceOnly).Next
+		return c.routers.List(ctx, &computepb.ListRoutersRequest{Project: project, Region: region}, noRetry).Next
 	})
 }

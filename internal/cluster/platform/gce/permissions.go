@@ -186,11 +186,11 @@ func (c *client) granted(ctx context.Context, on, asked []string) ([]string, err
 		return got.Permissions, nil
 	case 5: // projects/P/global/images/I
 		got, err := c.images.TestIamPermissions(ctx, &computepb.TestIamPermissionsImageRequest{Project: on[1], Resource: on[4],
-			TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: asked}}, onceOnly)
+			TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: asked}}, noRetry)
 		return got.GetPermissions(), err
 	case 6: // projects/P/regions/R/subnetworks/S
 		got, err := c.subnetworks.TestIamPermissions(ctx, &computepb.TestIamPermissionsSubnetworkRequest{Project: on[1], Region: on[3], Resource: on[5],
-			TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: asked}}, onceOnly)
+			TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: asked}}, noRetry)
 		return got.GetPermissions(), err
 	}
 	return nil, &googleapi.Error{Code: http.StatusBadRequest, Message: "not the path of a project, subnetwork, service account or image"}

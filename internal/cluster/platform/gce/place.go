@@ -24,8 +24,8 @@ var (
 	errRegions   = errors.New("it is in one region, but the zones are in several")
 )
 
-// seat is a node's placement. The zone is empty if the node has yet to be placed.
-type seat struct {
+// placement is a node's placement. The zone is empty if the node has yet to be placed.
+type placement struct {
 	node, zone string
 	voter      bool
 }
@@ -33,15 +33,15 @@ type seat struct {
 // spread places the nodes that have no zone, voters first and then by name. Each goes to the zone with the fewest
 // voters. Ties go to the zone with the fewest nodes, and then to the first one. This minimizes the number of voters per
 // zone.
-func spread(zones []string, seats []seat) map[string]string {
+func spread(zones []string, seats []placement) map[string]string {
 	voters, nodes := map[string]int{}, map[string]int{}
-	take := func(s seat) {
+	take := func(s placement) {
 		nodes[s.zone]++
 		if s.voter {
 			voters[s.zone]++
 		}
 	}
-	var open []seat
+	var open []placement
 	for _, s := range seats {
 		if s.zone == "" {
 			open = append(open, s)
@@ -49,7 +49,7 @@ func spread(zones []string, seats []seat) map[string]string {
 			take(s)
 		}
 	}
-	slices.SortFunc(open, func(a, b seat) int {
+	slices.SortFunc(open, func(a, b placement) int {
 		if a.voter != b.voter {
 			return map[bool]int{true: -1, false: 1}[a.voter]
 		}
@@ -71,9 +71,9 @@ func spread(zones []string, seats []seat) map[string]string {
 // resources.
 func (c Config) locate(p platform.Cluster, have observed) (zones map[string]string, unsure []string) {
 	zones = map[string]string{}
-	var seats []seat
+	var seats []placement
 	for _, n := range p.Nodes {
-		s := seat{node: n.Name, zone: c.Nodes[n.Name].Zone, voter: n.Voter}
+		s := placement{node: n.Name, zone: c.Nodes[n.Name].Zone, voter: n.Voter}
 		if s.zone == "" {
 			s.zone = have.zoneOf(n.Name)
 			if silent := have.mayHide(c.Zones, n.Known); s.zone == "" && len(silent) > 0 {
@@ -101,7 +101,7 @@ func (o observed) zoneOf(node string) string {
 	for _, d := range there.disks {
 		return d.zone
 	}
-	return o.place(node)
+	return o.reservedZone(node)
 }
 
 // mayHide returns the unresponsive zones that may contain a node without visible resources. An interrupted apply can
@@ -109,10 +109,10 @@ func (o observed) zoneOf(node string) string {
 // unresponsive zone counts if the cluster has or may have resources in one.
 func (o observed) mayHide(zones []string, known bool) []string {
 	begun := len(o.instances)+len(o.disks)+len(o.firewalls)+len(o.reserved) > 0
-	if known || begun && o.complete("") != nil {
-		return o.silent
+	if known || begun && o.checkComplete("") != nil {
+		return o.unresponsive
 	}
-	return slices.DeleteFunc(slices.Clone(o.silent), func(zone string) bool { return !slices.Contains(zones, zone) })
+	return slices.DeleteFunc(slices.Clone(o.unresponsive), func(zone string) bool { return !slices.Contains(zones, zone) })
 }
 
 // leavesOpen reports whether any node of p has no configured zone.
@@ -130,7 +130,7 @@ func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform
 		return nil, nil, advised("the project cannot be inspected", err)
 	}
 	zones, unsure := p.cfg.locate(c, have.of(c.ID))
-	at = &Platform{site: p.site, cfg: p.cfg, made: p.made, told: p.told}
+	at = &Platform{site: p.site, cfg: p.cfg, hasMachines: p.hasMachines, progress: p.progress}
 	at.cfg.Nodes = map[string]Node{}
 	for name, n := range p.cfg.Nodes {
 		n.Zone = cmp.Or(n.Zone, zones[name])
@@ -141,7 +141,7 @@ func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform
 
 // Places implements platform.Placer.
 func (p *Platform) Places(ctx context.Context, c platform.Cluster) (map[string]string, error) {
-	if err := p.asked(c); err != nil {
+	if err := p.checkCluster(c); err != nil {
 		return nil, err
 	}
 	at, unsure, err := p.placed(ctx, c)
@@ -184,8 +184,8 @@ func (c Config) checkZones(check func(field, value string, ok bool, err error, n
 	}
 }
 
-// elsewhereToo adds advice about the cluster's zones to an error that reports a zone without capacity.
-func (c Config) elsewhereToo(err error) error {
+// withZoneAdvice adds advice about the cluster's zones to an error that reports a zone without capacity.
+func (c Config) withZoneAdvice(err error) error {
 	p, ok := errors.AsType[*problem.Cause](err)
 	if !ok || len(c.Zones) == 0 || !errors.Is(err, ErrExhausted) {
 		return err

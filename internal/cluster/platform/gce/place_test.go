@@ -38,11 +38,11 @@ func TestSpread(t *testing.T) {
 		{"no node to place", "", "a@x", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var seats []seat
+			var seats []placement
 			for _, word := range strings.Fields(tc.seats) {
 				inner := strings.Trim(word, "()")
 				node, zone, _ := strings.Cut(inner, "@")
-				seats = append(seats, seat{node: node, zone: zone, voter: inner == word})
+				seats = append(seats, placement{node: node, zone: zone, voter: inner == word})
 			}
 			want := map[string]string{}
 			for _, word := range strings.Fields(tc.want) {
@@ -115,14 +115,14 @@ func (c *cloud) applyZones(d *datadriven.TestData) string {
 		return refusal(err)
 	}
 	if len(c.project().disks) == 0 { // only the first apply sets the ownership
-		cl.Hold = &platform.Hold{Word: "word", Revision: 1}
+		cl.Ownership = &platform.Ownership{OwnerID: "word", Revision: 1}
 	}
 	p := c.open(func(c *Config) { c.Machines = cfg.Machines })
 	planned, err := p.Places(c.t.Context(), cl)
 	if err != nil {
 		return refusal(err)
 	}
-	if _, err := p.Pending(c.t.Context(), cl); err != nil && !errors.Is(err, errUnseen) {
+	if _, err := p.Pending(c.t.Context(), cl); err != nil && !errors.Is(err, errZoneUnresponsive) {
 		return "plan " + refusal(err)
 	}
 	_, err = p.Ensure(c.t.Context(), cl, nil)

@@ -172,13 +172,13 @@ func planFor(want wanted, have observed) (plan, error) {
 		}
 	}
 	have = have.of(want.id)
-	if err := all.join(inTheWay); err != nil {
+	if err := all.join(conflictSummary); err != nil {
 		return p, err
 	}
 	if t := planFirewall(want.firewalls, have.firewalls); len(t.stages) > 0 {
 		p.parallel = append(p.parallel, t)
 	}
-	kept := kept(want, have)
+	kept := whyNotRecreate(want, have)
 	for _, n := range want.nodes {
 		if have.hides(n.name, n.instance.zone, n.known) {
 			continue // Ensure reports it
@@ -187,7 +187,7 @@ func planFor(want wanted, have observed) (plan, error) {
 			all = append(all, taken...)
 			continue
 		}
-		n.disks = have.held(n.disks)
+		n.disks = have.withOwnership(n.disks)
 		n = n.withKeyDefault(have)
 		t, serial, late, wrong := planNode(n, have, kept)
 		planGroup(&t, &serial, n, have)
@@ -204,15 +204,15 @@ func planFor(want wanted, have observed) (plan, error) {
 			p.late = append(p.late, late)
 		}
 	}
-	return p, all.join(inTheWay)
+	return p, all.join(conflictSummary)
 }
 
-const inTheWay = "existing resources in the project conflict with the cluster"
+const conflictSummary = "existing resources in the project conflict with the cluster"
 
 // planNode plans the tasks of one node. kept is the reason, if any, not to recreate a lost data disk.
 func planNode(want wantedNode, have observed, kept string) (t, serial, late task, wrong problems) {
 	t, serial, late = task{node: want.name}, task{node: want.name}, task{node: want.name}
-	machine, disks, err := have.nodes(want.name)
+	machine, disks, err := have.partsOf(want.name)
 	if err != nil {
 		return t, serial, late, problems{err}
 	}
@@ -220,7 +220,7 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 		t.then(waits...) // the next round observes the outcome
 		return t, serial, late, nil
 	}
-	for _, a := range slices.Backward(elsewhere(want, machine, disks, have.place(want.name) != "")) { // the first disk holds the evidence, so delete it last
+	for _, a := range slices.Backward(deleteMisplacedDisks(want, machine, disks, have.reservedZone(want.name) != "")) { // the first disk holds the evidence, so delete it last
 		t.then(a)
 	}
 	if wrong := check(want, machine, disks, kept); len(wrong) > 0 {
@@ -249,8 +249,8 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 	return t, serial, late, nil
 }
 
-// nodes returns a node's machine, or nil, and its disks by role.
-func (o observed) nodes(name string) (*instance, map[string]disk, error) {
+// partsOf returns a node's machine, or nil, and its disks by role.
+func (o observed) partsOf(name string) (*instance, map[string]disk, error) {
 	var machine *instance
 	disks := map[string]disk{}
 	twice := func(a, b string) error {
@@ -278,9 +278,9 @@ func (o observed) nodes(name string) (*instance, map[string]disk, error) {
 	return machine, disks, nil
 }
 
-// elsewhere returns actions that delete the blank disks of a node that has never had a machine and is now wanted in
+// deleteMisplacedDisks returns actions that delete the blank disks of a node that has never had a machine and is now wanted in
 // another zone. It removes them from disks, so that they are recreated in the new zone.
-func elsewhere(want wantedNode, machine *instance, disks map[string]disk, reserved bool) []action {
+func deleteMisplacedDisks(want wantedNode, machine *instance, disks map[string]disk, reserved bool) []action {
 	if machine != nil || len(want.disks) == 0 {
 		return nil
 	}
@@ -338,7 +338,7 @@ func planDisks(want wantedNode, machine *instance, disks map[string]disk, addres
 		case why != "":
 			out = append(out, action{do: tuneDisk, name: w.name, why: why, disk: w})
 		case !sameLabels(w.labels, d.actual()):
-			w.labels = withGoogles(w.labels, d.labels)
+			w.labels = withGoogleLabels(w.labels, d.labels)
 			out = append(out, action{do: labelDisks, name: w.name, why: differing(w.labels, d.actual()), disk: w})
 		}
 	}
@@ -380,7 +380,7 @@ func replaced(want, have instance) string {
 		return "data: " + have.dataOn() + " → " + want.dataOn()
 	case have.image != "" && want.image != have.image:
 		return "image " + have.image + " → " + want.image
-	case want.machineType != have.machineType && !changes(have, want.machineType):
+	case want.machineType != have.machineType && !canChangeType(have, want.machineType):
 		return "machine type " + have.machineType + " → " + want.machineType
 	}
 	return fixedDrift(want, have)
@@ -395,7 +395,7 @@ func planInstance(t, serial *task, want, have instance) {
 	at := func(do verb, why string) action {
 		i := want
 		i.labelPrint, i.tagPrint, i.metadataPrint, i.others, i.id = have.labelPrint, have.tagPrint, have.metadataPrint, have.others, have.id
-		i.labels, i.scheduling = withGoogles(want.labels, have.labels), have.scheduling
+		i.labels, i.scheduling = withGoogleLabels(want.labels, have.labels), have.scheduling
 		return action{do: do, name: have.name, why: why, instance: i}
 	}
 	if have.suspended() { // a suspended machine accepts no other change

@@ -46,14 +46,14 @@ func TestPolicies(t *testing.T) {
 // An image can be built with OS Login if a policy requires it.
 func TestBakeByOSLogin(t *testing.T) {
 	c := newCloud(t, emulator.Config{Policies: []string{emulator.RequireOSLogin}})
-	b := c.open().Bakery()
+	b := c.open().Builder()
 	b.bake = baked(nil)
-	with := Ingredients{Oven: testOven}
-	if _, err := b.Bake(t.Context(), testRecipe, with, func(string) {}); !errors.Is(err, ErrPolicy) {
+	with := BuildInputs{Machine: testBuildMachine}
+	if _, err := b.Bake(t.Context(), testImageSpec, with, func(string) {}); !errors.Is(err, ErrPolicy) {
 		t.Errorf("%v", err)
 	}
-	with.Oven.OSLogin = true
-	if _, err := b.Bake(t.Context(), testRecipe, with, func(string) {}); err != nil {
+	with.Machine.OSLogin = true
+	if _, err := b.Bake(t.Context(), testImageSpec, with, func(string) {}); err != nil {
 		t.Error(err)
 	}
 }

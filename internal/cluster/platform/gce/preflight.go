@@ -43,8 +43,8 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 	if err != nil {
 		return err
 	}
-	f := &flight{p: p, ctx: ctx, c: c}
-	f.ask(func() (err error) {
+	f := &preflightRun{p: p, ctx: ctx, c: c}
+	f.start(func() (err error) {
 		f.have, err = p.client.observe(ctx, p.cfg)
 		return advised("the project cannot be inspected", err)
 	})
@@ -55,8 +55,8 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 }
 
 // run checks that the cluster can be created from f.have, and returns the plan for that.
-func (f *flight) run() (plan, error) {
-	f.askPlaces()
+func (f *preflightRun) run() (plan, error) {
+	f.lookUpLocations()
 	f.wg.Wait()
 	if f.project != nil {
 		return plan{}, f.project // the other lookups fail for the same reason
@@ -84,8 +84,8 @@ func (p *Platform) preflightMachines(ctx context.Context, c platform.Cluster, ha
 	return way.Preflight(ctx, p.onGCE(c))
 }
 
-// flight holds the lookup results and the problems of one preflight.
-type flight struct {
+// preflightRun holds the lookup results and the problems of one preflight.
+type preflightRun struct {
 	p   *Platform
 	ctx context.Context
 	c   platform.Cluster
@@ -107,15 +107,15 @@ type flight struct {
 }
 
 // of returns a suffix for messages that names the given nodes.
-func (f *flight) of(nodes ...string) string {
+func (f *preflightRun) of(nodes ...string) string {
 	if f.baking || len(nodes) == 0 {
 		return ""
 	}
 	return " of node " + strings.Join(nodes, ", ")
 }
 
-// ask runs a check in its own goroutine, and records its error as a problem.
-func (f *flight) ask(question func() error) {
+// start runs a check in its own goroutine, and records its error as a problem.
+func (f *preflightRun) start(question func() error) {
 	f.wg.Go(func() {
 		err := question()
 		f.mu.Lock()
@@ -125,7 +125,7 @@ func (f *flight) ask(question func() error) {
 }
 
 // keep stores a lookup result in one of f's maps, holding f.mu.
-func keep[V any](f *flight, m *map[string]V, key string, v V) {
+func keep[V any](f *preflightRun, m *map[string]V, key string, v V) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if *m == nil {
@@ -134,10 +134,10 @@ func keep[V any](f *flight, m *map[string]V, key string, v V) {
 	(*m)[key] = v
 }
 
-// askPlaces starts the lookups of the project, zones, networks, machine types and images.
-func (f *flight) askPlaces() {
+// lookUpLocations starts the lookups of the project, zones, networks, machine types and images.
+func (f *preflightRun) lookUpLocations() {
 	cfg := f.p.cfg
-	f.askProject()
+	f.lookUpProject()
 	zones, regions, kinds, images := map[string][]string{}, map[string]bool{}, map[[2]string]bool{}, map[string]bool{}
 	for _, n := range f.c.Nodes {
 		m := cfg.Nodes[n.Name]
@@ -146,7 +146,7 @@ func (f *flight) askPlaces() {
 		kinds[[2]string{m.Zone, m.MachineType}] = true
 		images[m.Image] = true
 		if s := cfg.subnetwork(m); s != "" {
-			f.ask(func() error { return f.subnetwork(n.Name, m, s) })
+			f.start(func() error { return f.subnetwork(n.Name, m, s) })
 		}
 	}
 	for _, zone := range cfg.Zones {
@@ -155,17 +155,17 @@ func (f *flight) askPlaces() {
 		}
 	}
 	for zone, nodes := range zones {
-		f.ask(func() error { return f.zone(zone, nodes) })
+		f.start(func() error { return f.zone(zone, nodes) })
 	}
-	f.askKinds(regions, kinds, images)
+	f.lookUpTypes(regions, kinds, images)
 	if host := cfg.networkProject(); host != cfg.Project {
-		f.ask(func() error { return f.checkShared(host) })
+		f.start(func() error { return f.checkShared(host) })
 	} else if cfg.Network != "" {
-		f.ask(f.checkNetwork)
+		f.start(f.checkNetwork)
 	}
 }
 
-func (f *flight) askProject() {
+func (f *preflightRun) lookUpProject() {
 	f.wg.Go(func() {
 		project, err := f.p.client.getProject(f.ctx)
 		keep(f, &f.quotas, "", project.GetQuotas())
@@ -176,8 +176,8 @@ func (f *flight) askProject() {
 	})
 }
 
-// askKinds starts the lookups of regional quotas, images, and machine types by zone.
-func (f *flight) askKinds(regions map[string]bool, kinds map[[2]string]bool, images map[string]bool) {
+// lookUpTypes starts the lookups of regional quotas, images, and machine types by zone.
+func (f *preflightRun) lookUpTypes(regions map[string]bool, kinds map[[2]string]bool, images map[string]bool) {
 	for region := range regions {
 		f.wg.Go(func() { // the zone lookup reports a missing region
 			if r, err := f.p.client.getRegion(f.ctx, region); err == nil {
@@ -186,14 +186,14 @@ func (f *flight) askKinds(regions map[string]bool, kinds map[[2]string]bool, ima
 		})
 	}
 	for k := range kinds {
-		f.ask(func() error {
+		f.start(func() error {
 			t, err := f.p.client.getMachineType(f.ctx, k[0], k[1])
 			keep(f, &f.types, k[0]+"/"+k[1], t)
 			return f.inZone("machine type "+k[1]+" in "+k[0], err, errMachineType)
 		})
 	}
 	for image := range images {
-		f.ask(func() error {
+		f.start(func() error {
 			i, err := f.p.client.getImage(f.ctx, image)
 			if err == nil {
 				keep(f, &f.images, image, i)
@@ -209,7 +209,7 @@ func taken(what string) error {
 
 // inZone converts the error from looking up a type in a zone. It ignores the error for an invalid zone, which the zone
 // lookup reports.
-func (f *flight) inZone(what string, err, lacks error) error {
+func (f *preflightRun) inZone(what string, err, lacks error) error {
 	switch {
 	case errors.Is(err, ErrNotFound):
 		return &problem.Cause{What: what, Err: lacks, Next: "Use another one, or another zone."}
@@ -220,7 +220,7 @@ func (f *flight) inZone(what string, err, lacks error) error {
 }
 
 // zone checks a zone, and that it offers the disk types of the given nodes.
-func (f *flight) zone(zone string, nodes []string) error {
+func (f *preflightRun) zone(zone string, nodes []string) error {
 	z, err := f.p.client.getZone(f.ctx, zone)
 	switch {
 	case errors.Is(err, ErrNotFound):
@@ -243,7 +243,7 @@ func (f *flight) zone(zone string, nodes []string) error {
 		if !asked {
 			continue
 		}
-		f.ask(func() error {
+		f.start(func() error {
 			_, err := f.p.client.getDiskType(f.ctx, zone, kind)
 			return f.inZone("disks of type "+kind+" in "+zone, err, errDiskType)
 		})
@@ -252,7 +252,7 @@ func (f *flight) zone(zone string, nodes []string) error {
 }
 
 // checkNetwork checks that the network exists, and that it is in auto mode if a node specifies no subnetwork.
-func (f *flight) checkNetwork() error {
+func (f *preflightRun) checkNetwork() error {
 	what, at := "network "+f.p.cfg.Network, f.p.cfg.network()
 	n, err := f.p.client.getNetwork(f.ctx, last(at))
 	if err != nil {
@@ -267,7 +267,7 @@ func (f *flight) checkNetwork() error {
 }
 
 // subnetwork checks that a node's subnetwork exists in the right region and network.
-func (f *flight) subnetwork(node string, n Node, at string) error {
+func (f *preflightRun) subnetwork(node string, n Node, at string) error {
 	what := "subnetwork " + n.Subnetwork + f.of(node)
 	if !strings.Contains(at, "/regions/"+regionOf(n.Zone)+"/") {
 		return &problem.Cause{What: what, Err: fmt.Errorf("%w %s", errRegion, n.Zone), Next: "Specify one in " + regionOf(n.Zone) + "."}
@@ -294,7 +294,7 @@ func (f *flight) subnetwork(node string, n Node, at string) error {
 
 // decide runs the checks that combine the finished lookups: images against machine types, and the plan against the
 // quotas. It returns the plan.
-func (f *flight) decide() plan {
+func (f *preflightRun) decide() plan {
 	cfg := f.p.cfg
 	for _, n := range f.c.Nodes {
 		m := cfg.Nodes[n.Name]
@@ -323,7 +323,7 @@ func (f *flight) decide() plan {
 }
 
 // fits checks that a node's machine type can boot the image and attach all disks.
-func (f *flight) fits(node, path string, kind *computepb.MachineType) {
+func (f *preflightRun) fits(node, path string, kind *computepb.MachineType) {
 	if image := f.images[path]; image != nil {
 		if err := checkImage(image, kind, f.p.cfg.BootSizeGB); err != nil {
 			f.found.add(nodeError{node, &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
@@ -361,7 +361,7 @@ func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int6
 		return fmt.Errorf("%w: it is %s", errOldImage, strings.ToLower(state))
 	case !has("UEFI_COMPATIBLE"):
 		return errBoot
-	case kind != nil && newNIC(kind.GetName()) && !has("GVNIC"):
+	case kind != nil && requiresGVNIC(kind.GetName()) && !has("GVNIC"):
 		return fmt.Errorf("%w: %s has no other", errNIC, kind.GetName())
 	case kind != nil && arch(image.GetArchitecture()) != arch(kind.GetArchitecture()):
 		return fmt.Errorf("%w: %s, and %s is %s", errArch, arch(image.GetArchitecture()), kind.GetName(), arch(kind.GetArchitecture()))
@@ -372,7 +372,7 @@ func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int6
 }
 
 // quota returns an error for each quota that the plan would exceed.
-func (f *flight) quota(todo plan) problems {
+func (f *preflightRun) quota(todo plan) problems {
 	var out problems
 	var again task
 	for _, i := range f.freed.instances {
@@ -393,13 +393,13 @@ func (f *flight) quota(todo plan) problems {
 		for metric := range need {
 			need[metric] -= freed[place][metric]
 		}
-		out = append(out, short(place, need, f.quotas[place])...)
+		out = append(out, exceededQuotas(place, need, f.quotas[place])...)
 	}
 	return out
 }
 
 // needs returns how much of each quota a plan consumes, by region. The empty region stands for the project.
-func (f *flight) needs(todo plan) map[string]map[string]float64 {
+func (f *preflightRun) needs(todo plan) map[string]map[string]float64 {
 	all := map[string]map[string]float64{}
 	need := func(place, metric string, n float64) {
 		if all[place] == nil {
@@ -487,8 +487,8 @@ func cpuMetric(machineType string) string {
 	}
 }
 
-// short returns an error for each quota that is insufficient. Quotas that the API does not report are not checked.
-func short(place string, need map[string]float64, quotas []*computepb.Quota) problems {
+// exceededQuotas returns an error for each quota that is insufficient. Quotas that the API does not report are not checked.
+func exceededQuotas(place string, need map[string]float64, quotas []*computepb.Quota) problems {
 	var out problems
 	for _, metric := range slices.Sorted(maps.Keys(need)) {
 		for _, q := range quotas {

@@ -120,7 +120,7 @@ func TestSharedVPCRefusals(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	preflight := func() error { return c.open(shared).Preflight(t.Context(), testCluster()) }
 	c.refuses(func() error {
-		f := &flight{p: c.open(shared), ctx: t.Context()}
+		f := &preflightRun{p: c.open(shared), ctx: t.Context()}
 		return f.checkShared(hostProject)
 	}, errNotAttached, "associated-projects add holdfast-test --host-project "+hostProject)
 
@@ -137,7 +137,7 @@ func TestSharedVPCRefusals(t *testing.T) {
 	c.Deny(hostProject)
 	other := firewall{name: "holdfast-orders-nodes", network: "projects/" + hostProject + "/global/networks/default", direction: "INGRESS",
 		protocols: []string{"tcp"}, description: owner("another-id") + lineProject + "acme-staging"}
-	c.behind("firewalls.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("firewalls.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.firewalls.Insert(ctx, &computepb.InsertFirewallRequest{Project: hostProject, RequestId: id, FirewallResource: other.row()})
 	})
 	if _, id, _, err := c.open(shared).Adopt(t.Context()); id != "" || err != nil {
@@ -214,7 +214,7 @@ func TestFailingProxyChangesNothing(t *testing.T) {
 		p := c.open(change, func(c *Config) {
 			c.Access.Proxy = sshhost.ProxyCommand{"sh", "-c", `echo "4033: not authorized for $0" >&2; exit 1`, "{project}/{zone}/{instance}"}
 		})
-		p.cfg.Connect = func(c ssh.Config) (Reached, error) { return ssh.New(c) }
+		p.cfg.Connect = func(c ssh.Config) (Connected, error) { return ssh.New(c) }
 		return func() error {
 			_, err := p.Stops(t.Context(), cl, nil)
 			return err
@@ -228,7 +228,7 @@ func TestFailingProxyChangesNothing(t *testing.T) {
 
 func TestBucketNotices(t *testing.T) {
 	c := newCloud(t, emulator.Config{NAT: []string{"us-west2"}})
-	c.behind("subnetworks.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("subnetworks.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.subnetworks.Insert(ctx, &computepb.InsertSubnetworkRequest{Project: testProject, Region: "us-east4", RequestId: id, SubnetworkResource: &computepb.Subnetwork{
 			Name: new("private"), Network: new("global/networks/default"), IpCidrRange: new("10.9.0.0/24"), PrivateIpGoogleAccess: new(true)}})
 	})

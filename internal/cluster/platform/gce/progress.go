@@ -10,8 +10,8 @@ import (
 
 // progress reports steps to the caller of the current operation. It serializes calls to the callback.
 type progress struct {
-	mu   sync.Mutex
-	told func(string) // nil discards the steps
+	mu     sync.Mutex
+	report func(string) // nil discards the steps
 }
 
 // to sends steps to f until stop is called.
@@ -19,7 +19,7 @@ func (p *progress) to(f func(string)) (stop func()) {
 	set := func(f func(string)) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.told = f
+		p.report = f
 	}
 	set(f)
 	return func() { set(nil) }
@@ -28,7 +28,7 @@ func (p *progress) to(f func(string)) (stop func()) {
 func (p *progress) step(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.told != nil {
-		p.told(fmt.Sprintf(format, args...))
+	if p.report != nil {
+		p.report(fmt.Sprintf(format, args...))
 	}
 }

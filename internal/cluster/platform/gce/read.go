@@ -35,8 +35,8 @@ func (c *client) inspect(ctx context.Context, cfg Config, exhaustive bool) (obse
 	}
 	wg.Go(func() {
 		allowed := false
-		out.everybodys, allowed, errs[2] = c.listAddresses(ctx)
-		out.reserved, out.unreserved = out.everybodys, !allowed
+		out.allReserved, allowed, errs[2] = c.listAddresses(ctx)
+		out.reserved, out.unreserved = out.allReserved, !allowed
 	})
 	wg.Wait()
 	if err := cmp.Or(errs[:]...); err != nil {
@@ -49,7 +49,7 @@ func (c *client) inspect(ctx context.Context, cfg Config, exhaustive bool) (obse
 	if err != nil {
 		return observed{}, err
 	}
-	out.members, err = c.listMembers(ctx, cfg.groups(), out.silent)
+	out.members, err = c.listMembers(ctx, cfg.groups(), out.unresponsive)
 	return out, err
 }
 
@@ -75,15 +75,15 @@ func all[T any](ctx context.Context, c *client, call, name string, begin func(co
 func (c *client) listInstances(ctx context.Context, filter string) (out []instance, silent []string, err error) {
 	pairs, err := all(ctx, c, "instances.aggregatedList", c.project, func(ctx context.Context) func() (compute.InstancesScopedListPair, error) {
 		silent = nil
-		rows := c.instances.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, onceOnly)
+		rows := c.instances.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, noRetry)
 		return func() (compute.InstancesScopedListPair, error) {
 			row, err := rows.Next()
-			silent = append(silent, silentOf(rows.Response)...) // each page has its own list
+			silent = append(silent, unreachableZones(rows.Response)...) // each page has its own list
 			return row, err
 		}
 	})
 	for _, p := range pairs {
-		silent = append(silent, silentIn(p.Key, p.Value.GetWarning())...)
+		silent = append(silent, unreachableScope(p.Key, p.Value.GetWarning())...)
 		for _, i := range p.Value.GetInstances() {
 			out = append(out, instanceOf(i))
 		}
@@ -96,15 +96,15 @@ func (c *client) listInstances(ctx context.Context, filter string) (out []instan
 func (c *client) listDisks(ctx context.Context, filter string) (out []disk, silent []string, err error) {
 	pairs, err := all(ctx, c, "disks.aggregatedList", c.project, func(ctx context.Context) func() (compute.DisksScopedListPair, error) {
 		silent = nil
-		rows := c.disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, onceOnly)
+		rows := c.disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, noRetry)
 		return func() (compute.DisksScopedListPair, error) {
 			row, err := rows.Next()
-			silent = append(silent, silentOf(rows.Response)...) // each page has its own list
+			silent = append(silent, unreachableZones(rows.Response)...) // each page has its own list
 			return row, err
 		}
 	})
 	for _, p := range pairs {
-		silent = append(silent, silentIn(p.Key, p.Value.GetWarning())...)
+		silent = append(silent, unreachableScope(p.Key, p.Value.GetWarning())...)
 		for _, d := range p.Value.GetDisks() {
 			out = append(out, diskOf(d))
 		}
@@ -126,7 +126,7 @@ func (c *client) listFirewalls(ctx context.Context, project string, names []stri
 	filter := byName(names)
 	var out []firewall
 	rows, err := all(ctx, c, "firewalls.list", project, func(ctx context.Context) func() (*computepb.Firewall, error) {
-		return c.firewalls.List(ctx, &computepb.ListFirewallsRequest{Project: project, Filter: &filter}, onceOnly).Next
+		return c.firewalls.List(ctx, &computepb.ListFirewallsRequest{Project: project, Filter: &filter}, noRetry).Next
 	})
 	for _, f := range rows {
 		out = append(out, firewallOf(f))
@@ -136,7 +136,7 @@ func (c *client) listFirewalls(ctx context.Context, project string, names []stri
 
 func (c *client) getInstance(ctx context.Context, zone, name string) (out instance, err error) {
 	err = c.do(ctx, "instances.get", name, func(ctx context.Context) error {
-		i, err := c.instances.Get(ctx, &computepb.GetInstanceRequest{Project: c.project, Zone: zone, Instance: name}, onceOnly)
+		i, err := c.instances.Get(ctx, &computepb.GetInstanceRequest{Project: c.project, Zone: zone, Instance: name}, noRetry)
 		if err == nil {
 			out = instanceOf(i)
 		}
@@ -147,7 +147,7 @@ func (c *client) getInstance(ctx context.Context, zone, name string) (out instan
 
 func (c *client) getDisk(ctx context.Context, zone, name string) (out disk, err error) {
 	err = c.do(ctx, "disks.get", name, func(ctx context.Context) error {
-		d, err := c.disks.Get(ctx, &computepb.GetDiskRequest{Project: c.project, Zone: zone, Disk: name}, onceOnly)
+		d, err := c.disks.Get(ctx, &computepb.GetDiskRequest{Project: c.project, Zone: zone, Disk: name}, noRetry)
 		if err == nil {
 			out = diskOf(d)
 		}
@@ -158,7 +158,7 @@ func (c *client) getDisk(ctx context.Context, zone, name string) (out disk, err 
 
 func (c *client) getFirewall(ctx context.Context, project, name string) (out firewall, err error) {
 	err = c.do(ctx, "firewalls.get", name, func(ctx context.Context) error {
-		f, err := c.firewalls.Get(ctx, &computepb.GetFirewallRequest{Project: project, Firewall: name}, onceOnly)
+		f, err := c.firewalls.Get(ctx, &computepb.GetFirewallRequest{Project: project, Firewall: name}, noRetry)
 		if err == nil {
 			out = firewallOf(f)
 		}

@@ -25,9 +25,9 @@ type location struct {
 
 // listing holds instances and disks, regardless of their owner.
 type listing struct {
-	instances []instance
-	disks     []disk
-	silent    []string // zones that did not respond
+	instances    []instance
+	disks        []disk
+	unresponsive []string // zones that did not respond
 }
 
 // add merges the resources that l does not have yet.
@@ -45,7 +45,7 @@ func (l *listing) add(more listing) {
 	}
 	slices.SortStableFunc(l.instances, func(a, b instance) int { return cmp.Compare(a.name, b.name) })
 	slices.SortStableFunc(l.disks, func(a, b disk) int { return cmp.Compare(a.name, b.name) })
-	l.silent = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.silent, more.silent))))
+	l.unresponsive = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.unresponsive, more.unresponsive))))
 }
 
 func (l *listing) locations() map[location]bool {
@@ -68,7 +68,7 @@ func (c *client) list(ctx context.Context, filter string) (listing, error) {
 	wg.Go(func() { l.instances, silent[0], errs[0] = c.listInstances(ctx, filter) })
 	wg.Go(func() { l.disks, silent[1], errs[1] = c.listDisks(ctx, filter) })
 	wg.Wait()
-	l.silent = slices.Compact(slices.Sorted(slices.Values(slices.Concat(silent[0], silent[1]))))
+	l.unresponsive = slices.Compact(slices.Sorted(slices.Values(slices.Concat(silent[0], silent[1]))))
 	return l, cmp.Or(errs[0], errs[1])
 }
 
@@ -77,11 +77,11 @@ func (c *client) list(ctx context.Context, filter string) (listing, error) {
 func (c *client) search(ctx context.Context, cfg Config, o observed, l listing, exhaustive bool) (observed, error) {
 	absent := map[location]bool{}
 	for listed := false; ; listed = true {
-		o.silent = l.silent
+		o.unresponsive = l.unresponsive
 		o = o.identify(cfg, l.instances, l.disks)
 		has := l.locations()
 		missing := slices.DeleteFunc(o.expected(cfg, exhaustive), func(at location) bool {
-			return has[at] || absent[at] || slices.Contains(l.silent, at.zone)
+			return has[at] || absent[at] || slices.Contains(l.unresponsive, at.zone)
 		})
 		var more listing
 		var err error
@@ -105,7 +105,7 @@ func (c *client) search(ctx context.Context, cfg Config, o observed, l listing, 
 
 // byPrefix is a filter for all names that the cluster's instances and disks can have.
 func byPrefix(cluster string) string {
-	const shortest = room - len("-01234567") - 1 // what fit keeps, without a trailing hyphen
+	const shortest = maxInstanceName - len("-01234567") - 1 // what fit keeps, without a trailing hyphen
 	prefix := cluster + "-"
 	return fmt.Sprintf("name eq %q", regexp.QuoteMeta(prefix[:min(len(prefix), shortest)])+".*")
 }

@@ -49,8 +49,8 @@ var allSeries = map[string]machineSeries{
 	"n4":  {generation: 4, disks: "hyperdisk-balanced hyperdisk-throughput"},
 }
 
-// takes reports whether a machine type supports a disk type.
-func takes(machineType, kind string) bool {
+// supportsDisk reports whether a machine type supports a disk type.
+func supportsDisk(machineType, kind string) bool {
 	s := allSeries[series(machineType)]
 	return s.disks == "" || slices.Contains(strings.Fields(s.disks), kind)
 }
@@ -64,17 +64,17 @@ func bootDisk(machineType string) string {
 	return "hyperdisk-balanced"
 }
 
-// newNIC reports whether a machine type requires gVNIC, for which older images have no driver.
-func newNIC(machineType string) bool {
+// requiresGVNIC reports whether a machine type requires gVNIC, for which older images have no driver.
+func requiresGVNIC(machineType string) bool {
 	s, known := allSeries[series(machineType)]
 	return !known || s.generation >= 3
 }
 
-// changes reports whether a stopped machine can change to another type without being replaced. That is possible within
+// canChangeType reports whether a stopped machine can change to another type without being replaced. That is possible within
 // a series and between series of the first two generations, but never if the machine has or would get local SSDs.
-func changes(have instance, to string) bool {
+func canChangeType(have instance, to string) bool {
 	from := have.machineType
-	if have.ssds > 0 || bringsSSDs(to) {
+	if have.ssds > 0 || bundlesSSDs(to) {
 		return false
 	}
 	a, b := allSeries[series(from)], allSeries[series(to)]

@@ -126,7 +126,7 @@ func (o observed) firewallLabel(cluster string) (label string, certain bool) {
 
 // checkShared checks a network of another project. It does not read the network: users of a Shared VPC often have access to
 // single subnetworks only.
-func (f *flight) checkShared(host string) error {
+func (f *preflightRun) checkShared(host string) error {
 	cfg := f.p.cfg
 	what := "the network of project " + host
 	if slices.ContainsFunc(cfg.names(), func(node string) bool { return cfg.Nodes[node].Subnetwork == "" }) {
@@ -134,7 +134,7 @@ func (f *flight) checkShared(host string) error {
 	}
 	c := f.p.client
 	attached, err := one(f.ctx, c, "projects.getXpnHost", c.project, func(ctx context.Context) (*computepb.Project, error) {
-		return c.projects.GetXpnHost(ctx, &computepb.GetXpnHostProjectRequest{Project: c.project}, onceOnly)
+		return c.projects.GetXpnHost(ctx, &computepb.GetXpnHostProjectRequest{Project: c.project}, noRetry)
 	})
 	if err == nil && attached.GetName() != host {
 		return &problem.Cause{What: what, Err: errNotAttached,
@@ -144,7 +144,7 @@ func (f *flight) checkShared(host string) error {
 }
 
 // sharedAdvice adds the remedy to the error of reading a subnetwork.
-func (f *flight) sharedAdvice(what, subnetwork string, err error) error {
+func (f *preflightRun) sharedAdvice(what, subnetwork string, err error) error {
 	if errors.Is(err, ErrPermission) && projectOf(subnetwork) != f.p.cfg.Project {
 		return &problem.Cause{What: what, Err: err, Next: "Have a Shared VPC administrator grant roles/compute.networkUser on this subnetwork."}
 	}

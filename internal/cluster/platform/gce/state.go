@@ -99,17 +99,17 @@ type observed struct {
 	outsiders []outsider
 	firewalls []firewall
 	reserved  []address // reservations that belong to clusters
-	// everybodys holds all reserved internal addresses in the project.
-	everybodys []address
-	unreserved bool     // the credentials do not allow reservations
-	silent     []string // zones that did not respond, sorted
+	// allReserved holds all reserved internal addresses in the project.
+	allReserved  []address
+	unreserved   bool     // the credentials do not allow reservations
+	unresponsive []string // zones that did not respond, sorted
 	// members are the instances in each configured group whose zone responds.
 	members map[group][]string
 }
 
 // of returns the resources of the cluster with the given ID.
 func (o observed) of(id string) observed {
-	out := observed{outsiders: o.outsiders, everybodys: o.everybodys, unreserved: o.unreserved, silent: o.silent, members: o.members}
+	out := observed{outsiders: o.outsiders, allReserved: o.allReserved, unreserved: o.unreserved, unresponsive: o.unresponsive, members: o.members}
 	for _, a := range o.reserved {
 		if a.cluster == id {
 			out.reserved = append(out.reserved, a)
@@ -136,10 +136,10 @@ func (o observed) of(id string) observed {
 // node returns the machine, disks and reservations of one node.
 func (o observed) node(name string) observed {
 	return observed{
-		instances: slices.DeleteFunc(slices.Clone(o.instances), func(i instance) bool { return i.node() != name }),
-		disks:     slices.DeleteFunc(slices.Clone(o.disks), func(d disk) bool { return d.node() != name }),
-		reserved:  slices.DeleteFunc(slices.Clone(o.reserved), func(a address) bool { return a.node != name }),
-		silent:    o.silent,
+		instances:    slices.DeleteFunc(slices.Clone(o.instances), func(i instance) bool { return i.node() != name }),
+		disks:        slices.DeleteFunc(slices.Clone(o.disks), func(d disk) bool { return d.node() != name }),
+		reserved:     slices.DeleteFunc(slices.Clone(o.reserved), func(a address) bool { return a.node != name }),
+		unresponsive: o.unresponsive,
 	}
 }
 
@@ -156,10 +156,10 @@ func (o observed) ids() []string {
 }
 
 // destroying reports whether any cluster is partially destroyed.
-func (o observed) destroying() bool { return len(o.doomed()) > 0 }
+func (o observed) destroying() bool { return len(o.destroyingIDs()) > 0 }
 
-// doomed returns the sorted IDs of the partially destroyed clusters.
-func (o observed) doomed() []string {
+// destroyingIDs returns the sorted IDs of the partially destroyed clusters.
+func (o observed) destroyingIDs() []string {
 	ids := map[string]bool{}
 	for _, d := range o.disks {
 		if d.labels[labelState] == destroying {
@@ -222,12 +222,12 @@ func (c Config) node(p platform.Cluster, name, network string) wantedNode {
 	out := wantedNode{name: name, choosesKeys: c.BlockProjectKeys != nil}
 	from := origin{id: p.ID, cluster: c.Cluster, node: name, zone: n.Zone, blocksKeys: true}
 	add := func(role string, kind DiskKind, size int64) {
-		out.disks = append(out.disks, disk{name: diskName(c.Cluster, name, role), zone: n.Zone, origin: from, kind: kind, sizeGB: gigabytes(size), labels: with(labels, labelDisk, role, labelHold, holdLabel(p.Hold))})
+		out.disks = append(out.disks, disk{name: diskName(c.Cluster, name, role), zone: n.Zone, origin: from, kind: kind, sizeGB: gigabytes(size), labels: with(labels, labelDisk, role, labelHold, ownershipLabel(p.Ownership))})
 	}
 	ask := 0
 	if n.Local() {
 		labels[labelData] = machines.LocalSSD
-		ask, _ = askSSDs(n.MachineType, len(p.Stores)) // validate has rejected types without local SSDs
+		ask, _ = ssdsToRequest(n.MachineType, len(p.Stores)) // validate has rejected types without local SSDs
 	} else {
 		for i, s := range p.Stores {
 			add(dataRole(i), c.store(i), s.SizeBytes)

@@ -246,7 +246,7 @@ func made(cfg Config, c platform.Cluster) observed {
 	for _, i := range o.instances {
 		o.reserved = append(o.reserved, address{name: addressName("orders", i.node()), region: regionOf(i.zone), ip: i.address, subnetwork: i.subnetwork, cluster: c.ID, node: i.node(), zone: i.zone})
 	}
-	o.everybodys = o.reserved
+	o.allReserved = o.reserved
 	o.firewalls = want.firewalls
 	return o
 }
@@ -315,12 +315,12 @@ func (o *observed) editAddress(node, word string) {
 	default:
 		o.reserved = slices.Delete(o.reserved, k, k+1)
 	}
-	o.everybodys = o.reserved
+	o.allReserved = o.reserved
 }
 
 // hide makes zones unresponsive and removes their resources from o.
 func (o *observed) hide(zones []string) {
-	o.silent = zones
+	o.unresponsive = zones
 	o.instances = slices.DeleteFunc(o.instances, func(i instance) bool { return slices.Contains(zones, i.zone) })
 	o.disks = slices.DeleteFunc(o.disks, func(d disk) bool { return slices.Contains(zones, d.zone) })
 }

@@ -128,27 +128,27 @@ var scenarios = []scenario{
 		}},
 	{name: "bake", prepare: func(*cloud) {},
 		run: func(ctx context.Context, p *Platform) error {
-			b := p.Bakery()
-			b.bake, b.killed, b.word = baked(nil), true, func() string { return "h0123" }
-			_, err := b.Bake(ctx, testRecipe, Ingredients{Oven: testOven}, func(string) {})
+			b := p.Builder()
+			b.bake, b.killed, b.newID = baked(nil), true, func() string { return "h0123" }
+			_, err := b.Bake(ctx, testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
 			return err
 		},
-		want: []string{"image " + testRecipe.Image() + ": READY, base, held"}},
+		want: []string{"image " + testImageSpec.Image() + ": READY, base, held"}},
 	{name: "image changed", prepare: func(c *cloud) { c.bake() },
 		run: func(ctx context.Context, p *Platform) error {
-			r := testRecipe
+			r := testImageSpec
 			r.Family, r.Labels = "other", map[string]string{"team": "search"}
-			_, err := p.Bakery().Change(ctx, r, func(string) {})
+			_, err := p.Builder().Change(ctx, r, func(string) {})
 			return err
 		},
-		want: []string{"image " + testRecipe.Image() + ": READY, other, held, team=search"}},
+		want: []string{"image " + testImageSpec.Image() + ": READY, other, held, team=search"}},
 	{name: "image deleted", prepare: func(c *cloud) { c.bake() },
 		run: func(ctx context.Context, p *Platform) error {
-			i, err := p.Bakery().Find(ctx, testRecipe.Image())
+			i, err := p.Builder().Find(ctx, testImageSpec.Image())
 			if err != nil || i == nil {
 				return err
 			}
-			return p.Bakery().Delete(ctx, testRecipe.Name, i.Name, i.Hold, func(string) {})
+			return p.Builder().Delete(ctx, testImageSpec.Name, i.Name, i.OwnerID, func(string) {})
 		}},
 	{name: "destroy", prepare: func(c *cloud) { c.ensure(c.open(), testCluster("a")) },
 		run: func(ctx context.Context, p *Platform) error { return p.Destroy(ctx, testID, nil) }},

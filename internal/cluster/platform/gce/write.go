@@ -52,7 +52,7 @@ func (c *client) settle(ctx context.Context, look func(context.Context) (string,
 	const patience = 10 * time.Minute
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for pause := c.first; ; pause = min(pause*2, 5*time.Second) {
+	for pause := c.initialBackoff; ; pause = min(pause*2, 5*time.Second) {
 		status, err := look(ctx)
 		switch {
 		case errors.Is(err, ErrNotFound):
@@ -114,8 +114,8 @@ func (c *client) changeDisk(ctx context.Context, a action) error {
 	})
 }
 
-// gone ignores ErrNotFound, because the resource is already deleted.
-func gone(err error) error {
+// ignoreNotFound ignores ErrNotFound, because the resource is already deleted.
+func ignoreNotFound(err error) error {
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (c *client) taken(err error, whose func() (string, error), ours string) err
 func (c *client) changeFirewall(ctx context.Context, a action) error {
 	f, project := a.firewall, projectOf(a.firewall.network)
 	if a.do == deleteFirewall {
-		return gone(c.mutate(ctx, "firewalls.delete", f.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
+		return ignoreNotFound(c.mutate(ctx, "firewalls.delete", f.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.firewalls.Delete(ctx, &computepb.DeleteFirewallRequest{Project: project, Firewall: f.name, RequestId: id})
 		}))
 	}

@@ -17,19 +17,19 @@ import (
 // During a zone outage, listings contain the other zones and name the unreachable one. A cluster without resources in
 // that zone is unaffected. Resources in that zone are not assumed to be deleted: they are left unchanged and reported.
 
-// errUnseen means that a zone does not respond.
-var errUnseen = problem.NoAnswer("its zone does not respond")
+// errZoneUnresponsive means that a zone does not respond.
+var errZoneUnresponsive = problem.NoAnswer("its zone does not respond")
 
-// silentIn returns the zone of one scope of an aggregated list, if its warning marks the zone as unreachable.
-func silentIn(scope string, w *computepb.Warning) []string {
+// unreachableScope returns the zone of one scope of an aggregated list, if its warning marks the zone as unreachable.
+func unreachableScope(scope string, w *computepb.Warning) []string {
 	if code := w.GetCode(); code != "UNREACHABLE" && code != "PARTIAL_SUCCESS" {
 		return nil
 	}
 	return []string{last(scope)}
 }
 
-// silentOf returns the zones that a list response names as unreachable.
-func silentOf(answer any) []string {
+// unreachableZones returns the zones that a list response names as unreachable.
+func unreachableZones(answer any) []string {
 	list, ok := answer.(interface{ GetUnreachables() []string })
 	if m, message := answer.(protoreflect.ProtoMessage); !ok || !message || !m.ProtoReflect().IsValid() {
 		return nil
@@ -41,8 +41,8 @@ func silentOf(answer any) []string {
 	return out
 }
 
-// place returns the zone recorded in a node's address reservation, or the empty string.
-func (o observed) place(node string) string {
+// reservedZone returns the zone recorded in a node's address reservation, or the empty string.
+func (o observed) reservedZone(node string) string {
 	for _, a := range o.reserved {
 		if a.node == node {
 			return a.zone
@@ -54,14 +54,14 @@ func (o observed) place(node string) string {
 // hides reports whether a node's resources may be in an unresponsive zone. zone is the node's wanted zone, and known is
 // true if the node was created before.
 func (o observed) hides(node, zone string, known bool) bool {
-	if is := o.place(node); is != "" {
-		return slices.Contains(o.silent, is)
+	if is := o.reservedZone(node); is != "" {
+		return slices.Contains(o.unresponsive, is)
 	}
-	if slices.Contains(o.silent, zone) {
+	if slices.Contains(o.unresponsive, zone) {
 		return true
 	}
 	there := o.node(node)
-	return known && len(o.silent) > 0 && len(there.instances)+len(there.disks) == 0
+	return known && len(o.unresponsive) > 0 && len(there.instances)+len(there.disks) == 0
 }
 
 // hidden returns the wanted nodes that may be in an unresponsive zone.
@@ -73,28 +73,28 @@ func (o observed) hidden(want wanted) []wantedNode {
 func unseen(nodes []wantedNode) error {
 	var all problems
 	for _, n := range nodes {
-		all.add(nodeError{n.name, &problem.Cause{What: "it was not changed", Err: fmt.Errorf("%w: %s", errUnseen, n.instance.zone),
+		all.add(nodeError{n.name, &problem.Cause{What: "it was not changed", Err: fmt.Errorf("%w: %s", errZoneUnresponsive, n.instance.zone),
 			Next: "Apply again when https://status.cloud.google.com reports that the zone has recovered."}})
 	}
 	return all.join("not all nodes could be inspected")
 }
 
-// complete returns an error with the summary what if some resources of the cluster or node may be in an unresponsive
+// checkComplete returns an error with the summary what if some resources of the cluster or node may be in an unresponsive
 // zone. If every visible node has a reservation, hidden nodes are assumed to have one too, so the reservations show
 // which zones matter.
-func (o observed) complete(what string) error {
-	if len(o.silent) == 0 {
+func (o observed) checkComplete(what string) error {
+	if len(o.unresponsive) == 0 {
 		return nil
 	}
 	var in []string
 	for _, a := range o.reserved {
-		if slices.Contains(o.silent, a.zone) {
+		if slices.Contains(o.unresponsive, a.zone) {
 			in = append(in, "node "+a.node+" in "+a.zone)
 		}
 	}
 	sure := len(o.reserved) > 0
 	for _, d := range o.disks {
-		sure = sure && o.place(d.node()) != ""
+		sure = sure && o.reservedZone(d.node()) != ""
 	}
 	switch {
 	case len(in) > 0:
@@ -102,7 +102,7 @@ func (o observed) complete(what string) error {
 	case sure:
 		return nil
 	default:
-		in = append(in, "its possible resources in "+strings.Join(o.silent, ", "))
+		in = append(in, "its possible resources in "+strings.Join(o.unresponsive, ", "))
 	}
-	return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s", errUnseen, strings.Join(in, ", ")), Next: "Try again when the zone responds. Nothing was changed."}
+	return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s", errZoneUnresponsive, strings.Join(in, ", ")), Next: "Try again when the zone responds. Nothing was changed."}
 }

@@ -42,7 +42,7 @@ func TestOwnZoneOut(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	made := c.ensure(c.open(), testCluster())
 	ids := c.ids()
-	c.behind("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-central1-a", Instance: "orders-b", RequestId: id})
 	})
 	c.SetOut("us-east4-a", true)
@@ -51,24 +51,24 @@ func TestOwnZoneOut(t *testing.T) {
 		t.Errorf("observed %v, %v", seen, err)
 	}
 	pending, err := p.Pending(t.Context(), testCluster())
-	if diff := cmp.Diff(platform.Pending{"b": {{Text: "create machine orders-b", Impact: platform.Creates}}}, pending); diff != "" || !errors.Is(err, errUnseen) || !strings.Contains(err.Error(), "node a") {
+	if diff := cmp.Diff(platform.Pending{"b": {{Text: "create machine orders-b", Impact: platform.Creates}}}, pending); diff != "" || !errors.Is(err, errZoneUnresponsive) || !strings.Contains(err.Error(), "node a") {
 		t.Errorf("%v; %s", err, diff)
 	}
-	if _, err := p.Find(t.Context()); !errors.Is(err, errUnseen) {
+	if _, err := p.Find(t.Context()); !errors.Is(err, errZoneUnresponsive) {
 		t.Errorf("import of a partly visible cluster: %v", err)
 	}
-	if _, err := p.Ensure(t.Context(), testCluster(), nil); !errors.Is(err, errUnseen) || !strings.Contains(c.machines()["b"], "RUNNING") {
+	if _, err := p.Ensure(t.Context(), testCluster(), nil); !errors.Is(err, errZoneUnresponsive) || !strings.Contains(c.machines()["b"], "RUNNING") {
 		t.Errorf("%v; machines %v", err, c.machines())
 	}
 	elsewhere := c.open(func(cfg *Config) { cfg.Nodes["a"] = Node{Zone: "us-east4-b"} })
-	if _, err := elsewhere.Ensure(t.Context(), testCluster(), nil); !errors.Is(err, errUnseen) {
+	if _, err := elsewhere.Ensure(t.Context(), testCluster(), nil); !errors.Is(err, errZoneUnresponsive) {
 		t.Errorf("moving a hidden node to another zone: %v", err)
 	}
 	for what, remove := range map[string]func() error{
 		"the cluster": func() error { return p.Destroy(t.Context(), testID, nil) },
 		"the node":    func() error { return p.Remove(t.Context(), testID, "a", nil) },
 	} {
-		if err := remove(); !errors.Is(err, errUnseen) {
+		if err := remove(); !errors.Is(err, errZoneUnresponsive) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

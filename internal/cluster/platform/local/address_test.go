@@ -131,7 +131,7 @@ func TestPortInUse(t *testing.T) {
 
 // A busy port without a visible owner is retried, as needed while an engine restarts. The test hides the socket by
 // leaving it in flight on a Unix socket pair, where no process holds it.
-func TestPortOfNobody(t *testing.T) {
+func TestPortWithoutOwner(t *testing.T) {
 	t.Parallel()
 	for name, released := range map[string]bool{"released": true, "kept": false} {
 		t.Run(name, func(t *testing.T) {

@@ -22,10 +22,10 @@ import (
 
 // Timeouts.
 const (
-	answerBound = 5 * time.Second  // for a running agent's response
-	readyBound  = 15 * time.Second // for a new agent's first response
-	agentGentle = 5 * time.Second  // between SIGTERM and SIGKILL for an agent
-	killBound   = 5 * time.Second  // for a process to exit after SIGKILL
+	responseTimeout  = 5 * time.Second  // for a running agent's response
+	readyTimeout     = 15 * time.Second // for a new agent's first response
+	agentGracePeriod = 5 * time.Second  // between SIGTERM and SIGKILL for an agent
+	killTimeout      = 5 * time.Second  // for a process to exit after SIGKILL
 )
 
 var (
@@ -40,12 +40,12 @@ func (l *Local) ensureAgent(ctx context.Context, node, binary string, say say) e
 	if err != nil {
 		return err
 	}
-	if len(running) == 1 && running[0].exe == binary && l.answers(ctx, node, answerBound) {
+	if len(running) == 1 && running[0].exe == binary && l.agentResponds(ctx, node, responseTimeout) {
 		return nil
 	}
 	for _, p := range running {
 		say("node %s: replacing the agent (pid %d)", node, p.PID)
-		if err := end(ctx, p, agentGentle, killBound); err != nil {
+		if err := stopProcess(ctx, p, agentGracePeriod, killTimeout); err != nil {
 			return &problem.Cause{What: fmt.Sprintf("the agent of node %s (pid %d) cannot be replaced", node, p.PID), Err: err, Next: "Stop that process and apply again; the engine keeps running."}
 		}
 	}
@@ -63,7 +63,7 @@ func (l *Local) agents(node string) ([]process, error) {
 	return found, err
 }
 
-func (l *Local) answers(ctx context.Context, node string, bound time.Duration) bool {
+func (l *Local) agentResponds(ctx context.Context, node string, bound time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
 	_, err := l.Node(node).Agent().Status(ctx)
@@ -101,18 +101,18 @@ func (l *Local) startAgent(ctx context.Context, node, binary string, say say) er
 	say("node %s: started the agent (pid %d)", node, cmd.Process.Pid)
 	ended := make(chan error, 1)        // buffered, so the sender never blocks
 	go func() { ended <- cmd.Wait() }() // runs until the agent exits
-	bound := time.NewTimer(readyBound)
+	bound := time.NewTimer(readyTimeout)
 	defer bound.Stop()
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
-	for !l.answers(ctx, node, readyBound) { // fails immediately until the agent listens
+	for !l.agentResponds(ctx, node, readyTimeout) { // fails immediately until the agent listens
 		select {
 		case err := <-ended:
 			return &problem.Cause{What: "the agent of node " + node + " cannot be started",
 				Err: fmt.Errorf("%w: %w; its output:\n%s", errAgentEnded, exitReason(err), logFrom(logPath, start.Size())), Next: "See " + logPath + "."}
 		case <-bound.C:
 			return &problem.Cause{What: "the agent of node " + node + " cannot be used",
-				Err: fmt.Errorf("%w in %s; its output:\n%s", errAgentSilent, readyBound, logFrom(logPath, start.Size())), Next: "See " + logPath + ", and apply again."}
+				Err: fmt.Errorf("%w in %s; its output:\n%s", errAgentSilent, readyTimeout, logFrom(logPath, start.Size())), Next: "See " + logPath + ", and apply again."}
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-poll.C:

@@ -30,7 +30,7 @@ func checkBinary(path string) error {
 	}
 	if err != nil {
 		return &problem.Cause{What: fmt.Sprintf("the holdfast binary %q cannot be run", path), Err: err,
-			Next: build.Get(runtime.GOARCH) + " Then set HOLDFAST_BINARY or the provider's binary to its path."}
+			Next: build.InstallHint(runtime.GOARCH) + " Then set HOLDFAST_BINARY or the provider's binary to its path."}
 	}
 	return nil
 }

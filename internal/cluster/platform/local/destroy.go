@@ -31,8 +31,8 @@ var (
 
 // Timeouts of a destroy.
 const (
-	engineGentle = 10 * time.Second // between SIGTERM and SIGKILL for an engine
-	unmountBound = 10 * time.Second // for a busy mount to be released
+	engineGracePeriod = 10 * time.Second // between SIGTERM and SIGKILL for an engine
+	unmountTimeout    = 10 * time.Second // for a busy mount to be released
 )
 
 // Destroy implements platform.Platform.
@@ -102,7 +102,7 @@ func (l *Local) Remove(ctx context.Context, id, node string, progress func(strin
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	rec, err := l.look()
+	rec, err := l.loadRecord()
 	if err != nil || rec == nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (l *Local) Remove(ctx context.Context, id, node string, progress func(strin
 
 // clear removes the processes, mounts and files of the given nodes, but not their record.
 func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, say say) error {
-	if err := l.endAll(ctx, roleAgent, nodes, say); err != nil {
+	if err := l.stopProcesses(ctx, roleAgent, nodes, say); err != nil {
 		return err
 	}
 	if err := l.checkForeign(rec); err != nil {
@@ -137,7 +137,7 @@ func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, s
 	if err != nil {
 		return err
 	}
-	if err := l.endAll(ctx, roleEngine, nodes, say); err != nil {
+	if err := l.stopProcesses(ctx, roleEngine, nodes, say); err != nil {
 		return err
 	}
 	err = l.eachNode(ctx, nodes, func(ctx context.Context, node string) error {
@@ -240,8 +240,8 @@ func remove(path string) error {
 	return err
 }
 
-// endAll concurrently stops the processes of one role on the given nodes.
-func (l *Local) endAll(ctx context.Context, role string, nodes []platform.Node, say say) error {
+// stopProcesses concurrently stops the processes of one role on the given nodes.
+func (l *Local) stopProcesses(ctx context.Context, role string, nodes []platform.Node, say say) error {
 	all, err := l.processes()
 	if err != nil {
 		return err
@@ -253,13 +253,13 @@ func (l *Local) endAll(ctx context.Context, role string, nodes []platform.Node, 
 			continue
 		}
 		n++
-		gentle := agentGentle
+		gentle := agentGracePeriod
 		if role == roleEngine {
-			gentle = engineGentle
+			gentle = engineGracePeriod
 		}
 		say("node %s: stopping the %s (pid %d)", p.node, p.role, p.PID)
 		go func() { // its result is awaited below
-			if err := end(ctx, p, gentle, killBound); err != nil {
+			if err := stopProcess(ctx, p, gentle, killTimeout); err != nil {
 				errs <- &problem.Cause{What: p.String() + " cannot be stopped", Err: err,
 					Next: "Wait for its disk, and destroy again; nothing was removed."}
 				return
@@ -277,9 +277,9 @@ func (l *Local) endAll(ctx context.Context, role string, nodes []platform.Node, 
 // fiThaw is FITHAW, _IOWR('X', 120, int), on amd64 and arm64. FIFREEZE is one less.
 const fiThaw = 0xC0045878
 
-// inTime runs a call that may block on a disk in the kernel, and stops waiting after bound. The goroutine then lingers
+// callWithTimeout runs a call that may block on a disk in the kernel, and stops waiting after bound. The goroutine then lingers
 // until the call returns.
-func inTime(ctx context.Context, bound time.Duration, call func() error) error {
+func callWithTimeout(ctx context.Context, bound time.Duration, call func() error) error {
 	done := make(chan error, 1) // buffered, so an abandoned call can finish
 	go func() { done <- call() }()
 	select {
@@ -299,7 +299,7 @@ func (v volume) thaw(ctx context.Context, say say) error {
 		return err
 	}
 	thawed := false
-	err = inTime(ctx, killBound, func() error {
+	err = callWithTimeout(ctx, killTimeout, func() error {
 		dir, err := os.OpenFile(v.point, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 		if err != nil {
 			return err
@@ -334,8 +334,8 @@ func (v volume) unmount(ctx context.Context, say say) error {
 		return err
 	}
 	for range at {
-		err := inTime(ctx, unmountBound+killBound, func() error {
-			_, err := settled(ctx, unmountBound, func() (bool, error) {
+		err := callWithTimeout(ctx, unmountTimeout+killTimeout, func() error {
+			_, err := pollUntil(ctx, unmountTimeout, func() (bool, error) {
 				err := unix.Unmount(v.point, unix.UMOUNT_NOFOLLOW)
 				if errors.Is(err, unix.EBUSY) {
 					return false, nil
@@ -370,7 +370,7 @@ func (v volume) unmount(ctx context.Context, say say) error {
 			return stuck(err)
 		}
 	}
-	gone, err := settled(ctx, killBound, func() (bool, error) {
+	gone, err := pollUntil(ctx, killTimeout, func() (bool, error) {
 		attached, err = loopsOf(v.image)
 		return len(attached) == 0, err
 	})

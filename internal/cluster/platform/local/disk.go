@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-const giveUp = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
+const destroyAdvice = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
 
 // errLost is returned for a missing disk that may have held data.
 var errLost = errors.New("the disk is missing")
@@ -44,10 +44,10 @@ func (v volume) lost(path, next string) error {
 // missing reports whether the disk's image is missing.
 func (v volume) missing() (bool, error) { return absent(v.fstab, v.image) }
 
-// remakes reports whether the disk's image is missing and should be recreated. This is safe if the other nodes hold all
+// needsRecreate reports whether the disk's image is missing and should be recreated. This is safe if the other nodes hold all
 // acknowledged writes: the agent recreates the store, and the server rejoins as a new member. A non-empty kept is the
 // reason why recreation is unsafe, and turns a missing image into an error.
-func (v volume) remakes(kept string) (bool, error) {
+func (v volume) needsRecreate(kept string) (bool, error) {
 	gone, err := v.missing()
 	if err != nil || !gone {
 		return false, err
@@ -57,37 +57,37 @@ func (v volume) remakes(kept string) (bool, error) {
 	} else if len(used) > 0 {
 		next := fmt.Sprintf("Its data is still in %s, and will be lost once that is unmounted. ", used[0].path())
 		if kept != "" {
-			return false, v.lost(v.image, next+"The disk is not recreated: "+kept+". Save the keys while the engines run: holdfast snapshot save. "+giveUp)
+			return false, v.lost(v.image, next+"The disk is not recreated: "+kept+". Save the keys while the engines run: holdfast snapshot save. "+destroyAdvice)
 		}
 		return false, v.lost(v.image, next+fmt.Sprintf("The other nodes have it, too: stop the engine (curl -X POST --unix-socket %s http://agent/v1/engine/stop), unmount %s, and apply again.",
 			filepath.Join(filepath.Dir(v.point), "agent.sock"), v.point))
 	}
 	if kept != "" {
-		return false, v.lost(v.image, "Restore it. It is not recreated: "+kept+". "+platform.RestoreAdvice+" "+giveUp)
+		return false, v.lost(v.image, "Restore it. It is not recreated: "+kept+". "+platform.RestoreAdvice+" "+destroyAdvice)
 	}
 	return true, nil
 }
 
-// anew describes the recreation of the disk, for plans and progress output.
-func (v volume) anew() string {
+// recreateMessage describes the recreation of the disk, for plans and progress output.
+func (v volume) recreateMessage() string {
 	if v.name == "side" {
 		return "its side disk is lost: creating a blank one"
 	}
 	return fmt.Sprintf("the store of %s is lost with its disk %s: a blank one is created, and the server rejoins", v.node, v.name)
 }
 
-// remakeImage recreates the disk's image if it is missing.
-func (v volume) remakeImage(ctx context.Context, kept string, say say) error {
-	if anew, err := v.remakes(kept); err != nil || !anew {
+// recreateImage recreates the disk's image if it is missing.
+func (v volume) recreateImage(ctx context.Context, kept string, say say) error {
+	if anew, err := v.needsRecreate(kept); err != nil || !anew {
 		return err
 	}
-	say("node %s: %s", v.node, v.anew())
+	say("node %s: %s", v.node, v.recreateMessage())
 	return v.makeImage(ctx, say)
 }
 
 func (v volume) checkDirectory() error {
 	if _, err := os.Stat(v.point); errors.Is(err, os.ErrNotExist) {
-		return v.lost(v.point, "Restore it. If it is lost and the other nodes are a majority, create an empty directory there and apply again for instructions to recreate the store. "+giveUp)
+		return v.lost(v.point, "Restore it. If it is lost and the other nodes are a majority, create an empty directory there and apply again for instructions to recreate the store. "+destroyAdvice)
 	} else if err != nil {
 		return err
 	}

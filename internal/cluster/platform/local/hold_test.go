@@ -16,7 +16,7 @@ import (
 )
 
 // A record from the first release has no owner. Setting one upgrades the record to version 2.
-func TestHold(t *testing.T) {
+func TestOwnership(t *testing.T) {
 	dir := t.TempDir()
 	l := &Local{dir: dir}
 	old := golden()
@@ -24,17 +24,17 @@ func TestHold(t *testing.T) {
 	if err := l.save(old); err != nil {
 		t.Fatal(err)
 	}
-	if h, err := l.Hold(t.Context(), old.ID); h != nil || err != nil {
+	if h, err := l.Ownership(t.Context(), old.ID); h != nil || err != nil {
 		t.Fatalf("%v %v", h, err)
 	}
-	want := platform.Hold{Word: "w", Protected: true, Revision: 1}
-	if err := l.SetHold(t.Context(), "another id", want); err == nil {
+	want := platform.Ownership{OwnerID: "w", Protected: true, Revision: 1}
+	if err := l.SetOwnership(t.Context(), "another id", want); err == nil {
 		t.Error("setting the owner with another cluster's ID succeeded")
 	}
-	if err := l.SetHold(t.Context(), old.ID, want); err != nil {
+	if err := l.SetOwnership(t.Context(), old.ID, want); err != nil {
 		t.Fatal(err)
 	}
-	got, err := l.Hold(t.Context(), old.ID)
+	got, err := l.Ownership(t.Context(), old.ID)
 	if d := cmp.Diff(&want, got); d != "" || err != nil {
 		t.Errorf("%v, (-want +got): %s", err, d)
 	}

@@ -106,7 +106,7 @@ func (d disks) unmount() {
 func unmountWhenIdle(t *testing.T, point string) {
 	t.Helper()
 	// A child that another test forks holds this process's open files until it calls exec, so retry.
-	gone, err := settled(t.Context(), bound, func() (bool, error) {
+	gone, err := pollUntil(t.Context(), bound, func() (bool, error) {
 		err := unix.Unmount(point, 0)
 		if errors.Is(err, unix.EBUSY) {
 			return false, nil
@@ -137,7 +137,7 @@ func mountElse(t *testing.T, point string) {
 func stopAll(t *testing.T, f *fixture) {
 	t.Helper()
 	for _, pid := range pidsBelow(f.dir) {
-		if err := end(t.Context(), process{Identity: identityOf(t, pid)}, 0, bound); err != nil {
+		if err := stopProcess(t.Context(), process{Identity: identityOf(t, pid)}, 0, bound); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -453,7 +453,7 @@ func TestStalePID(t *testing.T) {
 }
 
 // A process with a matching command line does not belong to the cluster if its binary is in another directory.
-func TestStrangers(t *testing.T) {
+func TestUnrelatedProcesses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, false, "a")
 	f.ensure(t)
@@ -521,7 +521,7 @@ func TestLostDisk(t *testing.T) {
 }
 
 // If the other nodes form a majority, a lost disk is recreated, and the plan announces it.
-func TestLostDiskIsMadeAnew(t *testing.T) {
+func TestLostDiskIsRecreated(t *testing.T) {
 	t.Parallel()
 	needRoot(t)
 	f := newFixture(t, true, "a", "b", "c")
@@ -616,7 +616,7 @@ func TestWithoutRecord(t *testing.T) {
 			t.Errorf("with a damaged record: %q, %t, %v", id, ok, err)
 		}
 		f.ensure(t)
-		if rec, err := f.look(); err != nil || rec.Stale {
+		if rec, err := f.loadRecord(); err != nil || rec.Stale {
 			t.Errorf("the record was not written again: %+v, %v", rec, err)
 		}
 

@@ -104,7 +104,7 @@ func (l *Local) volumes(rec *record, node string) []volume {
 // Ensure implements platform.Platform.
 func (l *Local) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (_ map[string]platform.Machine, err error) {
 	say := steps(progress)
-	if _, err := l.look(); err != nil { // check before creating anything
+	if _, err := l.loadRecord(); err != nil { // check before creating anything
 		return nil, err
 	}
 	unlock, err := l.makeLocked(ctx, say)
@@ -113,7 +113,7 @@ func (l *Local) Ensure(ctx context.Context, c platform.Cluster, progress func(st
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 
-	rec, err := l.look()
+	rec, err := l.loadRecord()
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func (l *Local) makeLocked(ctx context.Context, say say) (unlock func() error, e
 
 // makeDisks creates missing disks and records that the nodes have them. From then on, a missing disk counts as lost.
 func (l *Local) makeDisks(ctx context.Context, rec *record, nodes []platform.Node, say say) error {
-	kept, err := l.kept(rec)
+	kept, err := l.whyNotRecreate(rec)
 	if err != nil {
 		return l.failed("inspect the disks", err)
 	}
@@ -184,7 +184,7 @@ func (l *Local) makeDisks(ctx context.Context, rec *record, nodes []platform.Nod
 			var err error
 			switch made := rec.Nodes[node].Made; {
 			case rec.Mode == modeRoot && made:
-				err = v.remakeImage(ctx, kept, say)
+				err = v.recreateImage(ctx, kept, say)
 			case rec.Mode == modeRoot:
 				err = v.makeImage(ctx, say)
 			case made:
@@ -216,9 +216,9 @@ func (l *Local) makeDisks(ctx context.Context, rec *record, nodes []platform.Nod
 	return nil
 }
 
-// kept returns the reason why lost disks must not be recreated, or "" if they may be. Only one node at a time may get a
+// whyNotRecreate returns the reason why lost disks must not be recreated, or "" if they may be. Only one node at a time may get a
 // blank disk, and the other nodes must form a majority.
-func (l *Local) kept(rec *record) (string, error) {
+func (l *Local) whyNotRecreate(rec *record) (string, error) {
 	if rec.Mode != modeRoot {
 		return "", nil // plain directories are never recreated
 	}
@@ -302,7 +302,7 @@ func (l *Local) Expect(id string) { l.expected.Store(id) }
 // Observe implements platform.Platform.
 func (l *Local) Observe(context.Context) (map[string]platform.Machine, error) {
 	machines := map[string]platform.Machine{}
-	rec, err := l.look()
+	rec, err := l.loadRecord()
 	if err != nil || rec == nil || rec.Destroying {
 		return machines, err
 	}

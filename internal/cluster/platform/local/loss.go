@@ -22,7 +22,7 @@ var errEngineRuns = errors.New("its files are gone, but an engine may still have
 // Loss implements platform.Resetter.
 func (l *Local) Loss(_ context.Context, id string) (*platform.Loss, error) {
 	l.Expect(id)
-	rec, err := l.look()
+	rec, err := l.loadRecord()
 	switch {
 	case err != nil:
 		return nil, err

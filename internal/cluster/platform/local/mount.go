@@ -177,8 +177,8 @@ func (v volume) keepOne(attached []loop) ([]loop, error) {
 	return used, nil
 }
 
-// settled polls gone until it returns true or an error, or until bound has passed.
-func settled(ctx context.Context, bound time.Duration, gone func() (bool, error)) (bool, error) {
+// pollUntil polls gone until it returns true or an error, or until bound has passed.
+func pollUntil(ctx context.Context, bound time.Duration, gone func() (bool, error)) (bool, error) {
 	deadline := time.Now().Add(bound)
 	for {
 		ok, err := gone()

@@ -17,11 +17,11 @@ var _ platform.Planner = (*Local)(nil)
 // Pending implements platform.Planner. It reports lost disks, which agents cannot report because they see a disk only
 // after the platform has mounted it.
 func (l *Local) Pending(_ context.Context, c platform.Cluster) (platform.Pending, error) {
-	rec, err := l.look()
+	rec, err := l.loadRecord()
 	if err != nil || rec == nil || rec.Destroying {
 		return nil, nil //nolint:nilerr // Observe says so
 	}
-	kept, err := l.kept(rec)
+	kept, err := l.whyNotRecreate(rec)
 	if err != nil {
 		return nil, l.failed("inspect the disks", err)
 	}
@@ -34,7 +34,7 @@ func (l *Local) Pending(_ context.Context, c platform.Cluster) (platform.Pending
 		for _, v := range l.volumes(rec, n.Name) {
 			anew := false
 			if rec.Mode == modeRoot {
-				anew, err = v.remakes(kept)
+				anew, err = v.needsRecreate(kept)
 			} else {
 				err = v.checkDirectory()
 			}
@@ -42,7 +42,7 @@ func (l *Local) Pending(_ context.Context, c platform.Cluster) (platform.Pending
 				wrong = append(wrong, l.failed("inspect disk "+v.name+" of node "+n.Name, err))
 			}
 			if anew {
-				all[n.Name] = append(all[n.Name], platform.Step{Text: v.anew()})
+				all[n.Name] = append(all[n.Name], platform.Step{Text: v.recreateMessage()})
 			}
 		}
 	}

@@ -29,7 +29,7 @@ var (
 
 // Preflight implements platform.Platform.
 func (l *Local) Preflight(_ context.Context, c platform.Cluster) error {
-	rec, err := l.look()
+	rec, err := l.loadRecord()
 	if err != nil {
 		return err
 	}

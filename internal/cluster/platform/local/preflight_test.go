@@ -168,7 +168,7 @@ func TestTwoRuns(t *testing.T) {
 }
 
 // Files that another run creates during a lookup are not mistaken for foreign files or for leftovers.
-func TestMadeWhileLooking(t *testing.T) {
+func TestCreatedDuringLookup(t *testing.T) {
 	t.Parallel()
 	for _, made := range []string{"lock", "nodes/a/agent.lock"} {
 		f := newFixture(t, false, "a")
@@ -182,7 +182,7 @@ func TestMadeWhileLooking(t *testing.T) {
 			path := filepath.Join(f.dir, made)
 			done <- errors.Join(err, f.save(golden()), os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), pipe.Close())
 		}()
-		rec, err := f.look()
+		rec, err := f.loadRecord()
 		if err := errors.Join(err, <-done, os.RemoveAll(f.dir)); err != nil || !rec.equal(golden()) {
 			t.Errorf("with %s: %+v, %v", made, rec, err)
 		}

@@ -27,8 +27,8 @@ const (
 	roleEngine = "engine"
 )
 
-// errHeld is returned for a process that does not exit after SIGKILL.
-var errHeld = errors.New("it was killed but is blocked in the kernel by an unresponsive disk or a frozen file system")
+// errBlocked is returned for a process that does not exit after SIGKILL.
+var errBlocked = errors.New("it was killed but is blocked in the kernel by an unresponsive disk or a frozen file system")
 
 // process is an agent or an engine of this cluster.
 type process struct {
@@ -135,9 +135,9 @@ func alive(id supervise.Identity) bool {
 	return true
 }
 
-// end sends SIGTERM to a process, and SIGKILL after gentle. It returns errHeld if the process still exists after a
+// stopProcess sends SIGTERM to a process, and SIGKILL after gentle. It returns errBlocked if the process still exists after a
 // further hard.
-func end(ctx context.Context, p process, gentle, hard time.Duration) error {
+func stopProcess(ctx context.Context, p process, gentle, hard time.Duration) error {
 	fd, err := supervise.Open(p.Identity)
 	if errors.Is(err, supervise.ErrGone) {
 		return nil
@@ -166,5 +166,5 @@ func end(ctx context.Context, p process, gentle, hard time.Duration) error {
 		case <-time.After(step.bound):
 		}
 	}
-	return errHeld
+	return errBlocked
 }

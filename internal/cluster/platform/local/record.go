@@ -25,10 +25,10 @@ import (
 )
 
 const (
-	recordFormat  = "holdfast-local-cluster"
-	recordVersion = 1 // readable by the first release
-	heldVersion   = 2 // adds the ownership record
-	clientVersion = 3 // adds client nodes
+	recordFormat     = "holdfast-local-cluster"
+	recordVersion    = 1 // readable by the first release
+	ownershipVersion = 2 // adds the ownership record
+	clientVersion    = 3 // adds client nodes
 )
 
 // Modes of a cluster's disks.
@@ -62,8 +62,8 @@ type record struct {
 	Nodes    map[string]nodeRecord `json:"nodes"`
 	// Destroying is set once a destroy has started. The cluster can then only be destroyed.
 	Destroying bool `json:"destroying,omitempty"`
-	// Hold was added in version 2.
-	Hold *platform.Hold `json:"hold,omitempty"`
+	// Ownership was added in version 2.
+	Ownership *platform.Ownership `json:"hold,omitempty"`
 
 	// Stale is set if cluster.json or its copy differs from this record. The next apply rewrites both.
 	Stale bool `json:"-"`
@@ -176,9 +176,9 @@ var nameRE = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 // validName reports whether an agent accepts name. Such a name is also a safe path element.
 func validName(name string) bool { return nameRE.MatchString(name) }
 
-// look returns the record of the cluster in the directory. It returns nil if the directory is free: missing, empty, or
+// loadRecord returns the record of the cluster in the directory. It returns nil if the directory is free: missing, empty, or
 // left by a run that was killed before it created anything.
-func (l *Local) look() (*record, error) {
+func (l *Local) loadRecord() (*record, error) {
 	rec, err := l.find()
 	if err == nil && rec != nil && rec.Unrecorded {
 		err = l.refuseData(rec)
@@ -266,8 +266,8 @@ func (l *Local) search() (*record, error) {
 }
 
 func (l *Local) save(rec *record) error {
-	if rec.Hold != nil {
-		rec.Version = heldVersion
+	if rec.Ownership != nil {
+		rec.Version = ownershipVersion
 	}
 	if rec.servers() < len(rec.Nodes) {
 		rec.Version = clientVersion
@@ -289,7 +289,7 @@ func (l *Local) save(rec *record) error {
 // merge returns the record for c, given the existing record or nil. It rejects unsupported changes. New nodes have no
 // address yet.
 func merge(rec *record, c platform.Cluster, mode string) (*record, error) {
-	want := &record{Format: recordFormat, Version: recordVersion, Name: c.Name, ID: c.ID, Mode: mode, Ports: c.Ports, Nodes: map[string]nodeRecord{}, Hold: c.Hold}
+	want := &record{Format: recordFormat, Version: recordVersion, Name: c.Name, ID: c.ID, Mode: mode, Ports: c.Ports, Nodes: map[string]nodeRecord{}, Ownership: c.Ownership}
 	for _, d := range c.Stores {
 		want.Stores = append(want.Stores, diskRecord(d))
 	}

@@ -222,7 +222,7 @@ func TestMerge(t *testing.T) {
 }
 
 // Every method rejects a foreign or unreadable directory and leaves it unchanged.
-func TestLook(t *testing.T) {
+func TestUnusableDirectory(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string

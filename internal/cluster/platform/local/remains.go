@@ -79,7 +79,7 @@ func (l *Local) remains() (*record, error) {
 		}
 	}
 	rec.Stores = slices.Repeat([]diskRecord{rec.SideDisk}, disks)
-	rec.Name, rec.ID = l.toldBySpecs(rec)
+	rec.Name, rec.ID = l.clusterFromSpecs(rec)
 	rec.Name = cmp.Or(rec.Name, filepath.Base(l.dir))
 	return rec, nil
 }
@@ -105,8 +105,8 @@ func (l *Local) images() ([]string, error) {
 	return found, err
 }
 
-// toldBySpecs returns the cluster's name and ID from the first stored node spec, or empty strings if no node has one.
-func (l *Local) toldBySpecs(rec *record) (name, id string) {
+// clusterFromSpecs returns the cluster's name and ID from the first stored node spec, or empty strings if no node has one.
+func (l *Local) clusterFromSpecs(rec *record) (name, id string) {
 	for _, node := range slices.Sorted(maps.Keys(rec.Nodes)) {
 		var kept struct {
 			Spec struct {
@@ -138,5 +138,5 @@ func (l *Local) refuseData(rec *record) error {
 	}
 	return &problem.Cause{What: "the cluster in " + l.dir + " has lost its record",
 		Err:  fmt.Errorf("%w. These nodes still have data: %s", errUnrecorded, strings.Join(with, ", ")),
-		Next: "Restore cluster.json. For another cluster, set local.directory to a new directory. " + giveUp}
+		Next: "Restore cluster.json. For another cluster, set local.directory to a new directory. " + destroyAdvice}
 }

@@ -202,7 +202,7 @@ func TestRepair(t *testing.T) {
 		}
 		// As after a reboot: no process, no mount, no device.
 		for _, pid := range pidsBelow(f.dir) {
-			if err := end(t.Context(), process{Identity: identityOf(t, pid)}, 0, bound); err != nil {
+			if err := stopProcess(t.Context(), process{Identity: identityOf(t, pid)}, 0, bound); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -211,7 +211,7 @@ func TestRepair(t *testing.T) {
 		}
 		// A device is detached only after its last user, which may be a mount namespace of another package's test.
 		var left []string
-		if gone, err := settled(t.Context(), bound, func() (bool, error) { left = leftovers(f.dir); return len(left) == 0, nil }); err != nil || !gone {
+		if gone, err := pollUntil(t.Context(), bound, func() (bool, error) { left = leftovers(f.dir); return len(left) == 0, nil }); err != nil || !gone {
 			t.Fatalf("still there: %q %v", left, err)
 		}
 		if m, err := f.Observe(t.Context()); err != nil || m["a"].Stores[0].Device != "" {
@@ -261,8 +261,8 @@ func TestMoreNodes(t *testing.T) {
 		t.Errorf("a got b's address %s", first.Address)
 	}
 	f.cluster.Nodes = f.cluster.Nodes[:1]
-	if got := f.ensure(t); len(got) != 1 || !f.answers(t.Context(), "b", bound) {
-		t.Errorf("asked for a: %v, and b's agent answers: %v", got, f.answers(t.Context(), "b", bound))
+	if got := f.ensure(t); len(got) != 1 || !f.agentResponds(t.Context(), "b", bound) {
+		t.Errorf("asked for a: %v, and b's agent answers: %v", got, f.agentResponds(t.Context(), "b", bound))
 	}
 	f.destroy(t)
 }
@@ -298,7 +298,7 @@ func TestSideBySide(t *testing.T) {
 func networkOf(t *testing.T, f *fixture) int {
 	t.Helper()
 	f.ensure(t)
-	rec, err := f.look()
+	rec, err := f.loadRecord()
 	if err != nil || rec == nil {
 		t.Fatalf("%v %v", rec, err)
 	}
@@ -323,11 +323,11 @@ func TestNotRoot(t *testing.T) {
 	for range 2 {
 		g.runDoomed(t, false, 0)
 	}
-	rec, err := g.look()
+	rec, err := g.loadRecord()
 	if err != nil || rec.Mode != modePlain {
 		t.Fatalf("%+v %v", rec, err)
 	}
-	if !g.answers(t.Context(), "a", bound) {
+	if !g.agentResponds(t.Context(), "a", bound) {
 		t.Error("the agent does not respond")
 	}
 	g.runDoomed(t, true, 0)

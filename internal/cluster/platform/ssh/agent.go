@@ -25,9 +25,9 @@ var recordScript string
 
 // Timeouts. They are generous because emulated machines are slow.
 const (
-	installBound = 3 * time.Minute
-	removeBound  = 10 * time.Minute // systemd allows two minutes for the engine and for each mount
-	answerBound  = 15 * time.Second
+	installTimeout  = 3 * time.Minute
+	removeTimeout   = 10 * time.Minute // systemd allows two minutes for the engine and for each mount
+	responseTimeout = 15 * time.Second
 )
 
 // ensure claims the machine, installs the binary and starts the agent. rec is the record found during inspection, or
@@ -57,7 +57,7 @@ func (n *node) ensure(ctx context.Context, c platform.Cluster, asked platform.No
 		say("starting the agent")
 	}
 	if err := n.start(ctx, say); err != nil {
-		return platform.Machine{}, n.goBack(ctx, want, installed.SHA256, err, say)
+		return platform.Machine{}, n.rollBack(ctx, want, installed.SHA256, err, say)
 	}
 	if want.Binary != installed.SHA256 {
 		want.Binary = installed.SHA256
@@ -75,11 +75,11 @@ func (n *node) claim(ctx context.Context, rec *record) error {
 		return err
 	}
 	// The record was created by another run, or by an earlier attempt of this run whose response was lost.
-	f, err := n.look(ctx)
+	f, err := n.identify(ctx)
 	if err != nil {
 		return err
 	}
-	return f.mayBe(rec.Cluster, platform.Node{Name: rec.Node}, nil)
+	return f.checkUsableAs(rec.Cluster, platform.Node{Name: rec.Node}, nil)
 }
 
 // write writes the record. If claim is true and a record exists, it returns errOther.
@@ -94,7 +94,7 @@ func (n *node) write(ctx context.Context, rec *record, claim bool) error {
 	if env["CLAIM"] = "no"; claim {
 		env["CLAIM"] = "yes"
 	}
-	_, err = n.host.Run(ctx, sshhost.Command{What: "writing " + recordPath, Script: recordScript, Root: true, Idempotent: true, Timeout: lookBound,
+	_, err = n.host.Run(ctx, sshhost.Command{What: "writing " + recordPath, Script: recordScript, Root: true, Idempotent: true, Timeout: inspectTimeout,
 		Stdin: bytes.NewReader(b), Env: env})
 	if exit, ok := errors.AsType[*sshhost.ExitError](err); ok && exit.Code == 17 {
 		return errOther
@@ -106,7 +106,7 @@ func (n *node) write(ctx context.Context, rec *record, claim bool) error {
 // already runs that binary is not restarted.
 func (n *node) start(ctx context.Context, say say) error {
 	result, err := n.host.Run(ctx, sshhost.Command{What: "holdfast agent install", Args: []string{binaryPath, "agent", "install", "-node", n.name},
-		Root: true, Idempotent: true, Timeout: installBound})
+		Root: true, Idempotent: true, Timeout: installTimeout})
 	if err != nil {
 		return n.noAgent(ctx, err)
 	}
@@ -127,7 +127,7 @@ func (n *node) start(ctx context.Context, say say) error {
 // so status tests the connection and then retries once.
 func (n *node) status(ctx context.Context) (agentapi.Status, error) {
 	ask := func() (agentapi.Status, error) {
-		bound, cancel := context.WithTimeout(ctx, answerBound)
+		bound, cancel := context.WithTimeout(ctx, responseTimeout)
 		defer cancel()
 		return n.Agent().Status(bound)
 	}
@@ -135,7 +135,7 @@ func (n *node) status(ctx context.Context) (agentapi.Status, error) {
 	if !errors.Is(err, agentapi.ErrUnreachable) || lost(err) {
 		return st, err
 	}
-	if _, err := n.host.Run(ctx, sshhost.Command{What: "checking the connection", Script: "exit 0", Idempotent: true, Timeout: answerBound}); err != nil {
+	if _, err := n.host.Run(ctx, sshhost.Command{What: "checking the connection", Script: "exit 0", Idempotent: true, Timeout: responseTimeout}); err != nil {
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil { // a machine that cannot run a no-op in time counts as unreachable
 			err = fmt.Errorf("%w: %w", sshhost.ErrConnectionLost, err)
 		}
@@ -152,17 +152,17 @@ func (n *node) noAgent(ctx context.Context, err error) error {
 	return &problem.Cause{What: "the agent of " + n.cfg.Address + " does not come up", Err: err, Next: "See journalctl -u holdfast-agent there, and apply again."}
 }
 
-// broke adds advice to the error of a connection that was lost during an apply.
-func (n *node) broke(err error) error {
+// explainLost adds advice to the error of a connection that was lost during an apply.
+func (n *node) explainLost(err error) error {
 	if !errors.Is(err, sshhost.ErrConnectionLost) {
 		return err
 	}
 	return &problem.Cause{What: "the connection to " + n.cfg.Address + " was lost", Err: err, Next: "Apply again to resume."}
 }
 
-// goBack restores the last working binary after the new one's agent failed to start. It returns the failure with the
+// rollBack restores the last working binary after the new one's agent failed to start. It returns the failure with the
 // outcome of the rollback. After a connection failure the new binary is kept, because it may work.
-func (n *node) goBack(ctx context.Context, rec *record, installed string, failure error, say say) error {
+func (n *node) rollBack(ctx context.Context, rec *record, installed string, failure error, say say) error {
 	if ctx.Err() != nil || lost(failure) || rec.Binary == "" || rec.Binary == installed {
 		return failure
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // A reinstalled machine is recognized as the node whose store it has, and as no other node.
-func TestSetUpAnew(t *testing.T) {
+func TestReinstalledMachine(t *testing.T) {
 	identity := base64.StdEncoding.EncodeToString([]byte(`{"format":"holdfast-store","version":1,"identity":{"cluster":"orders","cluster_id":"id-1","node":"a"}}`))
 	f, err := parseLook("10.0.0.1", []byte("holdfast: disks=bm8gSlNPTg== "+identity+"\nholdfast: complete=yes\n"))
 	if err != nil || len(f.disks) != 1 {
@@ -30,10 +30,10 @@ func TestSetUpAnew(t *testing.T) {
 		{"", "a", errBlank},
 	} {
 		f.disk = f.own(tc.expected, tc.node)
-		if err := f.mayBe(cluster, platform.Node{Name: tc.node, Known: true}, nil); !errors.Is(err, tc.want) {
+		if err := f.checkUsableAs(cluster, platform.Node{Name: tc.node, Known: true}, nil); !errors.Is(err, tc.want) {
 			t.Errorf("expected is %q, node %s: %v, want %v", tc.expected, tc.node, err, tc.want)
 		}
-		whose, ok, err := answers{tc.node: {found: f}}.whose()
+		whose, ok, err := answers{tc.node: {found: f}}.owningCluster()
 		if ok != (tc.want == nil) || ok && whose != cluster || err != nil {
 			t.Errorf("expected is %q, node %s: it holds %v, %t, %v", tc.expected, tc.node, whose, ok, err)
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Baking holds what is installed on a machine before an image is created from its disk.
-type Baking struct {
+// BakeInputs holds what is installed on a machine before an image is created from its disk.
+type BakeInputs struct {
 	Binary  string // local path of the holdfast binary, which is installed at the nodes' usual path
 	Steps   []agentapi.Step
 	Secrets agentapi.Secrets
@@ -34,14 +34,14 @@ const (
 // Bake prepares a machine for imaging and returns the SHA-256 of the binary. It waits for the machine to boot, installs
 // the binary, runs the steps, and removes machine-specific data, after which login is impossible. A failure cannot be
 // resumed, so the caller must discard the machine.
-func Bake(ctx context.Context, n Node, access Access, b Baking, progress func(string)) (sha256 string, err error) {
+func Bake(ctx context.Context, n Node, access Access, b BakeInputs, progress func(string)) (sha256 string, err error) {
 	bin, err := openBinary(b.Binary)
 	if err != nil {
 		return "", err
 	}
 	defer bin.close()
-	way := access.way(n)
-	way.UserComes, way.Progress, way.Secrets = true, progress, slices.Collect(maps.Values(b.Secrets))
+	way := access.hostConfig(n)
+	way.UserCreatedAtBoot, way.Progress, way.Secrets = true, progress, slices.Collect(maps.Values(b.Secrets))
 	host, err := sshhost.New(way)
 	if err != nil {
 		return "", err
@@ -76,7 +76,7 @@ func Bake(ctx context.Context, n Node, access Access, b Baking, progress func(st
 var errSteps = errors.New("not all provisioning steps completed")
 
 // prepare runs the provisioning steps. Secrets are sent on standard input.
-func (n *node) prepare(ctx context.Context, b Baking, progress func(string)) error {
+func (n *node) prepare(ctx context.Context, b BakeInputs, progress func(string)) error {
 	recipe, err := json.Marshal(map[string]any{"steps": b.Steps, "secrets": b.Secrets})
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func TestBake(t *testing.T) {
 		return agentapi.Step{Name: name, Shell: &agentapi.ShellStep{Script: "true", SecretEnv: map[string]string{"T": "token"}}}
 	}
 	const token = "correct-horse-battery"
-	in := Baking{Binary: bin, Steps: []agentapi.Step{step("one"), step("two")}, Secrets: agentapi.Secrets{"token": token}}
+	in := BakeInputs{Binary: bin, Steps: []agentapi.Step{step("one"), step("two")}, Secrets: agentapi.Secrets{"token": token}}
 	var s steps
 	sum, err := Bake(within(t), cfg.Nodes["a"], cfg.Access, in, s.add)
 	if err != nil || sum != hash {

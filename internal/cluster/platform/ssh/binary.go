@@ -30,7 +30,7 @@ func openBinary(path string) (_ *binary, err error) {
 	defer func() {
 		if err != nil {
 			err = &problem.Cause{What: fmt.Sprintf("the holdfast binary %q cannot be installed", path), Err: err,
-				Next: product.Get("") + " Then set HOLDFAST_BINARY or the provider's binary to its path."}
+				Next: product.InstallHint("") + " Then set HOLDFAST_BINARY or the provider's binary to its path."}
 		}
 	}()
 	fi, err := os.Stat(path)
@@ -63,7 +63,7 @@ func (b *binary) upload(ctx context.Context, n *node) (sshhost.Installed, error)
 
 // previous returns the SHA-256 of the previously installed binary, or "" if it does not exist.
 func (n *node) previous(ctx context.Context) (string, error) {
-	result, err := n.host.Run(ctx, sshhost.Command{What: "inspecting " + binaryPath + ".previous", Root: true, Idempotent: true, Timeout: lookBound,
+	result, err := n.host.Run(ctx, sshhost.Command{What: "inspecting " + binaryPath + ".previous", Root: true, Idempotent: true, Timeout: inspectTimeout,
 		Env:    map[string]string{"PREVIOUS": binaryPath + ".previous"},
 		Script: `[ -f "$PREVIOUS" ] || exit 0; sum=$(sha256sum < "$PREVIOUS") || exit 1; printf 'holdfast: previous=%s\n' "${sum%% *}"`})
 	return strings.TrimSpace(sshhost.Answer(result.Stdout)["previous"]), err
@@ -71,14 +71,14 @@ func (n *node) previous(ctx context.Context) (string, error) {
 
 // uninstall removes the binary and the files left by its uploads.
 func (n *node) uninstall(ctx context.Context) error {
-	_, err := n.host.Run(ctx, sshhost.Command{What: "removing " + binaryPath, Script: uninstallScript, Root: true, Idempotent: true, Timeout: lookBound,
+	_, err := n.host.Run(ctx, sshhost.Command{What: "removing " + binaryPath, Script: uninstallScript, Root: true, Idempotent: true, Timeout: inspectTimeout,
 		Env: map[string]string{"DIR": binaryDir, "NAME": binaryName}})
 	return err
 }
 
 // HasBinary implements platform.BinaryKeeper.
 func (p *Platform) HasBinary(ctx context.Context, sum string) (has bool) {
-	for _, a := range p.lookAll(ctx, p.names(), (*node).try) {
+	for _, a := range p.identifyAll(ctx, p.names(), (*node).try) {
 		if a.record == nil || a.record.Binary == "" {
 			continue
 		}

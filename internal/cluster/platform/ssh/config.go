@@ -125,13 +125,13 @@ func (n Node) clusterAddress() (string, error) {
 
 // host returns the SSH client for a machine. attempts may be nil.
 func (c Config) host(n Node, attempts chan struct{}, progress func(string)) (*sshhost.Host, error) {
-	way := c.Access.way(n)
-	way.UserComes, way.Attempts, way.Progress = c.Replaceable, attempts, progress
+	way := c.Access.hostConfig(n)
+	way.UserCreatedAtBoot, way.Attempts, way.Progress = c.Replaceable, attempts, progress
 	return sshhost.New(way)
 }
 
-// way returns the SSH configuration for a machine.
-func (a Access) way(n Node) sshhost.Config {
+// hostConfig returns the SSH configuration for a machine.
+func (a Access) hostConfig(n Node) sshhost.Config {
 	key := sshhost.HostKey{Given: n.HostKeys, Again: n.MoreHostKeys}
 	if len(n.HostKeys) == 0 {
 		key = sshhost.HostKey{Files: a.KnownHosts, Record: a.Record}

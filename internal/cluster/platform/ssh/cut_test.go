@@ -167,7 +167,7 @@ func TestCutAnywhere(t *testing.T) {
 }
 
 // The error for a lost connection names the node and its address.
-func TestCutSays(t *testing.T) {
+func TestLostConnectionError(t *testing.T) {
 	t.Parallel()
 	_, r, through, _ := behind(t)
 	bin, _ := build(t, "1")
@@ -235,7 +235,7 @@ func TestReconnect(t *testing.T) {
 	}
 }
 
-func TestGoBack(t *testing.T) {
+func TestRollBack(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	m := w.machines[0]

@@ -45,9 +45,9 @@ func said(text string) answer {
 
 func all(a, b, c string) answers { return answers{"a": said(a), "b": said(b), "c": said(c)} }
 
-// TestWhose checks which cluster the machines are attributed to. In the rows with "?", an unreachable machine must not
+// TestOwningCluster checks which cluster the machines are attributed to. In the rows with "?", an unreachable machine must not
 // cause an apply to create a second cluster.
-func TestWhose(t *testing.T) {
+func TestOwningCluster(t *testing.T) {
 	for _, tc := range []struct {
 		a, b, c string
 		want    agentapi.Cluster
@@ -62,8 +62,8 @@ func TestWhose(t *testing.T) {
 		{a: "?", b: "one/b", c: "one/c", want: one, ok: true},
 		{a: "?", b: "?", c: "one/c", want: one, ok: true},
 		{a: "?", b: "-", c: "one/c", want: one, ok: true},
-		{a: "?", b: "-", c: "-", err: errNobody, words: []string{"node a"}},
-		{a: "?", b: "?", c: "?", err: errNobody, words: []string{"node a", "node b", "node c"}},
+		{a: "?", b: "-", c: "-", err: errOwnerUnknown, words: []string{"node a"}},
+		{a: "?", b: "?", c: "?", err: errOwnerUnknown, words: []string{"node a", "node b", "node c"}},
 		{a: "one/a", b: "two/b", c: "-", err: errDisagree, words: []string{"node a to one (id-1)", "node b to two (id-2)"}},
 		{a: "one/b", b: "one/a", c: "one/c", err: errOtherNode, words: []string{"node a: ", "it is node b"}},
 		{a: "one/a!", b: "one/b!", c: "one/c!", want: one},
@@ -74,7 +74,7 @@ func TestWhose(t *testing.T) {
 		{a: "one/a", b: "two/x!", c: "-", want: one, ok: true}, // b is left over from another, partially destroyed cluster
 	} {
 		t.Run(fmt.Sprint(tc.a, " ", tc.b, " ", tc.c), func(t *testing.T) {
-			got, ok, err := all(tc.a, tc.b, tc.c).whose()
+			got, ok, err := all(tc.a, tc.b, tc.c).owningCluster()
 			if tc.err != nil {
 				wantError(t, err, tc.err, tc.words...)
 			} else if err != nil {
@@ -87,7 +87,7 @@ func TestWhose(t *testing.T) {
 	}
 }
 
-func TestMayBe(t *testing.T) {
+func TestCheckUsableAs(t *testing.T) {
 	own := found{spec: &claim{Cluster: one, Node: "a"}}
 	for _, tc := range []struct {
 		name   string
@@ -112,7 +112,7 @@ func TestMayBe(t *testing.T) {
 		{name: "same id, other name", found: found{record: &record{Cluster: agentapi.Cluster{Name: "x", ID: "id-1"}, Node: "a"}}, want: errOther},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if err := tc.found.mayBe(one, platform.Node{Name: "a", Known: tc.known}, tc.ending); !errors.Is(err, tc.want) {
+			if err := tc.found.checkUsableAs(one, platform.Node{Name: "a", Known: tc.known}, tc.ending); !errors.Is(err, tc.want) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 		})
@@ -133,7 +133,7 @@ func TestTwice(t *testing.T) {
 		{"one machine", machine("m1", "b1"), machine("m1", "b1"), 1},
 		{"nothing is known", machine("", "b1"), machine("", "b1"), 0},
 	} {
-		if got := (answers{"a": tc.a, "b": tc.b}).twice(); len(got) != tc.want {
+		if got := (answers{"a": tc.a, "b": tc.b}).sharedMachines(); len(got) != tc.want {
 			t.Errorf("%s: %v", tc.name, got)
 		}
 	}
@@ -272,11 +272,11 @@ func TestLoss(t *testing.T) {
 // TestClientOfLostServers checks that a client's spec protects blank machines from becoming its servers, except during a rebuild.
 func TestClientOfLostServers(t *testing.T) {
 	a := said("one/c")
-	a.record.Client, a.record.Hold, a.spec, a.servers = true, &platform.Hold{Word: "w"}, &claim{one, "c"}, []string{"a"}
+	a.record.Client, a.record.Ownership, a.spec, a.servers = true, &platform.Ownership{OwnerID: "w"}, &claim{one, "c"}, []string{"a"}
 	if got := (answers{"c": a}).servers(one); len(got) != 1 {
 		t.Errorf("servers that hold data: %v, want a", got)
 	}
-	a.record.Hold = new(platform.RebuildHold("w", a.record.Hold))
+	a.record.Ownership = new(platform.RebuildOwnership("w", a.record.Ownership))
 	if got := (answers{"c": a}).servers(one); len(got) != 0 {
 		t.Errorf("servers that hold data during a rebuild: %v", got)
 	}

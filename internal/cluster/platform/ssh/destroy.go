@@ -23,7 +23,7 @@ var forgetScript string
 // Destroy implements platform.Platform. It returns an error that names any unreachable machine, but still cleans up the
 // others.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
-	defer p.telling(progress)()
+	defer p.setProgress(progress)()
 	return p.dismantle(ctx, id)
 }
 
@@ -31,25 +31,25 @@ func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)
 // each machine, and removes the records once every machine is clean. Until then, the records on the clean machines
 // prevent an apply from repairing the cluster with empty disks.
 func (p *Platform) dismantle(ctx context.Context, id string) error {
-	all := p.lookAll(ctx, p.names(), (*node).wait)
-	failed := all.silent()
+	all := p.identifyAll(ctx, p.names(), (*node).wait)
+	failed := all.failures()
 	var mu sync.Mutex // guards failed
 	var ours []string
 	for _, name := range all.names() {
 		switch has := all[name].claim(); {
 		case has == nil:
 		case all[name].disk != nil:
-			p.of(p.nodes[name])("skipped: it was reinstalled. Its disks keep their data")
+			p.nodeProgress(p.nodes[name])("skipped: it was reinstalled. Its disks keep their data")
 		case has.Cluster.ID == id:
 			ours = append(ours, name)
 		default:
-			p.of(p.nodes[name])("skipped: it belongs to cluster %s (%s)", has.Cluster.Name, has.Cluster.ID)
+			p.nodeProgress(p.nodes[name])("skipped: it belongs to cluster %s (%s)", has.Cluster.Name, has.Cluster.ID)
 		}
 	}
 	// phase runs f on the named nodes and returns those on which it succeeded.
 	phase := func(names []string, f func(*node, found, say) error) (well []string) {
 		_ = p.each(names, func(n *node) error {
-			err := f(n, all[n.name].found, p.of(n))
+			err := f(n, all[n.name].found, p.nodeProgress(n))
 			mu.Lock()
 			defer mu.Unlock()
 			if failed.add(n.name, err); err == nil {
@@ -63,7 +63,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		func(n *node, f found, say say) error { return n.empty(ctx, id, f, say) })
 	if len(failed) > 0 {
 		if len(emptied) > 0 {
-			p.tell("%d machines are cleaned up; their records are kept until the others are too", len(emptied))
+			p.report("%d machines are cleaned up; their records are kept until the others are too", len(emptied))
 		}
 		return &problem.Cause{What: "the cluster is not completely destroyed", Err: failed.join(len(all)),
 			Next: "Fix that and destroy again; an apply cannot repair the cluster. " + goneForGood}
@@ -78,12 +78,12 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 // Remove implements platform.Platform. It does not mark the record as being destroyed, because that mark applies to the
 // whole cluster. An interrupted removal simply starts over.
 func (p *Platform) Remove(ctx context.Context, id, name string, progress func(string)) error {
-	defer p.telling(progress)()
+	defer p.setProgress(progress)()
 	if p.nodes[name] == nil {
 		return nil
 	}
-	a := p.lookAll(ctx, []string{name}, (*node).wait)[name]
-	n, say := p.nodes[name], p.of(p.nodes[name])
+	a := p.identifyAll(ctx, []string{name}, (*node).wait)[name]
+	n, say := p.nodes[name], p.nodeProgress(p.nodes[name])
 	has := a.claim()
 	switch {
 	case a.err != nil:
@@ -125,7 +125,7 @@ func (n *node) empty(ctx context.Context, id string, f found, say say) error {
 	case f.binary:
 		say("stopping the engine and the agent, and removing the cluster's files")
 		result, err := n.host.Run(ctx, sshhost.Command{What: "holdfast agent remove", Args: []string{binaryPath, "agent", "remove", "-cluster-id", id},
-			Root: true, Idempotent: true, Timeout: removeBound})
+			Root: true, Idempotent: true, Timeout: removeTimeout})
 		say.lines(result.Stdout)
 		if err != nil {
 			return err
@@ -143,7 +143,7 @@ func (n *node) empty(ctx context.Context, id string, f found, say say) error {
 
 // forget removes the record.
 func (n *node) forget(ctx context.Context) error {
-	_, err := n.host.Run(ctx, sshhost.Command{What: "removing " + recordPath, Script: forgetScript, Root: true, Idempotent: true, Timeout: lookBound,
+	_, err := n.host.Run(ctx, sshhost.Command{What: "removing " + recordPath, Script: forgetScript, Root: true, Idempotent: true, Timeout: inspectTimeout,
 		Env: map[string]string{"DIR": stateDir, "MOUNTS": mountsDir}})
 	return err
 }

@@ -27,8 +27,8 @@ var lookScript string
 
 // Limits on the duration and output of an inspection.
 const (
-	lookBound = 30 * time.Second
-	lookLimit = 2 * agentapi.MaxBody // a spec, in base64
+	inspectTimeout     = 30 * time.Second
+	inspectOutputLimit = 2 * agentapi.MaxBody // a spec, in base64
 )
 
 // found is the result of inspecting a machine.
@@ -72,12 +72,12 @@ type claim struct {
 	Node    string           `json:"node"`
 }
 
-// look determines which node the machine belongs to. It changes nothing.
-func (n *node) look(ctx context.Context) (found, error) {
+// identify determines which node the machine belongs to. It changes nothing.
+func (n *node) identify(ctx context.Context) (found, error) {
 	expected := n.expected()
 	result, err := n.host.Run(ctx, sshhost.Command{What: "inspecting " + stateDir, Script: lookScript, Root: true, Idempotent: true,
 		Env:     map[string]string{"DIR": stateDir, "BINARY": binaryPath, "UNIT": unitPath, "EXPECTED": expected, "LC_ALL": "C"},
-		Timeout: lookBound, OutputLimit: lookLimit})
+		Timeout: inspectTimeout, OutputLimit: inspectOutputLimit})
 	if err != nil {
 		return found{}, err
 	}
@@ -176,9 +176,9 @@ func (f found) has(address string) bool {
 	return err != nil || len(f.addresses) == 0 || ip.IsLoopback() || slices.Contains(f.addresses, ip)
 }
 
-// mayBe returns an error unless the machine may be used as the given node of the cluster. ending lists the IDs of
+// checkUsableAs returns an error unless the machine may be used as the given node of the cluster. ending lists the IDs of
 // clusters that will be destroyed first.
-func (f found) mayBe(cluster agentapi.Cluster, node platform.Node, ending []string) error {
+func (f found) checkUsableAs(cluster agentapi.Cluster, node platform.Node, ending []string) error {
 	const elsewhere = "Use another machine, or destroy that cluster first; nothing was changed."
 	refuse := func(err error, has claim, next string) error {
 		return &problem.Cause{What: f.address + " is not used",
@@ -231,8 +231,8 @@ func (as answers) servers(cluster agentapi.Cluster) []string {
 	return names
 }
 
-// ending returns the IDs of partially destroyed clusters.
-func (as answers) ending() []string {
+// destroyingIDs returns the IDs of partially destroyed clusters.
+func (as answers) destroyingIDs() []string {
 	var ids []string
 	for _, a := range as {
 		if r := a.record; r != nil && r.Destroying && !slices.Contains(ids, r.Cluster.ID) {
@@ -243,8 +243,8 @@ func (as answers) ending() []string {
 	return ids
 }
 
-// silent returns the errors of the machines that could not be inspected.
-func (as answers) silent() errs {
+// failures returns the errors of the machines that could not be inspected.
+func (as answers) failures() errs {
 	var all errs
 	for name, a := range as {
 		all.add(name, a.err)
@@ -264,15 +264,15 @@ func (as answers) waitFor() []string {
 	return names
 }
 
-// errNobody means that the reachable machines are all unclaimed, but some machines are unreachable.
-var errNobody = errors.New("some machines do not respond, and none of the others belongs to a cluster")
+// errOwnerUnknown means that the reachable machines are all unclaimed, but some machines are unreachable.
+var errOwnerUnknown = errors.New("some machines do not respond, and none of the others belongs to a cluster")
 
-// whose returns the cluster that all records name. ok is false if no cluster exists or if it is partially destroyed. An
+// owningCluster returns the cluster that all records name. ok is false if no cluster exists or if it is partially destroyed. An
 // unclaimed machine is one that an interrupted apply did not reach.
 //
-// Unreachable machines are ignored if another machine names a cluster. Otherwise whose returns errNobody, because an
+// Unreachable machines are ignored if another machine names a cluster. Otherwise whose returns errOwnerUnknown, because an
 // unreachable machine may be the only one that an apply claimed.
-func (as answers) whose() (cluster agentapi.Cluster, ok bool, err error) {
+func (as answers) owningCluster() (cluster agentapi.Cluster, ok bool, err error) {
 	var first, dying *claim
 	for _, name := range as.names() {
 		has := as[name].claim()
@@ -289,20 +289,20 @@ func (as answers) whose() (cluster agentapi.Cluster, ok bool, err error) {
 					first.Node, first.Cluster.Name, first.Cluster.ID, name, has.Cluster.Name, has.Cluster.ID),
 				Next: "Specify the machines of one cluster, or destroy the cluster that is no longer needed; nothing was changed."}
 		case has.Node != name:
-			return agentapi.Cluster{}, false, nodeError{name, as[name].mayBe(has.Cluster, platform.Node{Name: name}, nil)}
+			return agentapi.Cluster{}, false, nodeError{name, as[name].checkUsableAs(has.Cluster, platform.Node{Name: name}, nil)}
 		}
 		first = has
 	}
-	silent := as.silent()
+	silent := as.failures()
 	switch {
 	case first != nil:
-		return first.Cluster, !slices.Contains(as.ending(), first.Cluster.ID), nil
+		return first.Cluster, !slices.Contains(as.destroyingIDs(), first.Cluster.ID), nil
 	case dying != nil:
 		return dying.Cluster, false, nil
 	case len(silent) == 0:
 		return agentapi.Cluster{}, false, nil
 	}
-	return agentapi.Cluster{}, false, fmt.Errorf("%w: %w", errNobody, silent.join(len(as)))
+	return agentapi.Cluster{}, false, fmt.Errorf("%w: %w", errOwnerUnknown, silent.join(len(as)))
 }
 
 func (as answers) names() []string {

@@ -18,14 +18,14 @@ var _ platform.Resetter = (*Platform)(nil)
 // Loss implements platform.Resetter. A machine that was reinstalled and still has its data disk counts as a server.
 func (p *Platform) Loss(ctx context.Context, id string) (*platform.Loss, error) {
 	p.Expect(id)
-	return p.lookAll(ctx, p.names(), (*node).try).provenLoss(id)
+	return p.identifyAll(ctx, p.names(), (*node).try).provenLoss(id)
 }
 
 // Reset implements platform.Resetter. The servers' machines are blank, so there is nothing to delete.
 func (p *Platform) Reset(ctx context.Context, c platform.Cluster, _ func(string)) error {
 	p.Expect(c.ID)
-	all := p.lookAll(ctx, p.names(), (*node).wait)
-	if silent := all.silent(); len(silent) > 0 {
+	all := p.identifyAll(ctx, p.names(), (*node).wait)
+	if silent := all.failures(); len(silent) > 0 {
 		return silent.join(len(all))
 	}
 	if loss, err := all.provenLoss(c.ID); err != nil {
@@ -33,7 +33,7 @@ func (p *Platform) Reset(ctx context.Context, c platform.Cluster, _ func(string)
 	} else if loss == nil {
 		return platform.ErrDataRemains
 	}
-	return p.SetHold(ctx, c.ID, *c.Hold)
+	return p.SetOwnership(ctx, c.ID, *c.Ownership)
 }
 
 var errMayHaveData = errors.New("a disk may still have data of the cluster")
@@ -77,5 +77,5 @@ func (as answers) loss(id string) *platform.Loss {
 // awaitsServers reports whether the machine is a client of a cluster whose servers are being created. Its spec
 // may still name the servers that were lost.
 func (f found) awaitsServers() bool {
-	return f.record != nil && f.record.Client && f.record.Hold != nil && f.record.Hold.Unfinished
+	return f.record != nil && f.record.Client && f.record.Ownership != nil && f.record.Ownership.Unfinished
 }

@@ -35,9 +35,9 @@ type node struct {
 	}
 }
 
-// trialMemory is the default of node.memory. Observing a cluster queries each machine several times, and each attempt
+// unreachableCacheTime is the default of node.memory. Observing a cluster queries each machine several times, and each attempt
 // on a powered-off machine takes the full timeout.
-const trialMemory = 5 * time.Second
+const unreachableCacheTime = 5 * time.Second
 
 // trial is one connection attempt, shared by all callers that wait for it.
 type trial struct {
@@ -137,13 +137,13 @@ func (n *node) DialContext(ctx context.Context, network, address string) (net.Co
 	return conn, nil
 }
 
-// nowhere is the communicator of a node without a machine. All its connections fail.
-type nowhere struct{ name string }
+// missingNode is the communicator of a node without a machine. All its connections fail.
+type missingNode struct{ name string }
 
-func (n nowhere) Agent() *agentapi.Client {
+func (n missingNode) Agent() *agentapi.Client {
 	return agentapi.NewClientWithDialer(func(context.Context) (net.Conn, error) { return nil, nodeError{n.name, errNoMachine} })
 }
 
-func (n nowhere) DialContext(context.Context, string, string) (net.Conn, error) {
+func (n missingNode) DialContext(context.Context, string, string) (net.Conn, error) {
 	return nil, nodeError{n.name, errNoMachine}
 }

@@ -165,7 +165,7 @@ func TestOneIsDown(t *testing.T) {
 }
 
 // If no reachable machine has a record, an unreachable one may still have one.
-func TestNoneIsBelievedOfAllOnly(t *testing.T) {
+func TestAbsenceNeedsAllMachines(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)
 	r := w.cutOff(t)
@@ -174,9 +174,9 @@ func TestNoneIsBelievedOfAllOnly(t *testing.T) {
 	if ok {
 		t.Error("Adopt found a cluster")
 	}
-	wantError(t, err, errNobody, "node b: ")
+	wantError(t, err, errOwnerUnknown, "node b: ")
 	_, err = w.p.Observe(within(t))
-	wantError(t, err, errNobody)
+	wantError(t, err, errOwnerUnknown)
 }
 
 // Adopt waits for a booting machine if the others name no cluster.
@@ -232,7 +232,7 @@ func TestTrialIsRemembered(t *testing.T) {
 }
 
 // A login attempt continues after its caller is cancelled, and serves the next call.
-func TestTrialGoesOn(t *testing.T) {
+func TestLoginOutlivesCaller(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	r := w.cutOff(t)

@@ -21,13 +21,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// portBound is the timeout of a port probe, which a firewall may drop.
-const portBound = 3 * time.Second
+// probeTimeout is the timeout of a port probe, which a firewall may drop.
+const probeTimeout = 3 * time.Second
 
 // Preflight implements platform.Platform. It waits for booting machines, and reports the problems of all machines
 // together.
 func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
-	nodes, bin, err := p.asked(c)
+	nodes, bin, err := p.resolveCluster(c)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 		return nil
 	})
 	cluster := agentapi.Cluster{Name: c.Name, ID: c.ID}
-	ending, servers := all.ending(), all.servers(cluster)
+	ending, servers := all.destroyingIDs(), all.servers(cluster)
 	for _, name := range all.names() {
 		node := nodes[name]
 		a := all[name]
@@ -67,9 +67,9 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 		all[name] = a
 		// A replaceable machine may be blank even though other nodes' specs list it.
 		node.Known = !p.replaceable && (node.Known || slices.Contains(servers, name))
-		wrong.add(name, a.mayBe(cluster, node, ending))
+		wrong.add(name, a.checkUsableAs(cluster, node, ending))
 	}
-	wrong = append(wrong, all.twice()...)
+	wrong = append(wrong, all.sharedMachines()...)
 	return all, wrong.join(len(nodes))
 }
 
@@ -78,7 +78,7 @@ func (n *node) inspect(ctx context.Context, requirements sshhost.Requirements) (
 	if err := n.wait(ctx); err != nil {
 		return found{}, err
 	}
-	bound, cancel := context.WithTimeout(ctx, lookBound)
+	bound, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	facts, err := n.host.Facts(bound, binaryPath)
 	if err != nil {
@@ -87,11 +87,11 @@ func (n *node) inspect(ctx context.Context, requirements sshhost.Requirements) (
 	if err := together(facts.Check(n.cfg.Address, requirements)); err != nil {
 		return found{}, err
 	}
-	return n.look(ctx)
+	return n.identify(ctx)
 }
 
-// twice returns an error for each node that shares its machine with another node.
-func (as answers) twice() errs {
+// sharedMachines returns an error for each node that shares its machine with another node.
+func (as answers) sharedMachines() errs {
 	var all errs
 	seen := map[[2]string]string{}
 	for _, name := range as.names() {
@@ -124,7 +124,7 @@ func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f found) 
 		if at.port == 0 {
 			continue
 		}
-		open, err := n.knock(ctx, net.JoinHostPort(at.address, strconv.Itoa(at.port)))
+		open, err := n.probePort(ctx, net.JoinHostPort(at.address, strconv.Itoa(at.port)))
 		if err != nil {
 			return together(append(all, err))
 		}
@@ -136,9 +136,9 @@ func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f found) 
 	return together(all)
 }
 
-// knock reports whether a process listens on the given address of the machine.
-func (n *node) knock(ctx context.Context, address string) (bool, error) {
-	bound, cancel := context.WithTimeout(ctx, portBound)
+// probePort reports whether a process listens on the given address of the machine.
+func (n *node) probePort(ctx context.Context, address string) (bool, error) {
+	bound, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	conn, err := n.host.DialContext(bound, "tcp", address)
 	if err == nil {

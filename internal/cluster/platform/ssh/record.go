@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	recordFormat  = "holdfast-node"
-	recordVersion = 1 // readable by the first release
-	heldVersion   = 2 // adds the ownership record
-	localVersion  = 3 // adds stores on local SSDs
-	clientVersion = 4 // adds client nodes
+	recordFormat     = "holdfast-node"
+	recordVersion    = 1 // readable by the first release
+	ownershipVersion = 2 // adds the ownership record
+	localVersion     = 3 // adds stores on local SSDs
+	clientVersion    = 4 // adds client nodes
 )
 
 // record is a machine's node.json, which names its cluster and node. It is created before anything else is installed,
@@ -54,16 +54,16 @@ type record struct {
 	// Destroying is set once a destroy has started, after which the cluster can only be destroyed. The record is then
 	// kept until all nodes are cleaned up, so that a partially destroyed cluster is not repaired with empty disks.
 	Destroying bool `json:"destroying,omitempty"`
-	// Hold is the cluster's ownership record, replicated on all machines. It was added in version 2.
-	Hold *platform.Hold `json:"hold,omitempty"`
+	// Ownership is the cluster's ownership record, replicated on all machines. It was added in version 2.
+	Ownership *platform.Ownership `json:"hold,omitempty"`
 }
 
 func (r *record) equal(o *record) bool { return reflect.DeepEqual(r, o) }
 
 // encode serializes the record, after setting the version that its content requires.
 func (r *record) encode() ([]byte, error) {
-	if r.Hold != nil {
-		r.Version = heldVersion
+	if r.Ownership != nil {
+		r.Version = ownershipVersion
 	}
 	if slices.ContainsFunc(r.Stores, func(d agentapi.Disk) bool { return d.LocalSSD }) {
 		r.Version = localVersion
@@ -119,11 +119,11 @@ func unreadable(address string, err error) error {
 
 // recordFor returns the record for node n of c. was is the existing record, or nil.
 func recordFor(c platform.Cluster, n platform.Node, was *record) *record {
-	r := &record{Format: recordFormat, Version: recordVersion, Cluster: agentapi.Cluster{Name: c.Name, ID: c.ID}, Node: n.Name, Hold: c.Hold}
+	r := &record{Format: recordFormat, Version: recordVersion, Cluster: agentapi.Cluster{Name: c.Name, ID: c.ID}, Node: n.Name, Ownership: c.Ownership}
 	if n.Client {
 		r.Client = true
 		if was != nil {
-			r.Version, r.Binary, r.Hold = was.Version, was.Binary, was.Hold
+			r.Version, r.Binary, r.Ownership = was.Version, was.Binary, was.Ownership
 		}
 		return r
 	}
@@ -144,7 +144,7 @@ func recordFor(c platform.Cluster, n platform.Node, was *record) *record {
 	r.SideDisk = disk(c.SideDisk, n.SideDisk, mountsDir+"/side", n.Known)
 	if was != nil {
 		r.SideDisk.Made = was.SideDisk.Made
-		r.Version, r.Binary, r.Hold = was.Version, was.Binary, was.Hold
+		r.Version, r.Binary, r.Ownership = was.Version, was.Binary, was.Ownership
 	}
 	return r
 }

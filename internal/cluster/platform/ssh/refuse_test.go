@@ -200,7 +200,7 @@ func TestRefused(t *testing.T) {
 }
 
 // The problems of several nodes are reported together.
-func TestAllAreTold(t *testing.T) {
+func TestAllProblemsReported(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
 	for _, name := range []string{"a", "c"} {

@@ -28,9 +28,9 @@ const (
 	unitPath   = "/etc/systemd/system/holdfast-agent.service"
 )
 
-// jumping limits concurrent logins through jump hosts, because OpenSSH drops connections once ten are unauthenticated.
+// maxJumpLogins limits concurrent logins through jump hosts, because OpenSSH drops connections once ten are unauthenticated.
 // It also limits how many proxy commands start concurrently.
-const jumping = 8
+const maxJumpLogins = 8
 
 // Platform runs a cluster on existing machines. It is safe for concurrent use.
 type Platform struct {
@@ -51,18 +51,18 @@ func New(cfg Config) (*Platform, error) {
 	}
 	var attempts chan struct{}
 	if len(cfg.Access.Jump) > 0 || len(cfg.Access.Proxy) > 0 {
-		attempts = make(chan struct{}, jumping)
+		attempts = make(chan struct{}, maxJumpLogins)
 	}
 	p := &Platform{nodes: map[string]*node{}, replaceable: cfg.Replaceable}
 	var wrong errs
 	for name, n := range cfg.Nodes {
-		host, err := cfg.host(n, attempts, func(line string) { p.tell("node %s: %s", name, line) })
+		host, err := cfg.host(n, attempts, func(line string) { p.report("node %s: %s", name, line) })
 		if err != nil {
 			wrong.add(name, err)
 			continue
 		}
 		address, _ := n.clusterAddress() // validated
-		p.nodes[name] = &node{name: name, cfg: n, address: address, host: host, memory: trialMemory}
+		p.nodes[name] = &node{name: name, cfg: n, address: address, host: host, memory: unreachableCacheTime}
 	}
 	return p, wrong.join(len(cfg.Nodes))
 }
@@ -83,7 +83,7 @@ func (p *Platform) Node(name string) platform.Communicator {
 	if n, ok := p.nodes[name]; ok {
 		return n
 	}
-	return nowhere{name}
+	return missingNode{name}
 }
 
 // Expect implements platform.Expecter.
@@ -98,11 +98,11 @@ func (p *Platform) Expect(id string) {
 // Adopt implements platform.Platform. It tries every machine once. If the reachable machines name no cluster, it waits
 // for the others for up to the boot timeout.
 func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err error) {
-	all := p.lookAll(ctx, p.names(), (*node).try)
-	cluster, ok, err := all.whose()
-	if errors.Is(err, errNobody) && len(all.waitFor()) > 0 {
-		maps.Copy(all, p.lookAll(ctx, all.waitFor(), (*node).wait))
-		cluster, ok, err = all.whose()
+	all := p.identifyAll(ctx, p.names(), (*node).try)
+	cluster, ok, err := all.owningCluster()
+	if errors.Is(err, errOwnerUnknown) && len(all.waitFor()) > 0 {
+		maps.Copy(all, p.identifyAll(ctx, all.waitFor(), (*node).wait))
+		cluster, ok, err = all.owningCluster()
 	}
 	return cluster.Name, cluster.ID, ok, err
 }
@@ -110,8 +110,8 @@ func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err err
 // Observe implements platform.Platform. It reports the most recently requested disks. A machine that is unreachable or
 // has lost its record is listed without disks.
 func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, error) {
-	all := p.lookAll(ctx, p.names(), (*node).try)
-	_, ok, err := all.whose()
+	all := p.identifyAll(ctx, p.names(), (*node).try)
+	_, ok, err := all.owningCluster()
 	machines := map[string]platform.Machine{}
 	if err != nil || !ok {
 		return machines, err
@@ -129,8 +129,8 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 
 // Ensure implements platform.Platform. It changes no machine unless all of them pass inspection.
 func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
-	defer p.telling(progress)()
-	nodes, bin, err := p.asked(c)
+	defer p.setProgress(progress)()
+	nodes, bin, err := p.resolveCluster(c)
 	if err != nil {
 		return nil, err
 	}
@@ -141,9 +141,9 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	if err != nil {
 		return nil, err
 	}
-	if ending := all.ending(); len(ending) > 0 {
+	if ending := all.destroyingIDs(); len(ending) > 0 {
 		for _, id := range ending {
-			p.tell("finishing the interrupted destruction of cluster %s", id)
+			p.report("finishing the interrupted destruction of cluster %s", id)
 			if err := p.dismantle(ctx, id); err != nil {
 				return nil, err
 			}
@@ -157,9 +157,9 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	failed := p.each(names(nodes), func(n *node) error {
 		asked := nodes[n.name]
 		asked.Known = all[n.name].known
-		m, err := n.ensure(ctx, c, asked, bin, all[n.name].record, p.of(n))
+		m, err := n.ensure(ctx, c, asked, bin, all[n.name].record, p.nodeProgress(n))
 		if err != nil {
-			return n.broke(err)
+			return n.explainLost(err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -172,8 +172,8 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	return machines, nil
 }
 
-// asked returns c's nodes by name, and its opened binary. Every node must have a machine.
-func (p *Platform) asked(c platform.Cluster) (map[string]platform.Node, *binary, error) {
+// resolveCluster returns c's nodes by name, and its opened binary. Every node must have a machine.
+func (p *Platform) resolveCluster(c platform.Cluster) (map[string]platform.Node, *binary, error) {
 	nodes := map[string]platform.Node{}
 	var wrong errs
 	for _, n := range c.Nodes {
@@ -189,14 +189,14 @@ func (p *Platform) asked(c platform.Cluster) (map[string]platform.Node, *binary,
 	return nodes, bin, err
 }
 
-// lookAll connects to the named machines with connect and inspects them concurrently.
-func (p *Platform) lookAll(ctx context.Context, names []string, connect func(*node, context.Context) error) answers {
+// identifyAll connects to the named machines with connect and inspects them concurrently.
+func (p *Platform) identifyAll(ctx context.Context, names []string, connect func(*node, context.Context) error) answers {
 	all := answers{}
 	var mu sync.Mutex // guards all
 	_ = p.each(names, func(n *node) error {
 		var a answer
 		if a.err = connect(n, ctx); a.err == nil {
-			a.found, a.err = n.look(ctx)
+			a.found, a.err = n.identify(ctx)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -237,8 +237,8 @@ func (s say) lines(out []byte) {
 	}
 }
 
-// telling sends progress lines to progress until stop is called.
-func (p *Platform) telling(progress func(string)) (stop func()) {
+// setProgress sends progress lines to progress until stop is called.
+func (p *Platform) setProgress(progress func(string)) (stop func()) {
 	set := func(s say) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -251,8 +251,8 @@ func (p *Platform) telling(progress func(string)) (stop func()) {
 	return func() { set(nil) }
 }
 
-// tell reports one step. Calls are serialized.
-func (p *Platform) tell(format string, args ...any) {
+// report reports one step. Calls are serialized.
+func (p *Platform) report(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.say != nil {
@@ -260,7 +260,7 @@ func (p *Platform) tell(format string, args ...any) {
 	}
 }
 
-// of returns a progress function that prefixes each line with the node's name.
-func (p *Platform) of(n *node) say {
-	return func(format string, args ...any) { p.tell("node %s: %s", n.name, fmt.Sprintf(format, args...)) }
+// nodeProgress returns a progress function that prefixes each line with the node's name.
+func (p *Platform) nodeProgress(n *node) say {
+	return func(format string, args ...any) { p.report("node %s: %s", n.name, fmt.Sprintf(format, args...)) }
 }

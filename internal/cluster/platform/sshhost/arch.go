@@ -70,7 +70,7 @@ func architecture(address, want, machine string) error {
 	}
 	next := "Use a machine with another architecture; Go does not support this one."
 	if is := goarch(machine); is != "" {
-		next = build.Get(is) + " Then set the provider's binary to its path."
+		next = build.InstallHint(is) + " Then set the provider's binary to its path."
 	}
 	return &problem.Cause{What: "the holdfast binary does not run on " + address,
 		Err: fmt.Errorf("%w: it is for %s, the machine is %s", ErrArchitecture, want, machine), Next: next}

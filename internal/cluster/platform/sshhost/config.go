@@ -33,10 +33,10 @@ type Config struct {
 	// BootTimeout is how long to retry a machine that refuses connections or does not respond, since it may be booting.
 	// The default is 2 min. A negative value disables retries.
 	BootTimeout time.Duration
-	// UserComes is set if the machine creates its users during boot. Authentication failures are then also retried for
+	// UserCreatedAtBoot is set if the machine creates its users during boot. Authentication failures are then also retried for
 	// BootTimeout.
-	UserComes bool
-	Keepalive Keepalive
+	UserCreatedAtBoot bool
+	Keepalive         Keepalive
 	// Attempts, if set, is a semaphore for connection attempts. Hosts behind one jump host share it, because sshd
 	// randomly drops connections once ten are unauthenticated (MaxStartups). It is never closed.
 	Attempts chan struct{}

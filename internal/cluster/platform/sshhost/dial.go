@@ -38,9 +38,9 @@ type attemptError struct {
 func (e *attemptError) Error() string { return e.on.name() + ": " + e.err.Error() }
 func (e *attemptError) Unwrap() error { return e.err }
 
-// mayBoot reports whether err is typical of a booting machine. A machine that has presented its host key has finished
+// mayBeBooting reports whether err is typical of a booting machine. A machine that has presented its host key has finished
 // booting.
-func mayBoot(err error) bool {
+func mayBeBooting(err error) bool {
 	var attempt *attemptError
 	if !errors.As(err, &attempt) {
 		return false
@@ -98,14 +98,14 @@ func (h *Host) dial(ctx context.Context, boot time.Duration) (*connection, error
 		if ctx.Err() != nil {
 			return nil, h.explain(fmt.Errorf("%w: %w", ended(ctx), err))
 		}
-		keys := h.keysCome(err)
+		keys := h.mayPublishKeys(err)
 		switch {
 		case !keys:
 			refused = time.Time{}
 		case refused.IsZero():
 			refused = time.Now()
 		}
-		comes := mayBoot(err) || h.cfg.UserComes && errors.Is(err, ErrAuth) || keys && time.Since(refused)+pause <= keysBound
+		comes := mayBeBooting(err) || h.cfg.UserCreatedAtBoot && errors.Is(err, ErrAuth) || keys && time.Since(refused)+pause <= keysBound
 		if !comes || time.Since(began)+pause > boot {
 			return nil, h.explain(errors.Join(err, unasked))
 		}
@@ -117,19 +117,19 @@ func (h *Host) dial(ctx context.Context, boot time.Duration) (*connection, error
 		}
 		pause = min(2*pause, longestPause)
 		if keys {
-			unasked = h.askKeys(ctx)
+			unasked = h.refetchHostKeys(ctx)
 		}
 	}
 }
 
-// keysCome reports whether an attempt failed on a host key that the machine may not have published yet.
-func (h *Host) keysCome(err error) bool {
+// mayPublishKeys reports whether an attempt failed on a host key that the machine may not have published yet.
+func (h *Host) mayPublishKeys(err error) bool {
 	var attempt *attemptError
 	return h.cfg.HostKey.Again != nil && errors.Is(err, ErrHostKey) && errors.As(err, &attempt) && attempt.on.target() == h.cfg.target()
 }
 
-// askKeys fetches the host keys again. The caller must hold h.dialing.
-func (h *Host) askKeys(ctx context.Context) error {
+// refetchHostKeys fetches the host keys again. The caller must hold h.dialing.
+func (h *Host) refetchHostKeys(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, h.cfg.AttemptTimeout) // the callback might otherwise retry for minutes
 	defer cancel()
 	keys, err := h.cfg.HostKey.Again(ctx)

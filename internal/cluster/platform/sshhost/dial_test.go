@@ -215,7 +215,7 @@ func TestMayBoot(t *testing.T) {
 		{&attemptError{at: stepLogin, on: on, err: fmt.Errorf("%w: no", ErrAuth)}, false},
 		{refused, false},
 	} {
-		if got := mayBoot(tc.err); got != tc.want {
+		if got := mayBeBooting(tc.err); got != tc.want {
 			t.Errorf("%v: got %v", tc.err, got)
 		}
 	}

@@ -240,7 +240,7 @@ func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
 // Commands beyond sshd's session limit wait for each other, even if a hardened machine allows only one. This test fails
 // without running.others.
-func TestManyAtOnce(t *testing.T) {
+func TestConcurrentCommands(t *testing.T) {
 	s := startServer(t, serverOptions{Lines: []string{"MaxSessions 1"}})
 	h := newHost(t, s.config())
 	var wg sync.WaitGroup

@@ -43,7 +43,7 @@ func TestFactsOfAnotherMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []error{ErrArchitecture, ErrKernel, ErrClock, ErrSudoRefused}
-	problems := f.Check("m1", Requirements{KernelMajor: 5, KernelMinor: 4, ClockOff: time.Minute, GOARCH: "amd64", Root: true})
+	problems := f.Check("m1", Requirements{KernelMajor: 5, KernelMinor: 4, MaxClockSkew: time.Minute, GOARCH: "amd64", Root: true})
 	if len(problems) != len(want) {
 		t.Fatalf("got %v", problems)
 	}

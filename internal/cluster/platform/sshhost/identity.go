@@ -20,8 +20,8 @@ import (
 // maxKeyFile is the maximum size of a key file in bytes.
 const maxKeyFile = 1 << 20
 
-// ownIdentities lists OpenSSH's default key files in ~/.ssh, in its order.
-var ownIdentities = []string{"id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk"}
+// defaultIdentities lists OpenSSH's default key files in ~/.ssh, in its order.
+var defaultIdentities = []string{"id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk"}
 
 // identity loads a key file like OpenSSH's IdentityFile. A private key is used directly. For a public key, or a private
 // key that cannot be decrypted, the matching key in the ssh-agent is used. A certificate next to the file is offered
@@ -93,7 +93,7 @@ func inAgent(public ssh.PublicKey, file string) (*credentials, error) {
 	if socket == "" {
 		return nil, fmt.Errorf("%w: %s is a public key, and no ssh-agent (%s) is available for the private key", ErrNoKey, file, agentVariable)
 	}
-	c, err := askAgent(socket)
+	c, err := loadFromAgent(socket)
 	if err != nil {
 		return nil, err
 	}
@@ -131,13 +131,13 @@ func plainKey(s ssh.Signer) []byte {
 	return blob
 }
 
-// own returns the keys that OpenSSH offers by default: those in the ssh-agent, then the usable ones in ~/.ssh.
-func (k Key) own() (*credentials, error) {
+// defaultKeys returns the keys that OpenSSH offers by default: those in the ssh-agent, then the usable ones in ~/.ssh.
+func (k Key) defaultKeys() (*credentials, error) {
 	all := &credentials{}
 	var sources []string
 	var failures error
 	if socket := os.Getenv(agentVariable); socket != "" {
-		c, err := askAgent(socket)
+		c, err := loadFromAgent(socket)
 		if err == nil {
 			all, sources = c, []string{c.source}
 		}
@@ -147,7 +147,7 @@ func (k Key) own() (*credentials, error) {
 	if err != nil {
 		home = ""
 	}
-	for _, name := range ownIdentities {
+	for _, name := range defaultIdentities {
 		file := filepath.Join(home, ".ssh", name)
 		text, err := textfile.ReadKeys(file, maxKeyFile)
 		if home == "" || err != nil {

@@ -46,11 +46,11 @@ func (k Key) load() (*credentials, error) {
 		}
 		return k.identity(file)
 	case k.AgentSocket != "":
-		return askAgent(k.AgentSocket)
+		return loadFromAgent(k.AgentSocket)
 	case env != "":
 		return k.parse([]byte(env), EnvironmentKey)
 	}
-	return k.own()
+	return k.defaultKeys()
 }
 
 // Public returns the first key's public half as an authorized_keys line without a comment. It accesses only the key's
@@ -72,7 +72,7 @@ func (k Key) Public() (string, error) {
 }
 
 func (k Key) parse(pem []byte, source string) (*credentials, error) {
-	pem = textfile.Unmarked(pem)
+	pem = textfile.Normalize(pem)
 	signer, err := ssh.ParsePrivateKey(pem)
 	if missing := (*ssh.PassphraseMissingError)(nil); errors.As(err, &missing) {
 		if k.Passphrase == "" {
@@ -89,7 +89,7 @@ func (k Key) parse(pem []byte, source string) (*credentials, error) {
 	return &credentials{signers: []ssh.Signer{signer}, source: source}, nil
 }
 
-func askAgent(socket string) (*credentials, error) {
+func loadFromAgent(socket string) (*credentials, error) {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the ssh-agent does not respond: %w", ErrNoKey, err)

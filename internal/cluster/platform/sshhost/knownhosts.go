@@ -12,16 +12,16 @@ import (
 
 // OpenSSH's default files: the user's in ~/.ssh, and the system-wide ones.
 var (
-	ownKnownHosts    = []string{"known_hosts", "known_hosts2"}
+	userKnownHosts   = []string{"known_hosts", "known_hosts2"}
 	systemKnownHosts = []string{"/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2"}
 )
 
-// OwnKnownHosts returns those of OpenSSH's default known_hosts files that exist. If record is set, the user's file
+// DefaultKnownHosts returns those of OpenSSH's default known_hosts files that exist. If record is set, the user's file
 // comes first even if it does not exist yet.
-func OwnKnownHosts(record bool) []string {
+func DefaultKnownHosts(record bool) []string {
 	var files []string
 	if home, err := os.UserHomeDir(); err == nil {
-		for _, name := range ownKnownHosts {
+		for _, name := range userKnownHosts {
 			files = append(files, filepath.Join(home, ".ssh", name))
 		}
 	}
@@ -39,7 +39,7 @@ func OwnKnownHosts(record bool) []string {
 // OpenSSH's defaults.
 func KnownHosts(text string, record bool) []string {
 	if strings.TrimSpace(text) == "" {
-		return OwnKnownHosts(record)
+		return DefaultKnownHosts(record)
 	}
 	names := strings.Fields(text)
 	if file, err := expandHome(text); err == nil && len(names) > 1 {

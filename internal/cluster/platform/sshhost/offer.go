@@ -11,8 +11,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// keysAtOnce is how many keys are offered per connection. sshd disconnects after MaxAuthTries, which defaults to 6.
-const keysAtOnce = 5
+// keysPerConnection is how many keys are offered per connection. sshd disconnects after MaxAuthTries, which defaults to 6.
+const keysPerConnection = 5
 
 // offer offers a login's keys one by one. If the server disconnects early, the next connection continues with the
 // remaining keys.
@@ -49,5 +49,5 @@ func (o *offer) next() ([]ssh.Signer, error) {
 
 // method returns the authentication method that offers the next keys on one connection.
 func (o *offer) method() ssh.AuthMethod {
-	return ssh.RetryableAuthMethod(ssh.PublicKeysCallback(o.next), min(len(o.left), keysAtOnce))
+	return ssh.RetryableAuthMethod(ssh.PublicKeysCallback(o.next), min(len(o.left), keysPerConnection))
 }

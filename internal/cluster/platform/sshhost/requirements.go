@@ -15,10 +15,10 @@ import (
 type Requirements struct {
 	KernelMajor, KernelMinor int
 	Systemd                  int
-	// ClockOff is the maximum clock skew.
-	ClockOff time.Duration
-	Free     int64
-	GOARCH   string
+	// MaxClockSkew is the maximum clock skew.
+	MaxClockSkew time.Duration
+	Free         int64
+	GOARCH       string
 	// Root requires a user who is root or can use sudo.
 	Root bool
 }
@@ -27,7 +27,7 @@ type Requirements struct {
 // the io controller used for accounting engines. systemd 252 is the first version that supports all directives in
 // hostagent/units. With a clock skew above one minute, a new certificate is not yet valid.
 func DefaultRequirements(arch string) Requirements {
-	return Requirements{KernelMajor: 5, KernelMinor: 4, Systemd: 252, ClockOff: time.Minute, Free: 1 << 30, GOARCH: arch, Root: true}
+	return Requirements{KernelMajor: 5, KernelMinor: 4, Systemd: 252, MaxClockSkew: time.Minute, Free: 1 << 30, GOARCH: arch, Root: true}
 }
 
 // Check returns one *problem.Cause for each requirement that the machine at address does not meet.
@@ -54,12 +54,12 @@ func (f Facts) Check(address string, r Requirements) []error {
 		}
 		problem("cannot be a node", fmt.Errorf("%w: %s, but %d is required", ErrSystemd, is, r.Systemd), "Use a newer release of its distribution.")
 	}
-	if off := f.Clock.Abs() - f.ClockError; r.ClockOff > 0 && off > r.ClockOff {
+	if off := f.Clock.Abs() - f.ClockError; r.MaxClockSkew > 0 && off > r.MaxClockSkew {
 		direction := "ahead"
 		if f.Clock < 0 {
 			direction = "behind"
 		}
-		problem("has a different time", fmt.Errorf("%w: %v %s of this machine's, and the limit is %v", ErrClock, f.Clock.Abs().Round(time.Second), direction, r.ClockOff),
+		problem("has a different time", fmt.Errorf("%w: %v %s of this machine's, and the limit is %v", ErrClock, f.Clock.Abs().Round(time.Second), direction, r.MaxClockSkew),
 			"Synchronize both clocks with NTP (timedatectl set-ntp true), and check which one is wrong (timedatectl).")
 	}
 	if f.Free < r.Free {

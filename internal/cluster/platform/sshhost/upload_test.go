@@ -233,7 +233,7 @@ func TestUploadCutAnywhere(t *testing.T) {
 }
 
 // A single call resumes the upload if retries are enabled.
-func TestUploadGoesOnByItself(t *testing.T) {
+func TestUploadResumesAutomatically(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	r := startRelay(t, s.Port)
 	cfg := through(r, s.config())
@@ -344,7 +344,7 @@ func TestPartsOfOthersStay(t *testing.T) {
 	wantOnly(t, dir, filepath.Base(other), "holdfast")
 }
 
-func TestTwoUploadsAtOnce(t *testing.T) {
+func TestConcurrentUploads(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	path := filepath.Join(directory(t), "x")
 	a, b := noise(400_000), noise(500_000)

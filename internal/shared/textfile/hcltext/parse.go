@@ -64,10 +64,10 @@ func Map(text []byte) (m map[string]any, err error) {
 func parse(text []byte) (*ast.ObjectList, error) {
 	file, err := parser.Parse(text)
 	if p, ok := errors.AsType[*parser.PosError](err); ok {
-		return nil, wrong(p.Pos, words(p.Err.Error()))
+		return nil, wrong(p.Pos, plainMessage(p.Err.Error()))
 	}
 	if err != nil {
-		return nil, wrong(token.Pos{}, words(err.Error()))
+		return nil, wrong(token.Pos{}, plainMessage(err.Error()))
 	}
 	list, ok := file.Node.(*ast.ObjectList)
 	if !ok {
@@ -154,8 +154,8 @@ var sentences = strings.NewReplacer(
 
 var unknownRE = regexp.MustCompile(`^Unknown token: \S+ ([A-Z]+) (.*)$`)
 
-// words rewrites a parser message in plain language.
-func words(message string) string {
+// plainMessage rewrites a parser message in plain language.
+func plainMessage(message string) string {
 	if m := unknownRE.FindStringSubmatch(message); m != nil {
 		if m[1] == "IDENT" {
 			return m[2] + " is not a valid value: strings need quotes, and variables and functions are not supported"

@@ -50,24 +50,24 @@ type Config struct {
 }
 
 const (
-	// lookEvery is the longest interval between listings of the destination.
-	lookEvery = 5 * time.Minute
-	// lookAgain is the interval between listings while another node's backup is overdue.
-	lookAgain = time.Minute
-	// silence is how long an operation on the destination may make no progress before it is canceled.
-	silence = 5 * time.Minute
+	// listInterval is the longest interval between listings of the destination.
+	listInterval = 5 * time.Minute
+	// overdueListInterval is the interval between listings while another node's backup is overdue.
+	overdueListInterval = time.Minute
+	// stallTimeout is how long an operation on the destination may make no progress before it is canceled.
+	stallTimeout = 5 * time.Minute
 )
 
 var (
-	errSilent = fmt.Errorf("it has made no progress for %v", silence)
-	errLed    = errors.New("another node is now the leader and takes the backup")
+	errStalled        = fmt.Errorf("it has made no progress for %v", stallTimeout)
+	errLostLeadership = errors.New("another node is now the leader and takes the backup")
 )
 
 // Agent takes scheduled backups while Run is running.
 type Agent struct {
-	cfg    Config
-	made   Kept   // the newest archive that this agent wrote; owned by Run
-	prefix string // prefix for the current round; owned by Run
+	cfg         Config
+	lastWritten Archive // the newest archive that this agent wrote; owned by Run
+	prefix      string  // prefix for the current round; owned by Run
 	// unverified is set while the leader's last upload exists but could not be read back. It is owned by Run.
 	unverified bool
 
@@ -79,7 +79,7 @@ type Agent struct {
 
 // Status is the state of scheduled backups as seen by one agent.
 type Status struct {
-	Last    *Kept     // the newest archive, or nil
+	Last    *Archive  // the newest archive, or nil
 	Count   int       // number of archives at the destination
 	Next    time.Time // when the next backup is due; zero until the destination has responded
 	Running time.Time // start of the backup in progress, or zero
@@ -110,7 +110,7 @@ func (a *Agent) change(f func(*Status)) {
 func (a *Agent) Run(ctx context.Context) {
 	for failures := 0; ; {
 		leads, changed := a.cfg.Leads()
-		rest, err := a.turn(ctx, leads, changed)
+		rest, err := a.runOnce(ctx, leads, changed)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -118,7 +118,7 @@ func (a *Agent) Run(ctx context.Context) {
 		case err == nil:
 			failures = 0
 			a.change(func(s *Status) { s.Failure = nil })
-		case errors.Is(err, errLed):
+		case errors.Is(err, errLostLeadership):
 			a.cfg.Logger.Info("a backup was abandoned", "why", err)
 		default:
 			failures++
@@ -140,11 +140,11 @@ func (a *Agent) failed(err error) {
 	a.change(func(s *Status) { s.Failure, s.FailedAt = err, time.Now() })
 }
 
-// turn lists the destination and, on the leader, takes a backup if one is due. It returns the delay until the next
+// runOnce lists the destination and, on the leader, takes a backup if one is due. It returns the delay until the next
 // round.
-func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (time.Duration, error) {
+func (a *Agent) runOnce(ctx context.Context, leads bool, changed <-chan struct{}) (time.Duration, error) {
 	if prefix := a.cfg.Prefix(); prefix != a.prefix {
-		a.prefix, a.made = prefix, Kept{}
+		a.prefix, a.lastWritten = prefix, Archive{}
 	}
 	if !leads {
 		a.change(func(s *Status) { s.Retention = nil }) // the leader reports it
@@ -154,7 +154,7 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 		return 0, err
 	}
 	defer func() { _ = store.Close() }() // no operation is in progress
-	all, err := a.look(ctx, store)
+	all, err := a.list(ctx, store)
 	if err != nil {
 		return 0, err
 	}
@@ -168,8 +168,8 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 		if a.cfg.Prefix() != a.prefix { // the new archive may lack data that the older ones have
 			return 0, nil
 		}
-		a.made = made
-		if err = a.tidy(ctx, store, made); err != nil && ctx.Err() == nil {
+		a.lastWritten = made
+		if err = a.deleteExpired(ctx, store, made); err != nil && ctx.Err() == nil {
 			a.cfg.Logger.Warn("expired backups cannot be deleted", "destination", a.cfg.Options.Destination, "error", err)
 		}
 		a.change(func(s *Status) { s.Retention = err })
@@ -177,19 +177,19 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 	}
 	a.change(func(s *Status) { s.Next = next })
 	if rest := time.Until(next); rest > 0 {
-		return min(rest, lookEvery), nil
+		return min(rest, listInterval), nil
 	}
-	return lookAgain, nil // the leader is presumably taking the backup
+	return overdueListInterval, nil // the leader is presumably taking the backup
 }
 
 // next returns the time at which the next backup is due.
-func (a *Agent) next(all []Kept) time.Time {
+func (a *Agent) next(all []Archive) time.Time {
 	every := a.cfg.Options.Every()
 	if a.cfg.Options.Recipients != "" { // the first encrypted backup is due immediately
-		all = slices.DeleteFunc(slices.Clone(all), func(k Kept) bool { return !strings.HasSuffix(k.Name, backup.EncryptedSuffix) })
+		all = slices.DeleteFunc(slices.Clone(all), func(k Archive) bool { return !strings.HasSuffix(k.Name, backup.EncryptedSuffix) })
 	}
-	if a.made.Name != "" { // a new file may be missing from the listing
-		all = append([]Kept{a.made}, all...)
+	if a.lastWritten.Name != "" { // a new file may be missing from the listing
+		all = append([]Archive{a.lastWritten}, all...)
 	}
 	return due(all, every, time.Now())
 }

@@ -27,8 +27,8 @@ import (
 	"filippo.io/age"
 )
 
-// shelf is an in-memory destination.
-type shelf struct {
+// memStore is an in-memory destination.
+type memStore struct {
 	mu         sync.Mutex
 	files      map[string][]byte
 	err        error         // if set, returned by List, Write and Remove
@@ -39,7 +39,7 @@ type shelf struct {
 	locked     string // a file that cannot be deleted
 }
 
-func (s *shelf) List(context.Context) (files []destination.File, _ error) {
+func (s *memStore) List(context.Context) (files []destination.File, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, b := range s.files {
@@ -48,7 +48,7 @@ func (s *shelf) List(context.Context) (files []destination.File, _ error) {
 	return files, s.err
 }
 
-func (s *shelf) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
+func (s *memStore) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
 	s.mu.Lock()
 	s.writes++
 	err, damage, hangs := s.err, s.damage, s.hangs
@@ -79,11 +79,11 @@ func (s *shelf) Write(ctx context.Context, name string, fill func(io.Writer) err
 	return nil
 }
 
-func (s *shelf) Read(context.Context, string, func(io.Reader) error) error {
+func (s *memStore) Read(context.Context, string, func(io.Reader) error) error {
 	panic("unexpected call to Read")
 }
 
-func (s *shelf) Remove(_ context.Context, name string) error {
+func (s *memStore) Remove(_ context.Context, name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if name == s.locked {
@@ -93,15 +93,15 @@ func (s *shelf) Remove(_ context.Context, name string) error {
 	return s.err
 }
 
-func (s *shelf) Close() error { return nil }
+func (s *memStore) Close() error { return nil }
 
-func (s *shelf) set(f func(*shelf)) {
+func (s *memStore) set(f func(*memStore)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(s)
 }
 
-func (s *shelf) names() (all []string) {
+func (s *memStore) names() (all []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name := range s.files {
@@ -113,7 +113,7 @@ func (s *shelf) names() (all []string) {
 
 // cluster holds the agents of two nodes, at most one of which is the leader.
 type cluster struct {
-	shelf  *shelf
+	shelf  *memStore
 	agents [2]*Agent
 
 	mu      sync.Mutex
@@ -122,7 +122,7 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T, o options.Backup) *cluster {
-	c := &cluster{shelf: &shelf{files: map[string][]byte{}}, leader: -1, changed: make(chan struct{})}
+	c := &cluster{shelf: &memStore{files: map[string][]byte{}}, leader: -1, changed: make(chan struct{})}
 	var wg sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
 	for i := range c.agents {
@@ -185,7 +185,7 @@ func TestLeaderBacksUp(t *testing.T) {
 		if n := c.after(24 * time.Hour); n != 4 || c.shelf.writes != 28 {
 			t.Fatalf("%d of %d backups are left, want 4 of 28", n, c.shelf.writes)
 		}
-		c.after(lookEvery)
+		c.after(listInterval)
 		for i, a := range c.agents {
 			s := a.Status()
 			if names := c.shelf.names(); s.Last == nil || s.Last.Name != names[3] || s.Last.Size != int64(len(c.shelf.files[names[3]])) || s.Count != 4 || s.Failure != nil || s.Next.Sub(s.Last.Begun).Round(time.Second) != time.Hour {
@@ -202,7 +202,7 @@ func TestFailures(t *testing.T) {
 		c.after(time.Second)
 		last := c.shelf.names()
 		full := errors.New("no room here")
-		c.shelf.set(func(s *shelf) { s.err = full })
+		c.shelf.set(func(s *memStore) { s.err = full })
 		c.after(3 * time.Hour)
 		if s := c.agents[0].Status(); !errors.Is(s.Failure, full) || s.Last == nil || s.Last.Name != last[0] {
 			t.Errorf("leader's status with a full destination: %+v", s)
@@ -211,12 +211,12 @@ func TestFailures(t *testing.T) {
 			t.Errorf("follower's status with a full destination: %+v", s)
 		}
 		// A backup that fails verification is discarded, and the last good one is kept.
-		c.shelf.set(func(s *shelf) { s.err, s.damage = nil, true })
+		c.shelf.set(func(s *memStore) { s.err, s.damage = nil, true })
 		c.after(3 * time.Hour)
 		if s := c.agents[0].Status(); !errors.Is(s.Failure, backup.ErrDamaged) || !slices.Equal(c.shelf.names(), last) {
 			t.Errorf("after corruption: archives %v, status %+v", c.shelf.names(), s)
 		}
-		c.shelf.set(func(s *shelf) { s.damage = false })
+		c.shelf.set(func(s *memStore) { s.damage = false })
 		c.after(time.Hour)
 		if s := c.agents[0].Status(); s.Failure != nil || len(c.shelf.names()) != 1 || slices.Equal(c.shelf.names(), last) {
 			t.Errorf("after recovery: archives %v, status %+v", c.shelf.names(), s)
@@ -225,7 +225,7 @@ func TestFailures(t *testing.T) {
 }
 
 // A backup in progress is canceled when its node loses leadership or the destination stalls.
-func TestGivenUp(t *testing.T) {
+func TestBackupIsCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, options.Backup{})
 		c.shelf.hangs = make(chan struct{})
@@ -240,7 +240,7 @@ func TestGivenUp(t *testing.T) {
 			t.Errorf("status after losing leadership: %+v", s)
 		}
 		c.lead(1)
-		c.after(silence + time.Second)
+		c.after(stallTimeout + time.Second)
 		if s := c.agents[1].Status(); !s.Running.IsZero() || s.Failure == nil || !strings.Contains(s.Failure.Error(), "no progress for 5m") {
 			t.Errorf("status after the destination stalled: %+v", s)
 		}
@@ -259,7 +259,7 @@ func TestEncryptedBackups(t *testing.T) {
 		}
 		c := newCluster(t, options.Backup{RetainCount: 2, Recipients: id.Recipient().String()})
 		plain := backup.Name("c-1-", time.Now().Add(-time.Minute))
-		c.shelf.set(func(s *shelf) { s.files[plain] = nil })
+		c.shelf.set(func(s *memStore) { s.files[plain] = nil })
 		c.lead(0)
 		if n := c.after(time.Second); n != 2 {
 			t.Fatalf("a recent unencrypted backup delays the first encrypted one: %v", c.shelf.names())
@@ -284,7 +284,7 @@ func TestEncryptedBackups(t *testing.T) {
 			}
 		}
 		// The servers have no identity, and still detect damage before they delete anything.
-		c.shelf.set(func(s *shelf) { s.damage = true })
+		c.shelf.set(func(s *memStore) { s.damage = true })
 		c.after(3 * time.Hour)
 		if s := c.agents[1].Status(); !errors.Is(s.Failure, backupcrypt.ErrDamaged) || !slices.Equal(c.shelf.names(), good) {
 			t.Errorf("after damage there are %v, and the status is %+v", c.shelf.names(), s)
@@ -296,14 +296,14 @@ func TestRefusedDeleteIsNotAFailedBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, options.Backup{RetainCount: 1})
 		locked, older := backup.Name("c-1-", time.Now().Add(-2*time.Hour)), backup.Name("c-1-", time.Now().Add(-3*time.Hour))
-		c.shelf.set(func(s *shelf) { s.files[locked], s.files[older], s.locked = nil, nil, locked })
+		c.shelf.set(func(s *memStore) { s.files[locked], s.files[older], s.locked = nil, nil, locked })
 		c.lead(0)
 		for _, wait := range []time.Duration{time.Second, 30 * time.Minute} {
 			if n, s := c.after(wait), c.agents[0].Status(); n != 2 || s.Failure != nil || !errors.Is(s.Retention, fs.ErrPermission) {
 				t.Errorf("there are %v, and the status is %+v", c.shelf.names(), s)
 			}
 		}
-		c.shelf.set(func(s *shelf) { s.locked = "" })
+		c.shelf.set(func(s *memStore) { s.locked = "" })
 		if n, s := c.after(time.Hour), c.agents[0].Status(); n != 1 || s.Retention != nil {
 			t.Errorf("after the lock has expired there are %v, and the status is %+v", c.shelf.names(), s)
 		}
@@ -313,12 +313,12 @@ func TestRefusedDeleteIsNotAFailedBackup(t *testing.T) {
 func TestUnverifiedBackupExpiresNothingAndStaysAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 1})
-		c.shelf.set(func(s *shelf) { s.unreadable = true })
+		c.shelf.set(func(s *memStore) { s.unreadable = true })
 		c.lead(0)
 		if n, s := c.after(150*time.Minute), c.agents[0].Status(); n != 3 || !errors.Is(s.Failure, destination.ErrUnverified) {
 			t.Errorf("there are %v, and the status is %+v", c.shelf.names(), s)
 		}
-		c.shelf.set(func(s *shelf) { s.unreadable = false })
+		c.shelf.set(func(s *memStore) { s.unreadable = false })
 		if n, s := c.after(time.Hour), c.agents[0].Status(); n != 1 || s.Failure != nil {
 			t.Errorf("after a verified backup there are %v, and the status is %+v", c.shelf.names(), s)
 		}

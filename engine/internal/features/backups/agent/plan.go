@@ -12,30 +12,30 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// Kept is an archive at the destination.
-type Kept struct {
+// Archive is an archive at the destination.
+type Archive struct {
 	Name  string
 	Begun time.Time
 	Size  int64
 }
 
 // archives returns the archives among files that have the given prefix, newest first.
-func archives(files []destination.File, prefix string) []Kept {
-	var all []Kept
+func archives(files []destination.File, prefix string) []Archive {
+	var all []Archive
 	for _, f := range files {
-		if at, ok := backup.Begun(prefix, f.Name); ok {
-			all = append(all, Kept{f.Name, at, f.Size})
+		if at, ok := backup.StartTime(prefix, f.Name); ok {
+			all = append(all, Archive{f.Name, at, f.Size})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Kept) int { return b.Begun.Compare(a.Begun) })
+	slices.SortStableFunc(all, func(a, b Archive) int { return b.Begun.Compare(a.Begun) })
 	return all
 }
 
 // fromFuture reports whether an archive was dated by a wrong clock. It is kept until that time, and replaces no other.
-func (k *Kept) fromFuture(now time.Time) bool { return k.Begun.After(now.Add(backup.ClockSkew)) }
+func (k *Archive) fromFuture(now time.Time) bool { return k.Begun.After(now.Add(backup.ClockSkew)) }
 
 // newest returns the most recent archive that is not dated in the future.
-func newest(all []Kept, now time.Time) (last Kept, ok bool) {
+func newest(all []Archive, now time.Time) (last Archive, ok bool) {
 	for _, k := range all {
 		if !k.fromFuture(now) && (!ok || k.Begun.After(last.Begun)) {
 			last, ok = k, true
@@ -45,7 +45,7 @@ func newest(all []Kept, now time.Time) (last Kept, ok bool) {
 }
 
 // due returns the start time of the next backup, or the zero time if there is no archive yet.
-func due(all []Kept, every time.Duration, now time.Time) time.Time {
+func due(all []Archive, every time.Duration, now time.Time) time.Time {
 	last, ok := newest(all, now)
 	if !ok {
 		return time.Time{}
@@ -58,8 +58,8 @@ func due(all []Kept, every time.Duration, now time.Time) time.Time {
 //
 // The gap between two archives adds at most two intervals to the age of the older ones. A clock that jumps ahead, or a
 // long time without backups, therefore does not expire all of them together.
-func expired(all []Kept, o options.Backup, good string, now time.Time) []Kept {
-	var old []Kept
+func expired(all []Archive, o options.Backup, good string, now time.Time) []Archive {
+	var old []Archive
 	count, age, newer := o.RetainCount, time.Duration(0), now
 	for _, k := range all {
 		if k.fromFuture(now) {

@@ -17,10 +17,10 @@ import (
 var noon = time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 
 // begun returns archives with the given ages in hours.
-func begun(hours ...float64) (all []Kept) {
+func begun(hours ...float64) (all []Archive) {
 	for _, h := range hours {
 		at := noon.Add(-time.Duration(h * float64(time.Hour)))
-		all = append(all, Kept{Name: backup.Name("c-1-", at), Begun: at})
+		all = append(all, Archive{Name: backup.Name("c-1-", at), Begun: at})
 	}
 	return all
 }
@@ -28,7 +28,7 @@ func begun(hours ...float64) (all []Kept) {
 func TestDue(t *testing.T) {
 	for _, tc := range []struct {
 		name string
-		all  []Kept
+		all  []Archive
 		in   time.Duration // negative: it is overdue
 	}{
 		{"an hour after the newest", begun(0.25, 1, 3), 45 * time.Minute},
@@ -40,7 +40,7 @@ func TestDue(t *testing.T) {
 			t.Errorf("%s: due in %v, want %v", tc.name, got, tc.in)
 		}
 	}
-	for _, none := range [][]Kept{nil, begun(-200)} {
+	for _, none := range [][]Archive{nil, begun(-200)} {
 		if at := due(none, time.Hour, noon); at.After(noon) {
 			t.Errorf("the first one is due at %v", at)
 		}
@@ -50,7 +50,7 @@ func TestDue(t *testing.T) {
 func TestExpired(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
-		all   []Kept
+		all   []Archive
 		count int
 		age   time.Duration
 		good  int // index of the archive that is known to be intact
@@ -85,7 +85,7 @@ func TestPartialListingExpiresNothingMore(t *testing.T) {
 	all, o := begun(-30, 0, 1, 2, 9, 10, 11, 12), options.Backup{Interval: "1h", RetainCount: 2, RetainAge: "5h"}
 	complete := expired(all, o, all[1].Name, noon)
 	for hidden := range 1 << len(all) {
-		var listed []Kept
+		var listed []Archive
 		for i, k := range all {
 			if hidden&(1<<i) == 0 {
 				listed = append(listed, k)

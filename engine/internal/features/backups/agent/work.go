@@ -18,13 +18,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
-// look lists the cluster's archives at the destination.
-func (a *Agent) look(ctx context.Context, store destination.Store) ([]Kept, error) {
+// list lists the cluster's archives at the destination.
+func (a *Agent) list(ctx context.Context, store destination.Store) ([]Archive, error) {
 	w, ctx := a.watch(ctx)
 	defer w.stop()
 	files, err := store.List(ctx)
 	if err != nil {
-		return nil, w.why(err)
+		return nil, w.cause(err)
 	}
 	all := archives(files, a.prefix)
 	a.change(func(s *Status) {
@@ -37,10 +37,10 @@ func (a *Agent) look(ctx context.Context, store destination.Store) ([]Kept, erro
 }
 
 // backUp writes an archive and verifies it by reading it back. It is canceled if this node loses leadership.
-func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-chan struct{}) (Kept, error) {
+func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-chan struct{}) (Archive, error) {
 	crypt, err := backupcrypt.NewEncrypter(strings.Fields(a.cfg.Options.Recipients))
 	if err != nil {
-		return Kept{}, err
+		return Archive{}, err
 	}
 	w, ctx := a.watch(ctx)
 	defer w.stop()
@@ -53,26 +53,26 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 			}
 			var leads bool
 			if leads, changed = a.cfg.Leads(); !leads {
-				w.cancel(errLed)
+				w.cancel(errLostLeadership)
 			}
 		}
 	}()
 	begun := time.Now()
-	made := Kept{Name: backup.Name(a.prefix, begun), Begun: begun}
+	made := Archive{Name: backup.Name(a.prefix, begun), Begun: begun}
 	if a.cfg.Options.Recipients != "" {
 		made.Name += backup.EncryptedSuffix
 	}
 	a.change(func(s *Status) { s.Running = begun })
 	defer a.change(func(s *Status) { s.Running = time.Time{} })
 	fill := func(to io.Writer) error {
-		out := bufio.NewWriterSize(&counted{to, w, &made.Size}, 256<<10) // the encoder makes many small writes
+		out := bufio.NewWriterSize(&progressWriter{to, w, &made.Size}, 256<<10) // the encoder makes many small writes
 		if err := crypt.Encrypt(out, func(w io.Writer) error { return a.cfg.Save(ctx, w) }); err != nil {
 			return err
 		}
 		return out.Flush()
 	}
 	check := func(from io.Reader) error {
-		plain, err := crypt.Decrypt(&heard{from, w})
+		plain, err := crypt.Decrypt(&progressReader{from, w})
 		if err != nil {
 			return err
 		}
@@ -83,15 +83,15 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 		return err
 	}
 	if err := store.Write(ctx, made.Name, fill, check); err != nil {
-		return Kept{}, w.why(err)
+		return Archive{}, w.cause(err)
 	}
 	a.change(func(s *Status) { s.Last, s.Count = &made, s.Count+1 })
 	return made, nil
 }
 
-// tidy deletes expired archives. The caller must have verified the new archive.
-func (a *Agent) tidy(ctx context.Context, store destination.Store, made Kept) error {
-	all, err := a.look(ctx, store)
+// deleteExpired deletes expired archives. The caller must have verified the new archive.
+func (a *Agent) deleteExpired(ctx context.Context, store destination.Store, made Archive) error {
+	all, err := a.list(ctx, store)
 	if err != nil {
 		return err
 	}
@@ -100,71 +100,71 @@ func (a *Agent) tidy(ctx context.Context, store destination.Store, made Kept) er
 	var refused error // one locked archive must not prevent deleting the others
 	for _, old := range expired(all, a.cfg.Options, made.Name, time.Now()) {
 		if err := store.Remove(ctx, old.Name); err != nil {
-			refused = cmp.Or(refused, fmt.Errorf("%s: %w", old.Name, w.why(err)))
+			refused = cmp.Or(refused, fmt.Errorf("%s: %w", old.Name, w.cause(err)))
 			if ctx.Err() != nil {
 				break
 			}
 			continue
 		}
-		w.heard()
+		w.progress()
 		a.cfg.Logger.Info("deleting an old backup", "name", old.Name)
 		a.change(func(s *Status) { s.Count-- })
 	}
 	return refused
 }
 
-// watch cancels a context when the destination stops making progress.
-type watch struct {
+// watchdog cancels a context when the destination stops making progress.
+type watchdog struct {
 	ctx    context.Context //nolint:containedctx // what it ends
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
 }
 
-func (a *Agent) watch(ctx context.Context) (*watch, context.Context) {
+func (a *Agent) watch(ctx context.Context) (*watchdog, context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	w := &watch{ctx: ctx, cancel: cancel}
-	w.timer = time.AfterFunc(silence, func() {
-		a.failed(errSilent) // report now: a call that hangs in the kernel ignores the context
-		cancel(errSilent)
+	w := &watchdog{ctx: ctx, cancel: cancel}
+	w.timer = time.AfterFunc(stallTimeout, func() {
+		a.failed(errStalled) // report now: a call that hangs in the kernel ignores the context
+		cancel(errStalled)
 	})
 	return w, ctx
 }
 
-func (w *watch) heard() { w.timer.Reset(silence) }
+func (w *watchdog) progress() { w.timer.Reset(stallTimeout) }
 
-func (w *watch) stop() {
+func (w *watchdog) stop() {
 	w.timer.Stop()
 	w.cancel(nil)
 }
 
-// why returns the cause of the cancellation if leadership was lost or the destination stalled, and err otherwise.
-func (w *watch) why(err error) error {
-	if cause := context.Cause(w.ctx); errors.Is(cause, errLed) || errors.Is(cause, errSilent) {
+// cause returns the cause of the cancellation if leadership was lost or the destination stalled, and err otherwise.
+func (w *watchdog) cause(err error) error {
+	if cause := context.Cause(w.ctx); errors.Is(cause, errLostLeadership) || errors.Is(cause, errStalled) {
 		return cause
 	}
 	return err
 }
 
-// counted is a writer that counts bytes and reports progress to a watch.
-type counted struct {
+// progressWriter is a writer that counts bytes and reports progress to a watch.
+type progressWriter struct {
 	w     io.Writer
-	watch *watch
+	watch *watchdog
 	n     *int64
 }
 
-func (c *counted) Write(b []byte) (int, error) {
+func (c *progressWriter) Write(b []byte) (int, error) {
 	n, err := c.w.Write(b)
 	*c.n += int64(n)
-	c.watch.heard()
+	c.watch.progress()
 	return n, err
 }
 
-type heard struct {
+type progressReader struct {
 	r     io.Reader
-	watch *watch
+	watch *watchdog
 }
 
-func (h *heard) Read(b []byte) (int, error) {
-	h.watch.heard()
+func (h *progressReader) Read(b []byte) (int, error) {
+	h.watch.progress()
 	return h.r.Read(b)
 }
