@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Every field that rows.go sets is read back and compared. TestEveryFieldIsCompared fails for one that is not.
+// Every field that resources.go sets is read back and compared. TestEveryFieldIsCompared fails for one that is not.
 
 // differences lists attributes of a resource with their actual and wanted values.
 type differences []string
