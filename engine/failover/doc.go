@@ -19,7 +19,7 @@
 // README.md lists the rules, the crash cases and the limits.
 //
 // A Log owns four goroutines, which Close stops in this order: the applier (applier.go), the watcher (switch.go), the
-// caller of Outlast (outlast.go) and the armer (arm.go). A Side owns a writer for each busy journal (side.go), the
+// caller of Outlast (switch.go) and the armer (arm.go). A Side owns a writer for each busy journal (side.go), the
 // allocator of journal files (space.go) and the prober (probe.go). Side.Close stops them, and must be called after all
 // logs on that disk are closed.
 //

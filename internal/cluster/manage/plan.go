@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
@@ -236,4 +237,29 @@ func (c *Cluster) planPlatform(ctx context.Context, p *Plan) platform.Pending {
 		}
 	}
 	return would
+}
+
+// together returns one line for an operation that several nodes have in common: "nodes a, c: start engine".
+func together(ops plan.Operations) []string {
+	var order []string
+	nodes := map[string][]string{}
+	for _, o := range ops {
+		what := o.Description()
+		if nodes[what] == nil {
+			order = append(order, what)
+		}
+		nodes[what] = append(nodes[what], o.Node)
+	}
+	var all []string
+	for _, what := range order {
+		switch names := nodes[what]; {
+		case names[0] == "":
+			all = append(all, what)
+		case len(names) == 1:
+			all = append(all, "node "+names[0]+": "+what)
+		default:
+			all = append(all, "nodes "+strings.Join(names, ", ")+": "+what)
+		}
+	}
+	return all
 }

@@ -6,6 +6,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -153,3 +154,14 @@ func (r *Resource) open(d spec.Cluster) (platform.Platform, error) {
 	}
 	return r.env.Open(d.Location)
 }
+
+// plannedSettings returns the "settings" attribute of a plan.
+func plannedSettings(ctx context.Context, plan tfsdk.Plan, ds *diag.Diagnostics) types.Map {
+	var m types.Map
+	ds.Append(plan.GetAttribute(ctx, path.Root("settings"), &m)...)
+	return m
+}
+
+func join(a, b string) string { return strings.TrimSpace(a + " " + b) }
+
+func lines(all []string) string { return strings.Join(all, "\n") }
