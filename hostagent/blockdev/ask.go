@@ -13,17 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// AskTimeout bounds each question that may have to wait for a disk.
+// AskTimeout is the timeout of each query that may block on a disk.
 const AskTimeout = 2 * time.Second
 
-// ErrHeld is returned where a device does not answer: its question ran into
-// the timeout, or an earlier one is still held in the kernel.
+// ErrHeld is returned for an unresponsive device: the query timed out, or an earlier query is still blocked in the
+// kernel.
 var ErrHeld = errors.New("blocked by an unresponsive disk")
 
-// asker asks questions that a hanging disk never answers. Neither a signal
-// nor a closed file ends such a wait in the kernel, so the goroutine that
-// waits is left behind; it ends when the disk comes back. There is one of
-// them per device at most, however often it is asked.
+// An asker runs queries that block for as long as a disk hangs. Neither a signal nor closing the file interrupts such a
+// wait, so the goroutine is abandoned and exits when the disk recovers. At most one goroutine runs per device.
 type asker[T any] struct {
 	question func(ctx context.Context, about string) (T, error)
 	timeout  time.Duration
@@ -51,10 +49,10 @@ func (a *asker[T]) ask(ctx context.Context, about string) (T, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	answers := make(chan answer, 1) // from the goroutine below, once; never closed
+	answers := make(chan answer, 1) // receives one value from the goroutine below; never closed
 	go func() {
 		value, err := a.question(ctx, about)
-		a.release(about) // first: whoever has the answer may ask again at once
+		a.release(about) // before the send, so that the caller can query again immediately
 		answers <- answer{value, err}
 	}()
 	select {

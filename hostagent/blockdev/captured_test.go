@@ -18,10 +18,10 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// machine is a captured machine: what the capture command recorded.
+// A machine is a recording of the capture command.
 type machine struct {
 	tree      fstest.MapFS
-	lsblkText string // empty in composed ones
+	lsblkText string // empty for hand-written machines
 	lsblkJSON []byte
 }
 
@@ -109,7 +109,7 @@ func (m machine) materialize(t *testing.T) string {
 	return dir
 }
 
-// captures are the machines of testdata, by name.
+// captures returns the machines in testdata, by name.
 func captures(t *testing.T) map[string]machine {
 	t.Helper()
 	files, err := filepath.Glob("testdata/*.txtar")

@@ -9,9 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Types of devices, as lsblk names them. Further ones come from the kernel as
-// they are: the RAID levels of md, the owners of device-mapper devices
-// ("lvm", "crypt", "mpath"), SCSI's device types.
+// Device types, as lsblk names them. Other types are passed through from the kernel: md RAID levels, device-mapper
+// subsystems ("lvm", "crypt", "mpath") and SCSI device types.
 const (
 	TypeDisk = "disk"
 	TypePart = "part"
@@ -19,14 +18,13 @@ const (
 	TypeROM  = "rom"
 )
 
-// Swap stands among the mount points of a device that is swapped to.
+// Swap is the pseudo mount point of a device that is used as swap.
 const Swap = "[SWAP]"
 
-// Device is one block device. Empty strings and zero sizes mean that nobody
-// knows: the kernel has no such attribute for the device.
+// Device describes a block device. An empty string or a zero size means that the attribute is unknown.
 type Device struct {
-	// Name is what people call it: the mapped name of device-mapper devices,
-	// KName, the kernel's name, for others.
+	// KName is the kernel's name for the device. Name is the mapped name of a device-mapper device, and equals KName
+	// otherwise.
 	Name, KName string
 	Path        string // "/dev/vda1", "/dev/mapper/data"
 	Major       uint32
@@ -38,27 +36,27 @@ type Device struct {
 	Removable  bool
 	Rotational bool
 
-	// Of the file system or whatever else begins with a signature.
+	// Attributes of the file system or other signature on the device.
 	FSType, FSVersion, Label, UUID string
-	// MountPoints are newest first, as lsblk lists them; Swap among them.
+	// MountPoints lists the newest mount first, as lsblk does. It contains Swap for a swap device.
 	MountPoints []string
-	// Usage is nil where nothing is mounted.
+	// Usage is nil if the device is not mounted.
 	Usage *Usage
 
-	// Of the hardware; empty for partitions and stacked devices.
+	// Hardware attributes, empty for partitions and stacked devices.
 	Model, Serial, Vendor, Revision string
 	WWN                             string
 	Transport                       string
-	// DiskName is the device name of a disk of Google Compute Engine.
+	// DiskName is the Compute Engine device name of the disk.
 	DiskName string
 
-	// Of the request queue, in bytes; a partition has its disk's.
+	// Attributes of the request queue, with sizes in bytes. A partition inherits them from its disk.
 	Scheduler                     string
 	QueueDepth                    uint64
 	LogicalSector, PhysicalSector uint64
 	MinimumIO, OptimalIO          uint64
 
-	// Of the partition table on it, and of the entry for it in its disk's.
+	// Attributes of the device's partition table, and of a partition's entry in the table of its disk.
 	PartTableType, PartTableUUID             string
 	PartType, PartUUID, PartLabel, PartFlags string
 	Start                                    uint64 // in sectors of 512 bytes
@@ -66,26 +64,26 @@ type Device struct {
 	BackingFile  string   // of a loop device
 	ByID, ByPath []string // links, "/dev/disk/by-id/…"
 
-	Parents    []string // KNames of what it lies on: its disk, or its slaves
+	Parents    []string // KNames of the underlying devices: a partition's disk, or the slaves
 	Partitions []string // KNames
-	Holders    []string // KNames of what lies on it, partitions not among them
+	Holders    []string // KNames of the devices stacked on this one, excluding partitions
 
-	known bool   // to udev: nobody else is asked
+	known bool   // udev has a record, so the device is not probed
 	short string // udev's ID_SERIAL_SHORT
 	reach string // the newest mount point that no other mount hides
 }
 
-// Usage is how full a mounted file system is, in bytes.
+// Usage is the space usage of a mounted file system, in bytes.
 type Usage struct {
 	Size uint64
 	Used uint64
-	// Available is what users other than root can still write.
+	// Available is the space that is available to users other than root.
 	Available uint64
 }
 
-// MajMin is the device number as lsblk and cgroup v2 write it.
+// MajMin returns the device number in the format of lsblk and cgroup v2.
 func (d *Device) MajMin() string { return fmt.Sprintf("%d:%d", d.Major, d.Minor) }
 
-// number orders devices. lsblk compares glibc's encoding of the number, in
-// which minors of 256 and above stand over the major.
+// number returns the sort key of a device. Like lsblk, it uses glibc's encoding, in which the high bits of a minor of
+// 256 or above are more significant than the major.
 func (d *Device) number() uint64 { return unix.Mkdev(d.Major, d.Minor) }

@@ -19,14 +19,13 @@ import (
 const (
 	majorRAM  = 1
 	majorLoop = 7
-	// questions is how many devices are asked at a time.
+	// questions is the number of devices that are queried concurrently.
 	questions = 8
 )
 
-// Discover returns the devices that lsblk shows, in lsblk's order: no RAM
-// disks, no hidden paths of a multipath device, no loop devices without a
-// file. An error means that there is no answer at all: /sys/block cannot be
-// read, or ctx is done. What a single device does not tell stays empty.
+// Discover returns the devices that lsblk shows, in lsblk's order. It omits RAM disks, the hidden paths of multipath
+// devices, and loop devices without a backing file. It fails only if /sys/block cannot be read or ctx is done.
+// Attributes that cannot be read are left empty.
 func Discover(ctx context.Context, roots Roots) ([]Device, error) {
 	entries, err := fs.ReadDir(roots.Sys, "block")
 	if err != nil {
@@ -45,7 +44,7 @@ func Discover(ctx context.Context, roots Roots) ([]Device, error) {
 	return s.devices, nil
 }
 
-// scan is one discovery.
+// A scan holds the state of one call of Discover.
 type scan struct {
 	roots   Roots
 	links   map[string][]string // by kernel name: links below /dev/disk
@@ -115,8 +114,8 @@ func (s *scan) partition(disk node, parent Device, name string) bool {
 	return true
 }
 
-// device reads what disks and partitions have in common; ok is false when it
-// vanished or is hidden.
+// device reads the attributes that disks and partitions have in common. ok is false if the device is hidden or has
+// disappeared.
 func (s *scan) device(n node, name string) (d Device, ok bool) {
 	major, minor, ok := n.devNumber()
 	if !ok || n.flag("hidden") {
@@ -156,7 +155,7 @@ func (s *scan) device(n node, name string) (d Device, ok bool) {
 	return d, true
 }
 
-// within returns the links of one directory, absolute, sorted, each once.
+// within returns the links in dir as sorted, deduplicated absolute paths.
 func within(links []string, dir string) []string {
 	var in []string
 	for _, l := range links {
@@ -168,14 +167,13 @@ func within(links []string, dir string) []string {
 	return slices.Compact(in)
 }
 
-// diskLinks reads the links that are in /dev/disk, by the kernel name that
-// they point to.
+// diskLinks returns the links in /dev/disk, keyed by the kernel name of their target.
 func diskLinks(dev fs.FS) map[string][]string {
 	links := map[string][]string{}
 	for _, dir := range []string{"disk/by-id", "disk/by-path"} {
 		entries, err := fs.ReadDir(dev, dir)
 		if err != nil {
-			continue // no udev, no links
+			continue // the directory is missing without udev
 		}
 		for _, e := range entries {
 			link := path.Join(dir, e.Name())
@@ -188,7 +186,7 @@ func diskLinks(dev fs.FS) map[string][]string {
 	return links
 }
 
-// applyContent takes over what udev or blkid know of what is on a device.
+// applyContent sets the file system and partition attributes from the properties of udev or blkid.
 func (d *Device) applyContent(p Properties) {
 	d.FSType, d.Label, d.UUID = p.Signature()
 	d.FSVersion = p["ID_FS_VERSION"]
@@ -200,7 +198,7 @@ func (d *Device) applyContent(p Properties) {
 	d.PartFlags = p["ID_PART_ENTRY_FLAGS"]
 }
 
-// applyHardware takes over what udev knows of the hardware.
+// applyHardware sets the hardware attributes from udev's properties.
 func (d *Device) applyHardware(p Properties) {
 	d.WWN = p.first("ID_WWN_WITH_EXTENSION", "ID_WWN")
 	d.short = p["ID_SERIAL_SHORT"]
@@ -208,13 +206,13 @@ func (d *Device) applyHardware(p Properties) {
 	d.Model = cmp.Or(strings.Join(strings.Fields(p.decoded("ID_MODEL_ENC")), " "), p["ID_MODEL"])
 }
 
-// mounts fills in where devices are mounted or swapped to.
+// mounts fills in the mount points of the devices, including Swap.
 func (s *scan) mounts() {
 	data, err := fs.ReadFile(s.roots.Proc, "self/mountinfo")
 	if err != nil {
-		data = nil // no mount table, nothing known to be mounted
+		data = nil // without a mount table, no mounts are reported
 	}
-	table, _ := mountinfo.Parse(data) // lines that do not parse are left out
+	table, _ := mountinfo.Parse(data) // malformed lines are skipped
 	data, err = fs.ReadFile(s.roots.Proc, "swaps")
 	if err != nil {
 		data = nil
@@ -238,8 +236,8 @@ func (s *scan) mounts() {
 	}
 }
 
-// carries reports whether a mount is of this device. The number decides,
-// except where a file system has a made-up one (btrfs: 0:45).
+// carries reports whether m is a mount of this device. It compares device numbers, or the source path if the file
+// system has a synthetic number (btrfs: 0:45).
 func (d *Device) carries(m mountinfo.Mount) bool {
 	if m.Major == d.Major && m.Minor == d.Minor {
 		return true
@@ -247,7 +245,7 @@ func (d *Device) carries(m mountinfo.Mount) bool {
 	return m.Major == 0 && (m.Source == d.Path || m.Source == "/dev/"+d.KName)
 }
 
-// parseSwaps returns the files of /proc/swaps, its first column below a heading.
+// parseSwaps returns the first column of /proc/swaps, without the heading.
 func parseSwaps(data []byte) []string {
 	var files []string
 	for i, line := range strings.Split(string(data), "\n") {
@@ -258,11 +256,11 @@ func parseSwaps(data []byte) []string {
 	return files
 }
 
-// ask fills in what only the disks themselves know, several at a time. A
-// device that gives no answer stays as sysfs described it.
+// ask fills in the attributes that require disk I/O, querying several devices concurrently. An unresponsive device
+// keeps the attributes from sysfs.
 func (s *scan) ask(ctx context.Context) {
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, questions) // one token per question under way
+	slots := make(chan struct{}, questions) // one token per query in flight
 	for i := range s.devices {
 		d := &s.devices[i]
 		slots <- struct{}{}

@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestFacts checks what lsblk cannot be asked about a composed machine.
+// TestFacts checks the attributes of a hand-written machine that cannot be compared with lsblk.
 func TestFacts(t *testing.T) {
 	devices := readMachine(t, "testdata/composed.txtar").discover(t)
 	type facts struct {
@@ -45,7 +45,7 @@ func TestFacts(t *testing.T) {
 		"mmcblk0":     {Type: "disk", Transport: "mmc", Path: "/dev/mmcblk0"},
 		"nvme0c0n1":   {}, // hidden
 		"ram0":        {},
-		"loop900":     {}, // no file
+		"loop900":     {}, // no backing file
 		"zram0":       {Type: "disk", Path: "/dev/zram0"},
 	} {
 		var got facts
@@ -70,7 +70,7 @@ func TestFacts(t *testing.T) {
 	}
 }
 
-// An empty file behind a loop device makes an empty device, but not none.
+// A loop device with an empty backing file is listed, with size 0.
 func TestLoopOverEmptyFile(t *testing.T) {
 	m := readMachine(t, "testdata/composed.txtar")
 	m.tree["sys/devices/virtual/block/loop900/loop/backing_file"] = &fstest.MapFile{Data: []byte("/srv/empty.img\n")}
@@ -114,7 +114,7 @@ func TestUsageIsOfTheDeviceItself(t *testing.T) {
 	}
 }
 
-// vanishing is a sysfs from which things go while they are read.
+// vanishing is a sysfs whose entries disappear while they are read.
 type vanishing struct {
 	fs.FS
 	after   int64 // reads that succeed
@@ -133,7 +133,7 @@ func (v vanishing) ReadLink(name string) (string, error) { return fs.ReadLink(v.
 
 func (v vanishing) Lstat(name string) (fs.FileInfo, error) { return fs.Lstat(v.FS, name) }
 
-// A device that goes at any moment of the discovery takes nothing else along.
+// A device that disappears at any point during discovery does not affect unrelated devices.
 func TestVanishingDevice(t *testing.T) {
 	m := readMachine(t, "testdata/composed.txtar")
 	all := m.discover(t)
@@ -176,7 +176,7 @@ func TestNoSysfs(t *testing.T) {
 	}
 }
 
-// sysfs may name a holder that is also below the device, while a stack is rebuilt.
+// While a device stack is being rebuilt, sysfs may list an ancestor of a device as its holder.
 func TestTreeCutsLoops(t *testing.T) {
 	devices := []Device{
 		{KName: "sda", Holders: []string{"dm-0", "gone", "dm-0"}},
@@ -189,15 +189,15 @@ func TestTreeCutsLoops(t *testing.T) {
 	}
 }
 
-// A disk that hangs costs its own answer and the timeout, once.
+// A hung disk times out once, then fails immediately until it recovers. Other disks are unaffected.
 func TestHangingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		back := make(chan struct{}) // closed when the disk comes back
+		back := make(chan struct{}) // closed when the disk recovers
 		var questions atomic.Int32
 		a := newAsker(func(_ context.Context, about string) (string, error) {
 			questions.Add(1)
 			if about == "/dev/hangs" {
-				<-back // as in the kernel: no signal ends it
+				<-back // uninterruptible, as in the kernel
 			}
 			return "answer", nil
 		})
@@ -218,8 +218,8 @@ func TestHangingDisk(t *testing.T) {
 	})
 }
 
-// Whoever has an answer may ask again at once. It was seen to fail, within a
-// few hundred questions, with the device let go after the answer was given.
+// A caller may query a device again as soon as it has a result. If the device is released after the result is sent,
+// this test fails within a few hundred queries.
 func TestAskedAgain(t *testing.T) {
 	a := newAsker(func(_ context.Context, about string) (string, error) { return about, nil })
 	for i := range 20000 {
@@ -302,7 +302,7 @@ func FuzzSwaps(f *testing.F) {
 	})
 }
 
-// TestGoogleName has the device name from wherever it can be had.
+// TestGoogleName checks every source of the device name.
 func TestGoogleName(t *testing.T) {
 	page := []byte("\x00\x83\x00\x1c" + "\x01\x03\x00\x08\x60\x00\x00\x00\x00\x00\x00\x01" + "\x02\x00\x00\x0cside-disk-a\x00")
 	for _, tc := range []struct {
@@ -327,7 +327,7 @@ func TestGoogleName(t *testing.T) {
 	}
 }
 
-// TestLocalSSD: only what says so is a local SSD, whatever its name is.
+// A local SSD is recognized by its vendor and model, not by its device name.
 func TestLocalSSD(t *testing.T) {
 	for d, want := range map[blockdevFacts]bool{
 		{model: "nvme_card"}: true, {model: "nvme_card1"}: true, {model: "nvme_card12"}: true, {vendor: "Google", model: "EphemeralDisk"}: true,
@@ -343,8 +343,8 @@ func TestLocalSSD(t *testing.T) {
 
 type blockdevFacts struct{ vendor, model string }
 
-// TestGoogleMachine has persistent disks on NVMe and SCSI, one of which
-// Google's udev rules did not see, a local SSD, and NVMe over two paths.
+// TestGoogleMachine discovers a machine with persistent disks on NVMe and SCSI (one without a link from Google's udev
+// rules), a local SSD, and an NVMe disk with two paths.
 func TestGoogleMachine(t *testing.T) {
 	devices := readMachine(t, "testdata/gce.txtar").discover(t)
 	type facts struct {
@@ -380,7 +380,7 @@ func TestGoogleMachine(t *testing.T) {
 	}
 }
 
-// A persistent disk on NVMe is asked once, and only where no link says it.
+// An NVMe persistent disk is queried once, and only if no link provides its name.
 func TestGoogleNamespace(t *testing.T) {
 	m := readMachine(t, "testdata/composed.txtar")
 	m.tree["sys/devices/pci0000:00/0000:00:04.0/nvme/nvme0/nvme0n1/device/model"] = &fstest.MapFile{Data: []byte("nvme_card-pd\n")}

@@ -11,15 +11,14 @@ import (
 	"strings"
 )
 
-// Google Compute Engine gives each disk of a machine a device name, which its
-// images' udev rules make a link of: /dev/disk/by-id/google-NAME. Where those
-// rules are not installed, the name is where the rules have it from: in what
-// the disk says of itself.
+// Compute Engine gives each attached disk a device name, for which the udev rules in Google's images create the link
+// /dev/disk/by-id/google-NAME. If those rules are not installed, the name is read from the disk's identification data,
+// as the rules would do:
 //
 //	SCSI             vendor Google, the vendor-specific designator of VPD page
-//	                 0x83; udev has it as ID_SERIAL_SHORT
-//	NVMe, persistent model nvme_card-pd, JSON in the vendor's part of the
-//	                 namespace's identification
+//	                 0x83; udev reports it as ID_SERIAL_SHORT
+//	NVMe, persistent model nvme_card-pd, JSON in the vendor-specific part of the
+//	                 Identify Namespace data
 //	NVMe, local SSD  model nvme_card, the namespace's number: local-nvme-ssd-0.
 //	                 With one controller per SSD, model nvme_cardN: local-nvme-ssd-N
 const (
@@ -30,22 +29,22 @@ const (
 	googleSCSILocal  = "EphemeralDisk"
 )
 
-// LocalSSD reports whether the disk says of itself that it is a local SSD of Google Compute Engine, which is blank
-// after its machine was stopped: model nvme_card, or nvme_card and the number of its controller.
+// LocalSSD reports whether the disk's model identifies it as a Compute Engine local SSD, which is blank after its
+// machine has been stopped. On NVMe, the model is nvme_card, optionally followed by the controller's number.
 func (d *Device) LocalSSD() bool {
 	number, nvme := strings.CutPrefix(d.Model, googleLocal)
 	return nvme && strings.Trim(number, "0123456789") == "" || d.Vendor == googleVendor && d.Model == googleSCSILocal
 }
 
-// googleFacts are what the device name of a disk is decided on.
+// googleFacts are the inputs of googleName.
 type googleFacts struct {
 	byID                []string
 	name, vendor, model string
-	serialShort         string // udev's
+	serialShort         string // udev's ID_SERIAL_SHORT
 	designators         []byte // VPD page 0x83
 }
 
-// googleName is the device name, empty elsewhere and for partitions.
+// googleName returns the Compute Engine device name, or "" for partitions and other vendors' disks.
 func googleName(f googleFacts) string {
 	for _, l := range f.byID {
 		if name, ok := strings.CutPrefix(l, googleLink); ok {
@@ -58,7 +57,7 @@ func googleName(f googleFacts) string {
 	case f.vendor == googleVendor:
 		return vendorDesignator(f.designators)
 	case f.model == googlePersistent:
-		return "" // the disk has to be asked, see scan.ask
+		return "" // requires a query of the disk; see scan.ask
 	case strings.HasPrefix(f.name, "nvme") && strings.HasPrefix(f.model, googleLocal):
 		_, number, ok := strings.Cut(strings.TrimPrefix(f.name, "nvme"), "n")
 		controller, wrong := strconv.ParseUint("0"+strings.TrimPrefix(f.model, googleLocal), 10, 16)
@@ -69,13 +68,13 @@ func googleName(f googleFacts) string {
 	return ""
 }
 
-// vendorDesignator reads a VPD page 0x83:
+// vendorDesignator returns the vendor-specific designator in a VPD page 0x83:
 //
 //	0     1     2  3     4      5      6  7       8
 //	type  0x83  length   coding kind   0  length  bytes …   and so on
 //
-// kind has the associated thing in bits 4 and 5, 0 for the disk itself, and
-// in its low half the kind of name, 0 for the vendor's own.
+// Bits 4 and 5 of kind are the association (0 for the disk itself), and the low four bits are the designator type (0
+// for vendor-specific).
 func vendorDesignator(page []byte) string {
 	if len(page) < 4 || page[1] != 0x83 {
 		return ""
@@ -95,15 +94,15 @@ func vendorDesignator(page []byte) string {
 	return ""
 }
 
-// identificationBytes is the size of what a namespace says of itself; the
-// vendor's part begins at identificationVendor.
+// identificationBytes is the size of the NVMe Identify Namespace data. Its vendor-specific part starts at offset
+// identificationVendor.
 const (
 	identificationBytes  = 4096
 	identificationVendor = 384
 )
 
-// namespaceName reads {"device_name":"data-1","disk_type":"PERSISTENT"},
-// which ends with a zero.
+// namespaceName extracts the device name from Identify Namespace data, which contains NUL-terminated JSON such as
+// {"device_name":"data-1","disk_type":"PERSISTENT"}.
 func namespaceName(b []byte) string {
 	if len(b) < identificationBytes {
 		return ""
@@ -118,7 +117,7 @@ func namespaceName(b []byte) string {
 	return plain([]byte(said.DeviceName))
 }
 
-// plain is a name as it may be one: no slash, no blank, no control character.
+// plain returns b without padding, or "" if it contains a slash, a space, a control character or non-ASCII text.
 func plain(b []byte) string {
 	s := strings.TrimSpace(strings.TrimRight(string(b), "\x00"))
 	if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == '/' || r >= 0x7f }) {

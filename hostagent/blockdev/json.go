@@ -10,17 +10,15 @@ import (
 	"io"
 )
 
-// Report is the answer to "which devices are there" as JSON: a tree below
-// "blockdevices", with the keys and the types of `lsblk --json --bytes
-// --output-all`. What lsblk does not have comes last: "by-id", "by-path",
-// "holders", "back-file" and "disk-name".
+// Report is a list of devices that marshals to a JSON tree under "blockdevices", with the keys and types of `lsblk
+// --json --bytes --output-all`. Keys that lsblk lacks come last: "by-id", "by-path", "holders", "back-file" and
+// "disk-name".
 type Report []Device
 
 // MarshalJSON implements json.Marshaler.
 func (r Report) MarshalJSON() ([]byte, error) { return report(r, false) }
 
-// JSON writes a Report. With human, sizes are strings ("54.7M") as lsblk
-// prints them without --bytes.
+// JSON writes a Report. If human is true, sizes are strings ("54.7M"), as lsblk prints them without --bytes.
 func JSON(w io.Writer, devices []Device, human bool) error {
 	data, err := report(devices, human)
 	if err != nil {
@@ -59,8 +57,7 @@ func writeNodes(b *bytes.Buffer, nodes []Node, human bool) error {
 	return nil
 }
 
-// writeNode writes an object whose keys come in the order of the list: a
-// person reads it too.
+// writeNode writes a JSON object with its keys in a fixed order, for readability.
 func writeNode(b *bytes.Buffer, n Node, human bool) error {
 	for i, f := range fields(n, human) {
 		b.WriteByte("{,"[min(i, 1)])
@@ -151,7 +148,7 @@ func number(v uint64) any {
 	return v
 }
 
-// list is lsblk's way with a column of several values: no value is one null.
+// list encodes a multi-valued column as lsblk does: an empty list becomes [null].
 func list(values []string) any {
 	if len(values) == 0 {
 		return []any{nil}

@@ -18,9 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestLoops compares with lsblk on devices of every kind that a test can
-// make: a file system with a label and several mounts, one that is read-only,
-// a partitioned one that is partly mounted and partly swapped to.
+// TestLoops compares the output with lsblk's on every kind of device that a test can create: a labelled file system
+// with several mounts, a read-only device, and a partitioned device with a mounted partition and a swap partition.
 func TestLoops(t *testing.T) {
 	l := makeLoops(t)
 	devices := compareHost(t, Host(), lsblk)
@@ -64,8 +63,8 @@ func TestLoops(t *testing.T) {
 	}
 }
 
-// TestUdev compares with an lsblk that has a udev database: it runs in a
-// mount namespace of its own, with one in /run that was made up for the test.
+// TestUdev compares the output with that of an lsblk that has a udev database. lsblk runs in its own mount namespace,
+// with a synthetic database in /run.
 func TestUdev(t *testing.T) {
 	l := makeLoops(t)
 	db := t.TempDir()
@@ -113,7 +112,7 @@ E:=value
 			t.Fatal(err)
 		}
 	}
-	// Devices that have no entry are asked by nobody here, as by lsblk.
+	// Like lsblk, do not probe devices that have no udev record.
 	roots := Host()
 	roots.Udev = os.DirFS(db)
 	roots.Probe = nil
@@ -167,7 +166,7 @@ func makeLoops(t *testing.T) loops {
 	l.disk = attach(t, disk, "--partscan")
 	part := "/dev/" + l.disk + "p"
 	if _, err := os.Stat(part + "1"); err != nil {
-		// The kernel knows no DOS partition tables; tell it.
+		// This kernel does not parse DOS partition tables, so add the partitions explicitly.
 		run(t, "partx", "--add", "/dev/"+l.disk)
 		t.Cleanup(func() { try(t, "partx", "--delete", "/dev/"+l.disk) })
 	}
@@ -188,7 +187,7 @@ func makeLoops(t *testing.T) loops {
 	return l
 }
 
-// attach makes a loop device that goes when the test ends, however it ends.
+// attach creates a loop device that is detached when the test finishes.
 func attach(t *testing.T, file string, options ...string) (kname string) {
 	t.Helper()
 	out := run(t, "losetup", append(options, "--find", "--show", file)...)
@@ -204,7 +203,7 @@ func mount(t *testing.T, what, where string, options ...string) {
 	}
 	run(t, "mount", append(options, what, where)...)
 	t.Cleanup(func() {
-		// A file system that somebody is just looking into is busy for a moment.
+		// The file system is briefly busy while another process inspects it.
 		for range 100 {
 			if err := unix.Unmount(where, 0); !errors.Is(err, unix.EBUSY) {
 				break
@@ -229,7 +228,7 @@ func run(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// try cleans up: the test's own context is done by then.
+// try runs a cleanup command. It uses its own context, because the test's is already canceled.
 func try(t *testing.T, name string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)

@@ -21,7 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestCaptured replays captured machines and compares with what lsblk said there.
+// TestCaptured replays captured machines and compares the result with the recorded output of lsblk.
 func TestCaptured(t *testing.T) {
 	for name, m := range captures(t) {
 		if m.lsblkText == "" {
@@ -37,7 +37,7 @@ func TestCaptured(t *testing.T) {
 	}
 }
 
-// TestComposed lets lsblk itself look at the trees that were made by hand.
+// TestComposed compares the output with lsblk's on the hand-written trees.
 func TestComposed(t *testing.T) {
 	for _, name := range []string{"composed", "gce"} {
 		t.Run(name, func(t *testing.T) {
@@ -49,9 +49,8 @@ func TestComposed(t *testing.T) {
 				t.Errorf("table (-lsblk +ours):\n%s", diff)
 			}
 			want = lsblk(t, "--sysroot", root, "--json", "--bytes", "--output-all")
-			// Below another root, lsblk asks no udev (nor for serial numbers), finds no SCSI host and has the
-			// sizes of this machine's own file systems: those are checked in TestFacts
-			// and TestGoogleMachine.
+			// With --sysroot, lsblk does not consult udev (even for serial numbers), finds no SCSI host, and reports
+			// the sizes of this machine's file systems. TestFacts and TestGoogleMachine check those fields.
 			compareJSON(t, comparison{before: want, after: want, devices: devices,
 				silent: slices.Concat(fromUdev, []string{"wwn", "tran"}), skip: slices.Concat(moving, []string{"fssize", "serial"})})
 		})
@@ -61,9 +60,8 @@ func TestComposed(t *testing.T) {
 // TestHost compares with lsblk on the machine that the test runs on.
 func TestHost(t *testing.T) { compareHost(t, Host(), lsblk) }
 
-// compareHost compares ours with lsblk's answers before and after it. Other
-// programs of the machine make and remove devices too: only where lsblk says
-// the same twice has ours to be the same.
+// compareHost compares the discovered devices with lsblk's output before and after the discovery. Other processes may
+// add and remove devices, so only values on which both runs of lsblk agree must match.
 func compareHost(t *testing.T, roots Roots, lsblk func(*testing.T, ...string) []byte) []Device {
 	t.Helper()
 	for range 20 {
@@ -106,7 +104,7 @@ func lsblk(t *testing.T, args ...string) []byte {
 	return output(t, cmd)
 }
 
-// output runs lsblk, which takes the machine for UTF-8 and its sizes for C's.
+// output runs an lsblk command in the C.UTF-8 locale, which fixes the encoding and the number format.
 func output(t *testing.T, cmd *exec.Cmd) []byte {
 	t.Helper()
 	cmd.Env = append(os.Environ(), "LC_ALL=C.UTF-8")
@@ -121,29 +119,29 @@ func output(t *testing.T, cmd *exec.Cmd) []byte {
 	return out
 }
 
-// comparison is one of lsblk's JSON with ours, field by field.
+// A comparison holds the inputs for comparing lsblk's JSON with this package's, field by field.
 type comparison struct {
-	before, after []byte // lsblk's, around ours: what moves has to be between
+	before, after []byte // lsblk's output before and after the discovery; changing values must lie in between
 	devices       []Device
-	silent        []string // fields of which lsblk may know nothing
+	silent        []string // fields that lsblk may report as null
 	skip          []string // fields that are not compared
 }
 
 type object = map[string]any
 
-// fields of ours that lsblk does not have.
+// ours lists the fields that lsblk does not have.
 var ours = []string{"by-id", "by-path", "holders", "back-file", "disk-name", "children"}
 
-// fields that lsblk knows from udev only.
+// fromUdev lists the fields that lsblk reads only from udev.
 var fromUdev = []string{
 	"fstype", "fsver", "label", "uuid", "pttype", "ptuuid",
 	"parttype", "partuuid", "partlabel", "partflags",
 }
 
-// fields that change while one looks.
+// moving lists the fields that change during the test.
 var moving = []string{"fsused", "fsavail", "fsuse%"}
 
-// silent are the fields that lsblk knows nothing of without a udev database.
+// silent returns the fields that lsblk cannot report if roots has no udev database.
 func silent(roots Roots) []string {
 	if _, err := fs.Stat(roots.Udev, "data"); err == nil {
 		return nil
@@ -165,7 +163,7 @@ func compareJSON(t *testing.T, c comparison) {
 	for name, mine := range got {
 		theirs, later := before[name], after[name]
 		if theirs == nil || later == nil {
-			continue // reported above, or gone
+			continue // reported above, or removed since
 		}
 		for key, value := range mine {
 			want, ok := theirs[key]
@@ -180,13 +178,13 @@ func compareJSON(t *testing.T, c comparison) {
 			case want == nil && key == "fstype" && mine["fssize"] != nil:
 				continue // from the mount table
 			case want == nil && (key == "tran" && value == "virtio" || key == "serial" && strings.HasPrefix(name, "vd")):
-				continue // newer lsblk says so too
+				continue // newer versions of lsblk report these too
 			case slices.Contains(moving, key):
 				if !near(value, want, later[key], mine["fssize"]) {
 					t.Errorf("%s: %s is %v, lsblk says %v and then %v", name, key, value, want, later[key])
 				}
 			case !reflect.DeepEqual(want, later[key]):
-				continue // somebody else's device, in the middle of a change
+				continue // another process is changing the device
 			case !reflect.DeepEqual(value, trimmed(want)):
 				t.Errorf("%s: %s is %#v, lsblk says %#v", name, key, value, want)
 			}
@@ -196,9 +194,8 @@ func compareJSON(t *testing.T, c comparison) {
 	t.Logf("%d devices, %d fields compared", len(got), compared)
 }
 
-// near reports whether v is what lsblk said before or after, between the two,
-// or off by no more than a hundredth of the file system: others write to it
-// meanwhile.
+// near reports whether v lies between lsblk's values before and after, with a tolerance of 1% of the file system's size
+// for concurrent writes.
 func near(v, before, after, size any) bool {
 	x, ok1 := amount(v)
 	y, ok2 := amount(before)
@@ -213,8 +210,7 @@ func near(v, before, after, size any) bool {
 	return x >= min(y, z)-of/100 && x <= max(y, z)+of/100
 }
 
-// amount is the number that v is: of bytes, or of percent, which lsblk writes as
-// a string.
+// amount converts v to a number. v is a byte count or a percentage, which lsblk writes as a string.
 func amount(v any) (float64, bool) {
 	switch v := v.(type) {
 	case float64:
@@ -232,7 +228,7 @@ func TestNear(t *testing.T) {
 		v, before, after any
 		want             bool
 	}{
-		{"20%", "15%", "23%", true}, // written to meanwhile
+		{"20%", "15%", "23%", true}, // concurrent writes
 		{"20%", "23%", "15%", true},
 		{"14%", "15%", "23%", true}, // rounded
 		{"13%", "15%", "23%", false},
@@ -251,7 +247,7 @@ func TestNear(t *testing.T) {
 	}
 }
 
-// trimmed takes off the blanks that SCSI fills its names with; lsblk keeps them.
+// trimmed removes SCSI's space padding, which lsblk keeps.
 func trimmed(v any) any {
 	if s, ok := v.(string); ok {
 		return strings.TrimSpace(s)
@@ -259,7 +255,7 @@ func trimmed(v any) any {
 	return v
 }
 
-// flatten makes a map of the tree, by the way from the root: "vda/vda1".
+// flatten returns the devices in the tree, keyed by their path from the root, such as "vda/vda1".
 func flatten(t *testing.T, data []byte) map[string]object {
 	t.Helper()
 	var doc struct{ BlockDevices []object }

@@ -21,17 +21,17 @@ type adminCommand struct {
 	_                  uint64
 	address            uint64
 	_, length          uint32
-	_                  [6]uint32 // command's own words 10 to 15
+	_                  [6]uint32 // command dwords 10 to 15
 	timeoutMS, _result uint32
 }
 
 const (
 	nvmeNamespaceID = 0x4e40     // NVME_IOCTL_ID
 	nvmeAdmin       = 0xc0484e41 // NVME_IOCTL_ADMIN_CMD
-	nvmeIdentify    = 0x06       // of a namespace, with 0 in word 10
+	nvmeIdentify    = 0x06       // identifies a namespace if dword 10 is 0
 )
 
-// identify asks an NVMe namespace for its identification, which changes nothing.
+// identify sends the read-only Identify Namespace command to an NVMe device and returns the data.
 func identify(ctx context.Context, path string) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -19,11 +19,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// Properties are what udev's database or blkid say of a device, by udev's
-// names (ID_FS_TYPE).
+// Properties are the attributes of a device from udev's database or blkid, keyed by udev's names (such as ID_FS_TYPE).
 type Properties map[string]string
 
-// first returns the first property that is there.
+// first returns the first non-empty value among the named properties.
 func (p Properties) first(names ...string) string {
 	for _, name := range names {
 		if v := p[name]; v != "" {
@@ -33,11 +32,11 @@ func (p Properties) first(names ...string) string {
 	return ""
 }
 
-// decoded returns a property whose unsafe bytes udev wrote as \xNN.
+// decoded returns a property with udev's \xNN escapes decoded.
 func (p Properties) decoded(name string) string { return unhex(p[name]) }
 
-// Signature returns what a file system, or whatever else a device begins with,
-// says of itself; all is empty where there is none.
+// Signature returns the type, label and UUID of the file system or other signature on a device. All are empty if the
+// device has no signature.
 func (p Properties) Signature() (fstype, label, uuid string) {
 	return p["ID_FS_TYPE"], p.decoded("ID_FS_LABEL_ENC"), p.decoded("ID_FS_UUID_ENC")
 }
@@ -48,14 +47,13 @@ type record struct {
 	links      []string // below /dev
 }
 
-// parseRecord reads an entry, one item per line, its kind before a colon:
+// parseRecord parses an entry of udev's database. Each line is a kind, a colon and a value:
 //
 //	S:disk/by-id/virtio-data     a link below /dev
 //	E:ID_FS_TYPE=ext4            a property
-//	I:1234567  L:0  G:tag  V:1   others, of no use here
+//	I:1234567  L:0  G:tag  V:1   other kinds, ignored
 //
-// The database belongs to udev, and what is in it comes from disks that
-// anybody may have written: every line that does not fit is passed over.
+// Malformed lines are skipped, because the format is private to udev and the values come from untrusted disks.
 func parseRecord(data []byte) record {
 	r := record{properties: Properties{}}
 	for line := range strings.Lines(string(data)) {
@@ -76,7 +74,7 @@ func parseRecord(data []byte) record {
 	return r
 }
 
-// parseBlkid reads what `blkid -o udev` prints: NAME=value, one per line.
+// parseBlkid parses the output of `blkid -o udev`: one NAME=value per line.
 func parseBlkid(data []byte) Properties {
 	p := Properties{}
 	for line := range strings.Lines(string(data)) {
@@ -91,7 +89,7 @@ func (p Properties) add(assignment string) {
 	}
 }
 
-// unhex undoes udev's encoding. A backslash that begins no \xNN stays.
+// unhex decodes udev's \xNN escapes. Other backslashes are kept.
 func unhex(s string) string {
 	if !strings.Contains(s, `\x`) {
 		return s
@@ -110,14 +108,13 @@ func unhex(s string) string {
 	return b.String()
 }
 
-// Exit codes of `blkid -p` that are answers.
+// Exit codes of `blkid -p` that report a result instead of a failure.
 const (
 	blkidNothing   = 2 // no signature
-	blkidAmbiguous = 8 // several signatures that exclude one another
+	blkidAmbiguous = 8 // several conflicting signatures
 )
 
-// ErrAmbiguous is returned for a device with signatures of several file
-// systems: nobody can tell which one is meant.
+// ErrAmbiguous is returned for a device that has the signatures of several file systems.
 var ErrAmbiguous = errors.New("signatures of several file systems")
 
 // blkid probes a device by reading it.
@@ -146,16 +143,16 @@ func blkid(ctx context.Context, path string) (Properties, error) {
 	return parseBlkid(out), nil
 }
 
-// signatureSpan is how far from either end of a device the usual signatures are.
+// signatureSpan is the number of bytes at each end of a device that contain the common signatures.
 const signatureSpan = 1 << 20
 
-// readsEnds returns an error unless the places of signatures can be read.
+// readsEnds returns an error unless both ends of the device, where signatures are stored, can be read.
 func readsEnds(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // opened read-only
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err

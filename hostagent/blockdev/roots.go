@@ -9,25 +9,23 @@ import (
 	"os"
 )
 
-// Roots are the places that a discovery reads. Tests put captured trees here.
+// Roots are the sources that Discover reads. Tests substitute captured trees.
 type Roots struct {
 	Sys  fs.FS // /sys
 	Proc fs.FS // /proc
 	Udev fs.FS // /run/udev
 	Dev  fs.FS // /dev; only the links in disk/ are read
 
-	// Probe asks a device itself what is on it, nil: nobody does.
+	// Probe reads the signatures on a device. If it is nil, devices are not probed.
 	Probe func(ctx context.Context, path string) (Properties, error)
-	// Identify asks an NVMe namespace of Google Compute Engine for its
-	// identification, nil: nobody does.
+	// Identify returns the Identify Namespace data of a Compute Engine NVMe disk. It may be nil.
 	Identify func(ctx context.Context, path string) ([]byte, error)
-	// Usage asks how full the file system at a mount point is, nil: nobody does.
+	// Usage returns the space usage of the file system at a mount point. It may be nil.
 	Usage func(ctx context.Context, mountPoint string) (Usage, error)
 }
 
-// Host returns the roots of this machine. A process that discovers again and
-// again keeps the value: it remembers which devices are still held by an
-// earlier question, and asks them no second one meanwhile.
+// Host returns the roots of this machine. Callers that discover repeatedly should reuse the value, because it tracks
+// blocked queries and does not send another query to the same device.
 func Host() Roots {
 	return Roots{
 		Sys:      os.DirFS("/sys"),

@@ -8,8 +8,8 @@ import (
 	"math/bits"
 )
 
-// HumanSize prints a size as lsblk does: "64M", "54.7M", "0B". The decimal is
-// rounded from thousandths that were cut off, so 1 MiB less one byte is "1024K".
+// HumanSize formats a size as lsblk does: "64M", "54.7M", "0B". The fraction is truncated to thousandths and then
+// rounded to tenths, so one byte less than 1 MiB is "1024K".
 func HumanSize(bytes uint64) string {
 	shift, suffix := 0, byte('B')
 	for _, s := range []byte("KMGTPE") {
@@ -23,7 +23,7 @@ func HumanSize(bytes uint64) string {
 		return fmt.Sprintf("%d%c", bytes, suffix)
 	}
 	whole, rest := bytes>>shift, bytes&(1<<shift-1)
-	hi, lo := bits.Mul64(rest, 1000) // of exbibytes, more than 64 bits
+	hi, lo := bits.Mul64(rest, 1000) // the product can exceed 64 bits for exbibytes
 	thousandths, _ := bits.Div64(hi, lo, 1<<shift)
 	tenths := (thousandths + 50) / 100
 	if tenths == 10 {

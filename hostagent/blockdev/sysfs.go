@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// node is the directory of one device in sysfs. Attributes of a device that
-// vanished, or that its kernel does not have, read as empty.
+// A node is the sysfs directory of a device. An attribute reads as empty if the kernel lacks it or the device has
+// disappeared.
 type node struct {
 	sys  fs.FS
 	dir  string // "block/vda" or "block/vda/vda1"
-	disk string // directory of the disk of a partition, else dir
+	disk string // for a partition, the directory of its disk; otherwise dir
 }
 
 func (n node) text(attribute string) string { return strings.TrimSpace(n.raw(attribute)) }
 
-// raw is an attribute of bytes.
+// raw returns an attribute without trimming it.
 func (n node) raw(attribute string) string {
 	dir := n.dir
 	if strings.HasPrefix(attribute, "queue/") {
@@ -57,7 +57,7 @@ func (n node) devices(attribute string) []string {
 	return names
 }
 
-// kernelName undoes what sysfs does to slashes in names: "cciss!c0d0".
+// kernelName restores the slashes that sysfs replaces in device names, as in "cciss!c0d0".
 func kernelName(name string) string { return strings.ReplaceAll(name, "!", "/") }
 
 func (n node) names(attribute string) []string {
@@ -84,7 +84,7 @@ func (n node) partitions() []string {
 	return parts
 }
 
-// devNumber reads "254:16".
+// devNumber parses the dev attribute, such as "254:16".
 func (n node) devNumber() (major, minor uint32, ok bool) {
 	a, b, ok := strings.Cut(n.text("dev"), ":")
 	maj, err1 := strconv.ParseUint(a, 10, 32)
@@ -92,8 +92,8 @@ func (n node) devNumber() (major, minor uint32, ok bool) {
 	return uint32(maj), uint32(mnr), ok && err1 == nil && err2 == nil
 }
 
-// devPath is where the kernel hangs the device: the link of block/NAME with
-// the buses in it ("…/usb2/…/host4/target4:0:0/4:0:0:0/block/sdb").
+// devPath returns the device's position in the kernel's device tree. It is the target of the link block/NAME, and
+// includes the buses ("…/usb2/…/host4/target4:0:0/4:0:0:0/block/sdb").
 func (n node) devPath() string {
 	target, err := fs.ReadLink(n.sys, n.disk)
 	if err != nil {
@@ -102,8 +102,8 @@ func (n node) devPath() string {
 	return path.Join("block", target)
 }
 
-// wwn is the kernel's wwid in udev's words. SCSI's "t10." is no number of the
-// world but a name that its vendor chose.
+// wwn converts the kernel's wwid to udev's format. It returns "" for SCSI's "t10." IDs, which are chosen by the vendor
+// and are not World Wide Names.
 func wwn(wwid string) string {
 	if digits, ok := strings.CutPrefix(wwid, "naa."); ok {
 		return "0x" + digits
@@ -116,7 +116,7 @@ func wwn(wwid string) string {
 	return ""
 }
 
-// scheduler is the one in brackets: "none [mq-deadline]".
+// scheduler returns the active scheduler, which is in brackets: "none [mq-deadline]".
 func scheduler(list string) string {
 	_, rest, ok := strings.Cut(list, "[")
 	if !ok {
@@ -129,13 +129,13 @@ func scheduler(list string) string {
 	return name
 }
 
-// kindFacts are what the type of a device is decided on.
+// kindFacts are the inputs that determine the type of a device.
 type kindFacts struct {
 	name      string
 	partition bool
 	dmUUID    string // "LVM-…", "CRYPT-LUKS2-…", "mpath-…", "part1-mpath-…"
 	mdLevel   string
-	scsiType  string // a number; other buses have words here
+	scsiType  string // numeric for SCSI; text on other buses
 }
 
 // SCSI's peripheral device types, by number, as lsblk names them.
@@ -144,7 +144,7 @@ var scsiTypes = map[string]string{
 	"7": "mo-disk", "8": "changer", "9": "comm", "12": "raid", "13": "enclosure", "14": "rbc", "17": "osd", "127": "no-lun",
 }
 
-// kind is the type of a device in lsblk's words.
+// kind returns the type of a device, as lsblk names it.
 func kind(f kindFacts) string {
 	switch {
 	case f.partition:
@@ -155,7 +155,7 @@ func kind(f kindFacts) string {
 		switch {
 		case owner == "":
 			return "dm"
-		case strings.HasPrefix(owner, TypePart): // kpartx numbers them
+		case strings.HasPrefix(owner, TypePart): // kpartx appends the partition number
 			return TypePart
 		}
 		return owner
@@ -173,19 +173,19 @@ func kind(f kindFacts) string {
 	return TypeDisk
 }
 
-// transportFacts are what the transport of a device is decided on.
+// transportFacts are the inputs that determine the transport of a device.
 type transportFacts struct {
 	name    string
 	devPath string
-	// hostClass reports whether the SCSI host is of a class of sysfs: "fc", "sas".
+	// hostClass reports whether the SCSI host belongs to a sysfs class, such as "fc" or "sas".
 	hostClass func(class string) bool
 	// hostText reads an attribute of the SCSI host in a class.
 	hostText            func(class, attribute string) string
 	sasDevice, ieee1394 bool
 }
 
-// transport is the bus of a disk in lsblk's words. The order matters: an
-// iSCSI or USB disk has a SCSI host too.
+// transport returns the bus of a disk, as lsblk names it. The order of the cases matters, because iSCSI and USB disks
+// also have a SCSI host.
 func transport(f transportFacts) string {
 	switch {
 	case f.hostClass("spi"):
@@ -222,8 +222,8 @@ func transport(f transportFacts) string {
 	return ""
 }
 
-// transport gathers the facts: the host is in the device's path, its classes
-// are directories class/fc_host/host4.
+// transport determines the device's bus from sysfs. The SCSI host is a component of the device's path, and its classes
+// are directories such as class/fc_host/host4.
 func (n node) transport(name string) string {
 	devPath := n.devPath()
 	host := ""

@@ -11,10 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// Table writes the table that lsblk prints by default, byte for byte in a
-// UTF-8 locale. width is that of the terminal, 0 for none: mount points that
-// do not fit go on in the next line, and nothing is cut off. (lsblk would
-// break the other columns too; here they stay whole.)
+// Table writes lsblk's default table, byte for byte as in a UTF-8 locale. width is the terminal's width, or 0 for no
+// limit. Mount points that do not fit are wrapped, never truncated. Unlike lsblk, Table does not wrap the other
+// columns.
 func Table(w io.Writer, devices []Device, width int) error {
 	rows := []row{{columns: headings, points: []string{"MOUNTPOINTS"}}}
 	for _, n := range Tree(devices) {
@@ -46,24 +45,21 @@ func Table(w io.Writer, devices []Device, width int) error {
 
 var headings = [6]string{"NAME", "MAJ:MIN", "RM", "SIZE", "RO", "TYPE"}
 
-// minimalWidths are lsblk's too: most sizes have up to five characters, so
-// that tables taken one after the other look alike.
+// minimalWidths matches lsblk. Most sizes have at most five characters, so successive tables line up.
 var minimalWidths = [len(headings)]int{3: 5}
 
-// rightAligned columns are the numbers. MAJ:MIN is aligned at its colon.
+// rightAligned marks the numeric columns. MAJ:MIN is aligned at its colon.
 var rightAligned = [len(headings)]bool{2: true, 3: true, 4: true}
 
 type row struct {
 	columns [len(headings)]string
 	points  []string
-	// below stands in the name's column of the row's further lines: the
-	// branches of the tree that go on past them.
+	// below fills the name column of continuation lines with the tree branches that pass through them.
 	below string
 }
 
-// appendRows adds a node and what is below it. branch is drawn before the
-// name, stem before further lines of the same node, and trunk before both:
-// the branches of the levels above.
+// appendRows appends the rows of a node and its descendants. branch is drawn before the name, and stem on the node's
+// subsequent lines. trunk holds the branches of the ancestors and precedes both.
 func appendRows(rows []row, n Node, trunk, branch, stem string) []row {
 	d := n.Device
 	below := trunk + stem
@@ -114,7 +110,7 @@ func (r row) write(out *bufio.Writer, widths [len(headings)]int, room int) {
 	}
 }
 
-// wrap makes lines of at most room characters, and any length with room 0.
+// wrap splits mount points into lines of at most room characters. Zero means no limit.
 func wrap(points []string, room int) []string {
 	var lines []string
 	for _, p := range points {
@@ -129,8 +125,8 @@ func wrap(points []string, room int) []string {
 	return lines
 }
 
-// printable keeps names that a disk or a user chose from moving the cursor:
-// control characters and broken UTF-8 are shown as \xNN, as lsblk does.
+// printable escapes control characters and invalid UTF-8 as \xNN, as lsblk does, so that untrusted names cannot control
+// the terminal.
 func printable(s string) string {
 	var b strings.Builder
 	for i := 0; i < len(s); {

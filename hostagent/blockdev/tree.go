@@ -5,18 +5,17 @@ package blockdev
 
 import "slices"
 
-// Node is a device in the tree, with what lies on it.
+// Node is a device in the tree, with its partitions and holders as children.
 type Node struct {
 	Device *Device
-	// Parent is what the device hangs from here, nil at a root.
+	// Parent is the parent device at this position in the tree, or nil for a root.
 	Parent   *Device
 	Children []Node
 }
 
-// Tree arranges devices as lsblk prints them: below a disk its partitions and
-// what holds it, each in the order of devices. A device that lies on several
-// (a RAID, a multipath map) is below each of them. Devices that lie on
-// something are no roots.
+// Tree arranges devices as lsblk prints them. The children of a device are its partitions and holders, in the order of
+// devices. A device with several parents (a RAID array, a multipath map) appears under each of them. The roots are the
+// devices without parents.
 func Tree(devices []Device) []Node {
 	position := make(map[string]int, len(devices))
 	for i := range devices {
@@ -31,8 +30,8 @@ func Tree(devices []Device) []Node {
 	return roots
 }
 
-// grow makes the node of one device. above are the devices on the way to the
-// root: a loop in what sysfs says, while a stack is being rebuilt, is cut.
+// grow builds the subtree of one device. above holds its ancestors, to break the cycles that sysfs can show while a
+// device stack is being rebuilt.
 func grow(devices []Device, position map[string]int, at int, parent *Device, above []int) Node {
 	d := &devices[at]
 	n := Node{Device: d, Parent: parent}

@@ -1,16 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package layout makes the directories of a node what its spec says: it
-// creates them, gives a store its identity, and refuses what is not the
-// node's. Devices, file systems and mounts are package layout/disk's; a directory whose
-// spec names a device or a mount point has to lie on it.
+// Package layout reconciles the directories of a node with its spec. It creates them, writes the identity of each
+// store, and refuses directories that do not belong to the node. If the spec names a device or a mount point, the
+// directory must be on it. Package layout/disk manages devices, file systems and mounts.
 //
-// As in Ignition, what should be is compared with what is, and the outcome is
-// a step or a refusal that names the field and both values: missing or empty →
-// make it; the right identity → use it; anything else → refuse. Look touches
-// disks and may hang with them; Decide is pure; Apply makes.
+// As in Ignition, the desired state is compared with the observed state. A missing or empty directory is created, and
+// one with the right identity is used. Anything else is refused, with the field and both values. Look reads the disks
+// and may hang with them, Decide is pure, and Apply writes.
 //
-// On disk: the directories, mode 0700, and the identity file of package
-// engine/store, both of the user that the engine runs as. Nothing is ever removed.
+// The package writes the directories, with mode 0700, and the identity file of package engine/store. Both are owned by
+// the engine's user. It never removes anything.
 package layout

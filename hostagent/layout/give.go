@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Give makes a directory of root, and all that is in it, o's: an engine's user may have
-// another number than the one that its files were written with, as after a machine was
-// installed anew. The directory itself comes last, when the rest is durable: that it is
-// o's says that everything is. No link leads out, and no mount below it is touched. What
-// goes away meanwhile is no error.
+// Give recursively changes the owner of dir, a directory in root, to o. The engine's user may have a different ID than
+// when its files were written, for example after the machine was reinstalled.
+//
+// dir itself is changed last, after the other changes are durable, so its owner shows that the operation completed.
+// Give does not follow symbolic links or cross mount points, and ignores files that are deleted concurrently.
 func Give(root *os.Root, dir string, o Owner) error {
 	top, err := root.Lstat(dir)
 	if err != nil {

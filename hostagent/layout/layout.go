@@ -20,19 +20,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Want is one directory as it should be.
+// Want is the desired state of a directory.
 type Want struct {
 	Field  string // its attribute in the spec, for errors
 	Path   string
-	Device string // the block device that it must lie on, if named
-	Mount  string // the mount point that it must lie on, if named
-	// Owner is whose the directory is, and a store's files; nil is whoever makes it.
+	Device string // the block device that it must be on, if set
+	Mount  string // the mount point that it must be on, if set
+	// Owner owns the directory and a store's files. If it is nil, ownership is not changed.
 	Owner *Owner
-	// Store is the identity that a store should have, nil for the side disk. Its
-	// StoreID is the one on record, empty where there was none yet.
+	// Store is the expected identity of the store, or nil for the side disk. Its StoreID is the recorded ID, or empty
+	// if no store has been recorded yet.
 	Store *store.Identity
-	// Anew allows to make a store in the place of the one on record, where that is
-	// missing or its directory is empty. Otherwise is what a person does about it without.
+	// Anew allows a new store to replace the recorded one if its directory is missing or empty. Otherwise is the advice
+	// for the operator in that case if Anew is false.
 	Anew      bool
 	Otherwise string
 }
@@ -40,28 +40,28 @@ type Want struct {
 // Owner is a user and a group.
 type Owner struct{ UID, GID int }
 
-// Found is what is there.
+// Found is the observed state of a directory.
 type Found struct {
 	Missing bool
 	NotDir  bool
-	// Mount is the device that the path lies on, Device the one that was
-	// named, as MAJ:MIN; DeviceErr says why the latter is not known.
+	// Mount is the device that holds the path, and Device is the device that the spec names, both as MAJ:MIN. DeviceErr
+	// is set if Device could not be determined.
 	Mount, Device string
 	DeviceErr     error
-	Point         string // the mount point that the path lies on
-	// Store is the identity in the directory; StoreErr says why there is none.
+	Point         string // the mount point that contains the path
+	// Store is the identity in the directory. If it could not be read, StoreErr is set.
 	Store    *store.Identity
 	StoreErr error
 }
 
-// Step is what Decide came to.
+// Step is the action that Decide chose.
 type Step int
 
 // Steps.
 const (
-	Use     Step = iota // it is as it should be
+	Use     Step = iota // the directory is already in the desired state
 	Make                // create the directory, and the identity of a store
-	Replace             // the same, for a store that was here and is lost
+	Replace             // like Make, for a store that was lost
 )
 
 // Look observes the directory of w.
@@ -106,7 +106,7 @@ func deviceNumber(path string) (string, error) {
 	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)), nil
 }
 
-// Decide compares what should be with what is. A refusal is an *agentapi.Error.
+// Decide compares the desired state with the observed state. A refusal is an *agentapi.Error.
 func Decide(w Want, f Found) (Step, error) {
 	refuse := func(field, why, next string) (Step, error) {
 		return Use, &agentapi.Error{What: "the directory " + w.Path + " is refused", Why: why, Next: next, Field: w.Field + "." + field}
@@ -174,8 +174,8 @@ func matches(w Want, got store.Identity) error {
 	return nil
 }
 
-// Apply brings the directory of w to what it should be, durably, and returns the id of
-// its store, empty for the side disk. Doing it again changes nothing.
+// Apply durably brings the directory of w to the desired state and returns the ID of its store, or "" for the side
+// disk. It is idempotent.
 func Apply(w Want) (string, error) {
 	f, err := Look(w)
 	if err != nil {
@@ -208,7 +208,7 @@ func Apply(w Want) (string, error) {
 	return id, err
 }
 
-// makeParents makes the directories above path, so that its owner gets there.
+// makeParents creates the parent directories of path, with a mode that lets the owner of path traverse them.
 func makeParents(path string) error {
 	parent := filepath.Dir(path)
 	if err := os.MkdirAll(parent, 0o755); err != nil {
@@ -217,19 +217,19 @@ func makeParents(path string) error {
 	return vfs.OS{}.SyncDir(filepath.Dir(parent))
 }
 
-// sideName is the one directory that engines make in a side directory.
+// sideName is the only directory that engines create in a side directory.
 const sideName = "side"
 
-// own gives the directory of w to its owner where it, or what an engine needs first in it,
-// is another's: also where an earlier run ended between the making and this. All of a
-// store is its owner's. Of a side directory, which may be anybody's, that is what engines
-// write there.
+// own changes the owner of the directory of w if the directory, or a file that the engine opens first, has a different
+// owner. This also repairs an earlier run that was interrupted after creating the directory. A store is changed
+// recursively. A side directory may contain other users' files, so only the directory itself and the engines'
+// subdirectory are changed.
 func own(w Want) error {
-	root, err := os.OpenRoot(w.Path) // no link in it leads out
+	root, err := os.OpenRoot(w.Path) // prevents symbolic links from escaping the directory
 	if err != nil {
 		return err
 	}
-	defer func() { _ = root.Close() }() // nothing is written through it
+	defer func() { _ = root.Close() }() // no buffered writes to lose
 	names := []string{store.FileName, store.LockName, "."}
 	if w.Store == nil {
 		names = []string{sideName, "."}
@@ -264,7 +264,7 @@ func own(w Want) error {
 	return errors.Join(err, vfs.OS{}.SyncDir(filepath.Dir(w.Path)))
 }
 
-// makeDir makes a directory and waits until its name is durable.
+// makeDir creates a directory and syncs its parent.
 func makeDir(path string) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return err

@@ -32,7 +32,7 @@ func TestDecide(t *testing.T) {
 		w    Want
 		f    Found
 		step Step
-		says string // of the refusal
+		says string // expected in the refusal
 	}{
 		{"missing", want(""), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Make, ""},
 		{"empty", want(""), Found{StoreErr: store.ErrNoIdentity}, Make, ""},
@@ -116,9 +116,8 @@ func TestApply(t *testing.T) {
 	}
 }
 
-// What is the engine's belongs to its user, also where an earlier run ended between the
-// making and the giving. Seen to fail without own, with own only after Make, and without what is
-// below the directories.
+// The engine's files are owned by its user, even if an earlier run was interrupted between creating them and changing
+// their owner. The test fails if own is not called, is called only after Make, or is not recursive.
 func TestOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root gives files away")
@@ -140,7 +139,7 @@ func TestOwner(t *testing.T) {
 			if err := os.Symlink(outside, link); err != nil {
 				t.Fatal(err)
 			}
-			for _, path := range mine { // the number that the engine's user had before
+			for _, path := range mine { // the previous ID of the engine's user
 				if err := os.Lchown(path, 4700, 4701); err != nil {
 					t.Fatal(err)
 				}
@@ -174,7 +173,7 @@ func TestOwner(t *testing.T) {
 	}
 }
 
-// A log must not fail over to its own device; what is not known is not said.
+// A log must not fail over to its own device. Unknown devices are not reported.
 func TestSharedDevices(t *testing.T) {
 	disks := map[string][2]string{
 		"/d/1": {"/dev/sda", "8:0"}, "/d/2": {"/dev/sdb", "8:16"}, "/d/3": {"/dev/sda", "8:0"},
@@ -192,7 +191,7 @@ func TestSharedDevices(t *testing.T) {
 		{"side-disk", "/unknown", []string{"/not/known"}, nil},
 		{"side-disk", "/o/side", []string{"/o/1"}, []Shared{{"/o/1", "/o/side", "0:42"}}},
 		{"among-stores", "", []string{"/d/1", "/d/2"}, nil},
-		{"among-stores", "", []string{"/d/1", "/d/2", "/d/3"}, []Shared{{"/d/3", "/d/1", "/dev/sda"}}}, // the first after the last
+		{"among-stores", "", []string{"/d/1", "/d/2", "/d/3"}, []Shared{{"/d/3", "/d/1", "/dev/sda"}}}, // the last store fails over to the first
 	} {
 		s := &agentapi.Spec{WALFailover: agentapi.WALFailover{Mode: tc.mode}, SideDisk: &agentapi.SideDisk{Path: tc.side}}
 		for _, path := range tc.stores {

@@ -3,18 +3,19 @@
 
 //go:build linux
 
-// Command capture records what a discovery of block devices reads on this
+// Command capture records everything that block device discovery reads on this machine, and lsblk's output, in a txtar
+// file for the tests:
 // machine, and what lsblk prints there, as one txtar file for the tests:
 //
 //	make capture OUT=hostagent/blockdev/testdata/NAME.txtar
 //
-// Run it as root where blkid has to read devices. Without lsblk the machine is
-// recorded all the same, and tests have nothing to compare with. The file holds serial
-// numbers, labels and UUIDs of the machine; look at it before you share it.
+// Run it as root if blkid has to read devices. Without lsblk the machine is still recorded, but the tests have no
+// output to compare with. The file contains the machine's serial numbers, labels and UUIDs, so review it before you
+// share it.
 //
-// Names in the archive are sys/…, proc/…, udev/…, dev/…; a name "a -> b" is a
-// symbolic link, one with a slash at its end a directory. blkid/PATH and
-// statfs/PATH are answers, lsblk.txt and lsblk.json what lsblk says.
+// Names in the archive start with sys/, proc/, udev/ or dev/. The name "a -> b" is a symbolic link, and a name with a
+// trailing slash is a directory. blkid/PATH and statfs/PATH hold query results, and lsblk.txt and lsblk.json hold
+// lsblk's output.
 package main
 
 import (
@@ -57,7 +58,7 @@ func run(ctx context.Context, args []string) error {
 			}
 			return p, err
 		},
-		Identify: host.Identify, // bytes, which the archive has no place for
+		Identify: host.Identify, // not recorded: the archive cannot hold binary data
 		Usage: func(ctx context.Context, point string) (blockdev.Usage, error) {
 			u, err := host.Usage(ctx, point)
 			if err == nil {
@@ -90,7 +91,7 @@ func run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// answer records what a device or a file system said.
+// answer records the result of a query to a device or file system.
 func (r *record) answer(kind, about string, value any) error {
 	data, err := json.Marshal(value)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// record is everything that was read, by name in the archive.
+// A record holds everything that was read, keyed by its name in the archive.
 type record struct {
 	mu struct {
 		sync.Mutex
@@ -32,7 +32,7 @@ func newRecord() *record {
 	return r
 }
 
-// put records a name; what was read once is not taken back by a stat.
+// put records a file. Nil data, as from a stat, does not overwrite contents that were read earlier.
 func (r *record) put(name string, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,8 +61,8 @@ func (r *record) archive() *txtar.Archive {
 	return a
 }
 
-// tree is a file system below root that records, below prefix, whatever is
-// read through it: a discovery over it leaves exactly what it needs.
+// A tree is the file system at root. It records every read under prefix, so the archive contains exactly the files that
+// discovery needs.
 type tree struct {
 	record *record
 	prefix string
@@ -74,8 +74,8 @@ func (r *record) tree(prefix, root string) fs.FS {
 	return tree{record: r, prefix: prefix, root: root, FS: os.DirFS(root)}
 }
 
-// real notes the symbolic links on the way to name and returns the name
-// without them. The archive holds a file once, where it really is.
+// real resolves the symbolic links in name and records them, so that the archive holds each file once, under its real
+// path.
 func (t tree) real(name string) string {
 	done := "."
 	rest := strings.Split(name, "/")

@@ -15,28 +15,27 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// ErrUnsettled is returned where every step was done and yet something is not
-// as it should be.
+// ErrUnsettled is returned if all steps succeeded but the disks still differ from the spec.
 var ErrUnsettled = errors.New("the disks still do not match the spec")
 
 // Host is the machine that a plan is applied to.
 type Host struct {
 	Roots blockdev.Roots
-	// StateDir holds the lock. Two runs with different ones do not see each
-	// other, but for the lock of the device itself.
+	// StateDir holds the lock file. Runs with different state directories are serialized only by the lock on the device
+	// itself.
 	StateDir string
-	// Mounter mounts, nil for mount(8).
+	// Mounter mounts the file systems. If it is nil, mount(8) is used.
 	Mounter Mounter
-	// Note is told each step before it is done, nil: nobody is.
+	// Note, if not nil, is called before each step.
 	Note func(Step)
-	// NoGrow leaves file systems as large as they are.
+	// NoGrow disables the growing of file systems.
 	NoGrow bool
 
-	// do does a step, nil for the system's tools; tests interrupt here.
+	// do, if not nil, replaces the execution of a step. Tests use it to interrupt a run.
 	do func(context.Context, *system, Step) error
 }
 
-// Dry returns the plan without doing it.
+// Dry returns the plan without applying it.
 func Dry(ctx context.Context, h Host, s Spec) (Plan, error) {
 	if err := s.Validate(); err != nil {
 		return Plan{}, err
@@ -52,9 +51,8 @@ func Dry(ctx context.Context, h Host, s Spec) (Plan, error) {
 	return plan, err
 }
 
-// Apply makes the disks what the spec says and returns what it did. After an
-// error, and after a kill, it can be called again and goes on. While another
-// run is at work it returns [ErrBusy].
+// Apply reconciles the disks with the spec and returns the completed steps. After an error or a kill, another call
+// resumes the work. It returns [ErrBusy] while another run is in progress.
 func Apply(ctx context.Context, h Host, s Spec) (done Plan, err error) {
 	l, err := lock(ctx, h.StateDir)
 	if err != nil {

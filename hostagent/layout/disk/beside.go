@@ -15,17 +15,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
-// A label such as hf-data1 is the same in every cluster, and a spec may have its store in
-// another directory than the one that a foreign disk has it in. So a file system is taken
-// for a spec's only with this node's store in it, or with nothing in it yet; and it is
-// erased only where it holds nothing else.
+// A label such as hf-data1 is the same in every cluster, and a foreign disk may have its store in a different directory
+// than the spec names. A file system is therefore adopted only if it contains this node's store or is empty, and erased
+// only if it contains nothing but that store.
 
 // CADir is the directory at the root of a data disk in which the agent keeps a copy of the cluster's CA.
 const CADir = "holdfast-ca"
 
-// beside are those of a file system's entries that neither the spec nor the making of the
-// file system put there, the topmost only. entries are relative to its root, parents
-// before what is in them. What is in a store's directory is the store's, where hasStore.
+// beside returns the topmost of the entries that were created neither by the spec nor by mkfs. entries are relative to
+// the file system's root, with parents before their children. If hasStore is true, everything in the store's directory
+// is expected.
 func (w Disk) beside(entries []string, hasStore bool) []string {
 	var strange []string
 	for _, e := range entries {
@@ -33,7 +32,7 @@ func (w Disk) beside(entries []string, hasStore bool) []string {
 		switch {
 		case below("lost+found") || below(CADir) || w.leads(e):
 		case hasStore && below(w.StoreDir):
-		case path.Dir(e) == w.StoreDir && slices.Contains([]string{"lost+found", store.LockName, store.FileName + ".tmp"}, path.Base(e)): // an interrupted making
+		case path.Dir(e) == w.StoreDir && slices.Contains([]string{"lost+found", store.LockName, store.FileName + ".tmp"}, path.Base(e)): // left by an interrupted creation
 		case slices.ContainsFunc(strange, below):
 		default:
 			strange = append(strange, e)
@@ -42,15 +41,15 @@ func (w Disk) beside(entries []string, hasStore bool) []string {
 	return strange
 }
 
-// leads reports whether e is one of the spec's directories, or above one.
+// leads reports whether e is one of the spec's directories or an ancestor of one.
 func (w Disk) leads(e string) bool {
 	return slices.ContainsFunc(w.Directories, func(d Directory) bool { return d.Path == e || strings.HasPrefix(d.Path, e+"/") })
 }
 
-// depth is how far below the root of its file system something may be in a disk's way.
+// depth returns how many directory levels must be listed to find unexpected files.
 func (w Disk) depth() int { return 2 + strings.Count(w.StoreDir, "/") }
 
-// entries lists a mounted file system as far as beside has to know it.
+// entries lists a mounted file system deeply enough to find unexpected files.
 func (w Disk) entries(hasStore bool) ([]string, error) {
 	var all []string
 	var list func(dir string) error
@@ -74,7 +73,7 @@ func (w Disk) entries(hasStore bool) ([]string, error) {
 	return all, err
 }
 
-// inside reads what is in the file system that is mounted for w.
+// inside reads the store's identity and the unexpected files from the mounted file system of w.
 func (c *Content) inside(w Disk) {
 	c.setStore(store.Read(filepath.Join(w.Mount, w.StoreDir)))
 	entries, err := w.entries(c.Store != nil)
@@ -85,7 +84,7 @@ func (c *Content) inside(w Disk) {
 	c.Beside = w.beside(entries, c.Store != nil)
 }
 
-// few are names for a person, not all of a full disk.
+// few formats the first few names for an error message.
 func few(names []string) string {
 	const shown = 3
 	s := strings.Join(names[:min(len(names), shown)], ", ")

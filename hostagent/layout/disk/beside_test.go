@@ -40,9 +40,9 @@ func TestBeside(t *testing.T) {
 	}
 }
 
-// A disk of another cluster has the same label, and its store in another directory: it is
-// not adopted, and one that holds more than our store is not erased. Seen to fail without
-// Beside in sameStore, and in Proven; and mounted, without inside in mount.
+// A disk of another cluster, with the same label and its store in a different directory, is not adopted. A disk that
+// holds more than this node's store is not erased. The test fails if sameStore or Proven ignores Beside, or if mount
+// does not inspect the mounted file system.
 func TestForeignContent(t *testing.T) {
 	for fstype, size := range sizes {
 		t.Run(fstype, func(t *testing.T) {
@@ -63,7 +63,7 @@ func TestForeignContent(t *testing.T) {
 			r.refused(l, d, says) // mounted
 			r.unmount(d.Mount)
 			r.refused(l, d, says)
-			// What only the mount shows is refused then, and unmounted again.
+			// Contents that become visible only after mounting are refused then, and the disk is unmounted.
 			sys := newSystem(r.host, nil)
 			dev := r.device(l)
 			err := sys.mount(t.Context(), Step{Do: MountFS, Field: d.Field, Device: l.path, Number: dev.MajMin(), want: d,
@@ -91,7 +91,7 @@ func TestForeignContent(t *testing.T) {
 			if erased, err := Erase(t.Context(), r.host, d); erased || err != nil {
 				t.Errorf("%v %v", erased, err)
 			}
-			r.apply(d) // a node that has its store goes on
+			r.apply(d) // a node that has its own store keeps using the disk
 		})
 	}
 }

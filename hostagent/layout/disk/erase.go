@@ -10,22 +10,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// Owned is a device with the file system of a disk of a spec.
+// Owned is a device that holds the file system of a disk in the spec.
 type Owned struct {
 	Device, Number string
 	Signature      Signature
 	// Mounts are the mount points of the device.
 	Mounts []string
-	// Proven says that nobody else's can look like it: the store in it is of d's cluster
-	// and node, and there is nothing beside it; or d has no store and a label of its own.
+	// Proven reports that the file system certainly belongs to the disk. Either it contains only a store of the disk's
+	// cluster and node, or the disk has no store and is identified by its unique label.
 	Proven bool
-	Beside []string // what there is beside the store
+	Beside []string // unexpected files outside the store
 }
 
-// Find returns the device that has the file system of d, with its type and label, nil
-// where none has: a blank one, and one that has something else, are not d's. A file
-// system of that label with a store of another cluster or node is a [*Refusal], and so is
-// one of which nobody can say whose store is in it. Nothing is written.
+// Find returns the device that has a file system with the type and label of d, or nil if no device does. It returns a
+// [*Refusal] if that file system contains a store of another cluster or node, or a store whose identity cannot be read.
+// It does not write.
 func Find(ctx context.Context, h Host, d Disk) (*Owned, error) {
 	if err := (Spec{Disks: []Disk{d}}).Validate(); err != nil {
 		return nil, err
@@ -39,7 +38,7 @@ func Find(ctx context.Context, h Host, d Disk) (*Owned, error) {
 		return nil, nil
 	}
 	known := c
-	known.Beside = nil // it keeps the file system from being erased, not from being found
+	known.Beside = nil // unexpected files prevent Erase, but not Find
 	if err := sameStore(anyStore(d), dev.Path, known); err != nil {
 		return nil, err
 	}
@@ -47,7 +46,7 @@ func Find(ctx context.Context, h Host, d Disk) (*Owned, error) {
 		Proven: d.Store == nil || c.Store != nil && len(c.Beside) == 0, Beside: c.Beside}, nil
 }
 
-// anyStore is d with any store of its cluster and node, also where none is any more.
+// anyStore returns d without its store ID, so that any store of its cluster and node, or no store, is accepted.
 func anyStore(d Disk) Disk {
 	if d.Store != nil {
 		id := *d.Store
@@ -57,11 +56,11 @@ func anyStore(d Disk) Disk {
 	return d
 }
 
-// owned is the device that a match chooses, if it has the disk's file system.
+// owned returns the device that d matches, if it holds the file system of d.
 func owned(d Disk, m Machine) (*blockdev.Device, Content) {
 	chosen, err := choose(Spec{Disks: []Disk{d}}, m)
 	if err != nil || chosen[0] == nil {
-		return nil, Content{} // none, or several blank ones
+		return nil, Content{} // no match, or several blank devices
 	}
 	c := m.Content[chosen[0].KName]
 	if c.Signature.Type != d.FSType || c.Signature.Label != d.Label {
@@ -70,7 +69,7 @@ func owned(d Disk, m Machine) (*blockdev.Device, Content) {
 	return chosen[0], c
 }
 
-// Reason says to a person why a file system that is not proven to be d's stays.
+// Reason explains why a file system that is not Proven is kept.
 func (o *Owned) Reason() string {
 	if len(o.Beside) > 0 {
 		return "it contains more than a store of the node: " + few(o.Beside)
@@ -78,9 +77,9 @@ func (o *Owned) Reason() string {
 	return "it contains no store, so its owner cannot be determined"
 }
 
-// Erase takes the signature from the file system of d, where it is proven to be d's, so
-// that its device is blank, and reports whether there was one. A device that is mounted
-// is refused by the kernel. It is durable when Erase returns; again, it does nothing.
+// Erase durably removes the signature of the file system of d, leaving the device blank, and reports whether it found
+// one to remove. It does nothing unless the file system is proven to belong to d, and fails if the device is mounted.
+// It is idempotent.
 func Erase(ctx context.Context, h Host, d Disk) (erased bool, err error) {
 	l, err := lock(ctx, h.StateDir)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
-// Erase makes a disk blank that is this node's, and only that one. Seen to fail, one
-// by one, without Proven, sameStore, and the comparison of labels.
+// Erase blanks only a disk that belongs to this node. The test fails if any one of Proven, sameStore and the comparison
+// of labels is removed.
 func TestErase(t *testing.T) {
 	for fstype, size := range sizes {
 		t.Run(fstype, func(t *testing.T) {

@@ -19,16 +19,15 @@ import (
 // LockName is the lock file's name in the state directory.
 const LockName = "disk.lock"
 
-// ErrBusy is returned while another run is at work on the disks, or a tool
-// that a killed run had started.
+// ErrBusy is returned while another run, or a tool started by a killed run, is modifying the disks.
 var ErrBusy = errors.New("another process is modifying the disks of this machine")
 
 // forkMax is how long a run waits for the lock. A process that was forked during the previous run shares it until it
 // executes its program.
 const forkMax = 2 * time.Second
 
-// lock takes the machine's disks for one run. The lock belongs to the open
-// file: tools that are handed it hold it too, until the last one has ended.
+// lock locks the machine's disks for one run. The lock belongs to the open file, so tools that inherit the file hold it
+// until the last of them exits.
 func lock(ctx context.Context, dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("locking the disks: %w", err)
@@ -39,13 +38,13 @@ func lock(ctx context.Context, dir string) (*os.File, error) {
 	}
 	if err := flock(ctx, f, forkMax); err != nil {
 		pid, _ := os.ReadFile(f.Name()) // only for the message
-		_ = f.Close()                   // the error to tell is the lock's
+		_ = f.Close()                   // the locking error is reported instead
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, fmt.Errorf("%w: %s is locked by process %s; wait until it finishes", ErrBusy, f.Name(), bytes.TrimSpace(pid))
 		}
 		return nil, fmt.Errorf("locking %s: %w", f.Name(), err)
 	}
-	// For the message above; nobody relies on it.
+	// The process ID is used only in the message above.
 	if err := errors.Join(f.Truncate(0), writeAt(f, strconv.Itoa(os.Getpid())+"\n")); err != nil {
 		return nil, errors.Join(fmt.Errorf("locking %s: %w", f.Name(), err), f.Close())
 	}
@@ -57,12 +56,11 @@ func writeAt(f *os.File, s string) error {
 	return err
 }
 
-// deviceMax is how long a step waits for a device that somebody else has locked. udev does that
-// while it looks at what a tool has just written (systemd's BLOCK_DEVICE_LOCKING), on a
-// slow machine for seconds.
+// deviceMax is how long a step waits for a device that another process has locked. udev locks a device while it probes
+// what a tool has just written (see systemd's BLOCK_DEVICE_LOCKING), which can take seconds on a slow machine.
 const deviceMax = 30 * time.Second
 
-// lockDevice takes a device for one tool, until f is closed.
+// lockDevice locks a device for one tool, until f is closed.
 func lockDevice(ctx context.Context, f *os.File) error {
 	switch err := flock(ctx, f, deviceMax); {
 	case errors.Is(err, unix.EWOULDBLOCK):

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// Look observes what a spec is about. It writes nothing to any disk. Devices
-// that the spec cannot mean are not opened: one of them may hang.
+// Look observes the devices and mount points that a spec refers to, without writing to any disk. It does not inspect
+// the contents of devices that the spec cannot match, because they may hang.
 func Look(ctx context.Context, roots blockdev.Roots, s Spec) (Machine, error) {
 	devices, err := blockdev.Discover(ctx, roots)
 	if err != nil {
@@ -37,7 +37,7 @@ func Look(ctx context.Context, roots blockdev.Roots, s Spec) (Machine, error) {
 	}
 	chosen, err := choose(s, m)
 	if err != nil {
-		chosen = make([]*blockdev.Device, len(s.Disks)) // Make refuses all of it
+		chosen = make([]*blockdev.Device, len(s.Disks)) // Make reports the refusals
 	}
 	for i, want := range s.Disks {
 		d := chosen[i]
@@ -51,8 +51,7 @@ func Look(ctx context.Context, roots blockdev.Roots, s Spec) (Machine, error) {
 	return m, nil
 }
 
-// mounts reads the table whole: a mount that is left out would be one that
-// nobody sees.
+// mounts reads the mount table. A malformed line is an error, because skipping it would hide a mount.
 func mounts(roots blockdev.Roots) (mountinfo.Table, error) {
 	data, err := fs.ReadFile(roots.Proc, "self/mountinfo")
 	if err != nil {
@@ -65,7 +64,7 @@ func mounts(roots blockdev.Roots) (mountinfo.Table, error) {
 	return table, nil
 }
 
-// probe asks the device itself: udev's database may be older than what is on it.
+// probe reads the signatures from the device itself, because udev's database may be stale.
 func probe(ctx context.Context, roots blockdev.Roots, d *blockdev.Device) Content {
 	if d.Size == 0 || d.Type == blockdev.TypeROM {
 		return Content{}
@@ -82,9 +81,8 @@ func probe(ctx context.Context, roots blockdev.Roots, d *blockdev.Device) Conten
 	return c
 }
 
-// A device has askFor to answer, and is asked again every askAgain: a machine that is busy
-// starts no blkid in the time that a list of devices gives one. It is a disk that hangs
-// that never answers.
+// A probe is retried every askAgain for up to askFor. On a busy machine, blkid may not even start within
+// blockdev.AskTimeout, and that must not be mistaken for a hung disk.
 const (
 	askFor   = 10 * time.Second
 	askAgain = 500 * time.Millisecond
@@ -108,7 +106,7 @@ func ask(ctx context.Context, roots blockdev.Roots, path string) (blockdev.Prope
 	}
 }
 
-// inspect looks into a file system that would be used as it is.
+// inspect reads the size and the store of a file system that has the expected type and label.
 func inspect(ctx context.Context, w Disk, d *blockdev.Device, c Content, mounted bool) Content {
 	ours := c.Err == "" && c.Signature.Type == w.FSType && c.Signature.Label == w.Label
 	if !ours || untouchable(d, c) != nil {
@@ -119,7 +117,7 @@ func inspect(ctx context.Context, w Disk, d *blockdev.Device, c Content, mounted
 		where = w.Mount
 	}
 	if n, err := fsSize(w.FSType, d.Path, where); err == nil {
-		c.FSSize = n // 0 is refused
+		c.FSSize = n // after an error it stays 0, which Make refuses
 	}
 	if w.Store == nil {
 		return c
@@ -145,7 +143,7 @@ func (c *Content) setStore(id store.Identity, err error) {
 	}
 }
 
-// point looks at a mount point.
+// point inspects a mount point.
 func point(w Disk, mounted bool) Point {
 	if mounted {
 		p := Point{Dirs: map[string]Dir{}}
@@ -182,8 +180,8 @@ func point(w Disk, mounted bool) Point {
 	return Point{}
 }
 
-// throughLink reports whether a path, as far as it exists, is one under
-// another name: the mount table has the real one.
+// throughLink reports whether the existing part of path contains a symbolic link. The mount table would list such a
+// path under its real name.
 func throughLink(path string) (bool, error) {
 	for ; path != "/"; path = filepath.Dir(path) {
 		resolved, err := filepath.EvalSymlinks(path)

@@ -13,8 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// A machine that is busy is asked again; a disk that never answers is waited for as long
-// as that, and what is said of it is not for certain.
+// A probe that times out is retried. If the disk stays unresponsive for askFor, the refusal is marked Unsure.
 func TestAskAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &blockdev.Device{Path: "/dev/sdb", Size: 1}

@@ -9,44 +9,43 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// Machine is what was observed, in plain values.
+// Machine is the observed state, as plain values.
 type Machine struct {
 	Devices []blockdev.Device
 	Mounts  mountinfo.Table
-	// Content is what is on the devices that the spec may mean, by kernel name.
+	// Content holds the contents of the devices that the spec may match, by kernel name.
 	Content map[string]Content
 	// Points are the mount points of the spec, by path.
 	Points map[string]Point
 }
 
-// Content is what is on a device.
+// Content describes the contents of a device.
 type Content struct {
-	// Err says why nobody knows, empty: the rest is known.
+	// Err is the reason why the device could not be probed. The other fields are valid only if it is empty.
 	Err       string
 	Signature Signature
 	PartTable string
 	FSSize    uint64 // of the file system, in bytes, if it is ext4 or xfs
-	// Store is the identity in the store's directory, StoreErr why there is
-	// none that can be believed; both empty where there is no store yet.
+	// Store is the identity in the store's directory. StoreErr is set if the identity is unreadable or invalid. Both
+	// are empty if no store exists yet.
 	Store    *store.Identity
 	StoreErr string
-	// Beside is what else is in the file system of a store: see beside.
+	// Beside lists the unexpected files in the file system of a store.
 	Beside []string
 }
 
-// empty reports whether a file system for a store holds nothing yet, as far as is seen.
+// empty reports whether neither a store nor other files were observed in the file system.
 func (c Content) empty() bool { return c.Store == nil && c.StoreErr == "" && len(c.Beside) == 0 }
 
-// Point is a mount point and, where the disk's file system is mounted there,
-// the directories in it.
+// Point describes a mount point and, if the disk's file system is mounted there, the directories in it.
 type Point struct {
 	Missing bool
-	// Err says why it cannot be one: a file, a link, a directory with entries.
+	// Err is the reason why the path cannot be a mount point: it is a file, a link or a non-empty directory.
 	Err  string
 	Dirs map[string]Dir // by the spec's path
 }
 
-// Dir is a directory as it is.
+// Dir is the observed state of a directory.
 type Dir struct {
 	Missing  bool
 	NotDir   bool
@@ -54,13 +53,13 @@ type Dir struct {
 	Mode     Mode
 }
 
-// at returns the mount on top at point, if there is one.
+// at returns the topmost mount at point, if any.
 func (m Machine) at(point string) (mountinfo.Mount, bool) {
 	top, ok := m.Mounts.Of(point)
 	return top, ok && top.Point == point
 }
 
-// mountedAt reports whether dev is what one reaches at point.
+// mountedAt reports whether the topmost mount at point is the root of the file system on dev.
 func (m Machine) mountedAt(dev *blockdev.Device, point string) (mountinfo.Mount, bool) {
 	top, ok := m.at(point)
 	return top, ok && top.Major == dev.Major && top.Minor == dev.Minor && top.Root == "/"

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// fits compares a device with everything of a match but what is on it.
+// fits reports whether a device satisfies all criteria of the match, apart from its contents.
 func (m Match) fits(d *blockdev.Device) bool {
 	named := m.Name != "" || m.ByID != ""
 	switch {
@@ -24,7 +24,7 @@ func (m Match) fits(d *blockdev.Device) bool {
 	case m.ByID != "" && !linked(d, path.Base(m.ByID)):
 	case m.Size != 0 && m.Size != d.Size:
 	case m.MinSize > d.Size:
-	// A partition has its disk's WWN, a loop device anybody's size.
+	// Match only whole disks by default: a partition has its disk's WWN, and a loop device can have any size.
 	case m.Type == "" && !named && d.Type != blockdev.TypeDisk:
 	case m.Type != "" && m.Type != d.Type:
 	default:
@@ -64,7 +64,7 @@ func (m Match) String() string {
 	return "a device: " + strings.Join(all, ", ")
 }
 
-// candidates are the devices that have to be looked into for a spec.
+// candidates returns the devices that must be probed for a spec.
 func candidates(s Spec, devices []blockdev.Device) []*blockdev.Device {
 	var all []*blockdev.Device
 	for i := range devices {
@@ -76,8 +76,8 @@ func candidates(s Spec, devices []blockdev.Device) []*blockdev.Device {
 	return all
 }
 
-// choose says which device each disk of the spec has; a refusal says why it
-// has none. Rules come after names: what a name took, no rule takes.
+// choose selects the device for each disk of the spec, and returns a refusal for each disk without one. Explicit
+// matches are resolved first, and OnlyBlank rules choose among the remaining devices.
 func choose(s Spec, m Machine) ([]*blockdev.Device, error) {
 	chosen := make([]*blockdev.Device, len(s.Disks))
 	refusals := make([]error, len(s.Disks)) // in the spec's order
@@ -86,7 +86,7 @@ func choose(s Spec, m Machine) ([]*blockdev.Device, error) {
 	for _, rules := range []bool{false, true} {
 		for i, want := range s.Disks {
 			if want.Match.OnlyBlank != rules || rules && named != nil {
-				continue // which device is left for a rule depends on the names
+				continue // a rule's candidates are unknown if an explicit match failed
 			}
 			d, r := want.choose(m, taken)
 			if r != nil {
@@ -130,9 +130,9 @@ func (w Disk) choose(m Machine, taken map[string]string) (*blockdev.Device, *Ref
 	return nil, &Refusal{Field: w.Field + ".match", Want: w.Match.String(), Found: fmt.Sprintf("%d of them: %s", len(fit), list(fit)), Next: "Select one by its serial number or its link in /dev/disk/by-id."}
 }
 
-// blank applies the rule: of devices that fit those which are this disk's
-// already, then a half-made one, then the blank ones. One that does not say what is on it
-// is in the way of these alone: a disk that has its file system is known by that.
+// blank applies the OnlyBlank rule. It returns the devices that already hold this disk's file system, or else those
+// with an incomplete file system, or else the blank ones. A device that could not be probed causes a refusal only in
+// the last case, because it might be blank too.
 func (w Disk) blank(m Machine, fit []*blockdev.Device) ([]*blockdev.Device, *Refusal) {
 	var ours, half, blank []*blockdev.Device
 	var unknown *Refusal // the first device that may be blank
@@ -160,7 +160,7 @@ func (w Disk) blank(m Machine, fit []*blockdev.Device) ([]*blockdev.Device, *Ref
 	return blank, unknown
 }
 
-// seen names the devices of a machine for a person who misses one.
+// seen lists the machine's disks for the message that no device matches.
 func seen(m Machine) string {
 	var disks []*blockdev.Device
 	for i := range m.Devices {
@@ -190,7 +190,7 @@ func list(devices []*blockdev.Device) string {
 	return strings.Join(all, ", ")
 }
 
-// bytesOf is a size for a person who compares two: exact.
+// bytesOf formats a size with its exact byte count, so that similar sizes can be distinguished.
 func bytesOf(n uint64) string {
 	if human := blockdev.HumanSize(n); n >= 1<<10 {
 		return fmt.Sprintf("%s (%d bytes)", human, n)

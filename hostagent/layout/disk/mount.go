@@ -10,26 +10,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mount is one mount as it should be. Package units makes a unit of systemd of
-// UUID, FSType and Where, with the same options.
+// Mount is the desired state of a mount. Package units generates a systemd unit from UUID, FSType, Where and the
+// options.
 type Mount struct {
 	Field  string `json:"field"`
 	UUID   string `json:"uuid"`
 	Device string `json:"device"`
-	// Number is the device's MAJ:MIN: what has to be there once it is mounted.
+	// Number is the device's MAJ:MIN, which is verified after mounting.
 	Number  string   `json:"maj:min"`
 	Where   string   `json:"where"`
 	FSType  string   `json:"fstype"`
 	Options []string `json:"options"`
 }
 
-// Mounter mounts: by the command, or by a unit of systemd.
+// A Mounter mounts file systems, with mount(8) or a systemd unit.
 type Mounter interface {
 	// Mount returns once the file system is mounted.
 	Mount(ctx context.Context, m Mount) error
-	// Remount gives a mount other options.
+	// Remount changes the options of a mount.
 	Remount(ctx context.Context, m Mount) error
-	// Unmount takes a mount back that Mount made, now and at the next boot.
+	// Unmount undoes Mount, both immediately and for the next boot.
 	Unmount(ctx context.Context, m Mount) error
 }
 

@@ -20,10 +20,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// peekMost is how much of a list of files is read; what is in nobody's way is short.
+// peekMost is the maximum size of a file listing, in bytes. An acceptable file system has a much shorter listing.
 const peekMost = 64 << 10
 
-// listEnd is the last line of a complete listing. unlisted stands for what an incomplete one lacks.
+// listEnd is the last line of a complete listing. unlisted is the placeholder for the entries that an incomplete
+// listing lacks.
 const (
 	listEnd  = "end"
 	unlisted = "files that could not be listed"
@@ -43,10 +44,9 @@ func parseListing(text string) (entries []string) {
 	return entries
 }
 
-// peek reads the identity of the store on a device that is not mounted, and lists the
-// uppermost files of its file system. It writes nothing: neither is the journal replayed
-// nor the time of the mount noted. The mount is in a namespace of its own and goes with
-// the process.
+// peek reads the identity of the store on an unmounted device, and lists the top levels of its file system. It does not
+// write: the journal is not replayed and the mount time is not updated. The mount is in a private namespace and
+// disappears when the child process exits.
 func peek(ctx context.Context, w Disk, device string) (id store.Identity, entries []string, err error) {
 	dir, err := os.MkdirTemp("", "holdfast-peek-") // mode 0700
 	if err != nil {
@@ -57,7 +57,7 @@ func peek(ctx context.Context, w Disk, device string) (id store.Identity, entrie
 	if w.FSType == XFS {
 		options = "ro,nodev,nosuid,noexec,norecovery"
 	}
-	// The identity, a zero byte, and the names: each below the file system's root.
+	// The script prints the identity, a NUL byte, and the file names relative to the file system's root.
 	const script = `mount -t "$1" -o "$2" "$3" "$4" && cd "$4" && if [ -e "$5" ]; then cat "./$5"; fi && printf '\000' && { find . -mindepth 1 -maxdepth "$6" && echo ` + listEnd + `; } | head -c "$7"`
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, "peek", w.FSType, options, device, dir,
 		filepath.Join(w.StoreDir, store.FileName), strconv.Itoa(w.depth()), strconv.Itoa(peekMost))
@@ -76,7 +76,7 @@ func peek(ctx context.Context, w Disk, device string) (id store.Identity, entrie
 	if len(out) == 0 {
 		return store.Identity{}, entries, store.ErrNoIdentity
 	}
-	file := filepath.Join(dir, store.FileName) // in our own namespace the directory is empty
+	file := filepath.Join(dir, store.FileName) // in this process's namespace, the directory is empty
 	if err := os.WriteFile(file, out, 0o600); err != nil {
 		return store.Identity{}, entries, err
 	}

@@ -16,22 +16,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// Plan is what has to be done, in order. Without steps there is nothing to do.
+// Plan is an ordered list of steps. It has no steps if the disks match the spec.
 type Plan struct {
 	Steps []Step `json:"steps"`
-	// Mounts are all that the spec wants, those that are there included.
+	// Mounts lists all mounts of the spec, including existing ones.
 	Mounts []Mount `json:"mounts"`
-	// Lost are the fields of disks whose store is lost, and is to be made anew.
+	// Lost lists the fields of the disks whose store was lost and will be recreated.
 	Lost []string `json:"lost,omitempty"`
 }
 
-// growSlack is how much smaller than its device a file system may be: ext4
-// and xfs leave out a last group that would be too small to be of use.
+// growSlack is how much smaller than its device a file system may be. Both ext4 and xfs omit a final group that would
+// be too small to use.
 const growSlack = 16 * mib
 
-// Make compares a valid spec with what was observed. newUUID names the file
-// systems that are to be made. An error consists of refusals; there is no
-// plan then, for no disk.
+// Make compares a valid spec with the observed state. newUUID generates the UUIDs of new file systems. The error
+// consists of refusals, and if any disk is refused, the whole plan is empty.
 func Make(s Spec, m Machine, newUUID func() string) (Plan, error) {
 	devices, err := choose(s, m)
 	refusals := []error{err}
@@ -57,7 +56,7 @@ func Make(s Spec, m Machine, newUUID func() string) (Plan, error) {
 	return plan, nil
 }
 
-// joined is errors.Join without a level for what is a join already.
+// joined joins the refusals in errs into one flat error.
 func joined(errs []error) error {
 	var all []error
 	for _, err := range errs {
@@ -129,7 +128,7 @@ func (p *planner) make(newUUID func() string) error {
 	return p.directories(mounted)
 }
 
-// untouchable says why nothing may ever be done to a device.
+// untouchable returns a refusal if the device must never be modified, and nil otherwise.
 func untouchable(d *blockdev.Device, c Content) *Refusal {
 	refuse := func(want, found, next string) *Refusal {
 		return &Refusal{Field: "match", Device: d.Path, Want: want, Found: found, Next: next}
@@ -165,8 +164,7 @@ func (p *planner) size() error {
 	return nil
 }
 
-// filesystem decides what happens to what is on the device, and whether a new
-// file system is made.
+// filesystem plans what to do with the contents of the device, and reports whether a new file system will be created.
 func (p *planner) filesystem(mounted bool, newUUID func() string) (made bool, err error) {
 	w, found := p.want, p.content.Signature
 	blank, half := found == Signature{}, found.Label == HalfMade && limits[found.Type].size > 0
@@ -199,19 +197,19 @@ func (p *planner) filesystem(mounted bool, newUUID func() string) (made bool, er
 	if err := p.unique(); err != nil {
 		return false, err
 	}
-	// An interrupted making leaves a file system with nothing in it.
+	// An interrupted creation leaves an empty file system.
 	p.lost = w.hadStore() && w.Anew && p.content.empty()
 	strange := w.Store != nil && w.Store.StoreID == "" && len(p.content.Beside) > 0
 	if mounted || p.content.Store != nil || p.content.StoreErr != "" || strange {
 		return false, sameStore(p.want, p.dev.Path, p.content)
 	}
-	return false, nil // a journal that was not replayed may hide it: seen to once it is mounted
+	return false, nil // the store may be in an unreplayed journal, so it is checked after mounting
 }
 
-// hadStore reports whether a store was on the disk before.
+// hadStore reports whether the disk previously held a store.
 func (d Disk) hadStore() bool { return d.Store != nil && (d.Store.StoreID != "" || d.Made) }
 
-// covers reports whether a wipe that names w may destroy found.
+// covers reports whether a wipe of signature w may destroy found.
 func (w *Signature) covers(found Signature) bool {
 	return w.Type == found.Type && w.UUID == found.UUID && (w.Label == "" || w.Label == found.Label)
 }
@@ -222,8 +220,7 @@ func (p *planner) newFilesystem(newUUID func() string) {
 	p.add(Step{Do: Label, FSType: p.want.FSType, UUID: p.uuid, Label: p.want.Label})
 }
 
-// unique refuses a file system that is there twice: a mount by UUID, and one
-// by label, would take either.
+// unique refuses a file system that exists on two devices, because a mount by UUID or label could pick either.
 func (p *planner) unique() error {
 	if p.uuid == "" {
 		return p.refuse("match", "a file system with a UUID", "one without", "Assign one with tune2fs -U or xfs_admin -U.")
@@ -241,8 +238,8 @@ func (p *planner) unique() error {
 	return nil
 }
 
-// sameStore refuses a store of another cluster or node, as when disks were
-// swapped, and none where one should be.
+// sameStore refuses a store of another cluster or node, as after disks were swapped. It also refuses a file system from
+// which the expected store is missing.
 func sameStore(w Disk, device string, c Content) error {
 	refuse := func(field, want, found, next string) error {
 		return &Refusal{Field: w.Field + "." + field, Device: device, Want: want, Found: found, Next: next}
@@ -298,7 +295,7 @@ func (p *planner) mountPoint() error {
 	return nil
 }
 
-// switches are the mount options that the mount table shows as they are given.
+// switches are the mount options that appear verbatim in the mount table.
 var switches = []string{"noatime", "relatime", "nodev", "nosuid", "noexec"}
 
 func (p *planner) remount(m mountinfo.Mount) error {

@@ -62,13 +62,13 @@ func (b *bench) content(kname string, edit func(*Content)) {
 	b.machine.Content[kname] = c
 }
 
-// made is the machine as an apply leaves it, not mounted.
+// made puts the machine in the state after an apply, but with nothing mounted.
 func (b *bench) made() {
 	b.machine.Content["sdb"] = Content{Signature: Signature{"ext4", "hf-data-1", "u-1"}, FSSize: 100 * gib}
 	b.machine.Content["sdc"] = Content{Signature: Signature{"xfs", "hf-side", "u-2"}, FSSize: 25 * gib}
 }
 
-// mounted is the machine as an apply leaves it.
+// mounted puts the machine in the state after an apply.
 func (b *bench) mounted() {
 	b.made()
 	for i, d := range b.spec.Disks {
@@ -104,12 +104,12 @@ side_disk, /dev/sdc
    9. mount /dev/sdc on /side, options noatime,nodev,nosuid,noexec
 `
 
-// TestPlan goes through the states that a machine can be in, and what is done.
+// TestPlan checks the plan for each state of a machine.
 func TestPlan(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		edit func(*bench)
-		want string // steps, without the numbers
+		want string // the expected plan
 	}{
 		{"blank disks", func(*bench) {}, blankPlan},
 		{"all there", (*bench).mounted, "Nothing to do: the disks are what the spec says.\n"},
@@ -205,8 +205,8 @@ side_disk, /dev/sdc
 	}
 }
 
-// TestRefusals names the field and both values, and plans nothing, not even
-// for the disk that is as it should be.
+// TestRefusals checks that a refusal names the field and both values, and that no steps are planned, even for the other
+// disk.
 func TestRefusals(t *testing.T) {
 	add := func(b *bench, d blockdev.Device) { b.machine.Devices = append(b.machine.Devices, d) }
 	for _, tc := range []struct {
@@ -334,7 +334,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// Both disks are wrong, and a person is told of both.
+// If both disks are refused, both refusals are reported.
 func TestAllRefusals(t *testing.T) {
 	b := newBench()
 	b.spec.Disks[0].Match.Serial = "none"
@@ -363,7 +363,7 @@ func TestMatch(t *testing.T) {
 		{Match{ByID: "/dev/disk/by-id/dm-name-vg-data", Size: 30 * gib}, true},
 		{Match{ByID: "dm-name-vg-data", Size: 31 * gib}, false},
 		{Match{WWN: "0x5000c5", Type: "lvm"}, true},
-		{Match{WWN: "0x5000c5"}, false}, // only disks, unless it says otherwise
+		{Match{WWN: "0x5000c5"}, false}, // only whole disks match, unless Type is set
 		{Match{Size: 30 * gib, Type: "disk"}, false},
 		{Match{OnlyBlank: true, MinSize: 31 * gib, Type: "lvm"}, false},
 	} {
@@ -373,7 +373,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// text prints the plan for a person.
+// text prints the plan in a readable form.
 func (p Plan) text(w io.Writer) error {
 	var b strings.Builder
 	if len(p.Steps) == 0 {
@@ -391,7 +391,7 @@ func (p Plan) text(w io.Writer) error {
 	return err
 }
 
-// TestLocalSSDAnew: the store on a local SSD is made anew on a blank one, and on no other disk that is blank in its place.
+// The store of a local SSD is recreated on a blank local SSD, but never on another kind of blank disk.
 func TestLocalSSDAnew(t *testing.T) {
 	for _, tc := range []struct {
 		model   string

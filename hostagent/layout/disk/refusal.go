@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// Refusal says which field of a spec a machine does not fit, and how. Nothing
-// has been written then.
+// Refusal describes a field of the spec that the machine does not satisfy. Nothing has been written when it is
+// returned.
 type Refusal struct {
 	Field  string `json:"field"`            // "stores.0.label"
-	Device string `json:"device,omitempty"` // where it is about one
+	Device string `json:"device,omitempty"` // empty unless the refusal concerns a device
 	Want   string `json:"want"`
 	Found  string `json:"found"`
-	Next   string `json:"next,omitempty"` // what a person can do
-	// Unsure: a device did not say what is on it. It may, the next time.
+	Next   string `json:"next,omitempty"` // advice for the operator
+	// Unsure reports that a device could not be probed, so a retry may succeed.
 	Unsure bool `json:"unsure,omitempty"`
 }
 

@@ -16,66 +16,64 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
-// Spec is the disks of a node as they should be.
+// Spec is the desired state of a node's disks.
 type Spec struct {
 	Disks []Disk `json:"disks"`
 }
 
-// Disk is one file system that should be there, and mounted.
+// Disk describes a file system that should exist and be mounted.
 type Disk struct {
-	// Field is what errors call it: "stores.0", "side_disk".
+	// Field names the disk in errors, such as "stores.0" or "side_disk".
 	Field string `json:"field"`
 	Match Match  `json:"match"`
 	// FSType is ext4 or xfs.
 	FSType string `json:"fstype"`
-	// Label tells the file system from all others of the machine.
+	// Label must be unique among the machine's file systems.
 	Label string `json:"label"`
-	// Mount is the mount point, made where it is missing.
+	// Mount is the mount point. It is created if it is missing.
 	Mount string `json:"mount"`
 	// Options are mount options, nil for [DefaultOptions].
 	Options []string `json:"options,omitempty"`
-	// MinSize refuses a smaller device: bytes, 0 for any.
+	// MinSize is the minimum size of the device in bytes, or 0 for no minimum.
 	MinSize uint64 `json:"min_size,omitempty"`
-	// Wipe destroys what WipeOnly says, and nothing else.
+	// Wipe allows the file system that WipeOnly specifies, and no other, to be destroyed.
 	Wipe     bool       `json:"wipe,omitempty"`
 	WipeOnly *Signature `json:"wipe_only,omitempty"`
-	// Made says that the file system was made before: where a device has none, the store on it is lost.
+	// Made records that the file system was created earlier, so that a blank device means that its store was lost.
 	Made bool `json:"made,omitempty"`
-	// LocalSSD refuses every device that is not a local SSD: what may be made anew at any time must be no other disk.
+	// LocalSSD refuses any device that is not a local SSD, because only local SSDs may be reformatted automatically.
 	LocalSSD bool `json:"local_ssd,omitempty"`
-	// Anew allows to make the disk of a lost store anew, where the device is blank or half made.
-	// Otherwise is what a person does about it without.
+	// Anew allows the file system of a lost store to be recreated if the device is blank or its file system is
+	// incomplete. Otherwise is the advice for the operator in that case if Anew is false.
 	Anew      bool   `json:"anew,omitempty"`
 	Otherwise string `json:"otherwise,omitempty"`
-	// Directories below the mount point, in this order.
+	// Directories are created below the mount point, in this order.
 	Directories []Directory `json:"directories,omitempty"`
-	// Store is the identity that a store in the directory StoreDir must have,
-	// as far as its fields are set; nil where there is no store in it. With a
-	// StoreID it has been there before: on a blank device it is lost.
+	// Store is the identity that the store in StoreDir must have, or nil for a disk without a store. Empty fields match
+	// any value. A StoreID means that the store existed before, so that a blank device means that it was lost.
 	Store    *store.Identity `json:"store,omitempty"`
 	StoreDir string          `json:"store_dir,omitempty"`
 }
 
-// Match says which device: all that is set has to fit, and one device alone.
+// Match selects a device. Exactly one device must satisfy all fields that are set.
 type Match struct {
 	// Name is the kernel's or the mapped name, or the path of either.
 	Name   string `json:"name,omitempty"`
 	Serial string `json:"serial,omitempty"`
 	WWN    string `json:"wwn,omitempty"`
-	// ByID is a link in /dev/disk/by-id, with the directory or without.
+	// ByID is a link in /dev/disk/by-id, with or without the directory.
 	ByID string `json:"by_id,omitempty"`
-	// Size in bytes, exactly.
+	// Size is the exact size in bytes.
 	Size uint64 `json:"size,omitempty"`
-	// OnlyBlank is the rule "the only blank disk", of MinSize bytes or more. A
-	// disk that has the file system already comes before blank ones. Only
-	// whole disks of the hardware count, unless Type says otherwise.
+	// OnlyBlank selects the only blank disk of at least MinSize bytes. A disk that already holds the file system takes
+	// precedence over blank ones. Only whole disks are considered, unless Type is set.
 	OnlyBlank bool   `json:"only_blank,omitempty"`
 	MinSize   uint64 `json:"min_size,omitempty"`
 	// Type is lsblk's: disk, part, loop, lvm, raid1, …
 	Type string `json:"type,omitempty"`
 }
 
-// Signature is what blkid says that a device begins with.
+// Signature identifies the contents of a device, as reported by blkid.
 type Signature struct {
 	Type  string `json:"type,omitempty"`
 	Label string `json:"label,omitempty"`
@@ -97,7 +95,7 @@ func (s Signature) String() string {
 	return b.String()
 }
 
-// Directory is one directory as it should be.
+// Directory is the desired state of a directory.
 type Directory struct {
 	// Path is relative to the mount point; "." is the file system's root.
 	Path string `json:"path"`
@@ -130,7 +128,7 @@ const (
 	XFS  = "xfs"
 )
 
-// HalfMade is the label of a file system whose making is not complete.
+// HalfMade is the label of a file system whose creation has not completed.
 const HalfMade = "hf-making"
 
 const (
@@ -138,19 +136,18 @@ const (
 	gib = 1 << 30
 )
 
-// limits of what mkfs makes.
+// limits holds the limits of mkfs for each file system type.
 var limits = map[string]struct {
-	label int    // bytes
-	size  uint64 // the least
+	label int    // maximum length in bytes
+	size  uint64 // minimum device size
 }{
 	Ext4: {16, 16 * mib},
 	XFS:  {12, 300 * mib},
 }
 
-// DefaultOptions suit a log: no write for a read (noatime, which includes
-// directories), nothing that runs or acts as a device. The data mode and the
-// barriers stay the file system's own, which are the safe ones. An ext4 whose
-// metadata is damaged stops taking writes instead of going on.
+// DefaultOptions returns mount options that suit a log. Reads cause no writes (noatime, which also covers directories),
+// and executables and device files are disabled. The data mode and barriers keep their safe defaults. An ext4 with
+// corrupt metadata becomes read-only.
 func DefaultOptions(fstype string) []string {
 	options := []string{"noatime", "nodev", "nosuid", "noexec"}
 	if fstype == Ext4 {
@@ -159,7 +156,7 @@ func DefaultOptions(fstype string) []string {
 	return options
 }
 
-// Validate returns a [*Refusal] for each field that cannot be right on any machine.
+// Validate returns a [*Refusal] for each field that is invalid regardless of the machine.
 func (s Spec) Validate() error {
 	var errs []error
 	names, labels := map[string]bool{}, map[string]bool{}
@@ -240,7 +237,7 @@ func (d Disk) validate() (errs []error) {
 	return errs
 }
 
-// otherwise is what a person does about a lost store that is not made anew.
+// otherwise returns the advice for the operator when a lost store may not be recreated.
 func (d Disk) otherwise() string { return cmp.Or(d.Otherwise, "Attach the disk of that store.") }
 
 func (d Disk) options() []string {

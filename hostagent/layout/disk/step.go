@@ -11,27 +11,27 @@ import (
 // Do is the kind of a step.
 type Do string
 
-// Steps, in the order in which a disk has them.
+// The kinds of steps, in the order in which they run for a disk.
 const (
-	Wipe       Do = "wipe"        // the one signature
-	MakeFS     Do = "make"        // under the label of a half-made file system
-	Label      Do = "label"       // it is whole: its own label
-	MountPoint Do = "mount-point" // make the directory
+	Wipe       Do = "wipe"        // remove one signature
+	MakeFS     Do = "make"        // create the file system with the label HalfMade
+	Label      Do = "label"       // set the final label, which marks the file system as complete
+	MountPoint Do = "mount-point" // create the directory
 	MountFS    Do = "mount"
-	Remount    Do = "remount" // other options
+	Remount    Do = "remount" // change the mount options
 	Grow       Do = "grow"    // while it is mounted
 	MakeDir    Do = "directory"
 )
 
-// Step is one thing to do. Doing it again, or after half of it, is safe in a
-// new plan: what a step left is what the next Look sees.
+// Step is one action of a plan. An interrupted step is safe, because the next Look observes its effects and the new
+// plan starts from them.
 type Step struct {
 	Do     Do     `json:"do"`
 	Field  string `json:"field"`
 	Device string `json:"device"`
 	Number string `json:"maj:min"`
 
-	Signature *Signature `json:"signature,omitempty"` // that is wiped
+	Signature *Signature `json:"signature,omitempty"` // the signature to wipe
 	FSType    string     `json:"fstype,omitempty"`
 	UUID      string     `json:"uuid,omitempty"` // of the new file system
 	Label     string     `json:"label,omitempty"`
@@ -40,12 +40,12 @@ type Step struct {
 	Root      string     `json:"-"` // the mount point that Path is below
 	Directory *Directory `json:"directory,omitempty"`
 	From      uint64     `json:"from,omitempty"` // bytes before growing
-	Size      uint64     `json:"size,omitempty"` // bytes of the device
+	Size      uint64     `json:"size,omitempty"` // size of the device in bytes
 
-	want Disk // of a mount: whose store has to be in it
+	want Disk // for a mount, the disk whose store it must contain
 }
 
-// String says to a person what will be done.
+// String describes the step for the operator.
 func (s Step) String() string {
 	switch s.Do {
 	case Wipe:

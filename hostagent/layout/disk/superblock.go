@@ -14,13 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// superblockBytes is how much of a device the sizes below are in.
+// superblockBytes is the number of bytes at the start of a device that contain the size fields.
 const superblockBytes = 4096
 
 var errSuperblock = errors.New("not a superblock")
 
-// fsSize reads how large the file system on a device says that it is. Of an
-// xfs that is mounted the kernel is asked: what is on the device is older.
+// fsSize returns the size of the file system on a device, according to its superblock. For a mounted xfs it queries the
+// kernel instead, because the superblock on the device may be stale.
 func fsSize(fstype, device, point string) (uint64, error) {
 	if fstype == XFS && point != "" {
 		return xfsGeometry(point)

@@ -21,10 +21,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// toolEnv is what the tools see: messages in English, and where they are.
+// toolEnv is the environment of the tools: English messages and a fixed search path.
 var toolEnv = []string{"LC_ALL=C", "PATH=/usr/sbin:/sbin:/usr/bin:/bin"}
 
-// system does steps with the machine's tools.
+// A system runs steps with the machine's tools.
 type system struct {
 	roots   blockdev.Roots
 	lock    *os.File
@@ -39,10 +39,10 @@ func newSystem(h Host, lock *os.File) *system {
 	return s
 }
 
-// runner runs a tool to its end.
+// A runner runs a tool and waits for it to exit.
 type runner func(ctx context.Context, name string, args ...string) error
 
-// tool hands the lock to the tool: see lock.
+// tool returns a command that inherits the lock file, and so holds the lock until it exits.
 func (s *system) tool(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = toolEnv
@@ -96,9 +96,9 @@ func (s *system) do(ctx context.Context, step Step) error {
 
 var mkfs = map[string]string{Ext4: "mkfs.ext4", XFS: "mkfs.xfs"}
 
-// mkfsOptions suit a log: few and large files. With ext4 all inode tables are
-// written now, and not by the kernel beside the first weeks' writes; an inode
-// per MiB keeps them small; no block is kept for root, who writes nothing here.
+// mkfsOptions returns options that suit a log, which has few, large files. For ext4, the inode tables are initialized
+// immediately, so that lazy initialization does not compete with the log's writes. One inode per MiB keeps the tables
+// small. No blocks are reserved for root, which does not write here.
 func mkfsOptions(s Step) []string {
 	if s.FSType == XFS {
 		return []string{"-q", "-L", HalfMade, "-m", "uuid=" + s.UUID}
@@ -106,14 +106,14 @@ func mkfsOptions(s Step) []string {
 	return []string{"-q", "-b", "4096", "-m", "0", "-i", "1048576", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-L", HalfMade, "-U", s.UUID}
 }
 
-// alone runs a tool that writes to a device which nobody uses and which still
-// has what the plan saw on it, and waits until what it wrote is durable.
+// alone runs a tool that writes to a device, and then syncs the device. It first verifies that the device is unused and
+// still has the signature that the plan expects.
 func (s *system) alone(ctx context.Context, step Step, expect Signature, name string, args ...string) (err error) {
 	f, err := os.OpenFile(step.Device, os.O_RDONLY|unix.O_EXCL, 0)
 	if err != nil { // the kernel refuses a device that is mounted or has a holder
 		return fmt.Errorf("the device is in use: %w", err)
 	}
-	if err := f.Close(); err != nil { // the tool wants it alone, too
+	if err := f.Close(); err != nil { // the tool also needs exclusive access
 		return err
 	}
 	if f, err = os.Open(step.Device); err != nil {
@@ -137,9 +137,8 @@ func (s *system) alone(ctx context.Context, step Step, expect Signature, name st
 	return errors.Join(s.run(ctx, name, args...), f.Sync())
 }
 
-// mount mounts and makes sure of what is mounted: another device may have got
-// the same UUID, and a journal may have hidden the identity of a store. What
-// is wrong is unmounted again.
+// mount mounts a file system and verifies the result, because another device may have acquired the same UUID, and the
+// store's identity may have been in an unreplayed journal. If the check fails, it unmounts the file system.
 func (s *system) mount(ctx context.Context, step Step) error {
 	if err := s.mounter.Mount(ctx, *step.Mount); err != nil {
 		return err
@@ -156,7 +155,7 @@ func (s *system) mount(ctx context.Context, step Step) error {
 	return nil
 }
 
-// mounted makes sure that what is written below point goes to that device.
+// mounted verifies that writes below point go to the device with the given number.
 func (s *system) mounted(point, number string) error {
 	table, err := mounts(s.roots)
 	if err != nil {
@@ -168,8 +167,7 @@ func (s *system) mounted(point, number string) error {
 	return nil
 }
 
-// mountPoint makes a directory. While nothing is mounted there, only root can
-// put something into it.
+// mountPoint creates a mount point. While nothing is mounted on it, only root can write to it.
 func mountPoint(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -180,21 +178,21 @@ func mountPoint(path string) error {
 	return vfs.OS{}.SyncDir(filepath.Dir(path))
 }
 
-// makeDir makes a directory below a mount point, which no link leads out of,
-// and gives it, and what is in it, owner and mode. It returns once that is durable.
+// makeDir durably creates a directory below a mount point, sets its mode, and recursively sets its owner. Symbolic
+// links cannot escape the mount.
 func makeDir(mount string, d Directory) (err error) {
 	root, err := os.OpenRoot(mount)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, root.Close()) }()
-	if err := root.MkdirAll(filepath.Dir(d.Path), 0o755); err != nil { // an owner below has to get there
+	if err := root.MkdirAll(filepath.Dir(d.Path), 0o755); err != nil { // the owner must be able to traverse the parents
 		return err
 	}
 	if err := root.Mkdir(d.Path, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
 	}
-	if d.Path == "." { // what is below the root of a file system has owners of its own
+	if d.Path == "." { // the contents of the root directory keep their owners
 		err = root.Chown(d.Path, d.UID, d.GID)
 	} else {
 		err = layout.Give(root, d.Path, layout.Owner{UID: d.UID, GID: d.GID})

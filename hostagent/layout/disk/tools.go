@@ -8,11 +8,11 @@ import (
 	"slices"
 )
 
-// packages are the packages, of Debian's and most other systems', that make and grow file systems. Images of clouds often lack
-// that of XFS.
+// packages names the package that creates and grows each file system, on Debian and most other distributions. Cloud
+// images often lack xfsprogs.
 var packages = map[string]string{Ext4: "e2fsprogs", XFS: "xfsprogs"}
 
-// tools refuses steps that make file systems of a kind that the machine has no tool for. find is exec.LookPath.
+// tools refuses steps that create a file system whose mkfs is not installed. find is exec.LookPath.
 func tools(steps []Step, find func(string) (string, error)) error {
 	var all []error
 	var asked []string
