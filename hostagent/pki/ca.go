@@ -19,12 +19,12 @@ import (
 	"time"
 )
 
-// Lifetimes where nobody says otherwise.
+// Default lifetimes.
 const (
 	CALifetime   = 10 * 365 * 24 * time.Hour
 	LeafLifetime = 365 * 24 * time.Hour
 
-	// backdate is how far the clock of another host may be behind.
+	// backdate is how far another host's clock may lag.
 	backdate = 5 * time.Minute
 )
 
@@ -35,10 +35,10 @@ type CA struct {
 	key     *ecdsa.PrivateKey
 }
 
-// NewKey makes a key for a certificate or a CA.
+// NewKey generates a key for a certificate or a CA.
 func NewKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// NewCA makes the CA of a cluster.
+// NewCA creates the CA of a cluster.
 func NewCA(cluster string, now time.Time, lifetime time.Duration) (*CA, error) {
 	return createCA(cluster, nil, now, lifetime)
 }
@@ -53,8 +53,8 @@ func createCA(cluster string, previous *CA, now time.Time, lifetime time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	// Each CA of a cluster has a name of its own, so that what a listener asks for in a
-	// handshake tells which of them it trusts.
+	// Each CA of a cluster has a unique subject, so that a listener's certificate request in the handshake shows which
+	// CAs it trusts.
 	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func createCA(cluster string, previous *CA, now time.Time, lifetime time.Duratio
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(lifetime),
 		URIs:                  []*url.URL{id.uri()},
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, // it signs leaves, and no other CA
+		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, // signs only leaf certificates
 	}
 	if previous != nil {
 		succession, err := previous.endorse(public)
@@ -81,9 +81,8 @@ func createCA(cluster string, previous *CA, now time.Time, lifetime time.Duratio
 	return &CA{Cert: cert, Cluster: cluster, key: key}, nil
 }
 
-// Sign makes a certificate for a key. What it says comes from the caller, and
-// nothing from whoever holds the key. hosts are IP addresses and DNS names that
-// a node is reached by. It ends with the CA if lifetime is longer.
+// Sign issues a certificate for a key. All its attributes come from the caller, and none from the key's holder. hosts
+// are the IP addresses and DNS names of a node. The certificate expires no later than the CA.
 func (ca *CA) Sign(pub crypto.PublicKey, id Identity, hosts []string, now time.Time, lifetime time.Duration) (*x509.Certificate, error) {
 	return ca.sign(pub, id, string(id.Role), hosts, now, lifetime)
 }
@@ -142,13 +141,12 @@ func create(template, parent *x509.Certificate, pub crypto.PublicKey, key *ecdsa
 	return x509.ParseCertificate(der)
 }
 
-// NewRequest asks for a certificate for a key that stays where it is. It
-// proves possession of the key and claims nothing.
+// NewRequest creates a certificate signing request. It proves possession of the key and contains no names.
 func NewRequest(key *ecdsa.PrivateKey) (der []byte, err error) {
 	return x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 }
 
-// RequestedKey is the public key of a request whose sender has the private one.
+// RequestedKey verifies the signature of a certificate signing request and returns its public key.
 func RequestedKey(der []byte) (crypto.PublicKey, error) {
 	r, err := x509.ParseCertificateRequest(der)
 	if err != nil {

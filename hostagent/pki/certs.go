@@ -18,14 +18,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// PollInterval is how soon a file that was replaced is noticed without a
-// signal.
+// PollInterval is the maximum delay before a replaced file is noticed without a signal.
 const PollInterval = 10 * time.Second
 
-// Certs are the certificates of a process, kept up to date. A configuration
-// that it gave follows them: every handshake uses what was loaded last.
+// Certs holds the certificates of a process and keeps them up to date. The listener configurations that it returns use
+// the most recently loaded certificates for every handshake.
 //
-// Goroutines: none but the one that the owner runs Watch in.
+// Certs starts no goroutines. Its owner runs Watch.
 type Certs struct {
 	paths   Paths
 	want    Identity
@@ -34,26 +33,25 @@ type Certs struct {
 	wake    chan struct{} // Wake → Watch; depth 1; never closed
 
 	mu struct {
-		sync.Mutex // held while files are read, which a disk may make long; no handshake takes it
+		sync.Mutex // held during file reads, which may stall; handshakes never take it
 		seen       stamp
-		failure    string // the newest, so that it is logged once
+		failure    string // the last error, so that it is logged only once
 	}
 }
 
-// Options of Certs.
+// Options configures Certs.
 type Options struct {
-	// AnyClient lets clients of HTTPS in without a certificate. Servers always
-	// need one.
+	// AnyClient admits HTTPS clients without a certificate. Connections between nodes always require one.
 	AnyClient bool
 	// Server refuses a client node's certificate.
 	Server bool
 	// Scope assigns roles to certificates of external CAs.
 	Scope  Scope
 	Logger hclog.Logger
-	now    func() time.Time // of the clock; time.Now by default
+	now    func() time.Time // time.Now by default
 }
 
-// Open loads the certificates. It fails where Scope.Load does.
+// Open loads the certificates. It fails if Scope.Load does.
 func Open(paths Paths, want Identity, options Options) (*Certs, error) {
 	if options.Logger == nil {
 		options.Logger = hclog.NewNullLogger()
@@ -81,11 +79,11 @@ func (c *Certs) load() (*Bundle, error) {
 	return b, err
 }
 
-// Current is what was loaded last.
+// Current returns the most recently loaded certificates.
 func (c *Certs) Current() *Bundle { return c.current.Load() }
 
-// Reload reads the files again. Where they are refused, what was there before
-// stays in force. Connections that are open go on either way.
+// Reload reads the files again. If they are refused, the previous certificates remain active. Open connections are not
+// affected in either case.
 func (c *Certs) Reload() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,7 +93,7 @@ func (c *Certs) Reload() error {
 func (c *Certs) reloadLocked(seen stamp) error {
 	b, err := c.load()
 	if err != nil {
-		return err // seen stays: the next poll tries again
+		return err // seen is not updated, so the next poll retries
 	}
 	c.mu.seen, c.mu.failure = seen, ""
 	c.current.Store(b)
@@ -104,7 +102,7 @@ func (c *Certs) reloadLocked(seen stamp) error {
 	return nil
 }
 
-// poll reloads if a file was replaced since, or if it must.
+// poll reloads the files if one was replaced since the last load, or if must is true.
 func (c *Certs) poll(must bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,7 +116,7 @@ func (c *Certs) poll(must bool) {
 	}
 }
 
-// Wake makes Watch reload now. It does not wait: a disk may hang.
+// Wake makes Watch reload immediately. It does not wait for the reload, because the disk may hang.
 func (c *Certs) Wake() {
 	select {
 	case c.wake <- struct{}{}:
@@ -126,7 +124,7 @@ func (c *Certs) Wake() {
 	}
 }
 
-// Watch reloads when a file was replaced, until ctx ends.
+// Watch reloads the files whenever one is replaced, until ctx is done.
 func (c *Certs) Watch(ctx context.Context, every time.Duration) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -142,13 +140,13 @@ func (c *Certs) Watch(ctx context.Context, every time.Duration) {
 	}
 }
 
-// stamp tells versions of the three files apart: by the file, for what write
-// replaces may be as long and, on a coarse clock, as old.
+// A stamp identifies the versions of the three files. It includes each file's identity (inode), because a replacement
+// may have the same size and, with a coarse clock, the same modification time.
 type stamp [3]os.FileInfo
 
 func stampOf(p Paths) (s stamp) {
 	for i, path := range []string{p.CA, p.Cert, p.Key} {
-		if fi, err := os.Stat(path); err == nil { // what is missing is told by Load
+		if fi, err := os.Stat(path); err == nil { // Load reports missing files
 			s[i] = fi
 		}
 	}
@@ -168,23 +166,23 @@ func (s *stamp) same(t *stamp) bool {
 	return true
 }
 
-// Expirations are the ends of the certificates in use, by file name without
-// extension: ca, that signed the other, and node.
+// Expirations returns the expiry times of the certificates in use, keyed by "node" (or "client") and by "ca" for its
+// issuer.
 func (c *Certs) Expirations() map[string]time.Time {
 	b := c.current.Load()
 	return map[string]time.Time{"ca": b.signer.NotAfter, string(b.Self.Role): b.Leaf.NotAfter}
 }
 
-// InUse are the certificates themselves, by the names of Expirations.
+// InUse returns the certificates in use, with the same keys as Expirations.
 func (c *Certs) InUse() map[string]*x509.Certificate {
 	b := c.current.Load()
 	return map[string]*x509.Certificate{"ca": b.signer, string(b.Self.Role): b.Leaf}
 }
 
-// rpcProtocol is what servers speak to each other, in ALPN's words.
+// rpcProtocol is the ALPN name of the protocol between servers.
 const rpcProtocol = "holdfast-rpc"
 
-// Server is for a listener that other nodes of the cluster connect to.
+// Server returns the configuration of a listener for other nodes of the cluster.
 func (c *Certs) Server() *tls.Config {
 	return c.follow(func(b *Bundle) *tls.Config {
 		cfg := b.config(rpcProtocol)
@@ -194,7 +192,7 @@ func (c *Certs) Server() *tls.Config {
 	})
 }
 
-// HTTPS is for a listener that nodes and clients of the cluster connect to.
+// HTTPS returns the configuration of a listener for the nodes and clients of the cluster.
 func (c *Certs) HTTPS() *tls.Config {
 	return c.follow(func(b *Bundle) *tls.Config {
 		cfg := b.config("http/1.1")
@@ -206,7 +204,7 @@ func (c *Certs) HTTPS() *tls.Config {
 	})
 }
 
-// follow is a listener's configuration that asks for each handshake.
+// follow returns a listener configuration that is rebuilt from the current certificates for each handshake.
 func (c *Certs) follow(of func(*Bundle) *tls.Config) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -216,7 +214,8 @@ func (c *Certs) follow(of func(*Bundle) *tls.Config) *tls.Config {
 	}
 }
 
-// Dial is for one connection to the node of a name, and to nobody else; without a name to any node of the cluster.
+// Dial returns the configuration for one connection. It accepts only the named node, or any node of the cluster if the
+// name is empty.
 func (c *Certs) Dial(node string) *tls.Config {
 	b := c.current.Load()
 	cfg := b.config(rpcProtocol)

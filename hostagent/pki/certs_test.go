@@ -25,8 +25,8 @@ func open(t testing.TB, p Paths, o Options) *Certs {
 	return must[*Certs](t)(Open(p, Identity{}, o))
 }
 
-// shake makes a connection between two configurations and sends a byte each
-// way, which with TLS 1.3 is when the client hears that it was refused.
+// shake connects two configurations and sends a byte in each direction. With TLS 1.3, the client learns of a rejection
+// only when it reads.
 func shake(t testing.TB, server, client *tls.Config) (s, c *tls.Conn, err error) {
 	t.Helper()
 	at := func(cfg *tls.Config) *tls.Config {
@@ -41,11 +41,11 @@ func shake(t testing.TB, server, client *tls.Config) (s, c *tls.Conn, err error)
 			return at(cfg), err
 		}
 	}
-	a, b := connect(t) // buffered: TLS may have both ends write at once
+	a, b := connect(t) // TCP is buffered, so both ends can write concurrently
 	s, c = tls.Server(a, server), tls.Client(b, at(client))
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
 	served := make(chan error, 1)
-	go func() { // ends with the pipe
+	go func() { // exits when the connection is closed
 		one := make([]byte, 1)
 		_, err := s.Read(one)
 		if err == nil {
@@ -63,7 +63,7 @@ func shake(t testing.TB, server, client *tls.Config) (s, c *tls.Conn, err error)
 	return s, c, errors.Join(err, <-served)
 }
 
-// connect makes a TCP connection.
+// connect returns both ends of a TCP connection.
 func connect(t testing.TB) (a, b net.Conn) {
 	t.Helper()
 	ln := must[net.Listener](t)(net.Listen("tcp", "127.0.0.1:0"))
@@ -80,19 +80,19 @@ func speak(c net.Conn) error {
 	return err
 }
 
-// Who is let in where. Each row was seen to fail with what refuses it taken
-// out of Server, HTTPS or Dial.
+// TestHandshakes checks which peers each listener admits. Each rejected case fails if its check is removed from Server,
+// HTTPS or Dial.
 func TestHandshakes(t *testing.T) {
 	ca, foreign, strange := newCA(t, ours), newCA(t, theirs), newCA(t, ours)
 	a := open(t, nodeDir(t, ca).Node(), Options{})
 	lax := open(t, nodeDir(t, ca).Node(), Options{AnyClient: true})
-	as := func(ca *CA, id Identity) *tls.Config { // that trusts ours, whoever it is itself
+	as := func(ca *CA, id Identity) *tls.Config { // a client with any identity that trusts this cluster's CA
 		d := nodeDir(t, newCA(t, ours))
 		check(t, WriteCerts(d.CA(), ca.Cert))
 		issue(t, ca, id, d.Node())
 		cfg := open(t, d.Node(), Options{}).Dial("a")
 		cfg.RootCAs, cfg.ServerName, cfg.VerifyConnection = a.Current().pool, "127.0.0.1", nil
-		// Also where the server says that it will not take it.
+		// Send the certificate even if the server does not list its CA.
 		cert := cfg.Certificates[0]
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil }
 		return cfg
@@ -115,7 +115,7 @@ func TestHandshakes(t *testing.T) {
 	for _, tc := range []struct {
 		name           string
 		server, client *tls.Config
-		says           string // empty: let in
+		says           string // expected error; empty if admitted
 	}{
 		{"a node to a node", a.Server(), b.Dial("a"), ""},
 		{"a node to itself", a.Server(), a.Dial("a"), ""},
@@ -146,7 +146,7 @@ func TestHandshakes(t *testing.T) {
 	}
 }
 
-// Whatever a CA of ours signed by mistake or by force is not of our cluster.
+// A certificate that names another cluster is rejected, even if a trusted CA signed it.
 func TestClusterBesideChain(t *testing.T) {
 	a := open(t, nodeDir(t, newCA(t, ours)).Node(), Options{})
 	cert := a.Current().Leaf
@@ -157,14 +157,13 @@ func TestClusterBesideChain(t *testing.T) {
 	}
 }
 
-// A connection goes on while certificates change below it, and the next one has
-// the new ones.
+// An open connection survives a change of certificates, and new connections use the new ones.
 func TestRotation(t *testing.T) {
 	before, after := newCA(t, ours), newCA(t, ours)
 	d, e := nodeDir(t, before), nodeDir(t, before)
 	issue(t, before, Identity{ours, Node, "b"}, e.Node())
 	a, b := open(t, d.Node(), Options{}), open(t, e.Node(), Options{})
-	server := a.Server() // as a listener has it: once
+	server := a.Server() // obtained once, as a listener does
 	s, c, err := shake(t, server, b.Dial("a"))
 	check(t, err)
 
@@ -190,7 +189,7 @@ func TestRotation(t *testing.T) {
 			t.Errorf("%s: %v", step.name, err)
 		}
 	}
-	go func() { one := make([]byte, 1); _, _ = s.Read(one); _, _ = s.Write(one) }() // its error is the client's
+	go func() { one := make([]byte, 1); _, _ = s.Read(one); _, _ = s.Write(one) }() // errors surface at the client
 	if err := speak(c); err != nil {
 		t.Errorf("the connection from before: %v", err)
 	}
@@ -205,12 +204,11 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// Files that were replaced are noticed; bad ones change nothing, are told of
-// once, and are tried again.
+// Replaced files are reloaded. Invalid files change nothing, are logged once, and are retried.
 func TestWatch(t *testing.T) {
 	ca := newCA(t, ours)
 	d := nodeDir(t, ca)
-	var text bytes.Buffer // written in the bubble's Watch, read while that waits
+	var text bytes.Buffer // written by Watch, and read only while Watch is blocked
 	synctest.Test(t, func(t *testing.T) {
 		c := open(t, d.Node(), Options{Logger: hclog.New(&hclog.LoggerOptions{Output: &text})})
 		first := c.Current()

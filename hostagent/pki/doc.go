@@ -1,32 +1,30 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package pki makes and keeps the certificates of a cluster: its authority
-// (CA), one certificate per node and one per client, and turns them into
-// configurations of TLS that follow the files without a restart.
+// Package pki creates and stores the certificates of a cluster: its certificate authority (CA), and one certificate per
+// node and per client. It builds TLS configurations that reload the files without a restart.
 //
-// # Who is who
+// # Identities
 //
-// Every certificate has one URI, which says whom it speaks for:
+// Every certificate has exactly one URI, which identifies its holder:
 //
 //	holdfast://<cluster id>/ca
 //	holdfast://<cluster id>/node/<name>
 //	holdfast://<cluster id>/client/<name>
 //
-// Whoever presents a certificate is taken for that and nothing else, and only
-// where one of the cluster's CAs signed it. A CA of another cluster is refused
-// when it is read, so it cannot be trusted by mistake. Names and addresses
-// beside the URI are for clients that know a server by its address.
+// A peer is identified by this URI alone, and only if one of the cluster's CAs signed its certificate. A CA of another
+// cluster is refused when it is read, so it cannot be trusted by mistake. Additional DNS names and IP addresses are for
+// clients that verify a server by its address.
 //
-// A client node's certificate has the organizational unit "client-node". Every other node certificate allows its node to
-// be a server. Certificates of an external CA carry their role in a DNS name instead: see Scope.
+// A client node's certificate has the organizational unit "client-node". Every other node certificate allows its node
+// to be a server. Certificates of an external CA carry their role in a DNS name instead: see Scope.
 //
 // # On disk
 //
-// A directory of mode 0700 with files of mode 0600, named as CockroachDB does.
-// Each is replaced whole and durably:
+// The directory has mode 0700. Its files have mode 0600, are named as in CockroachDB, and are replaced atomically and
+// durably:
 //
-//	ca.crt              the CAs that are trusted, the newest first; two while the CA is rotated
+//	ca.crt              the trusted CAs, newest first; two during a CA rotation
 //	ca.key              the newest CA's key, encrypted with age (filippo.io/age) to host.key
 //	host.key            this host's own key, an age identity; it never leaves the host
 //	node.crt, node.key  this node's certificate and its key
@@ -34,29 +32,24 @@
 //	signer.key          the CA key, unencrypted; only among the copies for an engine that enrolls client nodes
 //	external.json       certificates of an external CA that replace all of these; see Keyring.SetExternal
 //	client.NAME.crt, client.NAME.key
-//	pki.json             where an agent keeps the directory: whose it is, and a CA that is
-//	                     on its way in; see Keyring
+//	pki.json            in an agent's directory: its cluster and node, and any CA that is
+//	                    being installed; see Keyring
 //
-// ca.key and host.key are needed where certificates are signed, and nowhere
-// else. With host.key in the same directory the encryption guards copies of
-// ca.key alone; a host key on another disk guards the disk.
+// ca.key and host.key are needed only on hosts that sign certificates. If host.key is in the same directory, the
+// encryption protects only separate copies of ca.key. To protect the whole disk, keep the host key on another disk.
 //
-// A certificate and its key are two files, so a crash between them leaves a
-// pair that does not fit. That is refused when it is loaded, and a process
-// that runs goes on with the pair it had.
+// A certificate and its key are separate files, so a crash between the two writes leaves a mismatched pair. Such a pair
+// is refused when it is loaded, and a running process keeps its previous pair.
 //
-// # What it guarantees
+// # Guarantees
 //
-// Nothing is loaded that would not work or that others could read or replace:
-// a Refusal names the file, the field, what it is, what it must be, and what to
-// do. Generated keys are ECDSA P-256, TLS is 1.3, sessions are not resumed: a connection
-// is as fresh as the files. Connections that are open go on when certificates
-// change.
+// A file is refused if it is unusable, if other users could replace it, or if they could read a key in it. A Refusal
+// names the file, the field, the actual and required values, and the remedy. Generated keys are ECDSA P-256.
+// Connections use TLS 1.3 without session resumption, so every new connection is verified against the current
+// certificates. Open connections are not affected when certificates change.
 //
-// # What it does not do
+// # Limitations
 //
-// There are no revocation lists: a certificate ends with its lifetime, or with
-// the CA that signed it. Nothing is sent anywhere: another server's certificate
-// or the wrapped key travels by the hand of whoever asked for it, a person or package
-// rotation.
+// There are no revocation lists: a certificate is valid until it expires or its CA is retired. The package does not
+// distribute anything. An operator or package rotation carries certificates and the encrypted CA key to other servers.
 package pki

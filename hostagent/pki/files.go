@@ -24,26 +24,26 @@ type Dir string
 
 func (d Dir) file(name string) string { return filepath.Join(string(d), name) }
 
-// The files of a directory.
+// CA, CAKey and HostKey return the paths of ca.crt, ca.key and host.key.
 func (d Dir) CA() string      { return d.file("ca.crt") }
 func (d Dir) CAKey() string   { return d.file("ca.key") }
 func (d Dir) HostKey() string { return d.file("host.key") }
 
-// Node is the node's certificate.
+// Node returns the paths of the node's certificate files.
 func (d Dir) Node() Paths {
 	return Paths{CA: d.CA(), Cert: d.file("node.crt"), Key: d.file("node.key")}
 }
 
-// Request is what a node asks for its certificate with.
+// Request returns the path of the node's certificate signing request.
 func (d Dir) Request() string { return d.file("node.csr") }
 
-// Client is a client's certificate.
+// Client returns the paths of a client's certificate files.
 func (d Dir) Client(name string) Paths {
 	return Paths{CA: d.CA(), Cert: d.file("client." + name + ".crt"), Key: d.file("client." + name + ".key")}
 }
 
-// Make makes the directory, and those above it, for its owner alone. One that
-// others can get at is refused and not changed.
+// Make creates the directory and its parents with mode 0700. An existing directory that other users can access is
+// refused and left unchanged.
 func (d Dir) Make() error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
@@ -59,17 +59,17 @@ func (d Dir) Make() error {
 	return nil
 }
 
-// Blocks of PEM.
+// PEM block types.
 const (
 	certBlock    = "CERTIFICATE"
 	keyBlock     = "PRIVATE KEY"
 	requestBlock = "CERTIFICATE REQUEST"
 )
 
-// maxFile bounds what is read of a file.
+// maxFile is the maximum size of a file that is read.
 const maxFile = 1 << 20
 
-// write makes b the content of a file that its owner alone can read, durably.
+// write atomically and durably replaces a file with b. Only the file's owner can read it.
 func write(path string, b []byte) error { return writeOn(vfs.OS{}, path, b) }
 
 func writeOn(fsys vfs.FS, path string, b []byte) error {
@@ -79,12 +79,12 @@ func writeOn(fsys vfs.FS, path string, b []byte) error {
 	return nil
 }
 
-// WriteCerts replaces a file by certificates.
+// WriteCerts replaces a file with PEM-encoded certificates.
 func WriteCerts(path string, certs ...*x509.Certificate) error {
 	return write(path, EncodeCerts(certs...))
 }
 
-// EncodeCerts is what WriteCerts writes.
+// EncodeCerts returns the PEM encoding of certificates.
 func EncodeCerts(certs ...*x509.Certificate) []byte {
 	var b bytes.Buffer
 	for _, c := range certs {
@@ -93,7 +93,7 @@ func EncodeCerts(certs ...*x509.Certificate) []byte {
 	return b.Bytes()
 }
 
-// WriteKey replaces a file by a key in the clear.
+// WriteKey replaces a file with an unencrypted key.
 func WriteKey(path string, key *ecdsa.PrivateKey) error {
 	b, err := encodeKey(key)
 	if err != nil {
@@ -102,7 +102,7 @@ func WriteKey(path string, key *ecdsa.PrivateKey) error {
 	return write(path, b)
 }
 
-// WriteRequest replaces a file by a request.
+// WriteRequest replaces a file with a certificate signing request.
 func WriteRequest(path string, der []byte) error {
 	return write(path, pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: der}))
 }
@@ -115,7 +115,7 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: keyBlock, Bytes: der}), nil
 }
 
-// ReadRequest reads a request.
+// ReadRequest reads a certificate signing request.
 func ReadRequest(path string) (der []byte, err error) {
 	b, err := read(path, false)
 	if err != nil {
@@ -128,7 +128,7 @@ func ReadRequest(path string) (der []byte, err error) {
 	return block.Bytes, nil
 }
 
-// ReadCerts reads the certificates of a file, one at least.
+// ReadCerts reads the certificates in a file, which must contain at least one.
 func ReadCerts(path string) ([]*x509.Certificate, error) {
 	b, err := read(path, false)
 	if err != nil {
@@ -162,7 +162,7 @@ func parseCerts(b []byte) (certs []*x509.Certificate, err error) {
 	return certs, nil
 }
 
-// ReadKey reads a key that its owner alone can read.
+// ReadKey reads a private key. It refuses a file that other users can access.
 func ReadKey(path string) (*ecdsa.PrivateKey, error) {
 	b, err := read(path, true)
 	if err != nil {
@@ -175,7 +175,7 @@ func ReadKey(path string) (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-// parseKey never repeats what it was given: that may be a secret.
+// parseKey parses a PEM-encoded key. Its errors never quote the input, which may be secret.
 func parseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	block, _ := pem.Decode(b)
 	if block == nil {
@@ -200,8 +200,8 @@ func parseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	return nil, fmt.Errorf("it is a %T", key)
 }
 
-// read reads a file that nobody but its owner can write, and, where it is a
-// secret, read. The mode is that of the file that was opened.
+// read reads a file that only its owner can write and, if secret is true, that only its owner can read. It checks the
+// mode of the opened file, not of the path.
 func read(path string, secret bool) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {

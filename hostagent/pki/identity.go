@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
-// Role is what a certificate is for.
+// Role is the purpose of a certificate.
 type Role string
 
 // The roles.
@@ -24,8 +24,7 @@ const (
 	Client    Role = "client"
 )
 
-// Identity is whom a certificate speaks for. The name of an Authority is
-// empty.
+// Identity identifies the holder of a certificate. The name of an Authority is empty.
 type Identity struct {
 	Cluster string
 	Role    Role
@@ -34,7 +33,7 @@ type Identity struct {
 
 const (
 	scheme = "holdfast://"
-	// domain ends the DNS names of nodes. It is nobody's on the internet.
+	// domain is the suffix of the DNS names of nodes. It is not a public top-level domain.
 	domain = "holdfast"
 )
 
@@ -43,7 +42,7 @@ var (
 	nameRE    = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 )
 
-// String is the URI.
+// String returns the identity's URI.
 func (id Identity) String() string {
 	if id.Role == Authority {
 		return scheme + id.Cluster + "/" + string(id.Role)
@@ -51,7 +50,7 @@ func (id Identity) String() string {
 	return scheme + id.Cluster + "/" + string(id.Role) + "/" + id.Name
 }
 
-// ParseIdentity reads what String writes, and nothing else.
+// ParseIdentity parses a URI. It accepts only the exact format that String returns.
 func ParseIdentity(s string) (Identity, error) {
 	rest, ok := strings.CutPrefix(s, scheme)
 	parts := strings.Split(rest, "/")
@@ -89,12 +88,12 @@ func (id Identity) uri() *url.URL {
 	return &url.URL{Scheme: strings.TrimSuffix(scheme, "://"), Host: id.Cluster, Path: path}
 }
 
-// DNSName is the name that a node is dialed by, below its cluster's own domain.
+// DNSName returns the name that is verified when the node is dialed. It is in the cluster's own domain.
 func (id Identity) DNSName() string {
 	return strings.ToLower(id.Name) + "." + id.Cluster + "." + domain
 }
 
-// IdentityOf is whom a certificate speaks for. It says nothing of who signed it.
+// IdentityOf returns the identity in a certificate. It does not verify the signature.
 func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	if len(cert.URIs) != 1 {
 		return Identity{}, fmt.Errorf("the certificate of %q has %d URIs: exactly one is required to identify its holder", cert.Subject, len(cert.URIs))

@@ -36,7 +36,7 @@ func TestParseIdentity(t *testing.T) {
 	}
 }
 
-// What is read is written the same, and as a URI too.
+// An accepted identity round-trips, both as a string and as a URI.
 func FuzzParseIdentity(f *testing.F) {
 	f.Add("holdfast://" + ours + "/node/a")
 	f.Add("holdfast://" + ours + "/ca")

@@ -18,59 +18,57 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Keyring is what one node holds of its cluster's certificates: the CAs that it
-// trusts, the newest one's key, and its own certificate. It belongs to one cluster and
-// one node from the first CA on. Safe for concurrent use; one Keyring per directory.
+// Keyring holds a node's certificate files: the CAs that it trusts, the newest CA's key, and its own certificate. The
+// first CA binds it to one cluster and one node. It is safe for concurrent use, but each directory must have only one
+// Keyring.
 //
-// Every change is durable when it returns, and may be repeated. Killed anywhere, the
-// next call goes on:
+// Every change is durable on return and may be repeated. After a crash at any point, the next call resumes:
 //
-//	a CA, made or taken   pki.json has the CAs and the encrypted key as "next", in one
-//	                      write; ca.key and ca.crt follow; pki.json without "next" ends
-//	                      it. A record with "next" is carried to its end first, by
-//	                      whatever is asked for then.
-//	a certificate         node.key, node.crt, pki.json with its rotation. A pair that
-//	                      does not fit, or has another rotation, is made anew by
-//	                      whoever wanted it.
-//	a signed request      pki.json has the certificate as "next_leaf"; request.key becomes
-//	                      node.key, and node.crt follows. It is completed like "next".
-//	CAs forgotten         one write of ca.crt.
+//	new or imported CA   One write stores the CAs and the encrypted key in pki.json as
+//	                     "next". Then ca.key and ca.crt are written, and "next" is
+//	                     removed. Every operation first completes a pending "next".
+//	new certificate      node.key, node.crt, and pki.json with the rotation are written in
+//	                     order. The caller reissues a pair that is mismatched or has
+//	                     another rotation.
+//	signed request       pki.json has the certificate as "next_leaf"; request.key becomes
+//	                     node.key, and node.crt follows. It is completed like "next".
+//	retired CAs          One write of ca.crt.
 type Keyring struct {
 	fsys vfs.FS
 	dir  Dir
 	mu   sync.Mutex // held while files are read and written
 }
 
-// NewKeyring returns the keyring in dir, which is made with the first thing in it.
+// NewKeyring returns the keyring in dir. The directory is created on the first write.
 func NewKeyring(fsys vfs.FS, dir Dir) *Keyring { return &Keyring{fsys: fsys, dir: dir} }
 
-// Dir is where the keyring is.
+// Dir returns the keyring's directory.
 func (k *Keyring) Dir() Dir { return k.dir }
 
-// Owner is whose a keyring is.
+// Owner identifies the cluster and node that a keyring belongs to.
 type Owner struct {
 	ClusterName string `json:"cluster_name"`
 	Cluster     string `json:"cluster_id"`
 	Node        string `json:"node"`
 }
 
-// Held is what a keyring holds. Nothing in it is secret.
+// Held describes the contents of a keyring. It contains no secrets.
 type Held struct {
 	Owner
-	// CAs are those of ca.crt that are valid, the newest first.
+	// CAs are the valid certificates in ca.crt, newest first.
 	CAs        []*x509.Certificate
-	CAKey      bool // the key of the newest is here
+	CAKey      bool // the keyring has the newest CA's key
 	CARotation string
 	// Exposed means that this client node once had the key of one of CAs.
 	Exposed bool
-	// Leaf is the node's certificate, nil where none can be used; Unfit says why one
-	// that is there cannot.
+	// Leaf is the node's certificate, or nil if it is missing or unusable. Unfit is the reason why an existing
+	// certificate is unusable.
 	Leaf     *x509.Certificate
 	Unfit    error
 	Rotation string
 }
 
-// keyringFormat is pki.json's.
+// keyringFormat is the format version of pki.json.
 const keyringFormat = 1
 
 // keyringRecord is pki.json.
@@ -85,23 +83,23 @@ type keyringRecord struct {
 	ExposedCA string `json:"exposed_ca,omitempty"`
 }
 
-// nextCA is a CA that is being put in place.
+// nextCA is a CA that is being installed.
 type nextCA struct {
 	CAs      []byte `json:"cas"`    // the new ca.crt
 	CAKey    []byte `json:"ca_key"` // the new ca.key: encrypted to the host key
 	Rotation string `json:"rotation"`
 }
 
-// ErrNoCA is returned, wrapped, where a keyring has no CA.
+// ErrNoCA is returned, wrapped, if a keyring has no CA.
 var ErrNoCA = errors.New("no CA exists")
 
-// Fingerprint is SHA-256 of a certificate in hexadecimal digits.
+// Fingerprint returns the hex-encoded SHA-256 of a certificate.
 func Fingerprint(c *x509.Certificate) string {
 	sum := sha256.Sum256(c.Raw)
 	return hex.EncodeToString(sum[:])
 }
 
-// Issuer is the one of cas that signed a certificate, nil where none did.
+// Issuer returns the CA in cas that signed c, or nil.
 func Issuer(c *x509.Certificate, cas []*x509.Certificate) *x509.Certificate {
 	for _, ca := range cas {
 		if c.CheckSignatureFrom(ca) == nil {
@@ -111,7 +109,7 @@ func Issuer(c *x509.Certificate, cas []*x509.Certificate) *x509.Certificate {
 	return nil
 }
 
-// Held returns what is held. A keyring that was never used holds nothing.
+// Held describes the keyring's contents. The result is empty for an unused keyring.
 func (k *Keyring) Held(now time.Time) (Held, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -139,13 +137,13 @@ func (k *Keyring) heldLocked(now time.Time) (Held, error) {
 	return h, nil
 }
 
-// signs reports whether the newest CA's key is here and can be used.
+// signs reports whether the newest CA's key is present and usable.
 func (k *Keyring) signs(now time.Time) bool {
 	_, err := OpenCA(k.dir.CA(), k.dir.CAKey(), k.dir.HostKey(), now)
 	return err == nil
 }
 
-// Load is the node's certificate and what it trusts.
+// Load returns the node's certificate and its trusted CAs.
 func (k *Keyring) Load(now time.Time) (*Bundle, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -160,7 +158,7 @@ func (k *Keyring) loadLocked(o Owner, now time.Time) (*Bundle, error) {
 	return Load(k.dir.Node(), Identity{Cluster: o.Cluster, Role: Node, Name: o.Node}, now)
 }
 
-// Recipient is the host's public key, which is made where there is none.
+// Recipient returns the host's public key, generating the host key if necessary.
 func (k *Keyring) Recipient() (string, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -171,8 +169,8 @@ func (k *Keyring) Recipient() (string, error) {
 	return host.Public(), nil
 }
 
-// MakeCA makes a CA with a rotation, beside those that are trusted already. Where the
-// newest has that rotation, nothing is made. The first CA says whose the keyring is.
+// MakeCA creates a CA with the given rotation value and trusts it in addition to the existing CAs. It does nothing if
+// the newest CA already has that value. The first CA sets the keyring's owner.
 func (k *Keyring) MakeCA(o Owner, rotation string, now time.Time) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -200,14 +198,14 @@ func (k *Keyring) MakeCA(o Owner, rotation string, now time.Time) error {
 	return k.placeLocked(rec, o, ca, append([]*x509.Certificate{ca.Cert}, trusted...), host, rotation)
 }
 
-// Exported is a CA on its way to other nodes.
+// Exported is a CA in transit to other nodes.
 type Exported struct {
 	CAs      []byte // PEM, the newest first
 	CAKey    []byte // the newest one's key, encrypted to the recipients
 	Rotation string
 }
 
-// Export returns the CAs, and the newest one's key for the hosts of these public keys.
+// Export returns the CAs, and the newest CA's key encrypted to the given host public keys.
 func (k *Keyring) Export(now time.Time, to ...string) (Owner, Exported, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -227,8 +225,8 @@ func (k *Keyring) Export(now time.Time, to ...string) (Owner, Exported, error) {
 	return rec.Owner, Exported{CAs: EncodeCerts(cas...), CAKey: sealed, Rotation: rec.CARotation}, err
 }
 
-// Import takes what another node exported. Where its newest CA is new to this one, both
-// are trusted from then on. One that does not hold together changes nothing.
+// Import installs what another node exported. If the exported CA is new to this node, it is trusted in addition to the
+// existing CAs. An inconsistent bundle changes nothing.
 func (k *Keyring) Import(o Owner, in Exported, now time.Time) error {
 	const name = "the bundle"
 	k.mu.Lock()
@@ -245,7 +243,7 @@ func (k *Keyring) Import(o Owner, in Exported, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if !cas[0].Equal(all[0]) { // its key would be that of another one
+	if !cas[0].Equal(all[0]) { // the newest CA is not valid now, and the key does not belong to cas[0]
 		return valid(name, all[0], now)
 	}
 	ca, err := host.unseal(in.CAKey, name, cas[0])
@@ -261,7 +259,7 @@ func (k *Keyring) Import(o Owner, in Exported, now time.Time) error {
 		return &Refusal{File: name, Field: "the newest CA", Have: Fingerprint(cas[0]), Want: fmt.Sprintf("%q, or a newer one", Fingerprint(trusted[0])),
 			Next: "Export it from a server that has the newest CA: holdfast tls status shows which."}
 	case at == 0:
-		cas = trusted // what was forgotten does not come back
+		cas = trusted // do not trust retired CAs again
 	default:
 		for _, c := range trusted {
 			if !slices.ContainsFunc(cas, c.Equal) {
@@ -272,7 +270,7 @@ func (k *Keyring) Import(o Owner, in Exported, now time.Time) error {
 	return k.placeLocked(rec, o, ca, cas, host, in.Rotation)
 }
 
-// Issue makes the node's key and certificate anew, with the newest CA.
+// Issue generates a new key for the node and signs its certificate with the newest CA.
 func (k *Keyring) Issue(hosts []string, rotation string, now time.Time) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -309,8 +307,8 @@ func (k *Keyring) Issue(hosts []string, rotation string, now time.Time) error {
 	return k.saveLocked(rec)
 }
 
-// Forget has the newest CA alone trusted. It refuses while the node's own certificate
-// is of an older one.
+// Forget retires all CAs except the newest. It refuses to do so while an older CA is the issuer of the node's own
+// certificate.
 func (k *Keyring) Forget(now time.Time) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -328,7 +326,7 @@ func (k *Keyring) Forget(now time.Time) error {
 	return writeOn(k.fsys, k.dir.CA(), EncodeCerts(h.CAs[0]))
 }
 
-// openLocked opens the keyring of an owner, or makes it his.
+// openLocked returns the record and the host key, after checking that the keyring belongs to o or has no owner yet.
 func (k *Keyring) openLocked(o Owner) (keyringRecord, *HostKey, error) {
 	rec, err := k.recordLocked()
 	if err != nil {
@@ -347,18 +345,18 @@ func (k *Keyring) openLocked(o Owner) (keyringRecord, *HostKey, error) {
 	return rec, host, err
 }
 
-// hostLocked makes the directory and the host key where they are missing.
+// hostLocked returns the host key, creating it and the directory if necessary.
 func (k *Keyring) hostLocked() (*HostKey, error) {
 	if err := k.fsys.MkdirAll(string(k.dir)); err != nil {
 		return nil, err
 	}
-	if err := k.dir.Make(); err != nil { // it says what is wrong with one that is there
+	if err := k.dir.Make(); err != nil { // checks the mode of an existing directory
 		return nil, err
 	}
 	return ensureHostKey(k.fsys, k.dir.HostKey())
 }
 
-// trustedLocked are the CAs in ca.crt that have not expired, none where there is no file.
+// trustedLocked returns the unexpired CAs in ca.crt. A missing file is not an error.
 func (k *Keyring) trustedLocked(rec keyringRecord, now time.Time) ([]*x509.Certificate, error) {
 	cas, err := LoadCAs(k.dir.CA(), rec.Cluster, now)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrExpired) {
@@ -367,7 +365,7 @@ func (k *Keyring) trustedLocked(rec keyringRecord, now time.Time) ([]*x509.Certi
 	return cas, err
 }
 
-// placeLocked puts CAs and the key of the first in place.
+// placeLocked installs cas and the key of ca, which is the first of them.
 func (k *Keyring) placeLocked(rec keyringRecord, o Owner, ca *CA, cas []*x509.Certificate, host *HostKey, rotation string) error {
 	sealed, err := ca.Export(host.Public())
 	if err != nil {
@@ -380,7 +378,7 @@ func (k *Keyring) placeLocked(rec keyringRecord, o Owner, ca *CA, cas []*x509.Ce
 	return k.finishLocked(&rec)
 }
 
-// finishLocked carries what the record says is under way to its end.
+// finishLocked completes the installation of a pending CA, if the record has one.
 func (k *Keyring) finishLocked(rec *keyringRecord) error {
 	if rec.Next == nil {
 		return nil
@@ -397,8 +395,8 @@ func (k *Keyring) finishLocked(rec *keyringRecord) error {
 
 func (d Dir) record() string { return d.file("pki.json") }
 
-// recordLocked reads pki.json, an empty one where there is none, once what it says is
-// under way has come to its end.
+// recordLocked reads pki.json and completes any pending change in it. It returns an empty record if the file does not
+// exist.
 func (k *Keyring) recordLocked() (keyringRecord, error) {
 	rec := keyringRecord{Format: keyringFormat}
 	path := k.dir.record()

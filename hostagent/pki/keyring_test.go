@@ -26,7 +26,7 @@ func newKeyring(t testing.TB) *Keyring {
 
 func held(t testing.TB, k *Keyring) Held { t.Helper(); return must[Held](t)(k.Held(now)) }
 
-// handOver is what travels from one node to another.
+// handOver exports the CA of one node for another.
 func handOver(t testing.TB, from, to *Keyring) Exported {
 	t.Helper()
 	_, x, err := from.Export(now, must[string](t)(to.Recipient()))
@@ -34,7 +34,8 @@ func handOver(t testing.TB, from, to *Keyring) Exported {
 	return x
 }
 
-// From the first CA on one node to the second on two, with every step taken twice.
+// TestKeyring creates a CA, shares it with a second node and rotates it, repeating the steps to check that they are
+// idempotent.
 func TestKeyring(t *testing.T) {
 	a, b := newKeyring(t), newKeyring(t)
 	if h := held(t, a); len(h.CAs) > 0 || h.CAKey || h.Leaf != nil || h.Cluster != "" {
@@ -73,9 +74,9 @@ func TestKeyring(t *testing.T) {
 			t.Errorf("%+v", h)
 		}
 	}
-	// What was forgotten does not come back.
+	// An import does not restore a retired CA.
 	check(t, a.Import(owner("a"), handOver(t, b, a), now))
-	// A CA that has expired is replaced by one that has not.
+	// An expired CA is replaced with a new one.
 	later := now.Add(CALifetime + time.Hour)
 	check(t, a.MakeCA(owner("a"), "2", later))
 	if h := must[Held](t)(a.Held(later)); len(h.CAs) != 1 || !h.CAKey {
@@ -83,7 +84,7 @@ func TestKeyring(t *testing.T) {
 	}
 }
 
-// Whatever operation on the disk is the last one of a process, the next goes on.
+// After a crash at any disk operation, the next process completes the change.
 func TestKeyringKilled(t *testing.T) {
 	source := newKeyring(t)
 	check(t, source.MakeCA(owner("s"), "2", now))
@@ -132,10 +133,10 @@ func TestKeyringKilled(t *testing.T) {
 					break
 				}
 				points++
-				next := NewKeyring(vfs.OS{}, dir) // of the next process
+				next := NewKeyring(vfs.OS{}, dir) // as opened by the next process
 				h := held(t, next)
 				if !tc.done(h) && !first {
-					// As it was, or a pair that does not fit, which is told.
+					// The keyring must be unchanged, or report a mismatched pair.
 					if h.CARotation != before.CARotation || !h.CAKey || h.Leaf == nil && h.Unfit == nil {
 						t.Fatalf("cut at %d: neither before nor after: %+v", cut, h)
 					}
@@ -146,7 +147,7 @@ func TestKeyringKilled(t *testing.T) {
 				if h := held(t, next); !tc.done(h) {
 					t.Fatalf("cut at %d: %+v", cut, h)
 				}
-				check(t, next.Issue(nil, "r3", now)) // the key that is there signs
+				check(t, next.Issue(nil, "r3", now)) // the stored CA key is usable
 				if h := held(t, next); h.Leaf == nil {
 					t.Fatalf("cut at %d: %v", cut, h.Unfit)
 				}
@@ -158,7 +159,7 @@ func TestKeyringKilled(t *testing.T) {
 	}
 }
 
-// What is refused changes nothing, and names both values.
+// A refused operation changes nothing, and its error names both values.
 func TestKeyringRefusals(t *testing.T) {
 	good := newKeyring(t)
 	check(t, good.MakeCA(owner("s"), "1", now))
@@ -234,7 +235,7 @@ func TestKeyringRefusals(t *testing.T) {
 	}
 }
 
-// Nothing in the directory has the CA's key in the clear, also half way.
+// No file in the directory contains the unencrypted CA key, even while a new CA is being installed.
 func TestKeyringSecret(t *testing.T) {
 	k := newKeyring(t)
 	faults := vfstest.NewFaults(vfs.OS{})
@@ -249,7 +250,7 @@ func TestKeyringSecret(t *testing.T) {
 	if !bytes.Contains(record, []byte(`"next"`)) {
 		t.Fatalf("%s", record)
 	}
-	secret := strings.Split(string(must[[]byte](t)(encodeKey(ca.key))), "\n")[1:3] // the third line is of the public key
+	secret := strings.Split(string(must[[]byte](t)(encodeKey(ca.key))), "\n")[1:3] // the third line holds the public key
 	entries, err := os.ReadDir(string(k.dir))
 	check(t, err)
 	for _, e := range entries {

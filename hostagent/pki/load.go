@@ -14,24 +14,24 @@ import (
 	"time"
 )
 
-// Paths are the files of one who takes part in TLS.
+// Paths names the files of a TLS peer.
 type Paths struct{ CA, Cert, Key string }
 
-// Bundle is what the files said at one time. It is never changed.
+// Bundle is an immutable snapshot of the certificate files.
 type Bundle struct {
 	Self Identity
 	// ClientNode means that the certificate does not allow the node to be a server.
 	ClientNode bool
 	Leaf       *x509.Certificate
-	CAs        []*x509.Certificate // those that are valid, as in the file
+	CAs        []*x509.Certificate // the valid CAs, in file order
 	pool       *x509.CertPool
 	pair       tls.Certificate
 	signer     *x509.Certificate // the CA in Leaf's chain that expires first
 	scope      Scope
 }
 
-// Load reads and checks files of the cluster's own CA. want says whose they must be; what is empty
-// in it may be anything.
+// Load reads and checks certificate files that use the cluster's own CA. want is the required identity, in which empty
+// fields match any value.
 func Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
 	if _, err := LoadCAs(p.CA, want.Cluster, now); err != nil {
 		return nil, cmp.Or(p.checkDirs(), err)
@@ -96,8 +96,8 @@ func (b *Bundle) verify(intermediates []*x509.Certificate, node bool, now time.T
 	return nil
 }
 
-// LoadCAs reads the CAs of a cluster, any one's where none is named, and
-// leaves out those that have expired. None is of another cluster.
+// LoadCAs reads the CAs of a cluster and omits the expired ones. All must belong to the same cluster, which may be any
+// cluster if the argument is empty.
 func LoadCAs(path, cluster string, now time.Time) ([]*x509.Certificate, error) {
 	all, err := ReadCerts(path)
 	if err != nil {
@@ -106,7 +106,7 @@ func LoadCAs(path, cluster string, now time.Time) ([]*x509.Certificate, error) {
 	return checkCAs(path, all, cluster, now)
 }
 
-// checkCAs is what LoadCAs takes of the certificates that path had.
+// checkCAs applies the checks of LoadCAs to certificates that were read from path.
 func checkCAs(path string, all []*x509.Certificate, cluster string, now time.Time) ([]*x509.Certificate, error) {
 	for _, c := range all {
 		if id, err := IdentityOf(c); err != nil || id.Role != Authority || !c.IsCA {
@@ -139,8 +139,8 @@ func checkDir(dir string) error {
 	return nil
 }
 
-// Pool is the CAs to trust.
+// Pool returns the trusted CAs.
 func (b *Bundle) Pool() *x509.CertPool { return b.pool }
 
-// Certificate is the own one, with its key.
+// Certificate returns the bundle's own certificate and key.
 func (b *Bundle) Certificate() tls.Certificate { return b.pair }

@@ -58,7 +58,7 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// nodeDir is a directory of the node a of our cluster.
+// nodeDir returns a certificate directory for node a of the test cluster.
 func nodeDir(t testing.TB, ca *CA) Dir {
 	t.Helper()
 	d := Dir(filepath.Join(t.TempDir(), "certs"))
@@ -68,8 +68,7 @@ func nodeDir(t testing.TB, ca *CA) Dir {
 	return d
 }
 
-// Each row spoils a directory that loads. Without its row of checks in Load,
-// the directory is taken.
+// Each case corrupts a valid directory. Without the corresponding check in Load, the directory is accepted.
 func TestRefusals(t *testing.T) {
 	ca := newCA(t, ours)
 	for _, tc := range []struct {
@@ -155,7 +154,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// An old CA in the bundle that has expired does no harm.
+// An expired CA in the bundle is ignored.
 func TestExpiredBesideValid(t *testing.T) {
 	ca := newCA(t, ours)
 	d := nodeDir(t, ca)
@@ -187,7 +186,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// Certificates and keys that went through Windows are what they were.
+// Certificates and keys that were saved on Windows, with a byte order mark and CRLF, are still readable.
 func TestSavedElsewhere(t *testing.T) {
 	d := nodeDir(t, newCA(t, ours))
 	certs, err := ReadCerts(d.Node().Cert)
@@ -197,7 +196,7 @@ func TestSavedElsewhere(t *testing.T) {
 	for _, path := range []string{d.Node().Cert, d.Node().Key} {
 		b, err := os.ReadFile(path)
 		check(t, err)
-		// In the name of the issuer is a letter that is not in UTF-8, as openssl -text prints it.
+		// The issuer's name contains a byte that is not valid UTF-8, as in the output of openssl -text.
 		check(t, os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(string(b), "\n", "\r\n")+"Issuer: M\xfcller\r\n"), 0o600))
 	}
 	again, err := ReadCerts(d.Node().Cert)
@@ -210,7 +209,7 @@ func TestSavedElsewhere(t *testing.T) {
 	}
 }
 
-// What a CA signs, and what not.
+// TestSign checks what a CA signs and what it refuses to sign.
 func TestSign(t *testing.T) {
 	ca, key := newCA(t, ours), newKey(t)
 	cert := must[*x509.Certificate](t)(ca.Sign(key.Public(), Identity{ours, Node, "A1"}, []string{"10.0.0.1", "db.example.com"}, now, 2*CALifetime))
@@ -238,7 +237,7 @@ func TestSign(t *testing.T) {
 	}
 }
 
-// A request gives its key and nothing else to the certificate.
+// A request yields its public key, but only if its signature is valid.
 func TestRequest(t *testing.T) {
 	key := newKey(t)
 	der := must[[]byte](t)(NewRequest(key))

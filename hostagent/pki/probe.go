@@ -13,20 +13,20 @@ import (
 	"slices"
 )
 
-// InUse is what a listener uses at a time.
+// InUse describes the certificates that a listener was using when it was probed.
 type InUse struct {
 	Leaf *x509.Certificate
-	// names are those of the CAs that it trusts.
+	// names are the subjects of the CAs that the listener trusts.
 	names [][]byte
 }
 
-// Probe asks the listener of b's own node at address what it uses. It is one handshake,
-// and no request.
+// Probe finds out which certificates are in use by the listener of b's own node at address. It performs one handshake
+// and sends no request.
 func Probe(ctx context.Context, address string, b *Bundle) (InUse, error) {
 	var u InUse
 	asked := false
 	cfg := b.config("http/1.1")
-	cfg.NextProtos = append(cfg.NextProtos, rpcProtocol) // either listener
+	cfg.NextProtos = append(cfg.NextProtos, rpcProtocol) // works with both the HTTPS and the RPC listener
 	b.expect(cfg, b.Self.Name)
 	cfg.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		asked, u.names = true, r.AcceptableCAs
@@ -37,17 +37,17 @@ func Probe(ctx context.Context, address string, b *Bundle) (InUse, error) {
 	if err != nil {
 		return InUse{}, err
 	}
-	defer func() { _ = conn.Close() }() // nothing was said
+	defer func() { _ = conn.Close() }() // no data was sent
 	if !asked {
 		return InUse{}, errors.New("it does not request a client certificate, so the CAs it trusts are unknown")
 	}
-	if c, ok := conn.(*tls.Conn); ok { // as tls.Dialer promises
+	if c, ok := conn.(*tls.Conn); ok { // always true for tls.Dialer
 		u.Leaf = c.ConnectionState().PeerCertificates[0]
 	}
 	return u, nil
 }
 
-// Trusts reports whether it trusts these CAs and no other.
+// Trusts reports whether the listener trusts exactly these CAs.
 func (u InUse) Trusts(cas []*x509.Certificate) bool {
 	var want [][]byte
 	for _, c := range cas {

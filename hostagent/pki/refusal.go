@@ -11,17 +11,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Refusal says why a file is not used.
+// Refusal is the reason why a file was rejected.
 type Refusal struct {
 	File  string
-	Field string // what of the file: mode, cluster, name, valid until …
+	Field string // the rejected attribute: mode, cluster, name, valid until …
 	Have  string
 	Want  string
-	Next  string // what to do
-	Err   error  // what is behind it, if anything
+	Next  string // advice for the operator
+	Err   error  // the underlying error, if any
 }
 
-// Error says all but Next.
+// Error returns a message with all fields except Next.
 func (r *Refusal) Error() string {
 	text := fmt.Sprintf("%s: %s is %q, it must be %s", r.File, r.Field, r.Have, r.Want)
 	if r.Err != nil {
@@ -35,10 +35,10 @@ func (r *Refusal) Problem() api.Problem {
 	return api.Problem{What: "the certificates are refused", Why: r.Error(), Next: r.Next}
 }
 
-// Advice is Next.
+// Advice returns Next.
 func (r *Refusal) Advice() string { return r.Next }
 
-// Unwrap is Err.
+// Unwrap returns Err.
 func (r *Refusal) Unwrap() error { return r.Err }
 
 // Errors that a Refusal wraps.

@@ -21,11 +21,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// HostKey opens what was encrypted for this host. Files are those of age, so
-// the program age opens them too.
+// HostKey decrypts what was encrypted for this host. The files are in age's format, so the age command can decrypt them
+// too.
 type HostKey struct{ id *age.X25519Identity }
 
-// EnsureHostKey opens the host key at path, and makes it where there is none.
+// EnsureHostKey opens the host key at path, generating it if it does not exist.
 func EnsureHostKey(path string) (*HostKey, error) { return ensureHostKey(vfs.OS{}, path) }
 
 func ensureHostKey(fsys vfs.FS, path string) (*HostKey, error) {
@@ -55,15 +55,15 @@ func OpenHostKey(path string) (*HostKey, error) {
 			return &HostKey{id}, nil
 		}
 	}
-	// What age says may repeat the line.
+	// Omit age's error, which may quote the secret.
 	return nil, &Refusal{File: path, Field: "the content", Have: "something else", Want: "one AGE-SECRET-KEY-1…",
 		Next: "Restore it from a backup. Without a backup, import ca.key from another server, or create a new CA."}
 }
 
-// Public is what others encrypt for this host with.
+// Public returns the public key with which others encrypt for this host.
 func (k *HostKey) Public() string { return k.id.Recipient().String() }
 
-// Export encrypts the CA's key for a host, or several, by their public keys.
+// Export encrypts the CA's key to the public keys of one or more hosts.
 func (ca *CA) Export(to ...string) ([]byte, error) {
 	var recipients []age.Recipient
 	for _, s := range to {
@@ -92,7 +92,7 @@ func (ca *CA) Export(to ...string) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// WriteCAKey replaces a file by the CA's key, encrypted for this host.
+// WriteCAKey replaces a file with the CA's key, encrypted for this host.
 func WriteCAKey(path string, ca *CA, host *HostKey) error {
 	b, err := ca.Export(host.Public())
 	if err != nil {
@@ -101,8 +101,7 @@ func WriteCAKey(path string, ca *CA, host *HostKey) error {
 	return write(path, b)
 }
 
-// OpenCA opens the newest CA of caCert with the key in caKey, which hostKey
-// opens.
+// OpenCA opens the newest CA in caCert. It decrypts the CA's key in caKey with the host key in hostKey.
 func OpenCA(caCert, caKey, hostKey string, now time.Time) (*CA, error) {
 	cas, err := LoadCAs(caCert, "", now)
 	if err != nil {
@@ -119,8 +118,7 @@ func OpenCA(caCert, caKey, hostKey string, now time.Time) (*CA, error) {
 	return host.unseal(sealed, caKey, cas[0])
 }
 
-// Import opens a CA's key that was exported for this host, for the newest CA
-// of caCert.
+// Import decrypts a CA key that was exported for this host. The key must belong to the newest CA in caCert.
 func (k *HostKey) Import(sealed io.Reader, caCert string, now time.Time) (*CA, error) {
 	cas, err := LoadCAs(caCert, "", now)
 	if err != nil {
@@ -144,7 +142,7 @@ func (k *HostKey) unseal(sealed []byte, name string, cert *x509.Certificate) (*C
 		return nil, refuse("not encrypted for this host, or damaged", "a key encrypted for "+k.Public(), err)
 	}
 	secret, err := io.ReadAll(io.LimitReader(r, maxFile))
-	if err != nil { // its checksum
+	if err != nil { // the payload failed authentication
 		return nil, refuse("damaged", "the decrypted content", err)
 	}
 	key, err := parseKey(secret)
@@ -161,8 +159,8 @@ func (k *HostKey) unseal(sealed []byte, name string, cert *x509.Certificate) (*C
 	return &CA{Cert: cert, Cluster: id.Cluster, key: key}, nil
 }
 
-// Exists tells whether there is a file, so that no key is overwritten by
-// mistake.
+// Exists reports whether a file exists. It also returns true if that cannot be determined, so that no key is
+// overwritten by mistake.
 func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)

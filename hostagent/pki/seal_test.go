@@ -63,7 +63,7 @@ func TestCAKey(t *testing.T) {
 	}
 }
 
-// Whatever byte of the key's file is changed, another key never comes out.
+// Changing any byte of the key file never yields a different key.
 func TestTampered(t *testing.T) {
 	ca := newCA(t, ours)
 	host := must[*HostKey](t)(EnsureHostKey(filepath.Join(t.TempDir(), "host.key")))
@@ -84,7 +84,7 @@ func TestTampered(t *testing.T) {
 	}
 }
 
-// The key goes to another server wrapped, and to no third.
+// An exported key can be decrypted only by its recipient.
 func TestExport(t *testing.T) {
 	a, b, c := Dir(t.TempDir()), Dir(t.TempDir()), Dir(t.TempDir())
 	ca := newCA(t, ours)

@@ -21,9 +21,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 )
 
-// writeFile makes the file what it should be: after a crash the old one is there or
-// the new one, whole and with its owner and mode. Durable when it returns. A symbolic
-// link in its place is replaced, not followed.
+// writeFile atomically and durably writes the file of a step. After a crash, either the old file or the complete new
+// file exists, with its owner and mode. A symbolic link at the path is replaced, not followed.
 func writeFile(s *Step, key Key) (*Disk, error) {
 	f := s.File
 	content, err := f.render()
@@ -46,7 +45,7 @@ func writeFile(s *Step, key Key) (*Disk, error) {
 	return lookAt(f.Path, s.Name, key)
 }
 
-// makeDirs makes a directory and those above it that are missing, durably.
+// makeDirs durably creates a directory and its missing parents.
 func makeDirs(dir string) error {
 	if fi, err := os.Stat(dir); err == nil && fi.IsDir() {
 		return nil
@@ -57,13 +56,13 @@ func makeDirs(dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
-	if err := os.Chmod(dir, 0o755); err != nil { // whatever the umask is
+	if err := os.Chmod(dir, 0o755); err != nil { // regardless of the umask
 		return err
 	}
 	return vfs.OS{}.SyncDir(filepath.Dir(dir))
 }
 
-// ids are the numbers of owner and group, -1 where none is named.
+// ids returns the numeric IDs of the owner and group, or -1 for one that is not set.
 func (f *File) ids() (uid, gid int, err error) {
 	uid, gid = -1, -1
 	if f.Owner != "" {
@@ -91,10 +90,10 @@ func (f *File) ids() (uid, gid int, err error) {
 	return uid, gid, nil
 }
 
-// lookAt returns how the file of a step is, nil where there is none. What is no
-// regular file, or larger than a step can write, has an empty sum: it differs.
+// lookAt returns the state of a step's file, or nil if it does not exist. Anything that is not a regular file, or is
+// larger than a step can write, has an empty sum and therefore counts as changed.
 func lookAt(path, step string, key Key) (*Disk, error) {
-	// Not through a link, and a FIFO in the file's place does not hold us.
+	// Do not follow a symbolic link, and do not block on a FIFO.
 	fd, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -16,30 +16,29 @@ import (
 	"unicode/utf8"
 )
 
-// Key is what secrets are hashed with on one host.
+// Key is the HMAC key with which a host hashes secrets.
 type Key [32]byte
 
-// encodingVersion begins every hash. A change of attributes or their encoding is a
-// new version, and every step of every host runs again: testdata/hashes pins it.
+// encodingVersion prefixes every hash. Changing the attributes or their encoding requires a new version, which reruns
+// every step on every host. testdata/hashes pins the encoding.
 const encodingVersion = "1"
 
-// hmacPrefix begins the attribute that stands for a secret; unknownSum, which is no
-// sum of any, follows where the secret is not known.
+// hmacPrefix starts the attribute that represents a secret. It is followed by the HMAC, or by unknownSum, which is not
+// a valid sum, if the secret is unknown.
 const (
 	hmacPrefix = "hmac-sha256:"
 	unknownSum = "unknown"
 )
 
-// maxShown is the longest value that a record and a plan show as it is.
+// maxShown is the maximum length of a value that appears verbatim in records and plans.
 const maxShown = 80
 
-// attributes lists what changes the effect of a step, by name, as records keep and
-// plans show it. Timeouts, retries, pauses, the nodes and Then are not among them:
-// they say when and how often, not what. A secret that is not known is taken to be
-// the one of what was done before, where that had one.
+// attributes returns the attributes that determine the effect of a step, by name, in the form used in records and
+// plans. Timeouts, retries, pauses, nodes and Then are excluded, because they only control when and how often the step
+// runs. An unknown secret is assumed to equal the one in before, the attributes of the previous run.
 func (s *Step) attributes(key Key, before map[string]string) map[string]string {
 	a := map[string]string{}
-	put := func(name, value string) { // what is left out is not listed, so that new attributes change no hash
+	put := func(name, value string) { // omits empty values, so that adding an attribute changes no hash
 		if value != "" {
 			a[name] = shown(value)
 		}
@@ -86,15 +85,15 @@ func (s *Step) attributes(key Key, before map[string]string) map[string]string {
 	return a
 }
 
-// hash is the hash of a step with these attributes, "1:" and 64 hexadecimal digits.
+// hash returns the hash of a step with these attributes: "1:" and 64 hexadecimal digits.
 func hash(attributes map[string]string) string {
 	h := sha256.New()
 	_, _ = h.Write(canonical(attributes)) // never fails
 	return encodingVersion + ":" + hex.EncodeToString(h.Sum(nil))
 }
 
-// canonical is what is hashed: a line with the version, then each name and value in
-// the order of the names, as netstrings, so that no two lists encode alike.
+// canonical returns the input of the hash: a version line, then each name and value, sorted by name. Netstrings make
+// the encoding unambiguous.
 //
 //	holdfast step 1\n
 //	4:kind,4:file,7:content,71:sha256:…, …
@@ -111,8 +110,8 @@ func canonical(attributes map[string]string) []byte {
 	return b
 }
 
-// shown is a value as it may be shown: long ones and those of several lines as a digest.
-// One that reads as a digest is digested too: a text never passes for another's digest.
+// shown returns a value in the form used in records and plans. Long or unprintable values are replaced with their
+// digest. So are values that look like a digest, so that they cannot be confused with the digest of another value.
 func shown(value string) string {
 	odd := func(r rune) bool { return !unicode.IsPrint(r) }
 	if len(value) > maxShown || !utf8.ValidString(value) || strings.ContainsFunc(value, odd) ||
@@ -127,7 +126,8 @@ func digest(s string) string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// sum binds a text to its place, so that equal secrets do not show as equal.
+// sum returns the HMAC of its arguments. Callers include the location of a secret, so that equal secrets have different
+// sums.
 func (k Key) sum(place ...string) string {
 	m := hmac.New(sha256.New, k[:])
 	for _, s := range place {

@@ -24,18 +24,17 @@ import (
 // concurrent use, also by several processes: runs exclude each other.
 type Host struct {
 	dir, node string
-	// attempt does a step once. The disk is that of a file step.
+	// attempt runs a step once. For a file step, it returns the state of the written file.
 	attempt func(ctx context.Context, s *Step, g given) (*Disk, error)
 }
 
-// given is what a step does not bring along itself.
+// given holds the inputs that all steps of a run share.
 type given struct {
 	key Key
-	// secrets are those of all steps: a command may print what an earlier step wrote.
-	// Where some are not known, no output can be shown without them: unknown are their
-	// names.
+	// secrets holds the secrets of all steps, because a command may print what an earlier step wrote. unknown names the
+	// secrets whose values are unavailable. If there are any, output cannot be redacted and is not shown.
 	secrets, unknown []string
-	// lock is the run's, handed to commands: see Host.lock.
+	// lock is the run's lock file, which commands inherit (see Host.lock).
 	lock *os.File
 }
 
@@ -46,19 +45,19 @@ func NewHost(dir, node string) *Host {
 	return h
 }
 
-// Kind says what an Event tells.
+// Kind is the type of an Event.
 type Kind string
 
 // Kinds of events.
 const (
-	EventStart  Kind = "start"  // of a step
-	EventRetry  Kind = "retry"  // an attempt failed; Err says why, Wait how long the next one waits
-	EventDone   Kind = "done"   // a step is done
-	EventFailed Kind = "failed" // a step failed for good
+	EventStart  Kind = "start"  // a step started
+	EventRetry  Kind = "retry"  // an attempt failed with Err, and the next one starts after Wait
+	EventDone   Kind = "done"   // a step succeeded
+	EventFailed Kind = "failed" // a step failed and will not be retried
 	EventForget Kind = "forget" // a step was forgotten
 )
 
-// Event is progress. No text of it holds a secret.
+// Event reports the progress of a run. It never contains a secret.
 type Event struct {
 	Kind     Kind
 	Decision Decision
@@ -67,12 +66,12 @@ type Event struct {
 	Err      error
 }
 
-// Result is how a run went.
+// Result is the outcome of a run.
 type Result struct {
 	Plan Plan
-	// Done are the steps that were done, in order.
+	// Done lists the steps that were completed, in order.
 	Done []string
-	// Failed is the step that ended the run, empty where there was none.
+	// Failed is the step that stopped the run, if any.
 	Failed string
 }
 
@@ -94,9 +93,8 @@ func (e *StepError) Error() string {
 // Unwrap returns the cause.
 func (e *StepError) Unwrap() error { return e.Err }
 
-// Plan says what Run would do. It changes nothing and waits for no run that is on:
-// the answer is then that of a moment within it. It reads the files of steps that were
-// done, and hangs with their disk.
+// Plan returns what Run would do. It changes nothing and does not wait for a run in progress, so the result may reflect
+// an intermediate state. It reads the files of completed steps, and blocks if their disk hangs.
 func (h *Host) Plan(steps []Step) (Plan, error) {
 	if err := Validate(steps); err != nil {
 		return nil, err
@@ -109,10 +107,10 @@ func (h *Host) Plan(steps []Step) (Plan, error) {
 	return plan, err
 }
 
-// Record returns what is on record. It looks at nothing else.
+// Record returns the host's record without inspecting any other file.
 func (h *Host) Record() (Record, error) { return readRecord(vfs.OS{}, h.dir) }
 
-// plan looks at the files of steps that were done only where it is told to.
+// plan computes the plan. It inspects the files of completed steps only if look is true.
 func (h *Host) plan(steps []Step, key Key, look bool) (Plan, Record, error) {
 	record, err := readRecord(vfs.OS{}, h.dir)
 	if err != nil {
@@ -132,18 +130,16 @@ func (h *Host) plan(steps []Step, key Key, look bool) (Plan, Record, error) {
 	return MakePlan(steps, Facts{Node: h.node, Record: record, Key: key, Disk: disk}), record, nil
 }
 
-// Run does what a plan made at its beginning says, in order, and ends at the first
-// step that fails, with a *StepError, or when ctx does. Each start and each end is
-// durable before the next thing happens. report, where not nil, is called from this
-// goroutine. Run returns ErrBusy where another run is on.
+// Run computes a plan and executes it in order. It stops when ctx is done, or with a *StepError at the first step that
+// fails. The start and the result of each step are durable before the run proceeds. If report is not nil, it is called
+// from the calling goroutine. Run returns ErrBusy if another run is in progress.
 func (h *Host) Run(ctx context.Context, steps []Step, report func(Event)) (Result, error) {
 	return h.run(ctx, steps, report, false)
 }
 
-// Resume does what a Run of the same steps, which nobody saw the end of, left to do. It
-// differs from Run in what nobody asked for again: a step that failed ends it, with
-// ErrFailedBefore in the *StepError, and files are not looked at, so that one which
-// somebody changed since stays.
+// Resume completes an interrupted Run of the same steps. Unlike Run, it repeats nothing that requires a new request. A
+// step that failed earlier stops it, with ErrFailedBefore in the *StepError. Files are not inspected, so changes made
+// to them since are kept.
 func (h *Host) Resume(ctx context.Context, steps []Step, report func(Event)) (Result, error) {
 	return h.run(ctx, steps, report, true)
 }
@@ -204,9 +200,9 @@ func (h *Host) run(ctx context.Context, steps []Step, report func(Event), resume
 	return res, nil
 }
 
-// lock takes the host's lock. It belongs to the open file: a command that is handed it
-// holds it too, so that a step which outlives its agent, killed in the midst of it, is not
-// run a second time beside itself. The kernel gives it back when the last of them ends.
+// lock acquires the host's lock. The lock belongs to the open file, so commands that inherit the file hold it too. This
+// prevents a step that outlives a killed agent from running twice concurrently. The kernel releases the lock when the
+// last holder exits.
 func (h *Host) lock() (*os.File, error) {
 	if err := (vfs.OS{}).MkdirAll(h.dir); err != nil {
 		return nil, err
@@ -225,16 +221,16 @@ func (h *Host) lock() (*os.File, error) {
 	return f, nil
 }
 
-// unlock gives the lock back, also where a command left something running that was handed
-// it; but not while the kernel holds a command that was ended.
+// unlock releases the lock, even if a command left behind a process that inherited it. If held is true, a killed
+// command is still blocked in the kernel and keeps the lock until it exits.
 func unlock(lock *os.File, held bool) {
 	if !held {
-		_ = unix.Flock(int(lock.Fd()), unix.LOCK_UN) // Close does it where nobody else has the file
+		_ = unix.Flock(int(lock.Fd()), unix.LOCK_UN) // if this fails, Close releases the lock unless another process has the file
 	}
 	_ = lock.Close()
 }
 
-// run is one run, which holds the lock.
+// A run is one execution of a plan. It holds the lock.
 type run struct {
 	host   *Host
 	record Record
@@ -251,8 +247,8 @@ func (r *run) forget(d Decision) error {
 	return nil
 }
 
-// due records which steps have to run because an earlier one does, before that one
-// does: a crash between the two must not leave them as if they were done.
+// due marks the steps that must run because an earlier step has then = "all". This is recorded before the earlier step
+// runs, so that a crash in between does not leave them marked as finished.
 func (r *run) due(plan Plan) error {
 	changed := false
 	for _, d := range plan {
@@ -283,7 +279,7 @@ func (r *run) step(ctx context.Context, s *Step, d Decision) error {
 	disk, attempts, err := r.attempts(ctx, s, d)
 	if err != nil {
 		err = &StepError{Step: s.Name, Attempts: attempts, Err: err}
-		if ctx.Err() == nil { // one that was called off stays "started"
+		if ctx.Err() == nil { // a canceled step stays "started"
 			err = errors.Join(err, r.put(s, d, Failed, nil))
 		}
 		r.report(Event{Kind: EventFailed, Decision: d, Attempt: attempts, Err: err})
@@ -296,7 +292,7 @@ func (r *run) step(ctx context.Context, s *Step, d Decision) error {
 	return nil
 }
 
-// attempts tries a step as often as it may be tried.
+// attempts runs a step until it succeeds or its retries are exhausted.
 func (r *run) attempts(ctx context.Context, s *Step, d Decision) (*Disk, int, error) {
 	for n := 1; ; n++ {
 		limit := fmt.Errorf("%w: more than %v", ErrTimeout, s.timeout())
@@ -306,7 +302,7 @@ func (r *run) attempts(ctx context.Context, s *Step, d Decision) (*Disk, int, er
 		if err == nil {
 			return disk, n, nil
 		}
-		// A command that the kernel holds could still act: no second one beside it.
+		// A command that is blocked in the kernel could still take effect, so do not start another.
 		if ctx.Err() != nil || n > s.Retries || errors.Is(err, ErrHeld) {
 			return nil, n, err
 		}

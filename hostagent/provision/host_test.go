@@ -20,13 +20,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Attempts, waits and timeouts in virtual time.
+// TestRetries checks attempts, backoff and timeouts in virtual time.
 func TestRetries(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		step  Step
-		fails int // attempts that fail at once
-		hangs int // attempts, after those, that take until their context ends
+		fails int // attempts that fail immediately
+		hangs int // subsequent attempts that block until their context is done
 		want  []time.Duration
 		err   error
 	}{
@@ -75,8 +75,8 @@ func TestRetries(t *testing.T) {
 
 var errNo = errors.New("no")
 
-// A command that the kernel holds gets no second one beside it, whatever retries say.
-// Seen to fail with the clause taken out of attempts.
+// A command that is blocked in the kernel is not retried, regardless of Retries. The test fails without the check for
+// ErrHeld in the retry loop.
 func TestHeldIsNotRetried(t *testing.T) {
 	h := NewHost(t.TempDir(), "n1")
 	n := 0
@@ -87,7 +87,7 @@ func TestHeldIsNotRetried(t *testing.T) {
 	}
 }
 
-// A run that is called off ends in its wait, and leaves the step as started.
+// A run that is canceled during a backoff returns immediately, and leaves the step marked as started.
 func TestCalledOff(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestCalledOff(t *testing.T) {
 	})
 }
 
-// One run at a time, also for a host in another process: the lock is the kernel's.
+// Runs exclude each other, even across processes, because the lock is a kernel file lock.
 func TestBusy(t *testing.T) {
 	dir := t.TempDir()
 	a, b := NewHost(dir, "n1"), NewHost(dir, "n1")
@@ -130,8 +130,8 @@ func TestBusy(t *testing.T) {
 // dieVariable makes this test binary run a step that kills it.
 const dieVariable = "HOLDFAST_PROVISION_TEST_DIE"
 
-// The agent is killed within a step, for real: its step kills it. The next run does
-// the step again and says why. Seen to fail with the "started" record taken out.
+// A step kills the process that runs it. The next run repeats the step, and its plan gives the reason. The test fails
+// if "started" is not recorded.
 func TestKilledWithinStep(t *testing.T) {
 	dir := os.Getenv(dieVariable)
 	marks := func() string { b, _ := os.ReadFile(filepath.Join(dir, "marks")); return string(b) }
@@ -172,7 +172,7 @@ func TestKilledWithinStep(t *testing.T) {
 	}
 }
 
-// A plan leaves nothing behind, not even its directory.
+// Plan creates nothing, not even the directory.
 func TestPlanChangesNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "record")
 	plan, err := NewHost(dir, "n1").Plan([]Step{{Name: "s", Shell: &Shell{Script: "true"}}})
@@ -181,7 +181,7 @@ func TestPlanChangesNothing(t *testing.T) {
 	}
 }
 
-// Nothing is recorded as done that was not written: the record cannot be.
+// If the record cannot be written, no step runs.
 func TestRecordCannotBeWritten(t *testing.T) {
 	dir := t.TempDir()
 	h := NewHost(dir, "n1")
@@ -198,9 +198,9 @@ func TestRecordCannotBeWritten(t *testing.T) {
 	}
 }
 
-// A command that outlives its agent keeps the next one from running it beside itself;
-// what a step leaves running on purpose keeps nobody. Seen to fail, one with the lock kept
-// from commands, the other without LOCK_UN.
+// A command that outlives its agent prevents the next agent from running concurrently with it. The test fails here if
+// commands do not inherit the lock. A process that a step deliberately leaves running does not block later runs. The
+// test fails here without LOCK_UN.
 func TestLockOutlivesTheAgent(t *testing.T) {
 	dir := t.TempDir()
 	h := NewHost(filepath.Join(dir, "record"), "n1")

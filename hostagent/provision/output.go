@@ -13,15 +13,15 @@ import (
 // tailBytes is how much of a command's output an error shows.
 const tailBytes = 4096
 
-// output keeps the end of what is written to it, with secrets taken out.
+// An output keeps the tail of a command's output, and redacts secrets from it.
 type output struct {
-	unknown []string // names of secrets that could be in it and are not known
-	secrets []string // none is empty
-	extra   int      // bytes kept beyond tailBytes: a secret that is cut is found whole
+	unknown []string // names of the secrets that cannot be redacted
+	secrets []string // non-empty strings to redact
+	extra   int      // bytes kept beyond tailBytes, so that a secret that spans the cut is found
 
 	mu struct {
 		sync.Mutex
-		// Invariant: where bytes before it were dropped, it has tailBytes+extra at least.
+		// Invariant: if dropped is true, buf has at least tailBytes+extra bytes.
 		buf     []byte
 		dropped bool
 	}
@@ -47,8 +47,8 @@ func (o *output) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// String is the end of the output. What stands where bytes were dropped may be the rest
-// of a secret whose beginning is gone: it is among the extra bytes, which are not shown.
+// String returns the redacted tail of the output. The buffer may start with the remainder of a secret whose start was
+// dropped, but that remainder lies within the extra bytes, which are not shown.
 func (o *output) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -11,45 +11,45 @@ import (
 	"strings"
 )
 
-// Action is what is to be done about a step.
+// Action is what a plan does with a step.
 type Action string
 
 // Actions.
 const (
-	Run    Action = "run"    // it was never done
-	Rerun  Action = "rerun"  // it was done or begun, and has to be again: Why says why
-	Change Action = "change" // it was done as it said before; Changes says what differs
-	Skip   Action = "skip"   // it is done, or not for this node
-	Forget Action = "forget" // it is on record and not wanted any more; nothing is undone
+	Run    Action = "run"    // the step has never run
+	Rerun  Action = "rerun"  // the step must run again; see Why
+	Change Action = "change" // the step was edited since it last ran; see Changes
+	Skip   Action = "skip"   // the step is complete, or does not apply to this node
+	Forget Action = "forget" // the step is recorded but no longer wanted; nothing is undone
 )
 
-// Difference is one attribute of a step that differs from what was done.
+// Difference is an attribute of a step that differs from the recorded one.
 type Difference struct {
 	Attribute string `json:"attribute"`
 	From      string `json:"from"`
 	To        string `json:"to"`
 }
 
-// Decision is what is to be done about one step.
+// Decision is the planned action for one step.
 type Decision struct {
 	Step    string       `json:"step"`
 	Action  Action       `json:"action"`
 	Why     string       `json:"why"`
 	Changes []Difference `json:"changes,omitempty"`
-	// Unknown are the names of secrets that are not known, of a step that is to be run
-	// and cannot be without them.
+	// Unknown names the unavailable secrets that prevent the step from running.
 	Unknown []string `json:"unknown,omitempty"`
-	// forced: it runs because an earlier step does; failed: it did, as it is wanted now.
+	// forced means that an earlier step with then = "all" runs. failed means that the step failed earlier and has not
+	// been edited since.
 	forced, failed bool
 	hash           string
 	attrs          map[string]string
 }
 
-// Runs reports whether the step is to be done.
+// Runs reports whether the step will run.
 func (d Decision) Runs() bool { return d.Action == Run || d.Action == Rerun || d.Action == Change }
 
-// Plan is a decision for each wanted step, in their order, then for those that are
-// only on record, by name.
+// Plan has a decision for each wanted step, in order, followed by those for the steps that are only in the record,
+// sorted by name.
 type Plan []Decision
 
 // Empty reports whether there is nothing to do.
@@ -57,7 +57,7 @@ func (p Plan) Empty() bool {
 	return !slices.ContainsFunc(p, func(d Decision) bool { return d.Action != Skip })
 }
 
-// String is a line for each step, and one for each attribute that differs.
+// String returns one line for each step and one for each changed attribute.
 func (p Plan) String() string {
 	var b strings.Builder
 	for _, d := range p {
@@ -72,17 +72,17 @@ func (p Plan) String() string {
 	return b.String()
 }
 
-// Facts are what a plan rests on beside the steps.
+// Facts are the inputs of a plan other than the steps.
 type Facts struct {
 	Node   string
 	Record Record
 	Key    Key
-	// Disk says how the file of each file step on record is now; nil is a file that is
-	// missing. A step that is not in it was not looked at.
+	// Disk holds the current state of the file of each recorded file step, or nil if the file is missing. Steps without
+	// an entry were not inspected.
 	Disk map[string]*Disk
 }
 
-// MakePlan decides what is to be done about steps, which are valid.
+// MakePlan decides what to do with each step. The steps must be valid.
 func MakePlan(steps []Step, f Facts) Plan {
 	plan := Plan{}
 	wanted := map[string]bool{}
@@ -172,7 +172,7 @@ func differences(from, to map[string]string) []Difference {
 	return changes
 }
 
-// short is an attribute as a plan shows it: of a digest the beginning, of a secret none.
+// short abbreviates an attribute for a plan. Digests are truncated and secrets are hidden.
 func short(value string) string {
 	const digits = 12
 	if strings.HasPrefix(value, hmacPrefix) {
@@ -184,7 +184,7 @@ func short(value string) string {
 	return value
 }
 
-// drift says how a file differs from what was written, empty if it does not.
+// drift describes how a file differs from what was written, or returns "" if it is unchanged.
 func drift(was *Disk, f Facts, name string) string {
 	is, looked := f.Disk[name]
 	switch {

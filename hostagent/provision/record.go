@@ -20,33 +20,33 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Record is what a host remembers of steps, by name.
+// Record is the stored state of a host's steps, by name.
 type Record struct {
 	Steps map[string]Entry `json:"steps"`
 }
 
 // States of an entry.
 const (
-	Started  = "started"  // and no end is known
-	Finished = "finished" // with success
-	Failed   = "failed"   // every attempt
-	Due      = "due"      // finished once, and to be done again after an earlier step
+	Started  = "started"  // no result is recorded yet
+	Finished = "finished" // succeeded
+	Failed   = "failed"   // all attempts failed
+	Due      = "due"      // finished, but must run again after an earlier step
 )
 
-// Entry is what is remembered of one step.
+// Entry is the stored state of one step.
 type Entry struct {
 	Hash       string            `json:"hash"`
-	Attributes map[string]string `json:"attributes"` // what the hash is over
+	Attributes map[string]string `json:"attributes"` // the input of the hash
 	State      string            `json:"state"`
-	At         time.Time         `json:"at"` // when it came to this state
+	At         time.Time         `json:"at"` // when the step entered this state
 	// Disk is the file that a file step wrote.
 	Disk *Disk `json:"disk,omitempty"`
 }
 
-// Disk is a file as it is, or was when it was written.
+// Disk is the state of a file, either now or when it was written.
 type Disk struct {
 	Path string `json:"path"`
-	// Sum is the HMAC of the content: a file may hold secrets.
+	// Sum is the HMAC of the content, because a file may contain secrets.
 	Sum  string `json:"sum"`
 	Mode uint32 `json:"mode"`
 	UID  uint32 `json:"uid"`
@@ -76,8 +76,8 @@ func encodeRecord(r Record) ([]byte, error) {
 	return append(fmt.Appendf(nil, "%s %s %x\n", recordMagic, recordVersion, sha256.Sum256(body)), body...), nil
 }
 
-// decodeRecord is the inverse of encodeRecord. Magic, version and checksum are each
-// checked for themselves, in this order.
+// decodeRecord is the inverse of encodeRecord. It checks the magic, the version and the checksum separately, in this
+// order.
 func decodeRecord(b []byte) (Record, error) {
 	var r Record
 	line, body, ok := bytes.Cut(b, []byte("\n"))
@@ -104,7 +104,7 @@ func decodeRecord(b []byte) (Record, error) {
 	return r, nil
 }
 
-// readRecord returns the record in dir; none is an empty one.
+// readRecord returns the record in dir, or an empty record if the file does not exist.
 func readRecord(fsys vfs.FS, dir string) (Record, error) {
 	path := filepath.Join(dir, recordName)
 	r := Record{Steps: map[string]Entry{}}
@@ -137,7 +137,7 @@ func writeRecord(fsys vfs.FS, dir string, r Record) error {
 	return nil
 }
 
-// readKey returns the host's key; ok is false where there is none yet.
+// readKey returns the host's key. ok is false if the key does not exist yet.
 func readKey(fsys vfs.FS, dir string) (key Key, ok bool, err error) {
 	path := filepath.Join(dir, keyName)
 	b, err := readFile(fsys, path)
@@ -154,7 +154,7 @@ func readKey(fsys vfs.FS, dir string) (key Key, ok bool, err error) {
 	return Key(raw), true, nil
 }
 
-// makeKey returns the host's key and makes one where there is none. Under the lock.
+// makeKey returns the host's key, generating it if necessary. The caller must hold the lock.
 func makeKey(fsys vfs.FS, dir string) (Key, error) {
 	key, ok, err := readKey(fsys, dir)
 	if ok || err != nil {

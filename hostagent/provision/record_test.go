@@ -38,8 +38,8 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// The hashes of these steps are on hosts. A change of this file makes every step of
-// every host run again after an upgrade: raise encodingVersion, and mean it.
+// Hosts store these hashes. If the golden file changes, every step on every host runs again after an upgrade. Change it
+// only deliberately, and raise encodingVersion.
 func TestHashes(t *testing.T) {
 	key := Key{1, 2, 3}
 	var b strings.Builder
@@ -58,7 +58,7 @@ func TestHashes(t *testing.T) {
 	golden(t, "hashes", b.String())
 }
 
-// What says when and how often is not in the hash; what says what is.
+// The hash covers what a step does, but not when or how often it runs.
 func TestWhatIsHashed(t *testing.T) {
 	base := func() Step {
 		return Step{Name: "s", Shell: &Shell{Inline: []string{"a", "b"}, Env: map[string]Value{"A": Plain("1"), "B": Secret("2")}}}
@@ -106,7 +106,7 @@ func TestRecordDamage(t *testing.T) {
 	if got, err := decodeRecord(b); err != nil || cmp.Diff(r, got) != "" {
 		t.Errorf("%v %v", got, err)
 	}
-	for i := range b { // whatever bit is turned is noticed
+	for i := range b { // a flipped bit in any byte is detected
 		c := bytes.Clone(b)
 		c[i] ^= 1
 		if _, err := decodeRecord(c); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
@@ -123,7 +123,7 @@ func TestRecordDamage(t *testing.T) {
 	}
 }
 
-// A record that cannot be read is never taken for an empty one: everything would run.
+// A corrupt record is never treated as empty, which would rerun every step.
 func TestDamagedRecordRefusesToRun(t *testing.T) {
 	dir := t.TempDir()
 	h := NewHost(dir, "n1")
@@ -183,7 +183,7 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// The body behind a right checksum is fuzzed too: the checksum keeps the fuzzer out.
+// FuzzRecordBody fuzzes the body under a valid checksum, which FuzzRecord is unlikely to produce.
 func FuzzRecordBody(f *testing.F) {
 	f.Add([]byte(`{"steps":{"a":{"hash":"1:0","attributes":null,"state":"due","at":"2026-01-01T00:00:00Z"}}}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -193,7 +193,7 @@ func FuzzRecordBody(f *testing.F) {
 		}
 		b, err := encodeRecord(r)
 		if err != nil {
-			return // a time that JSON cannot carry
+			return // a time that JSON cannot encode
 		}
 		if _, err := decodeRecord(b); err != nil && !errors.Is(err, ErrCorrupt) {
 			t.Fatal(err)
@@ -201,7 +201,7 @@ func FuzzRecordBody(f *testing.F) {
 	})
 }
 
-// Encodings of two lists of attributes are never alike.
+// Different sets of attributes never have the same encoding.
 func FuzzCanonical(f *testing.F) {
 	f.Add("a", "b", "a", "b,1:c,")
 	f.Fuzz(func(t *testing.T, n1, v1, n2, v2 string) {

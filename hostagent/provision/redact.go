@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// parts are the secrets and the lines of those that have several, longest first.
+// parts returns the strings to redact, longest first: the secrets, and the lines of multi-line secrets.
 func parts(secrets []string) []string {
-	const shortest = 4 // of a line: a closing brace is no secret
+	const shortest = 4 // shorter lines, such as a closing brace, are not redacted
 	var all []string
 	for _, s := range secrets {
 		all = append(all, s, strings.TrimSpace(s))
@@ -27,12 +27,11 @@ func parts(secrets []string) []string {
 	return slices.Compact(all)
 }
 
-// redact takes secrets out of a text.
+// redact removes secrets from a text.
 func redact(text string, secrets []string) string { return mask(text, 0, parts(secrets)) }
 
-// mask returns text from an offset on, without secrets. One that reaches over the
-// offset is taken out whole, and so is the beginning of one at the end of the text,
-// where a command was killed while it wrote.
+// mask returns text[from:] with secrets redacted, including a secret that spans the offset. It also redacts a prefix of
+// a secret at the end of the text, in case a command was killed while writing it.
 func mask(text string, from int, secrets []string) string {
 	const shortestBeginning = 4
 	hide := make([]bool, len(text))

@@ -25,18 +25,17 @@ import (
 
 const (
 	shellPath = "/bin/sh"
-	// searchPath is a command's PATH: the agent's own environment does not reach it,
-	// or the effect of a step would hang on who started the agent.
+	// searchPath is the PATH of commands. They do not inherit the agent's environment, so the effect of a step does not
+	// depend on how the agent was started.
 	searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-	// grace is how long a command has after SIGTERM, and again after SIGKILL, before
-	// the next thing happens.
+	// grace is how long to wait for a command to exit after SIGTERM, and again after SIGKILL.
 	grace = 5 * time.Second
 )
 
-// runShell runs the commands once. It returns when the shell and its whole process
-// group have ended; with ErrHeld when the kernel did not let go of them in time. The
-// secrets are taken out of what an error tells.
+// runShell runs the commands once. It returns after the shell has exited and the rest of its process group has been
+// killed, or with ErrHeld if the shell is still blocked in the kernel after SIGKILL. Secrets are redacted from the
+// error.
 func runShell(ctx context.Context, node string, s *Step, g given) error {
 	sh := s.Shell
 	script, err := memfd(sh.text())
@@ -69,11 +68,11 @@ func runShell(ctx context.Context, node string, s *Step, g given) error {
 	return wait(ctx, cmd, sh.validExitCodes(), out)
 }
 
-// wait waits for a command that was started, and ends it when ctx does.
+// wait waits for a started command, and terminates it when ctx is done.
 func wait(ctx context.Context, cmd *exec.Cmd, valid []int, out *output) error {
 	exited := make(chan struct{}) // closed by the goroutine below when the shell is a zombie
 	go func() {
-		// The zombie keeps its pid, so that the group can still be named below.
+		// WNOWAIT leaves a zombie, which reserves the process ID so that the group can be signaled below.
 		for {
 			err := unix.Waitid(unix.P_PID, cmd.Process.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
 			if !errors.Is(err, unix.EINTR) {
@@ -91,12 +90,12 @@ func wait(ctx context.Context, cmd *exec.Cmd, valid []int, out *output) error {
 		if !within(exited, grace) {
 			signalGroup(cmd, syscall.SIGKILL)
 			if !within(exited, grace) {
-				go func() { <-exited; _ = cmd.Wait() }() // reaps it whenever the kernel lets go
+				go func() { <-exited; _ = cmd.Wait() }() // reaps the shell when it finally exits
 				return failure(fmt.Errorf("%w: %w", cause, ErrHeld), out)
 			}
 		}
 	}
-	signalGroup(cmd, syscall.SIGKILL) // what is left of the group
+	signalGroup(cmd, syscall.SIGKILL) // the remaining processes of the group
 	err := cmd.Wait()
 	if cause != nil {
 		return failure(cause, out)
@@ -124,11 +123,10 @@ func within(c <-chan struct{}, d time.Duration) bool {
 	}
 }
 
-// signalGroup signals every process of the command's group. That there is none left
-// is no error.
+// signalGroup signals every process in the command's group. An empty group is not an error.
 func signalGroup(cmd *exec.Cmd, sig syscall.Signal) { _ = syscall.Kill(-cmd.Process.Pid, sig) }
 
-// commandError is an attempt that failed, with the end of its output.
+// A commandError is a failed attempt, with the tail of its output.
 type commandError struct {
 	err    error
 	output string
@@ -147,8 +145,8 @@ func (e *commandError) Error() string {
 // Unwrap returns the cause.
 func (e *commandError) Unwrap() error { return e.err }
 
-// memfd holds a text that the shell reads as /dev/fd/3, whoever it runs as: neither a
-// file that others could look at nor an argument that everybody sees.
+// memfd returns an in-memory file that the shell, running as any user, reads as /dev/fd/3. Unlike a file on disk or an
+// argument, it does not expose the text to other users.
 func memfd(text string) (*os.File, error) {
 	fd, err := unix.MemfdCreate("step", unix.MFD_CLOEXEC)
 	if err != nil {
@@ -164,10 +162,10 @@ func memfd(text string) (*os.File, error) {
 	return f, nil
 }
 
-// account is who a command runs as.
+// An account is the user that a command runs as.
 type account struct {
 	name, home string
-	credential *syscall.Credential // nil: as this process
+	credential *syscall.Credential // nil for the user of this process
 }
 
 func credentials(name string) (account, error) {

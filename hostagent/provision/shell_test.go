@@ -25,7 +25,7 @@ func TestShell(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		step *Step
-		says string // of the error, empty for success
+		says string // expected in the error; empty for success
 	}{
 		{"success", shell("true"), ""},
 		{"a command in the middle fails", shell("false\ntrue"), "exit status 1; it produced no output"},
@@ -58,7 +58,7 @@ func TestEnvironmentIsClean(t *testing.T) {
 	}
 }
 
-// Another user reads the script and has no privileges of ours.
+// A command that runs as another user can read the script, and has only that user's groups.
 func TestUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root changes users")
@@ -69,26 +69,26 @@ func TestUser(t *testing.T) {
 	}
 }
 
-// pidFile waits until a file has a pid in it, and returns 0 where the test's end is first.
+// pidFile waits until a file contains a process ID and returns it, or returns 0 if the test finishes first.
 func pidFile(t *testing.T, path string) int {
 	for t.Context().Err() == nil {
 		b, _ := os.ReadFile(path)
 		if pid, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil && strings.HasSuffix(string(b), "\n") {
 			return pid
 		}
-		time.Sleep(time.Millisecond) // polled: a file of another process
+		time.Sleep(time.Millisecond) // poll, because another process writes the file
 	}
 	return 0
 }
 
-// gone reports whether a process has ended; a zombie of somebody else's has.
+// gone reports whether a process has exited. A zombie counts as exited.
 func gone(pid int) bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err != nil || strings.Contains(string(b), ") Z ") || strings.Contains(string(b), ") X ")
 }
 
-// A command that takes too long is ended with everything in its group: a grandchild
-// that is deaf to SIGTERM too. Seen to fail with signalGroup signalling the shell alone.
+// A timeout kills the command's whole process group, including a grandchild that ignores SIGTERM. The test fails if
+// signalGroup signals only the shell.
 func TestTimeoutEndsTheGroup(t *testing.T) {
 	dir := t.TempDir()
 	for _, tc := range []struct{ name, script string }{
@@ -97,11 +97,11 @@ func TestTimeoutEndsTheGroup(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(dir, "child")
-			_ = os.Remove(path) // of the case before
+			_ = os.Remove(path) // left by the previous case
 			s := &Step{Name: "s", Shell: &Shell{Dir: dir, Script: tc.script}}
 			ctx, cancel := context.WithCancelCause(t.Context())
 			var child int
-			go func() { // ends with the file, which the command writes at once
+			go func() { // exits once the command has written the file
 				child = pidFile(t, path)
 				cancel(fmt.Errorf("%w: more than 1s", ErrTimeout))
 			}()
@@ -117,7 +117,7 @@ func TestTimeoutEndsTheGroup(t *testing.T) {
 	}
 }
 
-// eventually waits for the kernel to have done what it was told.
+// eventually polls until done returns true, for at least 30 seconds.
 func eventually(t *testing.T, done func() bool) bool {
 	for range 30000 {
 		if done() {
@@ -131,7 +131,7 @@ func eventually(t *testing.T, done func() bool) bool {
 	return false
 }
 
-// end ends the group of a process that the executor should have ended.
+// end kills the group of a process that runShell should have killed.
 func end(t *testing.T, pid int) {
 	group, err := unix.Getpgid(pid)
 	if err == nil && pid > 1 && group > 1 {
@@ -142,7 +142,7 @@ func end(t *testing.T, pid int) {
 	}
 }
 
-// What a command leaves in the background ends with it, and does not hold the run.
+// Background processes are killed when the command exits, and do not block the run.
 func TestNothingIsLeft(t *testing.T) {
 	dir := t.TempDir()
 	s := &Step{Name: "s", Shell: &Shell{Dir: dir, Script: "sleep 1000 & echo $! > child"}}
@@ -155,7 +155,7 @@ func TestNothingIsLeft(t *testing.T) {
 	}
 }
 
-// The output of a command that writes without end is bounded, and its end is kept.
+// Only the tail of a long output is kept.
 func TestOutputIsBounded(t *testing.T) {
 	err := runShell(t.Context(), "n1", shell("i=0; while [ $i -lt 20000 ]; do i=$((i+1)); echo line $i; done; exit 1"), given{})
 	if err == nil || len(err.Error()) > tailBytes+200 || !strings.HasSuffix(err.Error(), "line 20000") || !strings.Contains(err.Error(), "output:\n… ") {
@@ -163,7 +163,7 @@ func TestOutputIsBounded(t *testing.T) {
 	}
 }
 
-// A secret is in no error, event, record or plan, also where the command prints it.
+// A secret does not appear in any error, event, record or plan, even if the command prints it.
 func TestSecretsAreNowhere(t *testing.T) {
 	dir := t.TempDir()
 	const secret, other, pem = "hunter2-hunter2", "only-in-the-file", "-----BEGIN-----\nMIIBVgIBADANBgkq\n-----END-----"
@@ -197,7 +197,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	}
 }
 
-// A FIFO in the place of a file holds nobody, and a directory is refused.
+// A FIFO at the path of a file does not block the run, and a directory there is refused.
 func TestOddFiles(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "f")
@@ -230,7 +230,7 @@ func TestMask(t *testing.T) {
 		{"a secret b", 0, []string{"secret"}, "a (secret) b"},
 		{"aaaa", 0, []string{"aa"}, "(secret)"},
 		{"abcabd", 0, []string{"abc", "cab"}, "(secret)d"},
-		{"password", 4, []string{"password"}, "(secret)"}, // cut within it
+		{"password", 4, []string{"password"}, "(secret)"}, // the offset is inside the secret
 		{"ends with passw", 0, []string{"password"}, "ends with (secret)"},
 		{"ends with pas", 0, []string{"password"}, "ends with pas"},
 		{"nothing", 0, nil, "nothing"},
@@ -242,8 +242,7 @@ func TestMask(t *testing.T) {
 	}
 }
 
-// Of a secret that the cut goes through, no piece is shown. Seen to fail with extra left
-// out of what is kept.
+// No part of a secret that spans the truncation point is shown. The test fails if the extra bytes are not kept.
 func TestSecretAtTheCut(t *testing.T) {
 	var b strings.Builder
 	for i := range 40 {
@@ -252,7 +251,7 @@ func TestSecretAtTheCut(t *testing.T) {
 	secret := b.String()
 	for n := range 2 * len(secret) {
 		o := newOutput(given{secrets: []string{secret}})
-		// One write, so that what is kept begins n bytes further on each time.
+		// Use a single write, so that the retained tail starts one byte later in each iteration.
 		_, _ = o.Write([]byte(strings.Repeat(secret, 200) + strings.Repeat(".", n)))
 		if got := strings.ReplaceAll(o.String(), hidden, ""); strings.Trim(got, "… .") != "" {
 			t.Fatalf("%d dots: %q", n, got)
@@ -260,8 +259,7 @@ func TestSecretAtTheCut(t *testing.T) {
 	}
 }
 
-// However output is cut into writes, a secret of it is never shown, nor its end
-// where the beginning was dropped.
+// A secret is never shown, however the output is split into writes or truncated.
 func FuzzOutput(f *testing.F) {
 	f.Add("before ", "hunter2", " after", uint16(5000), uint8(3))
 	f.Fuzz(func(t *testing.T, before, secret, after string, n uint16, step uint8) {
@@ -282,16 +280,15 @@ func FuzzOutput(f *testing.F) {
 	})
 }
 
-// The shell of the executor is there: a skip here would hide everything above.
+// The shell must exist. Skipping instead would hide all the tests above.
 func TestShellIsThere(t *testing.T) {
 	if _, err := exec.LookPath(shellPath); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// While a secret is not known, it cannot be taken out of what a command wrote: an
-// earlier step may have put it where this one reads. Seen to fail with the clause taken
-// out of output.String.
+// Output is hidden while any secret is unknown, because the secret cannot be redacted and an earlier step may have
+// stored it where this command reads. The test fails without that check in output.String.
 func TestUnknownSecretHidesOutput(t *testing.T) {
 	h := NewHost(t.TempDir(), "n1")
 	steps := func(pw Value) []Step {

@@ -15,8 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// FromSpec are the steps of a spec with their secrets, as far as these are known. The
-// error is an *agentapi.Error.
+// FromSpec converts the steps of a spec and fills in the secrets that are known. The error is an *agentapi.Error.
 func FromSpec(steps []agentapi.Step, secrets agentapi.Secrets) ([]Step, error) {
 	all := []Step{}
 	for i, s := range steps {
@@ -76,13 +75,13 @@ func (p *parser) mode(field, text string) fs.FileMode {
 		p.bad(field, text, "not an octal number", next)
 	case m == 0:
 		p.bad(field, text, "the file would be unreadable", next)
-	case m > uint64(fs.ModePerm): // a larger one may read as another bit of Go's
+	case m > uint64(fs.ModePerm): // higher bits have other meanings in fs.FileMode
 		p.bad(field, text, "contains more than permission bits", next)
 	}
 	return fs.FileMode(m)
 }
 
-// values joins variables with those that are secrets.
+// values merges plain and secret variables.
 func (p *parser) values(field string, plain, secret map[string]string) map[string]Value {
 	all := map[string]Value{}
 	for name, text := range plain {

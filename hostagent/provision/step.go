@@ -18,20 +18,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Step is one thing to be done. Exactly one of File and Shell is set.
+// Step is one provisioning action. Exactly one of File and Shell is set.
 type Step struct {
 	// Name identifies the step on the host: letters, digits, dots, dashes, underscores.
 	Name string
-	// Only, where not empty, are the nodes that the step is for; Except are those it
-	// is not for.
+	// Only, if not empty, restricts the step to these nodes. Except excludes nodes.
 	Only, Except []string
-	// PauseBefore is waited before each run of the step, not between attempts.
+	// PauseBefore is a delay before each run of the step. It does not apply between attempts.
 	PauseBefore time.Duration
 	// Timeout bounds one attempt; 0 is DefaultTimeout.
 	Timeout time.Duration
-	// Retries is how many more attempts there are after one that failed; Backoff is
-	// the wait before the first of them, doubled each time up to MaxBackoff; 0 is
-	// DefaultBackoff.
+	// Retries is the number of additional attempts after a failure. Backoff is the delay before the first retry, and
+	// doubles each time up to MaxBackoff. A zero Backoff means DefaultBackoff.
 	Retries int
 	Backoff time.Duration
 	// Then = ThenAll makes the later steps run whenever this one does.
@@ -41,47 +39,46 @@ type Step struct {
 	Shell *Shell
 }
 
-// ThenAll is what Step.Then may say.
+// ThenAll is the only valid non-empty value of Step.Then.
 const ThenAll = "all"
 
-// What is meant where nothing is said, and bounds.
+// Defaults and limits.
 const (
 	DefaultTimeout = 5 * time.Minute
 	DefaultBackoff = time.Second
 	MaxBackoff     = time.Minute
 	DefaultMode    = fs.FileMode(0o644)
-	SecretMode     = fs.FileMode(0o600) // of a file with secret variables
+	SecretMode     = fs.FileMode(0o600) // default mode of a file with secret variables
 	maxRetries     = 100
 	maxText        = 1 << 20
 )
 
-// File is a file with this content. Missing directories above it are made.
+// File describes a file to write. Missing parent directories are created.
 type File struct {
 	Path string
-	// Content is the text; or Template is one of text/template, with Vars as
-	// {{.name}} and nothing else in reach. A variable that is missing or not used by
-	// name anywhere is refused.
+	// Content is the literal text. Alternatively, Template is a text/template that can access only Vars, as {{.name}}.
+	// Undefined and unused variables are errors.
 	Content  string
 	Template string
 	Vars     map[string]Value
-	// Owner and Group are names or numbers; empty is who runs the agent.
+	// Owner and Group are names or numeric IDs. They default to those of the agent.
 	Owner, Group string
 	Mode         fs.FileMode // permissions; 0 is DefaultMode, or SecretMode
 }
 
-// Shell is commands for /bin/sh -eu. Their environment is PATH, LANG, HOME, USER,
-// HOLDFAST_NODE, HOLDFAST_STEP and Env; standard input is empty.
+// Shell describes commands for /bin/sh -eu. Their environment consists of PATH, LANG, HOME, USER, HOLDFAST_NODE,
+// HOLDFAST_STEP and Env. Standard input is empty.
 type Shell struct {
-	Inline []string // commands, one a line; or
-	Script string   // a whole script, whose first line chooses no other shell
+	Inline []string // commands, one per line
+	Script string   // a script instead of Inline; a #! line is ignored
 	Env    map[string]Value
-	User   string // empty is who runs the agent
+	User   string // defaults to the agent's user
 	Dir    string // working directory; empty is /
-	// ValidExitCodes are those that mean success; empty is 0 alone.
+	// ValidExitCodes are the exit codes that mean success. The default is 0.
 	ValidExitCodes []int
 }
 
-// Value is a text that may be secret. It prints, encodes and logs as "(secret)" then.
+// Value is a string that may be secret. A secret is printed, encoded and logged as "(secret)".
 type Value struct {
 	text   string
 	secret bool
@@ -89,12 +86,12 @@ type Value struct {
 	unknown string
 }
 
-// Plain and Secret make values.
+// Plain and Secret return a non-secret and a secret Value.
 func Plain(s string) Value  { return Value{text: s} }
 func Secret(s string) Value { return Value{text: s, secret: true} }
 
-// Unknown is a secret of which only the name is known. A step with one counts as
-// unchanged where nothing else of it differs from what was done; it cannot be run.
+// Unknown returns a secret of which only the name is known. A step that uses it cannot run, but counts as unchanged if
+// its other attributes match the record.
 func Unknown(name string) Value { return Value{secret: true, unknown: name} }
 
 const hidden = "(secret)"
@@ -110,7 +107,7 @@ func (v Value) String() string {
 // GoString implements fmt.GoStringer.
 func (v Value) GoString() string { return fmt.Sprintf("%q", v.String()) }
 
-// MarshalText implements encoding.TextMarshaler; a secret does not come back.
+// MarshalText implements encoding.TextMarshaler. A secret is encoded as "(secret)".
 func (v Value) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
 
 // appliesTo reports whether the step is for a node.
@@ -125,7 +122,7 @@ func (s *Step) timeout() time.Duration {
 	return s.Timeout
 }
 
-// backoff is the wait after the n-th attempt, which failed.
+// backoff returns the delay after the n-th failed attempt.
 func (s *Step) backoff(n int) time.Duration {
 	d := s.Backoff
 	if d == 0 {
@@ -172,7 +169,7 @@ func hasSecret(vars map[string]Value) bool {
 	return false
 }
 
-// values are the variables of the step, by name.
+// values returns the step's variables, by name.
 func (s *Step) values() map[string]Value {
 	if s.File != nil {
 		return s.File.Vars
@@ -180,7 +177,7 @@ func (s *Step) values() map[string]Value {
 	return s.Shell.Env
 }
 
-// secrets are the texts that must not be shown.
+// secrets returns the values that must be redacted.
 func (s *Step) secrets() []string {
 	var texts []string
 	for _, v := range s.values() {
@@ -191,7 +188,7 @@ func (s *Step) secrets() []string {
 	return texts
 }
 
-// unknown are the names of the step's secrets that are not known, sorted.
+// unknown returns the sorted names of the step's unknown secrets.
 func (s *Step) unknown() []string {
 	var names []string
 	for _, v := range s.values() {
@@ -209,8 +206,7 @@ var (
 	userRE = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,31}$`)
 )
 
-// Validate reports the first field whose value makes no sense. It looks at the steps
-// alone, not at the host. The error is an *agentapi.Error.
+// Validate reports the first invalid field. It checks only the steps, not the host. The error is an *agentapi.Error.
 func Validate(steps []Step) error {
 	seen := map[string]bool{}
 	for i := range steps {
@@ -318,18 +314,18 @@ func (sh *Shell) check(at string) *agentapi.Error {
 
 // Errors of a host.
 var (
-	// ErrBusy is returned where another run is on.
+	// ErrBusy is returned while another run is in progress.
 	ErrBusy = errors.New("another provisioning run is in progress")
 	// ErrTimeout is returned, wrapped, for an attempt that took too long.
 	ErrTimeout = errors.New("it timed out")
-	// ErrUnknownSecret is returned, wrapped, for a step that has to run and whose secret
-	// is not known. Nothing of it was done.
+	// ErrUnknownSecret is returned, wrapped, for a step that must run but has an unknown secret. The step was not
+	// started.
 	ErrUnknownSecret = errors.New("no longer available")
 	// ErrFailedBefore is returned, wrapped, by Resume for a step that failed in an
 	// earlier run.
 	ErrFailedBefore = errors.New("not retried automatically")
-	// ErrHeld is returned, wrapped, for a command that was killed and does not go: the
-	// kernel holds it, as a hung disk does.
+	// ErrHeld is returned, wrapped, for a command that was killed but has not exited because it is blocked in the
+	// kernel, for example on a hung disk.
 	ErrHeld = errors.New("it was killed but is blocked in the kernel")
 	// ErrCorrupt is returned, wrapped, for a record whose checksum or text is wrong.
 	ErrCorrupt = errors.New("the record is damaged")

@@ -20,9 +20,9 @@ import (
 
 var timeRE = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ`)
 
-// Stories of what is planned and done on a host, with its record on disk. Commands of
-// shell steps are not run: "run fail=x" makes a step fail, "run crash=x" is the end of
-// the agent within a step. Rewritten by -rewrite; only commit what you understand.
+// TestStories runs data-driven scenarios of plans and runs on a host with a real record. Shell commands are not
+// executed: "run fail=x" makes step x fail, and "run crash=x" simulates a crash of the agent during step x. The flag
+// -rewrite updates the expected output; review the changes before you commit them.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/plan", func(t *testing.T, path string) {
 		root := t.TempDir()
@@ -39,7 +39,7 @@ func TestStories(t *testing.T) {
 					return show(root, err.Error()) + "\n"
 				}
 				return "ok\n"
-			case "disk": // what somebody does to files
+			case "disk": // external changes to files
 				for line := range strings.Lines(d.Input) {
 					meddle(t, root, strings.Fields(line))
 				}
@@ -67,7 +67,7 @@ func show(root, s string) string {
 	return timeRE.ReplaceAllString(strings.ReplaceAll(s, root, ""), "TIME")
 }
 
-// tell runs the steps and writes down what happened.
+// tell runs the steps and returns a log of the events.
 func tell(host *Host, do func(context.Context, []Step, func(Event)) (Result, error), steps []Step, fail, crash string) (text string) {
 	type end struct{}
 	host.attempt = func(_ context.Context, s *Step, g given) (*Disk, error) {

@@ -50,8 +50,8 @@ func (f *File) parse() (*template.Template, error) {
 	return template.New("template").Option("missingkey=error").Parse(f.Template)
 }
 
-// checkTemplate makes the content to see whether it can be made. Where a variable is
-// not known that shows when the step runs.
+// checkTemplate validates the template by rendering it. If a variable is unknown, it only parses the template, and
+// rendering errors appear when the step runs.
 func (f *File) checkTemplate() error {
 	for _, v := range f.Vars {
 		if v.unknown != "" {

@@ -17,15 +17,15 @@ import (
 
 var cluster = agentapi.Cluster{Name: "orders", ID: "5f1d3c52-0000-4000-8000-000000000001"}
 
-// model is a cluster of agents and engines as package agentapi says they are. After
-// each call it is looked whether every two engines trust each other.
+// A model simulates a cluster of agents and engines as package agentapi specifies them. After each call, it checks that
+// all engines trust each other.
 type model struct {
 	nodes  map[string]*modelNode
-	made   int // CAs and certificates, for their names
+	made   int // counter for naming CAs and certificates
 	calls  int
-	broken []string // who did not trust whom, after which call
+	broken []string // violations of mutual trust, each with the call that caused it
 
-	// cut ends the caller at a call; lost: the call has its effect before.
+	// cut is the number of the call at which the caller is canceled. If lost is true, that call still takes effect.
 	cut  int
 	lost bool
 	end  context.CancelFunc
@@ -37,21 +37,20 @@ type modelNode struct {
 	name   string
 	pki    agentapi.PKI
 	silent bool
-	// The engine's: what it uses, until so many questions were asked.
+	// The certificates that the engine uses. It loads new ones after until more queries.
 	cas   []agentapi.Certificate
 	cert  *agentapi.Certificate
 	until int
 }
 
-// ca is the CA of a name: the higher its number, the younger.
+// ca returns the CA with the given name. A higher number means a more recent CA.
 func ca(name string) agentapi.Certificate {
 	var n int64
 	_, _ = fmt.Sscanf(name, "ca%d", &n)
 	return agentapi.Certificate{Fingerprint: name, NotBefore: time.Unix(n, 0)}
 }
 
-// lag is how many questions an engine takes to use what is new: a few on the first node,
-// many on the last.
+// lag returns the number of queries before an engine loads new files: few on the first node, many on the last.
 func (n *modelNode) lag() int { return 1 + 6*int(n.name[0]-'a') }
 
 func (n *modelNode) state() agentapi.PKI {
@@ -71,7 +70,7 @@ func (n *modelNode) changed() {
 
 func (n *modelNode) use() { n.cas, n.cert, n.until = n.pki.CAs, n.pki.Certificate, 0 }
 
-// call is one request: do has its effect.
+// call simulates one request, whose effect is do.
 func (n *modelNode) call(ctx context.Context, do func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -80,7 +79,7 @@ func (n *modelNode) call(ctx context.Context, do func() error) error {
 	m.calls++
 	if m.calls == m.cut {
 		if m.lost {
-			_ = do() // nobody hears of it
+			_ = do() // the response is lost
 			m.look(n.name)
 		}
 		m.end()
@@ -94,7 +93,7 @@ func (n *modelNode) call(ctx context.Context, do func() error) error {
 	return err
 }
 
-// look checks the one thing that must never be.
+// look checks the invariant that every engine trusts every other engine.
 func (m *model) look(at string) {
 	for _, a := range m.nodes {
 		for _, b := range m.nodes {
@@ -214,11 +213,11 @@ func (m *model) agents() map[string]Agent {
 	return agents
 }
 
-// specs is what the agents do when a spec is sent: a node without a certificate makes it.
+// specs simulates sending the specs: each node that has the CA's key but no certificate issues its own.
 func (m *model) specs() {
 	for _, name := range slices.Sorted(maps.Keys(m.nodes)) {
 		if n := m.nodes[name]; n.pki.Certificate == nil && n.pki.CAKey {
-			_ = n.issue() // it has the key
+			_ = n.issue() // cannot fail, because the node has the key
 			n.use()
 		}
 	}

@@ -14,52 +14,51 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Want is what the nodes shall come to.
+// Want is the desired state of the nodes' certificates.
 type Want struct {
 	Cluster agentapi.Cluster
-	// CARotation is the word that the newest CA shall have been asked for with; with
-	// another one the CA is replaced. Empty: the CA that there is. A word that was
-	// continued, see Continue, is that word.
+	// CARotation is the rotation value, an arbitrary string, that the newest CA must have been created with. If the CA
+	// has a different value, it is replaced. An empty CARotation accepts any CA. A value derived with Continue counts
+	// as the original value.
 	CARotation string
-	// Replace are fingerprints of nodes' certificates that shall be issued anew.
+	// Replace lists the fingerprints of the node certificates to reissue.
 	Replace []string
-	// Hold leaves certificates and older CAs as they are: a new CA is made and trusted,
-	// and clients can be given it before a server's certificate is of it. Without Hold,
-	// the next run goes on.
+	// Hold stops after the new CA has been created and is trusted, so that clients can receive it before any server
+	// presents a certificate that it issued. The next run without Hold completes the rotation.
 	Hold bool
 	// Clients are the client nodes, by name. All other nodes are servers.
 	Clients map[string]ClientNode
-	// Silent are nodes that did not answer. Run fills it in.
+	// Silent lists the unresponsive nodes. Run fills it in.
 	Silent []string
 }
 
-// Do is what a step does.
+// Do is the kind of a step.
 type Do string
 
-// What steps do.
+// The kinds of steps.
 const (
-	Make   Do = "make"   // a CA on one node
-	Import Do = "import" // the CA and its key, from another node
-	Await  Do = "await"  // that the engine uses what the node holds
-	Issue  Do = "issue"  // the node's certificate
-	Forget Do = "forget" // older CAs
-	Trust  Do = "trust"  // the CA without its key, on a client node
-	Sign   Do = "sign"   // the certificate of a client node, by a server
+	Make   Do = "make"   // create a CA on one node
+	Import Do = "import" // import the CA and its key from another node
+	Await  Do = "await"  // wait until the engine uses the node's current files
+	Issue  Do = "issue"  // reissue the node's certificate
+	Forget Do = "forget" // retire the older CAs
+	Trust  Do = "trust"  // install the CA without its key on a client node
+	Sign   Do = "sign"   // have a server sign the certificate of a client node
 )
 
-// Step is one thing to be done on one node.
+// Step is one action on one node.
 type Step struct {
 	Do       Do     `json:"do"`
 	Node     string `json:"node"`
 	From     string `json:"from,omitempty"` // the server of Import, Trust and Sign
-	CA       string `json:"ca,omitempty"`   // fingerprint, Unmade where an earlier step makes it
+	CA       string `json:"ca,omitempty"`   // fingerprint, or Unmade if an earlier step creates the CA
 	Rotation string `json:"rotation,omitempty"`
 }
 
-// Unmade stands for the fingerprint of a CA that is still to be made.
+// Unmade is the placeholder for the fingerprint of a CA that has not been created yet.
 const Unmade = "new"
 
-// String reads as "b: take the CA 3f2a9c81 and its key from a".
+// String describes the step, for example "b: import the CA 3f2a9c81 and its key from a".
 func (s Step) String() string {
 	ca := "the CA " + short(s.CA)
 	if s.CA == Unmade {
@@ -87,35 +86,35 @@ func short(fingerprint string) string { return fingerprint[:min(len(fingerprint)
 
 // Errors that stop a plan.
 var (
-	// ErrSilent: a node that did not answer could be cut off by the next step.
+	// ErrSilent means that the next step could disconnect an unresponsive node.
 	ErrSilent = errors.New("a node does not respond")
-	// ErrForeign: a node is of another cluster or is another node.
+	// ErrForeign means that a node has the certificates of another cluster or node.
 	ErrForeign = errors.New("a node has an unexpected identity")
-	// ErrNoKey: no node can sign with the newest CA.
+	// ErrNoKey means that no node can sign with the newest CA.
 	ErrNoKey = errors.New("no node has the CA's key")
-	// ErrUnread: no node has a CA, but one may be on data disks that an agent has not read.
+	// ErrUnread means that no node has a CA, but one may be on data disks that an agent has not read.
 	ErrUnread = errors.New("a node has not read its data disks, which may hold the cluster's CA")
-	// ErrContradiction: the nodes do not agree on which CA is the newer one.
+	// ErrContradiction means that the nodes disagree about which CA is the newest.
 	ErrContradiction = errors.New("the nodes have conflicting CA state")
 )
 
-// mark begins what Continue adds to a word.
+// mark precedes the suffix that Continue adds to a rotation value.
 const mark = "+"
 
-// Continue is the word for a CA that replaces one of the word have, where nobody wants
-// another word: whoever wants have has it in the new CA, too.
+// Continue returns the rotation value for a CA that replaces one with the value have, when the configured value has not
+// changed. The result still satisfies the configured value, so it does not trigger another rotation.
 func Continue(have, again string) string {
 	base, _, _ := strings.Cut(have, mark)
 	return base + mark + again
 }
 
-// satisfies reports whether a CA that was asked for with the word have is what want means.
+// satisfies reports whether a CA with the rotation value have meets the wanted value.
 func satisfies(have, want string) bool {
 	return want == "" || have == want || strings.HasPrefix(have, want+mark)
 }
 
-// Plan is what is to be done so that nodes, which are what each node says, come to
-// want. Steps that are returned beside an error may be taken; it stops what follows them.
+// Plan returns the steps that bring the nodes from their reported state to want. If it returns both steps and an error,
+// the steps are safe to run, and the error prevents further ones.
 func Plan(nodes map[string]agentapi.PKI, want Want) (steps []Step, err error) {
 	said := maps.Clone(nodes)
 	for {
@@ -128,7 +127,7 @@ func Plan(nodes map[string]agentapi.PKI, want Want) (steps []Step, err error) {
 	}
 }
 
-// next is the first step.
+// next returns the first step, or nil if there is nothing to do.
 func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 	names := slices.Sorted(maps.Keys(nodes))
 	if err := foreign(names, nodes, want.Cluster); err != nil || len(names) == 0 {
@@ -167,7 +166,7 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 			return s, err
 		}
 	}
-	// From here on each step relies on all nodes.
+	// Each remaining step requires all nodes to be responsive and up to date.
 	s := rely(names, nodes, want, newest, source)
 	if s == nil || want.Hold && s.Do != Make {
 		return nil, nil
@@ -180,7 +179,7 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 	return alone(want, s)
 }
 
-// rely is the next step once every node trusts the newest CA.
+// rely returns the next step once every node trusts the newest CA.
 func rely(names []string, nodes map[string]agentapi.PKI, want Want, newest, source string) *Step {
 	for _, n := range names {
 		if c := nodes[n].Certificate; c != nil && (c.Issuer != newest || slices.Contains(want.Replace, c.Fingerprint)) {
@@ -201,7 +200,7 @@ func rely(names []string, nodes map[string]agentapi.PKI, want Want, newest, sour
 	return nil
 }
 
-// alone lets a step through where every node answers.
+// alone returns s if every node is responsive, and ErrSilent otherwise.
 func alone(want Want, s *Step) (*Step, error) {
 	if len(want.Silent) == 0 {
 		return s, nil
@@ -224,9 +223,8 @@ func foreign(names []string, nodes map[string]agentapi.PKI, c agentapi.Cluster) 
 	return nil
 }
 
-// newestCA is the CA that no node has behind another one. Where two nodes made one at
-// the same time, it is the one that more nodes trust, and then the younger one. Empty
-// where there is no CA.
+// newestCA returns the fingerprint of the CA that no node lists after another CA, or "" if no CA exists. If two nodes
+// created CAs concurrently, it prefers the one that more nodes trust, and then the more recent one.
 func newestCA(names []string, nodes map[string]agentapi.PKI) (string, error) {
 	known, older, trusts := map[string]agentapi.Certificate{}, map[string]bool{}, map[string]int{}
 	for _, n := range names {
@@ -253,7 +251,7 @@ func newestCA(names []string, nodes map[string]agentapi.PKI) (string, error) {
 	}).Fingerprint, nil
 }
 
-// after is what a node says once a step was taken.
+// after predicts the state that a node reports after a step.
 func after(nodes map[string]agentapi.PKI, want Want, s Step) agentapi.PKI {
 	p := nodes[s.Node]
 	switch s.Do {
@@ -269,7 +267,7 @@ func after(nodes map[string]agentapi.PKI, want Want, s Step) agentapi.PKI {
 			}
 		}
 		if len(p.CAs) > 0 && p.CAs[0].Fingerprint == s.CA {
-			cas = p.CAs // it lacked the key alone
+			cas = p.CAs // only the key was missing
 		}
 		p.CAs, p.CAKey, p.CARotation, p.Cluster, p.Node = cas, s.Do == Import, from.CARotation, want.Cluster, s.Node
 	case Await:

@@ -17,10 +17,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Stories of what is planned and done. "nodes" says what each node holds, "specs" that
-// every node was sent its spec, "run" and "plan" take rotation, replace and silent; a
-// run with cut=N ends at its N-th request. Rewritten by -rewrite; only commit what you
-// understand.
+// TestStories runs data-driven scenarios of plans and runs. "nodes" sets the state of each node, and "specs" sends
+// every node its spec. "run" and "plan" accept the arguments rotation, replace, silent and hold. A run with cut=N is
+// canceled at its N-th request. The flag -rewrite updates the expected output; review the changes before you commit
+// them.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var m *model
@@ -124,13 +124,13 @@ func parseNodes(t *testing.T, text string) *model {
 		n.use()
 		m.nodes[n.name] = n
 	}
-	m.made = max(m.made, 9) // no name twice
+	m.made = max(m.made, 9) // keeps generated names unique
 	return m
 }
 
-// run is Run, ended at a request.
+// run calls Run and cancels it at request number cut.
 func (m *model) run(t *testing.T, want Want, cut int, lost bool, step func(string, ...any)) (err error) {
-	synctest.Test(t, func(t *testing.T) { // waiting takes no time
+	synctest.Test(t, func(t *testing.T) { // virtual time
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		m.calls, m.cut, m.lost, m.end = 0, cut, lost, cancel
@@ -139,7 +139,7 @@ func (m *model) run(t *testing.T, want Want, cut int, lost bool, step func(strin
 	return err
 }
 
-// serial asks one node after the other, so that a cut is at the same place each time.
+// serial serializes the queries to the nodes, so that a run is cut at the same point each time.
 func serial(nodes map[string]Agent) map[string]Agent {
 	token := make(chan struct{}, 1)
 	out := map[string]Agent{}
@@ -160,10 +160,9 @@ func (o one) PKI(ctx context.Context) (agentapi.PKI, error) {
 	return o.Agent.PKI(ctx)
 }
 
-// Whatever request a run ends at, done or not, the next run comes to the end, and at no
-// moment do two engines not trust each other. It fails where certificates are issued
-// before all trust the CA, where older CAs are forgotten before all certificates are
-// issued, and where no engine is waited for.
+// A run is interrupted at every request, with and without the request taking effect. The next run must complete, and
+// all engines must trust each other throughout. The test fails if certificates are issued before all nodes trust the
+// CA, if older CAs are retired before all certificates are reissued, or if engines are not awaited.
 func TestInterruptions(t *testing.T) {
 	for name, tc := range map[string]struct {
 		start string
@@ -201,7 +200,7 @@ func TestInterruptions(t *testing.T) {
 	}
 }
 
-// whole checks that the model is where it was to come to.
+// whole checks that the model has reached the wanted state and never violated its invariant.
 func (m *model) whole(t *testing.T, want Want, cut int) {
 	t.Helper()
 	if len(m.broken) > 0 {
@@ -223,8 +222,7 @@ func (m *model) whole(t *testing.T, want Want, cut int) {
 	}
 }
 
-// An engine that does not take over what its node holds ends a run, and nothing beyond
-// was done.
+// If an engine does not load its node's new files, the run fails and takes no further step.
 func TestEngineBehind(t *testing.T) {
 	m := parseNodes(t, "a cas=ca2,ca1 key cert=ca1\nb cas=ca2,ca1 key cert=ca1\n")
 	m.nodes["b"].cas = m.nodes["b"].pki.CAs[1:]

@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// Agent is what is needed of a node's agent; *agentapi.Client is one. An agent that does
-// not answer says agentapi.ErrUnreachable.
+// Agent is the part of an agent's API that a rotation uses. *agentapi.Client implements it. Calls to an unresponsive
+// agent return agentapi.ErrUnreachable.
 type Agent interface {
 	PKI(ctx context.Context) (agentapi.PKI, error)
 	MakeCA(ctx context.Context, ca agentapi.NewCA) (agentapi.PKI, error)
@@ -28,18 +28,18 @@ type Agent interface {
 	ForgetCAs(ctx context.Context) (agentapi.PKI, error)
 }
 
-// How long an engine is waited for, and the time between two questions: more each time, as a
-// question may be a command on a machine far away. It is told at once of new files, and looks every
-// ten seconds by itself.
+// awaitBound is how long to wait for an engine to load new files. The engine is notified immediately, and also polls
+// every ten seconds. The interval between queries doubles from awaitFirst to awaitMost, because a query may be a
+// command on a remote machine.
 const (
 	awaitBound = 40 * time.Second
 	awaitFirst = 200 * time.Millisecond
 	awaitMost  = 2 * time.Second
 )
 
-// Run brings the nodes to want, one step at a time; tell, which may be nil, is told of
-// each once it is done, as the Step that is the format's one argument. nodes are all nodes of the cluster. Called again after an
-// error or an end at any point, it goes on.
+// Run brings the nodes to want, one step at a time. nodes must contain all nodes of the cluster. If tell is not nil, it
+// is called after each step, with the Step as the only format argument. After an error or an interruption at any point,
+// another call resumes the rotation.
 func Run(ctx context.Context, nodes map[string]Agent, want Want, tell func(format string, args ...any)) error {
 	var last Step
 	touched := map[string]bool{}
@@ -74,7 +74,7 @@ func Run(ctx context.Context, nodes map[string]Agent, want Want, tell func(forma
 	return awaitAll(ctx, nodes, touched)
 }
 
-// awaitAll waits for the engines of nodes that something was done on.
+// awaitAll waits for the engines of the nodes that were changed.
 func awaitAll(ctx context.Context, nodes map[string]Agent, touched map[string]bool) error {
 	for _, n := range slices.Sorted(maps.Keys(touched)) {
 		if err := await(ctx, nodes[n]); err != nil {
@@ -84,7 +84,7 @@ func awaitAll(ctx context.Context, nodes map[string]Agent, touched map[string]bo
 	return nil
 }
 
-// Ask returns what each node says, and the names of those that do not answer, sorted.
+// Ask returns the state that each node reports, and the sorted names of the unresponsive nodes.
 func Ask(ctx context.Context, nodes map[string]Agent) (said map[string]agentapi.PKI, silent []string, err error) {
 	names := slices.Sorted(maps.Keys(nodes))
 	answers, errs := make([]agentapi.PKI, len(names)), make([]error, len(names))
@@ -146,7 +146,7 @@ func export(ctx context.Context, from Agent, server, recipient string) (agentapi
 	return from.ExportPKI(ctx, recipient)
 }
 
-// await waits until the node's engine uses what the node holds.
+// await waits until the node's engine uses the node's current certificates.
 func await(ctx context.Context, n Agent) error {
 	bounded, cancel := context.WithTimeout(ctx, awaitBound)
 	defer cancel()

@@ -26,14 +26,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// rig is a machine with loop devices of the test's own. Specs name them, so
-// nobody else's device is ever a candidate.
+// A rig provides loop devices that belong to one test. Specs name them explicitly, so no other device is ever a
+// candidate.
 type rig struct {
 	t     *testing.T
 	dir   string
 	host  Host
 	notes []string
-	// attached are the loop devices that are there now.
+	// attached tracks which loop devices are still attached.
 	attached map[string]bool
 }
 
@@ -59,7 +59,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// loop is a device over an image.
+// A loop is a loop device and its backing image.
 type loop struct{ image, path string }
 
 func (l loop) name() string { return filepath.Base(l.path) }
@@ -88,7 +88,7 @@ func (r *rig) detach(path string) {
 	r.attached[path] = false
 }
 
-// disk is a spec for one file system on a loop device, with a store in it.
+// disk returns the spec of a file system with a store on a loop device.
 func (r *rig) disk(l loop, fstype string) Disk {
 	d := Disk{
 		Field: "stores.0", Match: Match{Name: l.path}, FSType: fstype, Label: "hf-test", Mount: filepath.Join(r.dir, "mnt", l.name()),
@@ -107,7 +107,7 @@ func (r *rig) unmount(point string) {
 	if m, ok := table.Of(point); !ok || m.Point != point {
 		return
 	}
-	// A file system that somebody is just looking into is busy for a moment.
+	// The file system is briefly busy while another process inspects it.
 	for range 100 {
 		if err := unix.Unmount(point, 0); !errors.Is(err, unix.EBUSY) {
 			break
@@ -128,7 +128,7 @@ func (r *rig) run(name string, args ...string) string {
 	return string(out)
 }
 
-// try cleans up: the test's own context is done by then.
+// try runs a cleanup command. It uses its own context, because the test's is already canceled.
 func (r *rig) try(name string, args ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -153,7 +153,7 @@ func (r *rig) steps(want ...string) {
 	}
 }
 
-// sum is the checksum of a device's image, with what is still in memory.
+// sum flushes a loop device and returns the checksum of its image.
 func sum(t *testing.T, l loop) string {
 	t.Helper()
 	d, err := os.Open(l.path)
@@ -191,8 +191,8 @@ func sum(t *testing.T, l loop) string {
 
 var sizes = map[string]int64{Ext4: 64 * mib, XFS: 320 * mib}
 
-// TestApply makes a file system, uses it again after a "reboot", grows it
-// while it is mounted, and keeps what is in it.
+// TestApply creates a file system, reuses it after a simulated reboot, and grows it while it is mounted, without losing
+// its contents.
 func TestApply(t *testing.T) {
 	for fstype, size := range sizes {
 		t.Run(fstype, func(t *testing.T) {
@@ -230,7 +230,7 @@ func TestApply(t *testing.T) {
 
 			r.unmount(d.Mount)
 			r.apply(d)
-			r.steps("mount", "directory", "directory") // what is in it shows only then
+			r.steps("mount", "directory", "directory") // directories cannot be inspected until the disk is mounted
 
 			if err := os.Truncate(l.image, 2*size); err != nil {
 				t.Fatal(err)
@@ -246,8 +246,8 @@ func TestApply(t *testing.T) {
 				t.Fatalf("told not to grow: %+v %v", done, err)
 			}
 			if fstype == Ext4 && !mayResize(t) {
-				// All but the kernel's part: the refusal is passed on, and
-				// what grew otherwise needs nothing more.
+				// Without the capability, check that the kernel's error is reported, and that a file system grown
+				// offline needs no further step.
 				if _, err := Apply(t.Context(), r.host, Spec{Disks: []Disk{d}}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
 					t.Errorf("%v, want resize2fs' own words", err)
 				}
@@ -274,8 +274,8 @@ func TestApply(t *testing.T) {
 			r.apply(d)
 			r.steps("remount", "directory")
 
-			// The owner has another number, as after a machine was installed anew: what is in
-			// the directory is given to it, too.
+			// When the owner's ID changes, as after reinstalling a machine, the contents of the directory change owner
+			// too.
 			d.Directories = []Directory{d.Directories[0], {Path: "a/store", UID: 4711, GID: 4712, Mode: 0o700}}
 			r.apply(d)
 			r.steps("directory")
@@ -297,12 +297,12 @@ func mayResize(t *testing.T) bool {
 	return data[0].Effective&(1<<unix.CAP_SYS_RESOURCE) != 0
 }
 
-// TestNothingWritten refuses, and the image is the same byte for byte.
+// TestNothingWritten checks that a refusal leaves the image unchanged, byte for byte.
 func TestNothingWritten(t *testing.T) {
 	for fstype, size := range sizes {
 		for _, tc := range []struct {
 			name  string
-			lay   func(r *rig, image string) // what is on the disk
+			lay   func(r *rig, image string) // writes the initial contents of the disk
 			later func(r *rig, l loop)
 			edit  func(*Disk)
 			says  string
@@ -326,7 +326,7 @@ func TestNothingWritten(t *testing.T) {
 			}, says: "stores.0.mount (%s): want an empty directory"},
 		} {
 			if fstype == XFS && tc.lay == nil {
-				continue // the same as with ext4, on a disk that takes longer to read
+				continue // already covered by ext4, whose image is faster to read
 			}
 			t.Run(fstype+" "+tc.name, func(t *testing.T) {
 				r := newRig(t)
@@ -372,7 +372,7 @@ func (r *rig) refused(l loop, d Disk, says string) {
 	}
 }
 
-// look is what the machine has for a disk now.
+// look observes the current state of the machine for a disk.
 func (r *rig) look(d Disk) Machine {
 	r.t.Helper()
 	m, err := Look(r.t.Context(), r.host.Roots, Spec{Disks: []Disk{d}})
@@ -382,7 +382,7 @@ func (r *rig) look(d Disk) Machine {
 	return m
 }
 
-// device is a loop device as it was discovered.
+// device returns the discovery result for a loop device.
 func (r *rig) device(l loop) blockdev.Device {
 	r.t.Helper()
 	devices, err := blockdev.Discover(r.t.Context(), r.host.Roots)
@@ -398,9 +398,8 @@ func (r *rig) mkfs(fstype, label, image string) {
 	r.run("mkfs."+fstype, "-q", "-L", label, image)
 }
 
-// TestSwapped is a disk of node b on node a: an unmounted one whose journal
-// was not replayed, as after a power cut. Not even that is written to. It was
-// seen to fail without noload and norecovery in peek.
+// TestSwapped attaches a disk of node b to node a. The disk is refused and not written to, even if its journal needs
+// replay, as after a power failure. The test fails without noload and norecovery in peek.
 func TestSwapped(t *testing.T) {
 	for fstype, size := range sizes {
 		t.Run(fstype, func(t *testing.T) {
@@ -414,8 +413,8 @@ func TestSwapped(t *testing.T) {
 			}
 			const says = "stores.0.store.node (%s): want a, found b"
 			r.refused(l, d, says) // mounted
-			// An image of a mounted file system has a journal to replay. xfs has
-			// the directory nowhere else for a while, unless it is frozen.
+			// A copy of a mounted file system has a journal to replay. xfs must be frozen first, or the directory may
+			// exist only in its journal.
 			r.run("sync", "-f", d.Mount)
 			if fstype == XFS {
 				r.run("fsfreeze", "--freeze", d.Mount)
@@ -434,8 +433,8 @@ func TestSwapped(t *testing.T) {
 	}
 }
 
-// TestLostStore is a blank disk in the place of one with a store: it is made only where that is
-// allowed, also after an interruption, and never where anything is on it.
+// TestLostStore replaces the disk of a store with a blank one. The store is recreated only if that is allowed,
+// including after an interruption, and never if the disk contains files.
 func TestLostStore(t *testing.T) {
 	r := newRig(t)
 	l := r.loop("new", 64*mib)
@@ -469,7 +468,7 @@ func TestLostStore(t *testing.T) {
 	r.refused(l, d, "stores.0.store.store_id (%s): want s1, found no store in a/store")
 }
 
-// TestMountedElsewhere and held by the kernel.
+// A device that is mounted elsewhere is refused.
 func TestMountedElsewhere(t *testing.T) {
 	r := newRig(t)
 	l := r.loop("data", sizes[Ext4])
@@ -481,11 +480,10 @@ func TestMountedElsewhere(t *testing.T) {
 	r.refused(l, r.disk(l, Ext4), "stores.0.mount (%s): want "+filepath.Join(r.dir, "mnt", l.name())+", found a device that is mounted on "+other)
 }
 
-// TestAmbiguous has two disks of the same size, both blank: one of them, and
-// nobody says which.
+// A rule that matches two blank disks is refused until only one of them is blank.
 func TestAmbiguous(t *testing.T) {
 	r := newRig(t)
-	const size = 64*mib + 12*4096 // nobody else's
+	const size = 64*mib + 12*4096 // a size that no other test uses
 	a := r.loop("a", size)
 	d := r.disk(a, Ext4)
 	d.Match = Match{OnlyBlank: true, MinSize: size, Size: size, Type: blockdev.TypeLoop}
@@ -502,7 +500,7 @@ func TestAmbiguous(t *testing.T) {
 	r.steps()
 }
 
-// TestWipe destroys what it was told to, once.
+// TestWipe checks that the specified file system is wiped exactly once.
 func TestWipe(t *testing.T) {
 	r := newRig(t)
 	l := r.loop("data", sizes[XFS])
@@ -516,13 +514,12 @@ func TestWipe(t *testing.T) {
 	r.steps()
 	r.unmount(d.Mount)
 	r.apply(d)
-	r.steps("mount", "directory", "directory") // what is in it shows only then
+	r.steps("mount", "directory", "directory") // directories cannot be inspected until the disk is mounted
 }
 
 var errKilled = errors.New("killed")
 
-// TestInterrupted kills a run before and after every step; the next one
-// finishes it.
+// TestInterrupted interrupts a run before and after every step, and checks that the next run completes.
 func TestInterrupted(t *testing.T) {
 	for fstype, size := range sizes {
 		t.Run(fstype, func(t *testing.T) {
@@ -565,8 +562,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// TestKilledAnywhere kills whatever tool is at work at some moment; wherever
-// that was, the next run finishes it.
+// TestKilledAnywhere kills the running tool after various delays, and checks that the next run completes.
 func TestKilledAnywhere(t *testing.T) {
 	for fstype, size := range sizes {
 		t.Run(fstype, func(t *testing.T) {
@@ -581,7 +577,7 @@ func TestKilledAnywhere(t *testing.T) {
 					killed[r.notes[len(r.notes)-1]]++
 				}
 				cancel()
-				r.host.Roots = blockdev.Host() // a killed process forgets its questions
+				r.host.Roots = blockdev.Host() // a new process has no blocked queries
 				r.free()
 				r.apply(d)
 				r.apply(d)
@@ -592,8 +588,7 @@ func TestKilledAnywhere(t *testing.T) {
 	}
 }
 
-// free waits until what a killed run had started is over: xfs_admin is a script,
-// and what it runs goes on without it.
+// free waits until the tools of a killed run have exited. xfs_admin is a script, and its child process survives it.
 func (r *rig) free() {
 	r.t.Helper()
 	for {
@@ -611,9 +606,8 @@ func (r *rig) free() {
 	}
 }
 
-// TestKilledInMkfs leaves what an mkfs that was killed leaves: a superblock
-// with the label of a half-made file system, and nothing behind it. It was seen
-// to fail with mkfs giving the final label: the rest was taken for whole.
+// TestKilledInMkfs simulates a killed mkfs, which leaves a superblock with the label HalfMade and nothing after it. If
+// mkfs sets the final label, the test fails because the file system is mistaken for a complete one.
 func TestKilledInMkfs(t *testing.T) {
 	for fstype, size := range sizes {
 		t.Run(fstype, func(t *testing.T) {
@@ -642,8 +636,8 @@ func TestKilledInMkfs(t *testing.T) {
 	}
 }
 
-// TestChangedMeanwhile writes to the device between plan and step. It was seen
-// to fail, and the swap to be overwritten, without the probe in system.alone.
+// TestChangedMeanwhile creates a swap area on the device between the plan and the step. Without the probe before each
+// write, the swap area is overwritten and the test fails.
 func TestChangedMeanwhile(t *testing.T) {
 	r := newRig(t)
 	l := r.loop("data", sizes[Ext4])
@@ -665,8 +659,8 @@ func TestChangedMeanwhile(t *testing.T) {
 	}
 }
 
-// TestLockedMeanwhile has somebody look at the device between the steps, as udev does after each. It was seen to fail
-// without the wait for the lock.
+// TestLockedMeanwhile locks the device between two steps, as udev does after each write. The test fails if a step does
+// not wait for the lock.
 func TestLockedMeanwhile(t *testing.T) {
 	r := newRig(t)
 	l := r.loop("data", sizes[Ext4])
@@ -687,8 +681,8 @@ func TestLockedMeanwhile(t *testing.T) {
 	r.steps("make", "label", "mount-point", "mount", "directory", "directory")
 }
 
-// TestBusy has a run that another one keeps out, and a tool that outlived the
-// run that started it. It was seen to fail with tools that are not handed the lock.
+// TestBusy checks that a run is excluded by another run, and by a tool that outlived its run. The test fails if tools
+// do not inherit the lock.
 func TestBusy(t *testing.T) {
 	dir := t.TempDir()
 	l, err := lock(t.Context(), dir)

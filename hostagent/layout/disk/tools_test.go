@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A machine without a tool that is needed says which package has it, once, and before the first step.
+// A missing tool is reported once, before the first step, with the package that provides it.
 func TestMissingTools(t *testing.T) {
 	lacksXFS := func(name string) (string, error) {
 		if name == "mkfs.xfs" {

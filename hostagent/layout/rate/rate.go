@@ -1,17 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package rate measures how much a disk takes of what a log writes to it, and
-// says whether a side disk is enough beside a data disk: a tenth of its IOPS
-// and of its bandwidth.
+// Package rate measures how fast a disk accepts a log's writes, and decides whether a side disk is fast enough for a
+// data disk: it needs a tenth of the data disk's IOPS and bandwidth.
 //
-// It writes 4 KiB and waits until that is durable, again and again, and then
-// large pieces. The caller decides when: on a disk that is in use it takes from
-// others, and what it measures is what they leave.
+// It times synced writes of 4 KiB, and then of 1 MiB. The caller decides when to measure, because on a disk that is in
+// use the measurement competes with other I/O and sees only the remaining capacity.
 //
-// On disk: a file of [Options].Bytes at most without a name (O_TMPFILE), which is gone
-// however the process ends. A slow disk takes as long as one write more than it
-// is given, three times; one that hangs holds the caller.
+// It writes an unnamed file (O_TMPFILE) of at most [Options].Bytes, which is removed however the process exits. Each of
+// the three phases can exceed its time limit by one write. A hung disk blocks the caller.
 package rate
 
 import (
@@ -25,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What is meant where [Options] say nothing.
+// Defaults for [Options].
 const (
 	DefaultTime  = 2 * time.Second
 	DefaultBytes = 64 << 20
@@ -34,30 +31,30 @@ const (
 const (
 	smallWrite = 4 << 10
 	largeWrite = 1 << 20
-	roomShare  = 8 // the file takes an eighth of what is free at most
+	roomShare  = 8 // the file uses at most an eighth of the free space
 )
 
 // Options bound a measurement.
 type Options struct {
-	// Time is how long each of the two measurements takes, and how long blocks are
-	// written before them that were never written: those cost more.
+	// Time is the duration of each of the two measurements. It also limits the preceding phase that fills the file,
+	// because the first write to a block is slower than later ones.
 	Time time.Duration
-	// Bytes is the size of the file, smaller where there is little room.
+	// Bytes is the size of the file. It is reduced if the disk has little free space.
 	Bytes int64
 }
 
-// ErrNoRoom is returned, wrapped, where the disk is too full to be measured.
+// ErrNoRoom is returned, wrapped, if the disk is too full to be measured.
 var ErrNoRoom = errors.New("not enough free space to measure")
 
-// Rate is what a disk takes.
+// Rate is the measured write performance of a disk.
 type Rate struct {
-	// IOPS are writes of 4 KiB a second, each durable before the next.
+	// IOPS is the number of 4 KiB writes per second, each synced before the next.
 	IOPS float64 `json:"iops"`
-	// Bandwidth is in bytes a second.
+	// Bandwidth is in bytes per second.
 	Bandwidth float64 `json:"bandwidth"`
 }
 
-// Measure measures the disk that the directory dir lies on.
+// Measure measures the disk that holds the directory dir.
 func Measure(ctx context.Context, dir string, o Options) (r Rate, err error) {
 	o.Time, o.Bytes = cmp.Or(o.Time, DefaultTime), cmp.Or(o.Bytes, DefaultBytes)
 	fail := func(err error) (Rate, error) { return Rate{}, fmt.Errorf("measuring %s: %w", dir, err) }
@@ -76,13 +73,13 @@ func Measure(ctx context.Context, dir string, o Options) (r Rate, err error) {
 	}
 	defer func() { err = errors.Join(err, unix.Munmap(page)) }()
 	for i := range page {
-		page[i] = byte(i * 7) // no zeroes, which some disks do not write
+		page[i] = byte(i * 7) // avoid zeroes, which some disks do not write
 	}
 	written, err := writes(ctx, f, page, size, o.Time, true)
 	if err != nil {
 		return fail(err)
 	}
-	// What a slow disk did not get written before is left alone.
+	// Measure only the part of the file that was filled in time.
 	size = min(size, int64(written.n)*largeWrite)
 	small, err := writes(ctx, f, page[:smallWrite], size, o.Time, false)
 	if err != nil {
@@ -95,8 +92,7 @@ func Measure(ctx context.Context, dir string, o Options) (r Rate, err error) {
 	return Rate{IOPS: small.perSecond(), Bandwidth: large.perSecond() * largeWrite}, nil
 }
 
-// open makes a file that no name leads to. Past the page cache where the file
-// system can do that, as a tmpfs cannot.
+// open creates an unnamed file. It bypasses the page cache if the file system supports that, which tmpfs does not.
 func open(dir string) (*os.File, error) {
 	const flags = unix.O_RDWR | unix.O_TMPFILE | unix.O_CLOEXEC
 	fd, err := unix.Open(dir, flags|unix.O_DIRECT, 0o600)
@@ -109,7 +105,7 @@ func open(dir string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), dir), nil
 }
 
-// room takes up to want bytes for the file and returns how many: whole large writes.
+// room allocates up to want bytes for the file and returns the size, a multiple of largeWrite.
 func room(f *os.File, want int64) (int64, error) {
 	var fs unix.Statfs_t
 	if err := unix.Fstatfs(int(f.Fd()), &fs); err != nil {
@@ -126,7 +122,7 @@ func room(f *os.File, want int64) (int64, error) {
 	return size, nil
 }
 
-// taken is how many writes a disk took in which time.
+// taken is a number of writes and the time that they took.
 type taken struct {
 	n    int
 	past time.Duration
@@ -134,8 +130,8 @@ type taken struct {
 
 func (t taken) perSecond() float64 { return float64(t.n) / t.past.Seconds() }
 
-// writes writes to the first size bytes of f for so long, from their beginning again
-// once they are full, or with once until then. It is one write at least.
+// writes writes and syncs b sequentially within the first size bytes of f, for the duration long and at least once. At
+// the end of the range it wraps around, or returns if once is true.
 func writes(ctx context.Context, f *os.File, b []byte, size int64, long time.Duration, once bool) (taken, error) {
 	n, begun := 0, time.Now()
 	for {

@@ -36,16 +36,15 @@ func TestMeasure(t *testing.T) {
 	}
 }
 
-// A slow disk takes no longer for being measured with a large file: the writes before
-// the clock end with their time, and what was not written then is not measured. Seen
-// to fail with the time left out of the first writes: it takes 64 of them.
+// A large file does not prolong the measurement of a slow disk, because filling the file has a time limit too. Without
+// that limit, the test fails with 64 writes.
 func TestSlowDisk(t *testing.T) {
 	dir := t.TempDir()
 	f, err := open(dir)
 	if err != nil {
 		t.Skip("the temporary directory's file system has no files without a name: ", err)
 	}
-	defer func() { _ = f.Close() }() // it has no name
+	defer func() { _ = f.Close() }() // an unnamed temporary file
 	size, err := room(f, 64<<20)
 	if errors.Is(err, ErrNoRoom) {
 		t.Skip(err)
@@ -53,7 +52,7 @@ func TestSlowDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := writes(t.Context(), f, make([]byte, largeWrite), size, 1, true) // no disk is faster than that
+	got, err := writes(t.Context(), f, make([]byte, largeWrite), size, 1, true) // every disk exceeds a limit of 1 ns
 	if err != nil || got.n != 1 {
 		t.Errorf("%d writes, %v", got.n, err)
 	}

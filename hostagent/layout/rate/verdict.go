@@ -5,14 +5,14 @@ package rate
 
 import "fmt"
 
-// Share is how much of the data disk's rates a side disk has to have.
+// Share is the fraction of the data disk's rates that a side disk must reach.
 const Share = 0.1
 
-// Verdict is a side disk beside a data disk.
+// Verdict is the result of comparing a side disk with a data disk.
 type Verdict struct {
 	Data Rate `json:"data"`
 	Side Rate `json:"side"`
-	// Enough: a log that fails over to the side disk is not held back by it.
+	// Enough reports whether the side disk reaches Share of both rates.
 	Enough bool   `json:"enough"`
 	Why    string `json:"why"`
 }
