@@ -66,7 +66,7 @@ func TestFacts(t *testing.T) {
 		t.Errorf("links of sda (-want +got):\n%s", diff)
 	}
 	if got := find(t, devices, "nvme0n1p2").MountPoints; !slices.Equal(got, []string{"/home"}) {
-		t.Errorf("btrfs with a made-up device number is mounted on %q, want /home", got)
+		t.Errorf("btrfs with a synthetic device number is mounted on %q, want /home", got)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestUsageIsOfTheDeviceItself(t *testing.T) {
 	}
 	slices.Sort(asked)
 	if want := []string{"/", "/a", "/b"}; !slices.Equal(asked, want) {
-		t.Errorf("asked about %q, want %q: /b once, for the device on top", asked, want)
+		t.Errorf("queried %q, want %q: /b once, for the device on top", asked, want)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestVanishingDevice(t *testing.T) {
 			for _, d := range all {
 				related := strings.Contains(d.KName, victim) || slices.Contains(d.Parents, victim)
 				if !related && !slices.ContainsFunc(devices, func(o Device) bool { return o.KName == d.KName }) {
-					t.Fatalf("%s went after %d reads and took %s along", victim, after, d.KName)
+					t.Fatalf("%s disappeared after %d reads, and %s is missing too", victim, after, d.KName)
 				}
 			}
 			var b bytes.Buffer
@@ -202,10 +202,10 @@ func TestHangingDisk(t *testing.T) {
 			return "answer", nil
 		})
 		if _, err := a.ask(t.Context(), "/dev/hangs"); !errors.Is(err, ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("first question: %v, want ErrHeld by the timeout", err)
+			t.Errorf("first query: got %v, want ErrHeld from the timeout", err)
 		}
 		if _, err := a.ask(t.Context(), "/dev/hangs"); !errors.Is(err, ErrHeld) || questions.Load() != 1 {
-			t.Errorf("second question: %v after %d questions, want ErrHeld and no second one", err, questions.Load())
+			t.Errorf("second query: got %v after %d calls, want ErrHeld after one call", err, questions.Load())
 		}
 		if got, err := a.ask(t.Context(), "/dev/well"); got != "answer" || err != nil {
 			t.Errorf("another disk: %q, %v", got, err)
@@ -213,7 +213,7 @@ func TestHangingDisk(t *testing.T) {
 		close(back)
 		synctest.Wait()
 		if got, err := a.ask(t.Context(), "/dev/hangs"); got != "answer" || err != nil {
-			t.Errorf("after it came back: %q, %v", got, err)
+			t.Errorf("after the disk recovered: %q, %v", got, err)
 		}
 	})
 }
@@ -224,7 +224,7 @@ func TestAskedAgain(t *testing.T) {
 	a := newAsker(func(_ context.Context, about string) (string, error) { return about, nil })
 	for i := range 20000 {
 		if _, err := a.ask(t.Context(), "/dev/well"); err != nil {
-			t.Fatalf("question %d: %v", i, err)
+			t.Fatalf("query %d: %v", i, err)
 		}
 	}
 }
@@ -318,8 +318,8 @@ func TestGoogleName(t *testing.T) {
 		{"local SSD on the first controller", googleFacts{name: "nvme2n1", model: "nvme_card0"}, "local-nvme-ssd-0"},
 		{"local SSD on the second controller", googleFacts{name: "nvme1n1", model: "nvme_card1"}, "local-nvme-ssd-1"},
 		{"unknown model", googleFacts{name: "nvme1n1", model: "nvme_card-x"}, ""},
-		{"persistent, not asked", googleFacts{name: "nvme1n1", model: "nvme_card-pd"}, ""},
-		{"somebody else's", googleFacts{name: "sda", vendor: "ATA", serialShort: "S1"}, ""},
+		{"persistent disk before Identify", googleFacts{name: "nvme1n1", model: "nvme_card-pd"}, ""},
+		{"another vendor", googleFacts{name: "sda", vendor: "ATA", serialShort: "S1"}, ""},
 	} {
 		if got := googleName(tc.f); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
@@ -400,7 +400,7 @@ func TestGoogleNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := find(t, devices, "nvme0n1").DiskName; got != "data-1" || asked.Load() != 1 {
-		t.Errorf("name %q after %d questions, want data-1 after one", got, asked.Load())
+		t.Errorf("name %q after %d queries, want data-1 after one", got, asked.Load())
 	}
 	if got := find(t, devices, "sda").DiskName; got != "persistent-disk-0" {
 		t.Errorf("sda is %q, want persistent-disk-0", got)

@@ -138,7 +138,7 @@ func (l loops) dir(name string) string { return filepath.Join(l.root, name) }
 func makeLoops(t *testing.T) loops {
 	t.Helper()
 	if os.Getuid() != 0 {
-		t.Skip("loop devices need root")
+		t.Skip("requires root for loop devices")
 	}
 	for _, tool := range []string{"lsblk", "losetup", "mkfs.ext4", "mkswap", "partx", "mount", "unshare"} {
 		if _, err := exec.LookPath(tool); err != nil {

@@ -81,7 +81,7 @@ func compareHost(t *testing.T, roots Roots, lsblk func(*testing.T, ...string) []
 		compareJSON(t, comparison{before: before, after: after, devices: devices, silent: silent(roots)})
 		return devices
 	}
-	t.Skip("devices of this machine come and go too fast to compare")
+	t.Skip("the devices of this machine change too often to compare")
 	return nil
 }
 
@@ -181,12 +181,12 @@ func compareJSON(t *testing.T, c comparison) {
 				continue // newer versions of lsblk report these too
 			case slices.Contains(moving, key):
 				if !near(value, want, later[key], mine["fssize"]) {
-					t.Errorf("%s: %s is %v, lsblk says %v and then %v", name, key, value, want, later[key])
+					t.Errorf("%s: %s is %v, lsblk reports %v and then %v", name, key, value, want, later[key])
 				}
 			case !reflect.DeepEqual(want, later[key]):
 				continue // another process is changing the device
 			case !reflect.DeepEqual(value, trimmed(want)):
-				t.Errorf("%s: %s is %#v, lsblk says %#v", name, key, value, want)
+				t.Errorf("%s: %s is %#v, lsblk reports %#v", name, key, value, want)
 			}
 			compared++
 		}

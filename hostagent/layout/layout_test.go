@@ -37,26 +37,26 @@ func TestDecide(t *testing.T) {
 		{"missing", want(""), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Make, ""},
 		{"empty", want(""), Found{StoreErr: store.ErrNoIdentity}, Make, ""},
 		{"ours", want("s1"), Found{Store: &ours}, Use, ""},
-		{"ours, made before it was recorded", want(""), Found{Store: &ours}, Use, ""},
+		{"ours, created but not yet recorded", want(""), Found{Store: &ours}, Use, ""},
 		{"lost its identity", want("s1"), Found{StoreErr: store.ErrNoIdentity}, Use, "store s1 was here"},
 		{"lost altogether", want("s1"), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Use, "store s1 was here"},
-		{"lost, and may be made anew", anew(want("s1")), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Replace, ""},
-		{"not mounted, and may be made anew", anew(onDevice(want("s1"))), Found{Mount: "8:1", Device: "8:16", StoreErr: store.ErrNoIdentity}, Use, "it is on device 8:1"},
-		{"somebody's files, and may be made anew", anew(want("s1")), Found{StoreErr: store.ErrForeign}, Use, "does not belong to this store"},
-		{"made anew before it was recorded", want("s0"), other(func(i *store.Identity) { i.Replaces = "s0" }), Use, ""},
+		{"lost, may be recreated", anew(want("s1")), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Replace, ""},
+		{"not mounted, may be recreated", anew(onDevice(want("s1"))), Found{Mount: "8:1", Device: "8:16", StoreErr: store.ErrNoIdentity}, Use, "it is on device 8:1"},
+		{"foreign files, may be recreated", anew(want("s1")), Found{StoreErr: store.ErrForeign}, Use, "does not belong to this store"},
+		{"recreated but not yet recorded", want("s0"), other(func(i *store.Identity) { i.Replaces = "s0" }), Use, ""},
 		{"another store", want("s2"), Found{Store: &ours}, Use, `has store id "s1", but this node has "s2"`},
 		{"another cluster", want(""), other(func(i *store.Identity) { i.ClusterID = "c9" }), Use, `cluster id "c9", but this node has "c1"`},
 		{"another node", want(""), other(func(i *store.Identity) { i.Node = "b" }), Use, `node "b", but this node has "a"`},
-		{"somebody's files", want(""), Found{StoreErr: store.ErrForeign}, Use, "does not belong to this store"},
+		{"foreign files", want(""), Found{StoreErr: store.ErrForeign}, Use, "does not belong to this store"},
 		{"damaged", want("s1"), Found{StoreErr: store.ErrCorrupt}, Use, "corrupt"},
 		{"a file", want(""), Found{NotDir: true}, Use, "not a directory"},
 		{"on its device", onDevice(want("")), Found{Mount: "8:16", Device: "8:16", StoreErr: store.ErrNoIdentity}, Make, ""},
 		{"not mounted", onDevice(want("")), Found{Mount: "8:1", Device: "8:16", StoreErr: store.ErrNoIdentity}, Use, "it is on device 8:1, not on 8:16 (/dev/sdb)"},
 		{"device missing", onDevice(want("")), Found{Mount: "8:1", DeviceErr: os.ErrNotExist}, Use, "cannot be inspected"},
 		{"on its mount", onMount(want("")), Found{Point: "/data", StoreErr: store.ErrNoIdentity}, Make, ""},
-		{"below its mount point nothing is mounted", onMount(want("")), Found{Point: "/", Missing: true, StoreErr: store.ErrNoIdentity}, Use, "it is on the mount /, not on /data"},
+		{"nothing mounted on its mount point", onMount(want("")), Found{Point: "/", Missing: true, StoreErr: store.ErrNoIdentity}, Use, "it is on the mount /, not on /data"},
 		{"side disk", Want{Field: "side_disk", Path: "/side"}, Found{Missing: true}, Make, ""},
-		{"side disk there", Want{Field: "side_disk", Path: "/side"}, Found{}, Use, ""},
+		{"side disk exists", Want{Field: "side_disk", Path: "/side"}, Found{}, Use, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			step, err := Decide(tc.w, tc.f)
@@ -93,10 +93,10 @@ func TestApply(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Apply(w); err == nil {
-		t.Error("an empty store was made in place of an old one")
+		t.Error("an empty store was created in place of an old one")
 	}
 	if _, err := os.Stat(w.Path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a refusal made something: %v", err)
+		t.Errorf("the directory was created despite the refusal: %v", err)
 	}
 	w.Anew, w.Store.Bootstrapped = true, []string{"default"}
 	next, err := Apply(w)
@@ -105,10 +105,10 @@ func TestApply(t *testing.T) {
 	}
 	got, err := store.Read(w.Path)
 	if err != nil || got.StoreID != next || got.Replaces != id || !cmp.Equal(got.Bootstrapped, []string{"default"}) {
-		t.Errorf("made anew: %+v %v", got, err)
+		t.Errorf("recreated store: %+v %v", got, err)
 	}
 	if again, err := Apply(w); err != nil || again != next {
-		t.Errorf("not on record yet: %s %v", again, err)
+		t.Errorf("not yet recorded: %s %v", again, err)
 	}
 	side := Want{Field: "side_disk", Path: filepath.Join(dir, "side"), Device: "/dev/null"}
 	if _, err := Apply(side); err == nil || !strings.Contains(err.Error(), "not a block device") {
@@ -120,7 +120,7 @@ func TestApply(t *testing.T) {
 // their owner. The test fails if own is not called, is called only after Make, or is not recursive.
 func TestOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
+		t.Skip("requires root to change file owners")
 	}
 	dir := t.TempDir()
 	w := want("")
@@ -165,11 +165,11 @@ func TestOwner(t *testing.T) {
 	}
 	for _, path := range []string{theirs, outside} {
 		if fi, err := os.Stat(path); err != nil || fi.Sys().(*syscall.Stat_t).Uid != 0 {
-			t.Errorf("%s was given away: %v", path, err)
+			t.Errorf("the owner of %s was changed: %v", path, err)
 		}
 	}
 	if fi, err := os.Stat(filepath.Dir(w.Path)); err != nil || fi.Mode().Perm() != 0o755 {
-		t.Errorf("its owner does not get there: %v %v", fi, err)
+		t.Errorf("the owner cannot traverse the parent directory: %v %v", fi, err)
 	}
 }
 

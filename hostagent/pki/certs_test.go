@@ -131,8 +131,8 @@ func TestHandshakes(t *testing.T) {
 		{"https: a node", a.HTTPS(), web(as(ca, Identity{ours, Node, "b"})), ""},
 		{"https: without a certificate", a.HTTPS(), web(nobody), "didn't provide a certificate"},
 		{"https: of another cluster", a.HTTPS(), web(as(foreign, Identity{theirs, Client, "root"})), "unknown authority"},
-		{"https without verification: nobody", lax.HTTPS(), web(nobody), ""},
-		{"servers' port without verification: nobody", lax.Server(), nobody, "didn't provide a certificate"},
+		{"https without verification: no certificate", lax.HTTPS(), web(nobody), ""},
+		{"servers' port without verification: no certificate", lax.Server(), nobody, "didn't provide a certificate"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			_, _, err := shake(t, tc.server, tc.client)
@@ -196,7 +196,7 @@ func TestRotation(t *testing.T) {
 	stale := nodeDir(t, before)
 	check(t, WriteCerts(stale.CA(), before.Cert, after.Cert))
 	if _, _, err := shake(t, server, open(t, stale.Node(), Options{}).Dial("a")); err == nil {
-		t.Error("a certificate of the CA that was retired is let in")
+		t.Error("a certificate of the retired CA was accepted")
 	}
 	want := a.Current().Leaf.NotAfter
 	if got := a.Expirations(); !got["node"].Equal(want) || !got["ca"].Equal(after.Cert.NotAfter) {
@@ -220,16 +220,16 @@ func TestWatch(t *testing.T) {
 		check(t, WriteKey(d.Node().Key, newKey(t)))
 		wait(3 * PollInterval)
 		if c.Current() != first {
-			t.Error("a key that does not fit was taken")
+			t.Error("a mismatched key was loaded")
 		}
 		if n := strings.Count(text.String(), "certificates are invalid"); n != 1 {
-			t.Errorf("told of %d times:\n%s", n, &text)
+			t.Errorf("logged %d times, want once:\n%s", n, &text)
 		}
 		issue(t, ca, Identity{ours, Node, "a"}, d.Node())
 		wait(PollInterval)
 		second := c.Current()
 		if second == first {
-			t.Errorf("the new certificate was not taken:\n%s", &text)
+			t.Errorf("the new certificate was not loaded:\n%s", &text)
 		}
 		wait(PollInterval)
 		if c.Current() != second {

@@ -57,7 +57,7 @@ func TestKeyring(t *testing.T) {
 	twice(func() error { return b.MakeCA(owner("b"), "2", now) })
 	stale := handOver(t, a, b)
 	if r, ok := errors.AsType[*Refusal](b.Import(owner("b"), stale, now)); !ok || r.Field != "the newest CA" {
-		t.Errorf("an older CA was taken: %v", r)
+		t.Errorf("an older CA was imported: %v", r)
 	}
 	twice(func() error { return a.Import(owner("a"), handOver(t, b, a), now) })
 	for _, k := range []*Keyring{a, b} {
@@ -218,7 +218,7 @@ func TestKeyringRefusals(t *testing.T) {
 			}
 			for _, s := range tc.says {
 				if !strings.Contains(r.Error(), s) {
-					t.Errorf("%q does not say %q", r, s)
+					t.Errorf("%q does not contain %q", r, s)
 				}
 			}
 			if after := must[[]byte](t)(os.ReadFile(k.dir.CA())); !bytes.Equal(before, after) {
@@ -244,7 +244,7 @@ func TestKeyringSecret(t *testing.T) {
 	half := NewKeyring(faults, k.dir)
 	faults.Add(vfstest.Fault{Match: vfstest.Match{Name: "ca.key.new"}, Err: errors.New("killed")})
 	if err := half.MakeCA(owner("a"), "2", now); err == nil {
-		t.Fatal("it was not cut")
+		t.Fatal("MakeCA was not interrupted")
 	}
 	record := must[[]byte](t)(os.ReadFile(k.dir.record()))
 	if !bytes.Contains(record, []byte(`"next"`)) {

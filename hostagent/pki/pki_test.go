@@ -78,7 +78,7 @@ func TestRefusals(t *testing.T) {
 		field string
 		says  []string
 	}{
-		{name: "well", spoil: func(*testing.T, Dir) {}},
+		{name: "valid", spoil: func(*testing.T, Dir) {}},
 		{name: "wrong CA", spoil: func(t *testing.T, d Dir) { check(t, WriteCerts(d.CA(), newCA(t, ours).Cert)) },
 			field: "the CA", says: []string{"node.crt", "one of ", "ca.crt", "unknown authority"}},
 		{name: "both are of another cluster", spoil: func(t *testing.T, d Dir) {
@@ -86,7 +86,7 @@ func TestRefusals(t *testing.T) {
 			check(t, WriteCerts(d.CA(), other.Cert))
 			issue(t, other, Identity{theirs, Node, "a"}, d.Node())
 		}, field: "cluster", says: []string{"ca.crt", ours, theirs}},
-		{name: "a CA of another cluster beside ours", spoil: func(t *testing.T, d Dir) { check(t, WriteCerts(d.CA(), ca.Cert, newCA(t, theirs).Cert)) },
+		{name: "a CA of another cluster in addition to ours", spoil: func(t *testing.T, d Dir) { check(t, WriteCerts(d.CA(), ca.Cert, newCA(t, theirs).Cert)) },
 			field: "cluster", says: []string{"ca.crt", ours, theirs}},
 		{name: "the node's is of another cluster", spoil: func(t *testing.T, d Dir) { issue(t, newCA(t, theirs), Identity{theirs, Node, "a"}, d.Node()) },
 			field: "cluster", says: []string{"node.crt", ours, theirs}},
@@ -142,12 +142,12 @@ func TestRefusals(t *testing.T) {
 			}
 			for _, s := range tc.says {
 				if !strings.Contains(r.Error(), s) {
-					t.Errorf("%q does not say %q", r, s)
+					t.Errorf("%q does not contain %q", r, s)
 				}
 			}
 			for line := range strings.Lines(string(secret)) {
 				if strings.Contains(r.Error()+r.Next, strings.TrimSpace(line)) {
-					t.Errorf("%q tells of the key", r)
+					t.Errorf("%q reveals the key", r)
 				}
 			}
 		})
@@ -182,7 +182,7 @@ func TestFiles(t *testing.T) {
 	}
 	check(t, os.Chmod(string(d), 0o755))
 	if r, ok := errors.AsType[*Refusal](d.Make()); !ok || r.Field != "mode" {
-		t.Errorf("a directory that others read was taken: %v", r)
+		t.Errorf("a world-readable directory was accepted: %v", r)
 	}
 }
 
@@ -251,6 +251,6 @@ func TestRequest(t *testing.T) {
 	}
 	der[len(der)-1] ^= 1
 	if _, err := RequestedKey(der); err == nil {
-		t.Error("a request was taken whose sender does not have the key")
+		t.Error("a request with an invalid signature was accepted")
 	}
 }

@@ -19,7 +19,7 @@ func TestCAKey(t *testing.T) {
 	check(t, WriteCerts(d.CA(), ca.Cert))
 	check(t, WriteCAKey(d.CAKey(), ca, host))
 	if again := must[*HostKey](t)(EnsureHostKey(d.HostKey())); again.Public() != host.Public() {
-		t.Error("the host key was made anew")
+		t.Error("the host key was regenerated")
 	}
 	opened := must[*CA](t)(OpenCA(d.CA(), d.CAKey(), d.HostKey(), now))
 	if !sameKey(opened.key.Public(), ca.key.Public()) || opened.Cluster != ours {
@@ -100,6 +100,6 @@ func TestExport(t *testing.T) {
 		t.Error("a third host opened it")
 	}
 	if _, err := ca.Export("age1nobody"); err == nil {
-		t.Error("it was encrypted to a key that is none")
+		t.Error("the CA key was encrypted to an invalid public key")
 	}
 }

@@ -30,7 +30,7 @@ func TestRetries(t *testing.T) {
 		want  []time.Duration
 		err   error
 	}{
-		{name: "at once", want: []time.Duration{0}},
+		{name: "first attempt succeeds", want: []time.Duration{0}},
 		{name: "a pause before", step: Step{PauseBefore: time.Minute}, want: []time.Duration{time.Minute}},
 		{name: "no retries", fails: 1, want: []time.Duration{0}, err: errNo},
 		{name: "doubled waits", step: Step{Retries: 3, Backoff: time.Second}, fails: 3,
@@ -63,7 +63,7 @@ func TestRetries(t *testing.T) {
 				s.Name, s.Shell = "s", &Shell{Script: "true"}
 				_, err := h.Run(t.Context(), []Step{s}, nil)
 				if !errors.Is(err, tc.err) || (err == nil) != (tc.err == nil) {
-					t.Errorf("ended with %v, want %v", err, tc.err)
+					t.Errorf("got %v, want %v", err, tc.err)
 				}
 				if diff := cmp.Diff(tc.want, at); diff != "" {
 					t.Errorf("attempts at: %s", diff)
@@ -223,7 +223,7 @@ func TestLockOutlivesTheAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := h.Run(t.Context(), steps, nil); !errors.Is(err, ErrBusy) {
-		t.Errorf("beside the command: %v", err)
+		t.Errorf("while the command runs: got %v, want ErrBusy", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -115,7 +115,7 @@ func TestRecordDamage(t *testing.T) {
 	}
 	for n := range b {
 		if _, err := decodeRecord(b[:n]); err == nil {
-			t.Fatalf("%d bytes are taken for a record", n)
+			t.Fatalf("a record truncated to %d bytes was accepted", n)
 		}
 	}
 	if _, err := decodeRecord(bytes.Replace(b, []byte(" 1 "), []byte(" 2 "), 1)); !errors.Is(err, ErrVersion) {
@@ -169,7 +169,7 @@ func FuzzRecord(f *testing.F) {
 		r, err := decodeRecord(b)
 		if err != nil {
 			if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
-				t.Fatalf("not classed: %v", err)
+				t.Fatalf("got %v, want ErrCorrupt or ErrVersion", err)
 			}
 			return
 		}

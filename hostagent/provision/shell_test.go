@@ -30,11 +30,11 @@ func TestShell(t *testing.T) {
 		{"success", shell("true"), ""},
 		{"a command in the middle fails", shell("false\ntrue"), "exit status 1; it produced no output"},
 		{"an unset variable", shell(`echo "$HOLDFAST_NO_SUCH"`), "HOLDFAST_NO_SUCH"},
-		{"its output is told", shell("echo out; echo err >&2; exit 3"), "exit status 3; last lines of its output:\nout\nerr"},
+		{"the error includes the output", shell("echo out; echo err >&2; exit 3"), "exit status 3; last lines of its output:\nout\nerr"},
 		{"standard input is empty", shell(`test -z "$(cat)"`), ""},
 		{"where it runs", &Step{Name: "s", Shell: &Shell{Dir: dir, Script: `test "$(pwd -P)" = "$WANT"`, Env: map[string]Value{"WANT": Plain(dir)}}}, ""},
 		{"no such directory", &Step{Name: "s", Shell: &Shell{Dir: dir + "/none", Script: "true"}}, "no such file or directory"},
-		{"who and what it is told", shell(`test "$HOLDFAST_NODE/$HOLDFAST_STEP" = n1/s && test -n "$HOME" && test "$USER" = "$(id -un)"`), ""},
+		{"environment variables", shell(`test "$HOLDFAST_NODE/$HOLDFAST_STEP" = n1/s && test -n "$HOME" && test "$USER" = "$(id -un)"`), ""},
 		{"valid exit codes", &Step{Name: "s", Shell: &Shell{Script: "exit 3", ValidExitCodes: []int{0, 3}}}, ""},
 		{"0 is not valid", &Step{Name: "s", Shell: &Shell{Script: "exit 0", ValidExitCodes: []int{3}}}, "exit status 0"},
 		{"killed from outside", &Step{Name: "s", Shell: &Shell{Script: "kill -9 $$"}}, "signal: killed"},
@@ -61,7 +61,7 @@ func TestEnvironmentIsClean(t *testing.T) {
 // A command that runs as another user can read the script, and has only that user's groups.
 func TestUser(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("only root changes users")
+		t.Skip("requires root to switch users")
 	}
 	err := runShell(t.Context(), "n1", &Step{Name: "s", Shell: &Shell{User: "nobody", Script: `test "$(id -un) $USER $(id -G)" = "nobody nobody $(id -g)"`}}, given{})
 	if err != nil {
@@ -92,7 +92,7 @@ func gone(pid int) bool {
 func TestTimeoutEndsTheGroup(t *testing.T) {
 	dir := t.TempDir()
 	for _, tc := range []struct{ name, script string }{
-		{"the shell hears SIGTERM", `sh -c 'trap "" TERM; echo $$ > child; while :; do sleep 1; done' & wait`},
+		{"the shell exits on SIGTERM", `sh -c 'trap "" TERM; echo $$ > child; while :; do sleep 1; done' & wait`},
 		{"in the foreground", `sh -c 'trap "" TERM; sh -c "echo \$\$ > child; while :; do sleep 1; done"; true'`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -107,10 +107,10 @@ func TestTimeoutEndsTheGroup(t *testing.T) {
 			}()
 			err := runShell(ctx, "n1", s, given{})
 			if !errors.Is(err, ErrTimeout) {
-				t.Errorf("ended with %v", err)
+				t.Errorf("got %v, want ErrTimeout", err)
 			}
 			if !eventually(t, func() bool { return gone(child) }) {
-				t.Errorf("the grandchild %d is still there", child)
+				t.Errorf("the grandchild %d is still running", child)
 				end(t, child)
 			}
 		})
@@ -150,7 +150,7 @@ func TestNothingIsLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	if child := pidFile(t, filepath.Join(dir, "child")); !eventually(t, func() bool { return gone(child) }) {
-		t.Errorf("%d is still there", child)
+		t.Errorf("process %d is still running", child)
 		end(t, child)
 	}
 }

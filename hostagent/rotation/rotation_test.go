@@ -169,12 +169,12 @@ func TestInterruptions(t *testing.T) {
 		want  Want
 		end   string // what each node trusts, and who issued its certificate
 	}{
-		"the first CA":      {"a\nb\nc\n", Want{CARotation: "1"}, ""},
-		"a fourth server":   {"a cas=ca1 key cert=ca1\nb cas=ca1 key cert=ca1\nc cas=ca1 key cert=ca1\nd\n", Want{}, ""},
-		"another CA":        {"a cas=ca1 key cert=ca1\nb cas=ca1 key cert=ca1\nc cas=ca1 key cert=ca1\n", Want{CARotation: "2"}, ""},
-		"new certificates":  {"a cas=ca1 key cert=ca1\nb cas=ca1 key cert=ca1\nc cas=ca1 key cert=ca1\n", Want{Replace: []string{"a1", "b2", "c3"}}, ""},
-		"half way":          {"a cas=ca2,ca1 key cert=ca2\nb cas=ca2,ca1 key cert=ca1\nc cas=ca2,ca1 cert=ca1\n", Want{CARotation: "2"}, ""},
-		"two made one each": {"a cas=ca2,ca1 key cert=ca1\nb cas=ca3,ca1 key cert=ca1\nc cas=ca1 key cert=ca1\n", Want{}, ""},
+		"the first CA":                 {"a\nb\nc\n", Want{CARotation: "1"}, ""},
+		"a fourth server":              {"a cas=ca1 key cert=ca1\nb cas=ca1 key cert=ca1\nc cas=ca1 key cert=ca1\nd\n", Want{}, ""},
+		"another CA":                   {"a cas=ca1 key cert=ca1\nb cas=ca1 key cert=ca1\nc cas=ca1 key cert=ca1\n", Want{CARotation: "2"}, ""},
+		"new certificates":             {"a cas=ca1 key cert=ca1\nb cas=ca1 key cert=ca1\nc cas=ca1 key cert=ca1\n", Want{Replace: []string{"a1", "b2", "c3"}}, ""},
+		"half way":                     {"a cas=ca2,ca1 key cert=ca2\nb cas=ca2,ca1 key cert=ca1\nc cas=ca2,ca1 cert=ca1\n", Want{CARotation: "2"}, ""},
+		"two CAs created concurrently": {"a cas=ca2,ca1 key cert=ca1\nb cas=ca3,ca1 key cert=ca1\nc cas=ca1 key cert=ca1\n", Want{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.want.Cluster = cluster

@@ -24,15 +24,15 @@ func TestBeside(t *testing.T) {
 		want     []string
 	}{
 		{"a new file system", "lost+found", false, nil},
-		{"its check found something", "lost+found lost+found/#12", false, nil},
-		{"directories made, no store yet", "lost+found a a/store", false, nil},
-		{"a store half made", "a a/store a/store/holdfast-store.json.tmp a/store/holdfast.lock", false, nil},
+		{"files recovered by fsck", "lost+found lost+found/#12", false, nil},
+		{"directories created, no store yet", "lost+found a a/store", false, nil},
+		{"an incomplete store", "a a/store a/store/holdfast-store.json.tmp a/store/holdfast.lock", false, nil},
 		{"a store", "a a/store a/store/holdfast-store.json a/store/raft", true, nil},
 		{"a store and the copy of the CA", "a a/store a/store/raft holdfast-ca holdfast-ca/ca.crt", true, nil},
 		{"a store elsewhere", "b b/store b/store/raft", false, []string{"b"}},
-		{"files beside a store", "a a/notes a/store a/store/raft dump", true, []string{"a/notes", "dump"}},
+		{"files next to a store", "a a/notes a/store a/store/raft dump", true, []string{"a/notes", "dump"}},
 		{"a log without an identity", "a a/store a/store/raft", false, []string{"a/store/raft"}},
-		{"a name that begins alike", "a a/store2", true, []string{"a/store2"}},
+		{"a name with the same prefix", "a a/store2", true, []string{"a/store2"}},
 	} {
 		if diff := cmp.Diff(tc.want, d.beside(strings.Fields(tc.entries), tc.hasStore)); diff != "" {
 			t.Errorf("%s: %s", tc.name, diff)

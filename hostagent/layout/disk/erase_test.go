@@ -23,7 +23,7 @@ func TestErase(t *testing.T) {
 			erase := func(d Disk) (bool, error) { return Erase(t.Context(), r.host, d) }
 			dir := filepath.Join(d.Mount, d.StoreDir)
 			if o, err := Find(t.Context(), r.host, d); err != nil || o == nil || o.Proven || !slices.Equal(o.Mounts, []string{d.Mount}) {
-				t.Fatalf("without a store nobody knows whose it is: %+v %v", o, err)
+				t.Fatalf("a disk without a store must be found but not proven: %+v %v", o, err)
 			}
 			id := *d.Store
 			id.StoreID = "s1"

@@ -112,7 +112,7 @@ func TestPlan(t *testing.T) {
 		want string // the expected plan
 	}{
 		{"blank disks", func(*bench) {}, blankPlan},
-		{"all there", (*bench).mounted, "Nothing to do: the disks are what the spec says.\n"},
+		{"up to date", (*bench).mounted, "Nothing to do: the disks are what the spec says.\n"},
 		{"rebooted", (*bench).made, `
 stores.0, /dev/sdb
    1. create the directory /data/1
@@ -122,7 +122,7 @@ side_disk, /dev/sdc
    4. create the directory /side
    5. mount /dev/sdc on /side, options noatime,nodev,nosuid,noexec
 `},
-		{"half made", func(b *bench) {
+		{"incomplete file system", func(b *bench) {
 			b.mounted()
 			b.machine.Mounts = b.machine.Mounts[:2]
 			b.dev("sdc").MountPoints = nil
@@ -170,12 +170,12 @@ side_disk, /dev/sdc
 			b.mounted()
 			b.spec.Disks[1].Wipe, b.spec.Disks[1].WipeOnly = true, &Signature{Type: "btrfs", UUID: "u-old"}
 		}, "Nothing to do: the disks are what the spec says.\n"},
-		{"a foreign disk hangs, and the rule's own is known", func(b *bench) {
+		{"only_blank finds its disk while a foreign disk hangs", func(b *bench) {
 			b.mounted()
 			b.machine.Devices = append(b.machine.Devices, blockdev.Device{KName: "sdd", Path: "/dev/sdd", Major: 8, Minor: 48, Type: blockdev.TypeDisk, Size: 30 * gib})
 			b.machine.Content["sdd"] = Content{Err: "it hangs"}
 		}, "Nothing to do: the disks are what the spec says.\n"},
-		{"a rule passes over what is not blank", func(b *bench) {
+		{"only_blank skips disks that are not blank", func(b *bench) {
 			b.machine.Devices = append(b.machine.Devices, blockdev.Device{KName: "sdd", Path: "/dev/sdd", Major: 8, Minor: 48, Type: blockdev.TypeDisk, Size: 30 * gib})
 			b.machine.Content["sdd"] = Content{Signature: Signature{"ext4", "photos", "u-p"}}
 		}, blankPlan},
@@ -229,11 +229,11 @@ func TestRefusals(t *testing.T) {
 			`stores.0.match (/dev/sdb): want a device without a partition table, found a table of the type dos`},
 		{"partitions", func(b *bench) { b.dev("sdb").Partitions = []string{"sdb1"} },
 			`stores.0.match (/dev/sdb): want a device without partitions, found the partitions sdb1`},
-		{"partition table, and told to wipe", func(b *bench) {
+		{"partition table, with wipe", func(b *bench) {
 			b.machine.Content["sdb"] = Content{PartTable: "dos", Signature: Signature{"ext4", "", "u"}}
 			b.spec.Disks[0].Wipe, b.spec.Disks[0].WipeOnly = true, &Signature{Type: "ext4", UUID: "u"}
 		}, `stores.0.match (/dev/sdb): want a device without a partition table, found a table of the type dos`},
-		{"told to wipe something else", func(b *bench) {
+		{"wipe names another file system", func(b *bench) {
 			b.machine.Content["sdb"] = Content{Signature: Signature{"btrfs", "", "u-new"}}
 			b.spec.Disks[0].Wipe, b.spec.Disks[0].WipeOnly = true, &Signature{Type: "btrfs", UUID: "u-old"}
 		}, `stores.0.wipe_only (/dev/sdb): want btrfs with UUID u-old, found btrfs with UUID u-new`},
@@ -264,7 +264,7 @@ func TestRefusals(t *testing.T) {
 			`side_disk.match (/dev/sdc): want a device: the only blank device of 25G (26843545600 bytes) or more, found a device that cannot be verified as blank: it hangs`},
 		{"both the same", func(b *bench) { b.spec.Disks[1].Match = Match{Name: "/dev/sdb"} },
 			`side_disk.match (/dev/sdb): want a separate device, found the one that stores.0 has`},
-		{"does not answer", func(b *bench) { b.machine.Content["sdb"] = Content{Err: "signatures of several file systems"} },
+		{"probe fails", func(b *bench) { b.machine.Content["sdb"] = Content{Err: "signatures of several file systems"} },
 			`stores.0.match (/dev/sdb): want a device whose contents can be identified, found signatures of several file systems`},
 		{"swapped with node b", func(b *bench) {
 			b.made()
@@ -276,26 +276,26 @@ func TestRefusals(t *testing.T) {
 			b.content("sdb", func(c *Content) { c.Store = &store.Identity{ClusterID: "c9"} })
 		},
 			`stores.0.store.cluster_id (/dev/sdb): want c1, found c9`},
-		{"a file system of nobody knows whose", func(b *bench) {
+		{"file system with unknown files", func(b *bench) {
 			b.made()
 			b.content("sdb", func(c *Content) { c.Beside = []string{"dumps", "node7"} })
 		}, `stores.0.match (/dev/sdb): want a file system with a store of this node in store, or an empty one, found dumps, node7`},
 		{"damaged identity", func(b *bench) { b.made(); b.content("sdb", func(c *Content) { c.StoreErr = "it was edited" }) },
 			`stores.0.store (/dev/sdb): want the identity of a store in store, found it was edited`},
-		{"a store was here, and the disk is blank", func(b *bench) { b.spec.Disks[0].Store.StoreID = "s1" },
+		{"recorded store, blank disk", func(b *bench) { b.spec.Disks[0].Store.StoreID = "s1" },
 			`stores.0.store.store_id (/dev/sdb): want s1, found no file system, which would be reformatted`},
-		{"a blank disk where one was made before", func(b *bench) { b.spec.Disks[0].Made = true },
+		{"blank disk that was formatted before", func(b *bench) { b.spec.Disks[0].Made = true },
 			`stores.0.made (/dev/sdb): want the ext4 labelled "hf-data-1" that was created earlier, found no file system, which would be reformatted`},
-		{"a store was here, and the disk is half made", func(b *bench) {
+		{"recorded store, incomplete file system", func(b *bench) {
 			b.machine.Content["sdb"] = Content{Signature: Signature{"ext4", HalfMade, "u"}}
 			b.spec.Disks[0].Store.StoreID = "s1"
 		}, `stores.0.store.store_id (/dev/sdb): want s1, found ext4 labelled "hf-making" with UUID u, which would be reformatted`},
-		{"a store was here, and told to wipe it", func(b *bench) {
+		{"recorded store, with wipe", func(b *bench) {
 			b.made()
 			b.spec.Disks[0].Store.StoreID = "s1"
 			b.spec.Disks[0].Wipe, b.spec.Disks[0].WipeOnly = true, &Signature{Type: "ext4", UUID: "u-1"}
 		}, `stores.0.store.store_id (/dev/sdb): want s1, found ext4 labelled "hf-data-1" with UUID u-1, which would be reformatted`},
-		{"a store was here, and the file system is empty", func(b *bench) {
+		{"recorded store, empty file system", func(b *bench) {
 			b.mounted()
 			b.content("sdb", func(c *Content) { c.Store = nil })
 			b.spec.Disks[0].Store.StoreID = "s1"
@@ -327,7 +327,7 @@ func TestRefusals(t *testing.T) {
 			}
 			for _, r := range Refusals(err) {
 				if r.Next == "" {
-					t.Errorf("%v does not say what to do", r)
+					t.Errorf("%v has no advice in Next", r)
 				}
 			}
 		})

@@ -40,7 +40,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	t.Helper()
 	if os.Getuid() != 0 {
-		t.Skip("loop devices need root")
+		t.Skip("requires root for loop devices")
 	}
 	if testing.Short() {
 		t.Skip("-short: no loop devices are attached")
@@ -210,7 +210,7 @@ func TestApply(t *testing.T) {
 				t.Fatalf("%v %v", fi.Mode(), err)
 			}
 			if fi, err := os.Stat(filepath.Dir(dir)); err != nil || fi.Mode() != os.ModeDir|0o755 {
-				t.Errorf("the directory above is %v, %v: its owner could not get there", fi.Mode(), err)
+				t.Errorf("the parent directory has mode %v, %v: the owner cannot traverse it", fi.Mode(), err)
 			}
 			id := *d.Store
 			id.StoreID = "s1"
@@ -243,13 +243,13 @@ func TestApply(t *testing.T) {
 			still := r.host
 			still.NoGrow = true
 			if done, err := Apply(t.Context(), still, Spec{Disks: []Disk{d}}); err != nil || len(done.Steps) > 0 {
-				t.Fatalf("told not to grow: %+v %v", done, err)
+				t.Fatalf("with NoGrow: %+v %v", done, err)
 			}
 			if fstype == Ext4 && !mayResize(t) {
 				// Without the capability, check that the kernel's error is reported, and that a file system grown
 				// offline needs no further step.
 				if _, err := Apply(t.Context(), r.host, Spec{Disks: []Disk{d}}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
-					t.Errorf("%v, want resize2fs' own words", err)
+					t.Errorf("got %v, want the error message of resize2fs", err)
 				}
 				t.Log("no CAP_SYS_RESOURCE here: ext4 is grown while it is not mounted")
 				r.unmount(d.Mount)
@@ -311,7 +311,7 @@ func TestNothingWritten(t *testing.T) {
 			{name: "foreign", lay: func(r *rig, image string) { r.run("mkswap", image) }, says: "stores.0.fstype"},
 			{name: "label", lay: func(r *rig, image string) { r.mkfs(fstype, "theirs", image) }, says: `stores.0.label (%s): want "hf-test", found "theirs"`},
 			{name: "partitions", lay: func(r *rig, image string) { writeTable(r.t, image) }, says: "stores.0.match (%s): want a device without a partition table, found a table of the type dos"},
-			{name: "partitions, told to wipe", lay: func(r *rig, image string) { writeTable(r.t, image) }, edit: func(d *Disk) {
+			{name: "partitions, with wipe", lay: func(r *rig, image string) { writeTable(r.t, image) }, edit: func(d *Disk) {
 				d.Wipe, d.WipeOnly = true, &Signature{Type: "dos", UUID: "1234abcd"}
 			}, says: "stores.0.match (%s): want a device without a partition table"},
 			{name: "other wipe", lay: func(r *rig, image string) { r.mkfs(fstype, "theirs", image) }, edit: func(d *Disk) {
@@ -362,7 +362,7 @@ func (r *rig) refused(l loop, d Disk, says string) {
 	_, err := Apply(r.t.Context(), r.host, Spec{Disks: []Disk{d}})
 	says = strings.Replace(says, "%s", l.path, 1)
 	if len(Refusals(err)) != 1 || !strings.Contains(err.Error(), says) {
-		r.t.Errorf("%v, want it to say %q", err, says)
+		r.t.Errorf("got %v, want an error containing %q", err, says)
 	}
 	if len(r.notes) > 0 {
 		r.t.Errorf("steps were done: %v", r.notes)
@@ -388,7 +388,7 @@ func (r *rig) device(l loop) blockdev.Device {
 	devices, err := blockdev.Discover(r.t.Context(), r.host.Roots)
 	i := slices.IndexFunc(devices, func(d blockdev.Device) bool { return d.Path == l.path })
 	if err != nil || i < 0 {
-		r.t.Fatalf("%s is not there: %v", l.path, err)
+		r.t.Fatalf("%s was not discovered: %v", l.path, err)
 	}
 	return devices[i]
 }
@@ -652,7 +652,7 @@ func TestChangedMeanwhile(t *testing.T) {
 	}
 	_, err := Apply(t.Context(), r.host, Spec{Disks: []Disk{d}})
 	if refusals := Refusals(err); len(refusals) != 1 || !strings.HasPrefix(refusals[0].Found, "swap") {
-		t.Errorf("%v, want it to say that there is a swap now", err)
+		t.Errorf("got %v, want a refusal that reports the swap area", err)
 	}
 	if sum(t, l) != before {
 		t.Error("the image is not the same")
@@ -701,7 +701,7 @@ func TestBusy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := lock(t.Context(), dir); !errors.Is(err, ErrBusy) {
-		t.Errorf("%v, want ErrBusy: a tool is at work", err)
+		t.Errorf("got %v, want ErrBusy while a tool is running", err)
 	}
 	kill()
 	if err := tool.Wait(); err == nil {

@@ -51,7 +51,7 @@ func TestReadSpec(t *testing.T) {
 	} {
 		text := strings.Replace(good, tc.old, tc.replacement, 1)
 		if _, err := readSpec(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), tc.says) {
-			t.Errorf("%s: %v, want it to say %q", tc.replacement, err, tc.says)
+			t.Errorf("%s: got %v, want an error containing %q", tc.replacement, err, tc.says)
 		}
 	}
 	two := Spec{Disks: []Disk{s.Disks[0], s.Disks[0]}}

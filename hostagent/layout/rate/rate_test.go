@@ -18,7 +18,7 @@ func TestMeasure(t *testing.T) {
 	dir := t.TempDir()
 	r, err := Measure(t.Context(), dir, Options{Time: 20 * time.Millisecond, Bytes: 3 << 20})
 	if errors.Is(err, unix.EOPNOTSUPP) {
-		t.Skip("the temporary directory's file system has no files without a name: ", err)
+		t.Skip("the temporary directory does not support O_TMPFILE: ", err)
 	}
 	if err != nil || r.IOPS <= 0 || r.Bandwidth <= 0 {
 		t.Errorf("%+v, %v", r, err)
@@ -42,7 +42,7 @@ func TestSlowDisk(t *testing.T) {
 	dir := t.TempDir()
 	f, err := open(dir)
 	if err != nil {
-		t.Skip("the temporary directory's file system has no files without a name: ", err)
+		t.Skip("the temporary directory does not support O_TMPFILE: ", err)
 	}
 	defer func() { _ = f.Close() }() // an unnamed temporary file
 	size, err := room(f, 64<<20)
