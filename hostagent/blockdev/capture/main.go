@@ -5,7 +5,6 @@
 
 // Command capture records everything that block device discovery reads on this machine, and lsblk's output, in a txtar
 // file for the tests:
-// machine, and what lsblk prints there, as one txtar file for the tests:
 //
 //	make capture OUT=hostagent/blockdev/testdata/NAME.txtar
 //
