@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that real disks need, where their commands are
-# missing. Without root nothing is needed: the local platform uses directories.
-# With "browser", only Chromium, 330 MB, in which tests look at the console;
-# without it they are skipped. With "tests", what tests speak to that no user
-# needs: OpenSSH's server, which its package also starts on a machine with
-# systemd, systemd's own tools, rpm, GnuPG and Patroni. With "vm", only what builds and runs test
-# machines, 90 MB. With "containers", what the machines of the emulated cloud are
-# made of: systemd-nspawn, which starts nothing by itself, and mmdebstrap.
-# With "balancer", HAProxy, which its package also starts on a machine with systemd.
-# With "docs", the programs that the guides' commands use.
+# Installs the Debian packages whose commands are missing. Without an argument, it installs
+# the tools for real disks. Only root needs them, because the local platform otherwise uses
+# directories. The argument selects another set:
+#
+#   browser     only Chromium (330 MB), for the console tests, which are skipped without it
+#   tests       software that only tests need: OpenSSH's server, systemd's tools, rpm, GnuPG and Patroni
+#   vm          only the tools that build and run test VMs (90 MB)
+#   containers  systemd-nspawn and mmdebstrap, for the machines of the emulated cloud; starts no service
+#   balancer    HAProxy
+#   docs        the tools that the commands in the guides use
+#
+# On a machine with systemd, the packages of OpenSSH's server and HAProxy also start their services.
 set -eu
 [ "$(id -u)" = 0 ] || exit 0
 PATH=$PATH:/usr/sbin:/sbin
@@ -23,7 +25,7 @@ elif [ "${1:-}" = tests ]; then
   need rpm rpm # to install the .rpm into a folder
   need gpg gpg # to sign a release with a temporary key
   need gpg-agent gpg-agent
-  need patroni patroni # whose client for Consul is used, not its service
+  need patroni patroni # only its Consul client is used, not its service
   [ -e /usr/lib/python3/dist-packages/consul ] || missing+=(python3-consul)
 elif [ "${1:-}" = containers ]; then
   need systemd-nspawn systemd-container

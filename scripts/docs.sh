@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Writes the pages of docs/ that Terraform's registry renders, from the provider's
-# schema, templates/ and examples/, or with --check says where they differ from that.
-# The other pages of docs/ are left alone. Nothing is downloaded: the schema comes from
-# a terraform that is there, under the dev_overrides of $TF_CLI_CONFIG_FILE, and
-# tfplugindocs gets it as a file.
+# Generates the pages in docs/ that the Terraform Registry renders, from the provider's
+# schema, templates/ and examples/. With --check, it only reports outdated pages.
+# Other pages in docs/ are not touched. Nothing is downloaded: an installed terraform
+# exports the schema, using the dev_overrides in $TF_CLI_CONFIG_FILE, and
+# tfplugindocs reads it from a file.
 # usage: docs.sh [--check] TERRAFORM TFPLUGINDOCS
 set -eu -o pipefail
 check=
@@ -15,11 +15,11 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/schema" "$work/provider/examples"
 cp "$root/examples/provider/provider.tf" "$work/schema/"
-# tfplugindocs looks for a provider of the namespace hashicorp.
+# tfplugindocs expects the provider to be in the namespace hashicorp.
 "$terraform" -chdir="$work/schema" providers schema -json |
   sed -E 's#"registry\.[a-z]+\.(io|org)/holdfastdb/holdfast"#"registry.terraform.io/hashicorp/holdfast"#' >"$work/schema.json"
 
-# In a copy: the real examples/ may hold a cluster, and --check changes nothing.
+# Work in a copy, because examples/ may hold a cluster and --check must change nothing.
 cp -r "$root/templates" "$work/provider/"
 cp -r "$root"/examples/{provider,resources,data-sources,ephemeral-resources,modules} "$work/provider/examples/"
 mkdir "$work/provider/examples/drift-check"
@@ -31,7 +31,7 @@ find "$work/provider/docs" -name '*.md' -not -path '*/guides/*' | while read -r 
   cp "$work/page" "$page"
 done
 
-# What the registry renders; nothing else in docs/ is compared, written or removed.
+# The pages that the registry renders. Nothing else in docs/ is compared, written or removed.
 rendered=(index.md data-sources ephemeral-resources functions guides resources)
 
 if [ -n "$check" ]; then

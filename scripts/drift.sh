@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Stops the engine of the last node of a local cluster by hand, and shows what
-# terraform plan says of it.
+# Stops the engine of the last node of a local cluster outside Terraform, and shows
+# how terraform plan reports the drift.
 # usage: drift.sh TERRAFORM EXAMPLE PLACE [PLAN-OPTION…]
 set -eu -o pipefail
 terraform=$1 example=$2 place=$3

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# A cluster on an emulated Compute Engine: scripts/gce.sh run|plan|stop TERRAFORM BIN.
-# The emulator runs beside, with machines in a network of its own that terraform
-# joins; what it has, and the state, are in BIN/gce and gone after stop.
+# Manages a cluster on an emulated Compute Engine. The emulator runs in the background,
+# with its machines in a separate network namespace that terraform joins. Its files and
+# the Terraform state are in BIN/gce, which stop deletes.
+# usage: gce.sh run|plan|stop TERRAFORM BIN
 set -euo pipefail
 what=$1 terraform=$2 bin=$3 dir=$3/gce
 [ "$(id -u)" = 0 ] || { echo "containers need root: try sudo make $what-gce" >&2; exit 1; }
@@ -9,7 +10,7 @@ endpoint=http://127.0.0.1:8090
 
 alive() { [ -s "$dir/pid" ] && [ -s "$dir/outer" ] && kill -0 "$(cat "$dir/outer")" 2>/dev/null; }
 
-# In the emulator's network, on a copy of examples/gce.
+# Runs terraform in the emulator's network namespace, on a copy of examples/gce.
 tf() {
   nsenter --net --target "$(cat "$dir/pid")" -- env HOLDFAST_GCE_ENDPOINT=$endpoint HOLDFAST_PROGRESS="$dir/progress" TF_VAR_private_key_file="$dir/key" \
     TF_VAR_project=holdfast-test TF_VAR_deletion_protection=false TF_VAR_zones='{ a = "us-east4-a", b = "us-west2-b", c = "us-central1-a" }' \
@@ -53,7 +54,7 @@ plan)
   ;;
 stop)
   if alive; then
-    # As in make stop: a plan before the destroy may be one of a change that is refused.
+    # Skip the refresh, as make stop does, because its plan could contain a change that is refused.
     tf destroy -refresh=false -auto-approve -input=false
     outer=$(cat "$dir/outer")
     kill "$outer"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What make run shows after the apply: the cluster as a table, a key written
-# through one node and read from another.
+# Prints the output that make run shows after the apply: a table of the cluster, and
+# a key that is written through one node and read from another.
 # usage: tour.sh TERRAFORM EXAMPLE HOLDFAST
 set -eu
 terraform=$1 example=$2 holdfast=$3

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Puts the pinned uPlot into engine/console/assets/uplot: what its npm package
-# holds, unchanged. To renew it set version and integrity to what
-# `npm view uplot version dist.integrity` says, run `make uplot`, and look at
-# the charts with `make browser`.
+# Copies the pinned uPlot, unchanged, from its npm package to engine/console/assets/uplot.
+# To update it, set version and integrity to the output of
+# `npm view uplot version dist.integrity`, run `make uplot`, and check the charts
+# with `make browser`.
 set -euo pipefail
 version=1.6.32
 integrity=sha512-KIMVnG68zvu5XXUbC4LQEPnhwOxBuLyW1AHtpm6IKTXImkbLgkMy+jabjLgSLMasNuGGzQm/ep3tOkyTxpiQIw==

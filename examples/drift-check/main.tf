@@ -1,4 +1,4 @@
-# A cluster on this machine, to try the check with. Your own configuration takes the place of this file.
+# A local cluster for trying the check. Replace this file with your own configuration.
 
 terraform {
   required_providers {

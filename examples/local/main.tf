@@ -1,4 +1,4 @@
-# A cluster on this machine: what `make run` applies and `make stop` destroys.
+# A cluster on this machine. `make run` applies it, and `make stop` destroys it.
 
 terraform {
   required_providers {
@@ -47,7 +47,7 @@ resource "holdfast_cluster" "local" {
   raft_logstore = { backend = var.backend }
   wal_failover  = { mode = var.failover_mode }
 
-  deletion_protection = false # it is an example: make stop shall just work
+  deletion_protection = false # so that make stop can destroy the example
 }
 
 output "endpoints" {

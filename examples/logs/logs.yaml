@@ -1,9 +1,9 @@
-# Buffered files: with failover of the log, a disk that hangs holds up no line.
+# Buffered log files, for use with WAL failover: a hung disk does not block logging.
 #
 #   holdfast start --store=path=/mnt/data1/holdfast --wal-failover=path=/mnt/data2/holdfast \
 #     --log-config-file=logs.yaml
 #
-# The files are logs/holdfast.log beside this one.
+# Logs are written to logs/holdfast.log, relative to this file.
 file-defaults:
   buffered-writes: false
   buffering:

@@ -1,5 +1,5 @@
-# Everything that a sink can say. What is sent to servers is neither encrypted nor
-# authenticated, but for https: keep them near, or behind a tunnel.
+# The options of all sinks. Except with https, logs are sent to servers without encryption
+# or authentication, so use a trusted network or a tunnel.
 file-defaults:
   dir: /var/log/holdfast
   max-file-size: 10MiB
@@ -24,12 +24,12 @@ sinks:
     errors:                    # /var/log/holdfast/holdfast-errors.log
       filter: ERROR
       format: json
-      buffering: NONE          # each line at once; a call does not wait for it either
+      buffering: NONE          # writes each line immediately, still without blocking the caller
   stderr:
     filter: WARNING            # NONE turns it off
     format: text
   syslog-servers:
-    machine:                   # this machine's own
+    machine:                   # the local syslog daemon
       net: unix
       address: /dev/log
       facility: daemon
@@ -37,7 +37,7 @@ sinks:
       net: tcp                 # udp | tcp | unix
       address: 10.150.0.9:514
   http-servers:
-    lake:                      # a POST per batch, one JSON object a line
+    lake:                      # one POST per batch, one JSON object per line
       address: https://logs.example.com/holdfast
       headers:
         X-Cluster: orders

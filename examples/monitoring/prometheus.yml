@@ -6,12 +6,12 @@ global:
 rule_files: [rules.yml]
 
 scrape_configs:
-  - job_name: holdfast # rules and dashboard look for this job
+  - job_name: holdfast # the rules and the dashboard select this job name
     metrics_path: /v1/agent/metrics
     params:
       format: [prometheus]
-    # Labels cluster, node and voter come from here; README.md writes the file
-    # from what `holdfast node status` finds.
+    # This file supplies the labels cluster, node and voter. README.md shows how to
+    # generate it from the output of `holdfast node status`.
     file_sd_configs:
       - files: [targets.json]
 

@@ -327,7 +327,7 @@ groups:
             or stop the other servers.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfilecorrupt
 
-      # The second term covers damage that a start finds, before the first scrape of that process.
+      # The second term covers corruption found at startup, before the first scrape of that process.
       - alert: HoldfastCorruptionFound
         expr: >-
           increase(storage_corruptions{job="holdfast"}[1h]) > 0

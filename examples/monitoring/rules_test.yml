@@ -58,7 +58,7 @@ tests:
 
   - name: a disk that stalls again and again
     interval: 1m
-    input_series: # two switches a minute, and half of that
+    input_series: # two switches per minute, and one per minute
       - {series: 'storage_wal_failover_switch_count{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '0+2x30'}
       - {series: 'storage_wal_failover_switch_count{job="holdfast",cluster="c",node="b",partition="default",store="s2"}', values: '0x20 1 2 3 4 4x5'}
     promql_expr_test:
@@ -77,7 +77,7 @@ tests:
       # b's side disk is unhealthy, and therefore not armed: one alert.
       - {series: 'storage_wal_failover_side_healthy{job="holdfast",cluster="c",node="b",partition="default",store="s2"}', values: '0x60'}
       - {series: 'storage_wal_failover_side_armed{job="holdfast",cluster="c",node="b",partition="default",store="s2"}', values: '0x60'}
-      # c's is healthy but not armed.
+      # c's side disk is healthy but not armed.
       - {series: 'storage_wal_failover_side_healthy{job="holdfast",cluster="c",node="c",partition="default",store="s3"}', values: '1x60'}
       - {series: 'storage_wal_failover_side_armed{job="holdfast",cluster="c",node="c",partition="default",store="s3"}', values: '0x60'}
     promql_expr_test:
@@ -200,7 +200,7 @@ tests:
       - {series: 'up{job="holdfast",cluster="c",node="c",voter="yes"}', values: '1x5 0x114'}
       # A non-voter does not count toward the quorum.
       - {series: 'up{job="holdfast",cluster="c",node="d",voter="no"}', values: '1x120'}
-      # They have a leader while two of them are up.
+      # The cluster has a leader while two voters are up.
       - {series: 'raft_rpc_processHeartbeat_count{job="holdfast",cluster="c",node="b"}', values: '0+80x59 _x60'}
       - {series: 'raft_rpc_processHeartbeat_count{job="holdfast",cluster="c",node="d"}', values: '0+80x59 4720x60'}
     promql_expr_test:
@@ -215,10 +215,10 @@ tests:
         exp_samples:
           - {labels: '{alertname="HoldfastNodeDown",severity="warning",node="c"}', value: 1}
           - {labels: '{alertname="HoldfastQuorumAtRisk",severity="critical"}', value: 1}
-      - expr: *firing # the second is missing for 20 s
+      - expr: *firing # a second voter has been down for 20 s
         eval_time: 10m20s
         exp_samples: [{labels: '{alertname="HoldfastNodeDown",severity="warning",node="c"}', value: 1}]
-      - expr: *firing # 40 s after the second: the quorum is lost, and no longer at risk
+      - expr: *firing # after 40 s, the quorum counts as lost instead of at risk
         eval_time: 10m40s
         exp_samples:
           - {labels: '{alertname="HoldfastNodeDown",severity="warning",node="c"}', value: 1}
@@ -262,11 +262,11 @@ tests:
 
   - name: backups stop, on the leader of one cluster; another one has none, and a third one's are switched off
     interval: 1m
-    input_series: # time begins at 0: the last backup is of the tenth minute
+    input_series: # time starts at 0, and the last backup is at minute 10
       - {series: 'backup_interval{job="holdfast",cluster="c",node="a"}', values: '3600x300'}
       - {series: 'backup_interval{job="holdfast",cluster="c",node="b"}', values: '3600x300'}
       - {series: 'backup_last_time{job="holdfast",cluster="c",node="a"}', values: '0x9 600x290'}
-      - {series: 'backup_last_time{job="holdfast",cluster="c",node="b"}', values: '0x14 600x285'} # it looks later
+      - {series: 'backup_last_time{job="holdfast",cluster="c",node="b"}', values: '0x14 600x285'} # b learns of the backup later
       - {series: 'backup_failing{job="holdfast",cluster="c",node="a"}', values: '0x70 1x229'}
       - {series: 'backup_failing{job="holdfast",cluster="c",node="b"}', values: '0x20 1x9 0x269'}
       - {series: 'backup_interval{job="holdfast",cluster="off",node="a"}', values: '0x300'}
@@ -302,7 +302,7 @@ tests:
 
   - name: what is on the disk is not what was written
     interval: 1m
-    input_series: # b's counter appears with its first failure in it
+    input_series: # b's counter first appears with the value 1
       - {series: 'raft_logstore_verifier_read_checksum_failures{job="holdfast",cluster="c",node="a"}', values: '0x200'}
       - {series: 'raft_logstore_verifier_read_checksum_failures{job="holdfast",cluster="c",node="b"}', values: '_x5 1x190'}
       - {series: 'raft_logstore_verifier_write_checksum_failures{job="holdfast",cluster="c",node="c"}', values: '0x5 2x190'}
@@ -372,7 +372,7 @@ tests:
       - {series: 'storage_corrupt_files{job="holdfast",cluster="c",node="a",partition="default"}', values: '0 1 0x80'}
       - {series: 'storage_corruptions{job="holdfast",cluster="c",node="a",partition="default"}', values: '0 1x80'}
       - {series: 'storage_corrupt_files{job="holdfast",cluster="c",node="b",partition="default"}', values: '1x80'}
-      - {series: 'storage_corruptions{job="holdfast",cluster="c",node="c",partition="default"}', values: '_ 1x80'} # found at a start
+      - {series: 'storage_corruptions{job="holdfast",cluster="c",node="c",partition="default"}', values: '_ 1x80'} # found at startup
     promql_expr_test:
       - expr: *firing
         eval_time: 3m

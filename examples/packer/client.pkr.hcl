@@ -80,7 +80,7 @@ build {
     ]
   }
 
-  # Install your application here. Nobody can log in after the next step.
+  # Install your application here. The next step disables logins.
 
   provisioner "shell" {
     inline = ["sudo /usr/local/bin/holdfast image seal -yes"]

@@ -87,7 +87,7 @@ resource "holdfast_cluster" "this" {
   side_disk    = { size_gb = 25 }
   wal_failover = { mode = "side-disk" }
 
-  # Not needed: an example of what is done on every machine before disks and engine.
+  # Optional: steps that run on every machine before its disks and engine are set up.
   provision = [{
     name = "motd"
     file = { path = "/etc/motd", content = "A node of the Holdfast cluster ${var.name}.\n" }

@@ -2,8 +2,8 @@
 # Copyright (c) The Holdfast Authors
 # SPDX-License-Identifier: MPL-2.0
 #
-# write.sh COMMIT: builds the program of a released commit, and has it write test/released/COMMIT anew.
-# What is there of config/, logs/ and spec/ stays: these are files that people wrote for that release.
+# write.sh COMMIT builds the binaries of a released commit and uses them to regenerate test/released/COMMIT.
+# Existing files in config/, logs/ and spec/ are kept, because they were written by hand for that release.
 set -euo pipefail
 
 top=$(git -C "$(dirname "$0")" rev-parse --show-toplevel)
@@ -33,7 +33,7 @@ done
 (cd "$top/tools/compat" && go run . -write -dir "$work/source") > "$work/api.txt"
 mv "$work/api.txt" "$out/api.txt"
 
-# The tests that compare are the ones that write, in the tree of the release and with its program.
+# With -update, the compatibility tests write the recordings. Run them in the release's tree, with its binary.
 main=$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
 CGO_ENABLED=0 go build -trimpath -o bin/holdfast "$main"
 CGO_ENABLED=0 go build -trimpath -o bin/terraform-provider-holdfast .

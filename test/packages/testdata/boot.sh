@@ -1,9 +1,9 @@
 #!/bin/sh
-# Runs in a machine that systemd has booted, with the .deb beside it: what the package does there.
+# Tests the package on a machine that systemd has booted. The .deb must be in the same directory.
 exec >"$(dirname "$0")/log" 2>&1
 set -eux
 cd "$(dirname "$0")"
-not() { if "$@"; then exit 1; fi; } # set -e passes over what begins with !
+not() { if "$@"; then exit 1; fi; } # set -e ignores commands that start with !
 pid() { systemctl show --property=MainPID --value holdfast-agent; }
 
 dpkg --install ./*.deb
@@ -11,14 +11,14 @@ getent passwd holdfast
 not systemctl is-enabled holdfast-agent
 not systemctl is-active holdfast-agent
 
-# The unit of the package runs an agent, and an installation takes its place.
+# The package's unit runs an agent, and holdfast agent install replaces it.
 systemctl start holdfast-agent
 systemctl is-active holdfast-agent
 holdfast agent install -node a
 systemctl is-enabled holdfast-agent
 before=$(pid)
 
-# An upgrade has it run the new program.
+# An upgrade restarts the agent with the new binary.
 dpkg --install ./*.deb
 systemctl is-active holdfast-agent
 test "$(pid)" != "$before"

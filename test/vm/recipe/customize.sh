@@ -7,7 +7,7 @@ chroot "$root" useradd --create-home --shell /bin/bash --uid 1000 ops
 printf 'ops ALL=(ALL) NOPASSWD: ALL\n' >"$root/etc/sudoers.d/ops"
 chmod 440 "$root/etc/sudoers.d/ops"
 
-# Each machine gets a host key and an id of its own.
+# Each machine gets its own host key and ID.
 rm -f "$root"/etc/ssh/ssh_host_*
 : >"$root/etc/machine-id"
 cat >"$root/etc/ssh/sshd_config.d/machine.conf" <<'END'
@@ -18,22 +18,22 @@ END
 
 printf 'LABEL=root / ext4 noatime 0 1\n' >"$root/etc/fstab"
 chroot "$root" systemctl enable systemd-networkd
-# Jobs of a machine that lives for weeks.
+# Disable the periodic jobs, which only long-lived machines need.
 chroot "$root" systemctl mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer \
   e2scrub_all.timer e2scrub_reap.service fstrim.timer
 
-# Disks that are missing are waited for at each boot: 90 s unless it is said.
+# Each boot waits for missing disks, for 90 s by default.
 mkdir -p "$root/etc/systemd/system.conf.d"
 printf '[Manager]\nDefaultDeviceTimeoutSec=30s\n' >"$root/etc/systemd/system.conf.d/machine.conf"
 
-# Google's agent has nobody to ask, but on a guest that plays one of Compute Engine.
+# Google's agent needs a metadata server, so it runs only on guests that emulate Compute Engine.
 for unit in google-guest-agent google-startup-scripts google-shutdown-scripts; do
   mkdir -p "$root/etc/systemd/system/$unit.service.d"
   printf '[Unit]\nConditionKernelCommandLine=holdfast.cloud\n' >"$root/etc/systemd/system/$unit.service.d/cloud.conf"
 done
 
-# Emulation is slow to start programs: what finds nothing to do on these machines is left out, at each
-# boot and at each daemon-reload.
+# Starting processes is slow under emulation, so disable the generators and units that have
+# nothing to do on these machines. They would run at each boot or daemon-reload.
 mkdir -p "$root/etc/systemd/system-generators"
 for generator in "$root"/lib/systemd/system-generators/*; do
   case ${generator##*/} in

@@ -1,11 +1,11 @@
 #!/bin/sh
-# $1 is the image's root; its essential packages are there, the others are not.
+# $1 is the image's root, in which only the essential packages are installed so far.
 set -eu
 etc=$1/etc/initramfs-tools
 mkdir -p "$etc/conf.d" "$etc/hooks" "$etc/scripts/init-bottom"
 
-# Only what the root file system needs: emulation is slow to load the rest, and
-# udev loads it later.
+# Include only the modules that the root file system needs. Loading modules is slow under
+# emulation, and udev loads the rest later.
 printf 'MODULES=list\nCOMPRESS=gzip\n' >"$etc/conf.d/machine"
 
 cat >"$etc/hooks/machine" <<'END'
@@ -15,7 +15,7 @@ cat >"$etc/hooks/machine" <<'END'
 manual_add_modules virtio_pci virtio_blk ext4
 END
 
-# What is this machine's only, over the root file system, before systemd runs.
+# Unpack the machine's own files over the root file system before systemd starts.
 cat >"$etc/scripts/init-bottom/seed" <<'END'
 #!/bin/sh
 [ "${1:-}" = prereqs ] && exit 0
