@@ -8,6 +8,7 @@
 #   vm          only the tools that build and run test VMs (90 MB)
 #   containers  systemd-nspawn and mmdebstrap, for the machines of the emulated cloud; starts no service
 #   balancer    HAProxy
+#   resolvers   HAProxy and Unbound
 #   docs        the tools that the commands in the guides use
 #
 # On a machine with systemd, the packages of OpenSSH's server and HAProxy also start their services.
