@@ -252,6 +252,7 @@ func TestAccKilledApply(t *testing.T) {
 	// Kill Terraform in the middle of a rolling restart.
 	tf.configure("raft_logstore = { disable_log_cache = true }")
 	tf.killAt("restart engine", true, "apply", "-auto-approve")
+	s.serves(time.Minute) // the agent completes the restart, which must not count against the next plan
 	tf.must(0, "apply", "-auto-approve")
 	tf.must(0, "plan", "-detailed-exitcode")
 	for name, n := range s.nodes() {
