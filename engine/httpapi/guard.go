@@ -205,7 +205,7 @@ func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.T
 	case kv.VerbSetACL:
 		return id.Check(acl.ACL, "", access)
 	case kv.VerbSetQuery:
-		return mayQuery(id, state, &kv.Object{Name: op.Key, Alias: about.Alias, JSON: about.JSON})
+		return mayQuery(id, state, &kv.Object{Name: op.Key, Alias: about.Alias, JSON: []byte(about.JSON)})
 	}
 	if err := id.CheckEntriesOf(about.Node, access); err != nil {
 		return err

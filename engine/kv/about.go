@@ -32,8 +32,7 @@ type About struct {
 	// one.
 	Next any
 	// Alias and JSON are the fields of the object that the operation writes.
-	Alias string
-	JSON  []byte
+	Alias, JSON string
 	// IfNew reports that an existing row is left unchanged.
 	IfNew bool
 }
@@ -50,7 +49,7 @@ func (o *TxnOp) About() About {
 	a := About{Table: VerbSetNode + (o.Verb-VerbSetNode)/acts*acts, IfNew: o.Flags&flagIfNew != 0}
 	if table > tableNews {
 		next, _ := decodeCatalogRow(table, o.Value) // validated when the operation was decoded
-		a.Alias, a.JSON = string(next.ref), next.json
+		a.Alias, a.JSON = string(next.ref), string(next.json)
 		return a
 	}
 	node, id := splitName([]byte(o.Key))
