@@ -36,7 +36,7 @@ type Setup struct {
 	ACLBootstrapRestricted bool `json:"acl_bootstrap_restricted,omitempty"`
 }
 
-// Restored tells the data of a cluster's initial restore from later writes.
+// Restored distinguishes the data of a cluster's initial restore from later writes.
 type Restored struct {
 	// Indexes are the indexes of the partitions after the restore.
 	Indexes map[string]uint64 `json:"indexes"`

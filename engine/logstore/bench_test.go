@@ -24,7 +24,7 @@ import (
 // can be chosen, or a temporary directory.
 func benchDir(b *testing.B) string {
 	if base := os.Getenv("HOLDFAST_BENCH_DIR"); base != "" {
-		dir, err := os.MkdirTemp(base, "bench") //nolint:usetesting // the disk is chosen
+		dir, err := os.MkdirTemp(base, "bench") //nolint:usetesting // the directory must be on the selected disk
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -133,7 +133,7 @@ func TestConvertNothing(t *testing.T) {
 // TestConvertKilled copies the directory before every step, to simulate a kill at that point. The next start must find
 // the whole log in one backend, with no leftover files.
 //
-// It fails without endConversion in Open, or if the record is written after the copy is renamed.
+// It fails without recoverConversion in Open, or if the record is written after the copy is renamed.
 func TestConvertKilled(t *testing.T) {
 	for from, to := range bothWays {
 		dir, killed := filepath.Join(t.TempDir(), "default"), t.TempDir()

@@ -41,13 +41,13 @@ var (
 )
 
 var catalogue = []Description{
-	// Divergence detection (engine/node).
+	// Divergence detection (engine/internal/consensus/statehash).
 	{"consistency.hash.duration", "sample", perPartition, "Time to hash the partition's data, in ms."},
 	{"consistency.hash.index", "gauge", perPartition, "Raft index at which this server last hashed its data."},
 	{"consistency.mismatched_servers", "gauge", perPartition, "Servers that differ from the majority or, without a majority, from this server."},
 	{"consistency.quarantined", "gauge", perPartition, "1 while this server does not serve because its data differs from the majority."},
 
-	// Writes, forwarding and elections (engine/node).
+	// Writes, forwarding and elections (engine/internal/consensus/replica).
 	{"kv.apply", "sample", perPartition, "Time from a client's write to its result, in ms."},
 	{"kv.elected", "counter", perPartition, "Elections that this node won."},
 	{"kv.entry.bytes", "sample", perPartition, "Size of a log entry in bytes."},
@@ -101,7 +101,7 @@ var catalogue = []Description{
 	{"raft.logstore.verifier.skipped_ranges", "counter", nil, "Ranges that were not compared; skipped in /_status/stores has the reasons."},
 	{"raft.logstore.verifier.write_checksum_failures", "counter", nil, "Ranges that reached this node differently from what the leader wrote."},
 
-	// Scheduled backups (engine/internal/backup/live).
+	// Scheduled backups (engine/internal/features/backups).
 	{"backup.count", "gauge", nil, "Backups at the destination."},
 	{"backup.failing", "gauge", nil, "1 while this node's last attempt to create or list backups has failed."},
 	{"backup.interval", "gauge", nil, "Interval between backups in seconds; 0 after backups are disabled."},

@@ -270,7 +270,7 @@ func (g *group) settle() {
 // be reported by the affected server only.
 //
 // It fails with false alarms if the running sum ignores truncations, as in raft-wal's verifier (no cut in cutLocked, no
-// restart in reach). It also fails without the floor of Restored, or without void in cutLocked.
+// restart in seek). It also fails without the floor of Restored, or without void in cutLocked.
 func TestHistories(t *testing.T) {
 	n := uint64(100)
 	if testing.Short() {

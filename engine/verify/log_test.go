@@ -519,7 +519,7 @@ func TestBehavesLikeTheStore(t *testing.T) {
 		if err := l.GetLog(5, &e); err != nil || first != 3 || last != 8 || cmp.Diff(*all[2], e) != "" {
 			t.Errorf("%d, %d, %+v, %v", first, last, e, err)
 		}
-		if err := l.GetLog(99, &e); err != raft.ErrLogNotFound { //nolint:errorlint // raft compares so
+		if err := l.GetLog(99, &e); err != raft.ErrLogNotFound { //nolint:errorlint // raft compares with ==
 			t.Errorf("a missing entry: %v", err)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 
 // Client holds the settings of a client node, other than its addresses and certificates.
 type Client struct {
-	// Join is retry_join, which package discover resolves to server addresses.
+	// Join is retry_join, which package autojoin resolves to server addresses.
 	Join []string
 	// Dir is where the node stores the list of known nodes. If it is empty, the list is not persisted.
 	Dir string

@@ -23,7 +23,8 @@ var scenarios = map[string]func(*lab){
 	"limits": observeLimits, "no leader": observeWithoutLeader, "plaintext": observePlaintext, "security": observeSecurity,
 }
 
-// observedElsewhere maps a file of tests to the keys whose effect takes minutes or hours. It compresses that time.
+// observedElsewhere lists the keys whose effect takes minutes or hours, by the test file that observes them in
+// compressed time.
 var observedElsewhere = map[string][]string{
 	"../cli/internal/daemon/engine_slow_keys_test.go": {
 		"reconnect_timeout", "retry_interval", "autopilot.cleanup_dead_servers", "autopilot.server_stabilization_time",

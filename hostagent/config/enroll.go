@@ -26,7 +26,7 @@ type AutoEncrypt struct {
 type Enrollment struct {
 	// Dir is where a client node keeps the certificate that it obtains. It is empty on other nodes.
 	Dir string
-	// TokenFile contains the secret of its token. Token is used without it.
+	// TokenFile contains the secret of the node's enrollment token. If it is empty, Token is used.
 	TokenFile string
 	Token     string `json:"-"` // the hash of a configuration is public
 	// TTL is the lifetime of the certificates that a server issues. It is 0 on other nodes.
@@ -39,7 +39,7 @@ func (t *TLS) Enrolls() bool { return t != nil && t.Enrollment.Dir != "" }
 // enrolledReconnectTimeout is the default of advertise_reconnect_timeout on nodes that enroll: their machines rarely return.
 const enrolledReconnectTimeout = 5 * time.Minute
 
-// set sets a key of the block, and reports whether the key is one and has a value of its type.
+// set sets a key of the block, and reports whether the key is known and its value has the right type.
 func (a *AutoEncrypt) set(key, text string) bool {
 	on, err := strconv.ParseBool(text)
 	switch {

@@ -3,7 +3,7 @@
 
 package config
 
-// The keys that can be obeyed, and their other spellings.
+// The configuration keys that have an effect, and their aliases.
 var (
 	EffectiveKeys = effectiveKeys
 	Aliases       = aliases

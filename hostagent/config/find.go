@@ -18,7 +18,7 @@ import (
 
 // Finds configures a server whose configuration does not list all servers. It discovers them before it starts.
 type Finds struct {
-	// Join is retry_join, which package discover resolves to addresses.
+	// Join is retry_join, which package autojoin resolves to addresses.
 	Join []string
 	// Expect is the number of servers that bootstrap the cluster together, or 0 for a server that only joins.
 	Expect int

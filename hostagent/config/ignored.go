@@ -43,7 +43,7 @@ var sharedKeys = []string{"session_ttl_min", "servers.name", "servers.voter", "l
 // clientKeys have no effect on a server.
 var clientKeys = []string{"acl.down_policy"}
 
-// builtIn are keys of Consul without a field in File, and the value that describes what the engine always does.
+// builtIn maps Consul keys that have no field in File to the value that matches the engine's fixed behavior.
 var builtIn = map[string]string{
 	"ui": "true", "ui_config.enabled": "true", "raft_protocol": "3", "retry_max": "0", "disable_host_node_id": "true",
 	"disable_update_check": "true", "disable_anonymous_signature": "true", "disable_remote_exec": "true", "disable_coordinates": "false",

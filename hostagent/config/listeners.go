@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// Listeners are those beyond Config.HTTPAddress, Config.DNSAddress and TLS.HTTPSAddress, each of which is empty if
-// its protocol has no TCP listener.
+// Listeners holds the listeners in addition to Config.HTTPAddress, Config.DNSAddress and TLS.HTTPSAddress, each of
+// which is empty if its protocol has no TCP listener.
 type Listeners struct {
 	// HTTP, HTTPS and DNS are host:port, or unix://PATH.
 	HTTP, HTTPS, DNS []string
@@ -106,7 +106,8 @@ func (l hostList) public() string {
 	return ""
 }
 
-// listeners fills in all addresses that the engine listens on. Those that other machines can reach have TLS, or the opt-in.
+// listeners fills in all addresses that the engine listens on. An address that other machines can reach requires TLS or
+// allow_plaintext.
 func (f *File) listeners(c *Config) error {
 	c.Listeners.Plaintext = f.allowsPlaintext()
 	if f.secured() {

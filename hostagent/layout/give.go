@@ -71,5 +71,5 @@ func deviceOf(fi fs.FileInfo) uint64 {
 	if !ok {
 		return 0
 	}
-	return uint64(st.Dev) //nolint:unconvert // it has another type on other processors
+	return uint64(st.Dev) //nolint:unconvert // the type differs between architectures
 }

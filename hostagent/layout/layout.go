@@ -31,8 +31,8 @@ type Want struct {
 	// Store is the expected identity of the store, or nil for the side disk. Its StoreID is the recorded ID, or empty
 	// if no store has been recorded yet.
 	Store *store.Identity
-	// Anew allows a new store to replace the recorded one if its directory is missing or empty. Otherwise is the advice
-	// for the operator in that case if Anew is false.
+	// Anew allows a new store to replace the recorded one if its directory is missing or empty. If Anew is false, that
+	// case is refused, and the field Otherwise holds the advice for the operator.
 	Anew      bool
 	Otherwise string
 }

@@ -19,7 +19,7 @@ type httpOutput struct {
 
 func newHTTPOutput(h HTTP) *httpOutput {
 	// Use a separate transport, so that its connections close with the sink.
-	t := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // net/http says so
+	t := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // documented by net/http
 	return &httpOutput{HTTP: h, client: &http.Client{
 		Transport: t, Timeout: h.Timeout,
 		// A redirect would send the headers, which may be secret, to another server.

@@ -48,7 +48,7 @@ func runShell(ctx context.Context, node string, s *Step, g given) error {
 		return err
 	}
 	out := newOutput(g)
-	cmd := exec.Command(shellPath, "-eu", "/dev/fd/3") //nolint:noctx // the group is ended below, which CommandContext does not
+	cmd := exec.Command(shellPath, "-eu", "/dev/fd/3") //nolint:noctx // CommandContext would not kill the whole process group
 	cmd.ExtraFiles = []*os.File{script}
 	if g.lock != nil {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, g.lock)

@@ -50,11 +50,11 @@ func completionCommand() Command {
 	}
 }
 
-// candidate is a word that may come next, and a few words about it.
+// candidate is a possible completion with a short description.
 type candidate struct{ word, about string }
 
-// candidates returns what the last of the words may become: a command or an option. There is
-// nothing where a value or an argument stands, which is mostly a file.
+// candidates returns the commands or options that complete the last word. It returns nothing for an option's value or
+// an argument, which is usually a file name.
 func candidates(env *Env, words []string, all Set) []candidate {
 	if len(words) == 0 {
 		words = []string{""}

@@ -79,7 +79,7 @@ func (env *Env) DiscardInput() {
 func Interruptible(ctx context.Context, r io.ReadSeeker) io.ReadSeeker { return &contextReader{ctx, r} }
 
 type contextReader struct {
-	ctx context.Context //nolint:containedctx // the command's: the reader is gone before it
+	ctx context.Context //nolint:containedctx // the reader does not outlive the command's context
 	io.ReadSeeker
 }
 

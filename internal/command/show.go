@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Show is a command that asks a node for one thing, and prints it for a person, or as JSON.
+// Show builds a command that fetches one value from a node, and prints it as text or as JSON.
 func Show[T any](t *Target, flags *flag.FlagSet, ask func(context.Context, *api.Client) (T, error), person func(T) error) func(context.Context, []string) error {
 	asJSON := flags.Bool("json", false, "print JSON")
 	return func(ctx context.Context, args []string) error {

@@ -180,7 +180,7 @@ func withToken(secret string) func(*workdir) {
 }
 
 // TestAccCredentials runs examples/application: a team manages keys and ACLs over HTTPS, is refused with bad credentials,
-// and gets a new certificate with a CA rotation. Seen to fail without the check for refused credentials in a refresh.
+// and gets a new certificate with a CA rotation. It fails if a refresh does not check for refused credentials.
 func TestAccCredentials(t *testing.T) {
 	t.Parallel()
 	a := newApplication(t)
@@ -327,7 +327,7 @@ output "read" {
 	a.platform.requireOutput(a.applyPlatform(), `renewal_reason = "the cluster has a new CA"`)
 	a.platform.must(0, "plan", "-detailed-exitcode")
 
-	// What an apply issues during a held rotation works before and after its completion.
+	// A certificate that is issued while a rotation is on hold works both before and after the rotation completes.
 	agents := map[string]rotation.Agent{}
 	for name := range a.nodes() {
 		agents[name] = a.Node(name).Agent()

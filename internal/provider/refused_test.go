@@ -79,7 +79,7 @@ func TestAccCreateRefused(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
 	own := filepath.Join(s.dir, "thesis.txt")
-	listener, err := net.Listen("tcp", "0.0.0.0:0") //nolint:gosec // on every address is what is tested
+	listener, err := net.Listen("tcp", "0.0.0.0:0") //nolint:gosec // the test needs a listener on all addresses
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -135,7 +135,7 @@ type site struct {
 	t     *testing.T
 	dir   string
 	plain bool
-	pids  map[string]int // engine PIDs by node, as recorded by remember
+	pids  map[string]int // engine PIDs by node, as recorded by recordPIDs
 	// killed means that the test kills engines, so in-flight requests may have an unknown outcome.
 	killed bool
 	platform.Platform
@@ -148,7 +148,7 @@ func newSite(t *testing.T, plain bool) *site {
 	if os.Getenv("TF_ACC") == "" {
 		t.Skip("TF_ACC is not set: `make testacc` runs this")
 	}
-	dir, err := os.MkdirTemp(run, sitePrefix) //nolint:usetesting // what a killed run left is found below places
+	dir, err := os.MkdirTemp(run, sitePrefix) //nolint:usetesting // the leftovers of a killed run must be under run
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -93,7 +93,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		log, disks := &sizedLog{size: make(map[uint64]int)}, opts.Configure
 		opts.Configure = func(cfg *node.Config) {
 			disks(cfg)
-			cfg.Disks = sizedLogDisks{cfg.Disks.(smallDisks), log} //nolint:forcetypeassert // small made it
+			cfg.Disks = sizedLogDisks{cfg.Disks.(smallDisks), log} //nolint:forcetypeassert // set by the call above
 		}
 		c := New(t, opts)
 		c.Leader("default")

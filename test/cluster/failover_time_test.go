@@ -17,7 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// The time without writes is measured at every surviving server, from the loss of the leader to the first response.
+// TestFailoverTime measures the write outage at every surviving server, from the loss of the leader to the first
+// response.
 func TestFailoverTime(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

@@ -255,7 +255,7 @@ func TestRateLimitThroughAClientNode(t *testing.T) {
 		c.expectResponse(client, "PUT /v1/kv/k", "2", http.StatusTooManyRequests, "limits.request_limits.client_write_rate")
 		c.expectResponse(server, "PUT /v1/kv/other", "3", http.StatusOK, "true")
 		c.expectResponse(client, "GET /v1/kv/k?raw", "", http.StatusOK, "1")
-		time.Sleep(time.Second) // virtual: as Retry-After says
+		time.Sleep(time.Second) // virtual time; the value of Retry-After
 		c.expectResponse(client, "PUT /v1/kv/k", "2", http.StatusOK, "true")
 	})
 }

@@ -89,7 +89,7 @@ func startWithTokens(t *testing.T, tokens httpapi.ACLConfig, d node.Definitions)
 	})
 }
 
-// Seen to fail without AuthorizeNode, for the client node and for the server.
+// The test fails without AuthorizeNode, for the client node and for the server.
 func TestTokensOfDefinitions(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -40,7 +40,7 @@ func TestRegisterThenUse(t *testing.T) {
 	})
 }
 
-// Seen to fail without claimName.
+// The test fails without claimName.
 func TestDuplicateNodeName(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -191,7 +191,7 @@ func TestWaitingClients(t *testing.T) {
 		ask := func(index uint64) chan error {
 			done := make(chan error, 1)
 			go func() {
-				resp, err := c.http().Get(fmt.Sprintf("http://%s/v1/kv/k?raw&index=%d", c.Node(follower).HTTPAddr(), index)) //nolint:noctx // it is answered, or the test fails
+				resp, err := c.http().Get(fmt.Sprintf("http://%s/v1/kv/k?raw&index=%d", c.Node(follower).HTTPAddr(), index)) //nolint:noctx // the test fails if no response arrives
 				if err == nil {
 					var body []byte
 					body, err = io.ReadAll(resp.Body)

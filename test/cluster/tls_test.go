@@ -212,7 +212,7 @@ func TestTLSRotation(t *testing.T) {
 }
 
 // TestTLSImpostor checks that a server rejects, with an explanation, a node that claims another node's name or is not
-// in the server list. Both are accepted if recognize is removed from the handshake.
+// in the server list. Both are accepted if the handshake does not check the caller's identity.
 func TestTLSImpostor(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -89,7 +89,7 @@ func inUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return int64(m.HeapInuse + m.StackInuse) //nolint:gosec // far from its end
+	return int64(m.HeapInuse + m.StackInuse) //nolint:gosec // a heap size does not overflow
 }
 
 // p99 returns the 99th percentile latency of writes to keys that no query watches.

@@ -27,7 +27,7 @@ func TestMigrateRefusals(t *testing.T) {
 		expectText(t, refusal, parts...)
 	}
 
-	// A cluster that has received nothing is no evidence that anything was deleted.
+	// A cluster that has received nothing does not prove that anything was deleted.
 	back := migrate("-reverse", "-overwrite", "-prune")
 	refused(back, "no record", "-prune-uncopied")
 	expectText(t, mustRun(t, dir, "holdfast", append(back, "-prune-uncopied", "-dry-run")...), "To be deleted", `key "secret/s"`)

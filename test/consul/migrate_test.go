@@ -192,7 +192,7 @@ var longKey = strings.Repeat("k", 605)
 
 func keyName(i int) string { return fmt.Sprintf("app/%d/key-%d", i%applications, i) }
 
-// serviceAccountJWT has the form of a JWT. Nobody logs in, so it is never sent.
+// serviceAccountJWT has the form of a JWT. No client logs in, so it is never sent.
 const serviceAccountJWT = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJ4In0.c2ln"
 
 // consulCA creates a CA, and returns the path of its certificate.

@@ -37,7 +37,7 @@ var notRun = map[ref]string{
 	{guide("nomad"), "nomad setup consul"}:        "needs a Nomad cluster: consul.TestNomad",
 }
 
-// omitted has the single commands that are left out of blocks that run, by their beginning, and why.
+// omitted lists the commands that are skipped in blocks that otherwise run. It maps a command's prefix to the reason.
 var omitted = map[string]string{
 	"systemctl ":             "needs root on a dedicated host",
 	"journalctl ":            "needs root on a dedicated host",

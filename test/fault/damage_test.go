@@ -84,7 +84,7 @@ func (s *server) intact() error {
 	return nil
 }
 
-// damageLocked damages up to three files, in memory or of the operating system.
+// damageLocked damages up to three files, on the in-memory disk or the real one.
 func (s *server) damageLocked(rnd *rand.Rand) error {
 	if err := deleteEvidence(s.w.partitionNames(), s.storeDir); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (s *server) damageLocked(rnd *rand.Rand) error {
 	return nil
 }
 
-// overwriteLocked replaces the content of a file, in memory or of the operating system.
+// overwriteLocked replaces the content of a file, on the in-memory disk or the real one.
 func (s *server) overwriteLocked(path string, content []byte) error {
 	if mem := s.mu.now.disks.mem; slices.Contains(mem.Files(), path) {
 		return mem.Damage(path, func([]byte) []byte { return slices.Clone(content) })

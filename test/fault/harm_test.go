@@ -73,7 +73,7 @@ func (d *damage) draw(rnd *rand.Rand, content []byte) harm {
 // damages are those of one server.
 type damages []damage
 
-// namedIn returns the damage whose file an error message names, or nil.
+// namedIn returns the damaged files that an error message names.
 func (all damages) namedIn(message string) (named damages) {
 	for _, d := range all {
 		if strings.Contains(message, d.path) {
@@ -100,7 +100,8 @@ func needsOperator(path string) bool {
 	return slices.Contains([]string{"holdfast-store.json", "servers.json", "acl-tokens.json"}, filepath.Base(path)) || filepath.Base(filepath.Dir(path)) == "services"
 }
 
-// deleteEvidence does the operator's part after a repair. A store that keeps too many corrupt files repairs no more.
+// deleteEvidence deletes the corrupt files that repairs have kept, as an operator would. A store that keeps too many of
+// them refuses further repairs.
 func deleteEvidence(partitions []string, storeDir func(partition string) string) (err error) {
 	for _, p := range partitions {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(storeDir(p), "corrupt")))

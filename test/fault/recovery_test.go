@@ -91,7 +91,7 @@ func (w *world) restartWithPeers(rnd *rand.Rand, survivors []*server) {
 }
 
 // returnLost starts abandoned servers with their old logs and waits for them to exit. They stay down until the result is called.
-// Clients cannot reach them: until they meet a survivor, nothing tells them that their cluster was replaced.
+// Clients cannot reach them: until they meet a survivor, they cannot know that their cluster was replaced.
 func (w *world) returnLost(rnd *rand.Rand, survivors, lost []*server, powerOn func()) (release func()) {
 	defer w.separate(namesOf(lost), append(namesOf(w.clients()), clientMachine))()
 	w.note("%v return", namesOf(lost))

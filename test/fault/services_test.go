@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// TestServicesSurviveAStall registers a service while disks hang, and ends the process before they return.
+// TestServicesSurviveAStall registers a service while disks hang, and kills the process before they recover.
 func TestServicesSurviveAStall(t *testing.T) {
 	for name, tc := range map[string]struct {
 		sideHangs bool
@@ -42,7 +42,7 @@ func TestServicesSurviveAStall(t *testing.T) {
 					}
 					return
 				}
-				time.Sleep(5 * time.Second) // the agent removes what it does not know
+				time.Sleep(5 * time.Second) // let anti-entropy remove a service that the node has forgotten
 				if found, _, err := s.api.Service(t.Context(), "web", false, api.Read{}); len(found) != 1 {
 					t.Errorf("the registration was acknowledged, but the catalog has %v, %v", found, err)
 				}

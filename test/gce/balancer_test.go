@@ -41,9 +41,9 @@ const (
 	healthPort      = "8502"
 )
 
-// TestLoadBalancer has an application write through HAProxy, with TLS and ACLs that deny by default, while applies upgrade
-// the cluster, replace every machine and remove a server. Neither HAProxy nor the application retries. Without
-// drainFirst in package run, requests fail at the first restart.
+// TestLoadBalancer runs an application that writes through HAProxy, with TLS and ACLs that deny by default, while
+// applies upgrade the cluster, replace every machine and remove a server. Neither HAProxy nor the application retries.
+// Without drainFirst in package run, requests fail at the first restart.
 func TestLoadBalancer(t *testing.T) {
 	nightly(t)
 	if os.Getenv(projectVariable) != "" {
@@ -150,7 +150,8 @@ func ip(t *testing.T, args ...string) {
 	}
 }
 
-// createGroups creates an empty group in each zone, as Google's provider would. The result counts the members in a node's zone.
+// createGroups creates an empty group in each zone, as Google's provider would. The returned function counts the
+// members in a node's zone.
 func (c *cloud) createGroups(t *testing.T) func(node string) int32 {
 	groups, err := compute.NewInstanceGroupsRESTClient(t.Context(), option.WithEndpoint(c.endpoint), option.WithoutAuthentication())
 	must(t, err)

@@ -93,7 +93,8 @@ func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// keepFirstCluster deletes the backups of restored clusters. With them, a second restore would need a prefix to choose by.
+// keepFirstCluster deletes the backups of restored clusters. Otherwise a second restore would need a prefix to select a
+// cluster.
 func (b *bucket) keepFirstCluster() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

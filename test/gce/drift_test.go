@@ -41,7 +41,7 @@ func TestMachineDrift(t *testing.T) {
 		change func()
 		shows  []string
 		undo   func() // if no apply repairs it
-		unless string // a command that succeeds if the agent has repaired it by itself
+		unless string // a command that succeeds if the agent has repaired it automatically
 	}{
 		{name: "a provisioned file is edited", change: onMachine("echo other >/etc/motd"), shows: []string{"node a: provision:", "motd"}},
 		{name: "the unit is edited", change: onMachine("echo Nice=1 >>" + unit + "; systemctl daemon-reload"),

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The targets. The others are no failed write, no lost write, no restart and no agent that fails to respond.
+// The numeric targets. A run must also have no failed write, no lost write, no restart and no unresponsive agent.
 const (
 	maxLatency = 100 * time.Millisecond
 	maxGrowth  = 300 << 20

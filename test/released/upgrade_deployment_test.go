@@ -106,7 +106,7 @@ func upgradeDeployment(t *testing.T, before, now string) {
 			}
 			return nil
 		})
-		_ = p.terminate() // it exits with an error by itself
+		_ = p.terminate() // it exits with an error even without the signal
 		p.start(t, now, nil)
 		p.waitReady(t)
 	}

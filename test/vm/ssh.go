@@ -68,9 +68,9 @@ func newShell(m *Machine) *Shell {
 // handshakeMax is long enough for a booting guest on an emulated CPU.
 const handshakeMax = 20 * time.Second
 
-// awaitSSHBanner waits until sshd sends its banner. QEMU accepts a connection before the guest does, and retries towards a
-// booting guest with growing delays. A later connection may therefore succeed sooner, so greeting opens a new one every
-// second.
+// awaitSSHBanner waits until sshd sends its banner. QEMU accepts a connection before the guest does, and retries
+// towards a booting guest with growing delays. A later connection may therefore succeed sooner, so awaitSSHBanner opens
+// a new one every second.
 func awaitSSHBanner(ctx context.Context, addr string) error {
 	var asked sync.WaitGroup
 	defer asked.Wait()

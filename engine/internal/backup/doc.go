@@ -15,7 +15,7 @@
 //	     │SHA256SUMS │ one line for each file above: hex, two spaces, name
 //	     └───────────┘
 //	gzip  the seal: an empty gzip member whose header holds the SHA-256 of all
-//	      preceding bytes (package seal)
+//	      preceding bytes (package checksum)
 //
 // # Guarantees
 //

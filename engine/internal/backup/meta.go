@@ -54,7 +54,8 @@ type Meta struct {
 	Stale       bool   `json:",omitempty"`
 	LastContact int64  `json:",omitempty"`
 	Unapplied   uint64 `json:",omitempty"`
-	// Replayed is how many log entries are included without a leader's confirmation, by a node that restarted without one.
+	// Replayed is the number of included log entries that no leader has confirmed, because the node restarted while the
+	// cluster had no leader.
 	Replayed uint64 `json:",omitempty"`
 }
 

@@ -14,7 +14,6 @@ import (
 
 // Scheduled backups of several clusters may share a destination, so an archive's name identifies its cluster and its
 // start time:
-// say what they are of and when they were begun:
 //
 //	orders-6f2d1c9e-91b04c7a-r5e8d2f10-20261222T134830Z.snap
 //	cluster  its ID  bootstrap recovery UTC
@@ -49,7 +48,7 @@ func LineagePrefix(prefix, bootstrap, recovery string) string {
 
 var lineageInName = regexp.MustCompile(`^([0-9a-f]{8}-)?(r[0-9a-f]{8}-)?`)
 
-// StartTimeInAnyLineage is like Begun, but accepts every lineage of a NamePrefix.
+// StartTimeInAnyLineage is like StartTime, but accepts every lineage of a NamePrefix.
 func StartTimeInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
 	if rest, ok := strings.CutPrefix(name, prefix); ok && prefix != "" {
 		prefix += lineageInName.FindString(rest)

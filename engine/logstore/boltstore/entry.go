@@ -70,8 +70,8 @@ func decode(body []byte, index uint64) (raft.Log, error) {
 	return log, nil
 }
 
-// decodeAny decodes an entry with or without a checksum. A value that fails its checksum does not pass for one without,
-// because bytes remain after the encoding.
+// decodeAny decodes an entry with or without a checksum. A value that fails its checksum is not mistaken for one
+// without a checksum, because bytes remain after the encoding.
 func decodeAny(key, value []byte) (log raft.Log, sealed bool, err error) {
 	body, sealed := unseal(key, value)
 	if !sealed {

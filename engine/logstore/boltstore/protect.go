@@ -13,7 +13,7 @@ import (
 // protectStep is how many bytes of entries get their checksums in one commit. It bounds memory and the file's growth.
 const protectStep = 16 << 20
 
-// protect adds checksums to the entries that another program wrote. The summary is stored last, so the next Open resumes
+// protect adds checksums to the entries that raft-boltdb wrote. The summary is stored last, so the next Open resumes
 // after a crash. An entry that does not decode gets no checksum, and stays unreadable.
 func (r *reader) protect() error {
 	var from []byte

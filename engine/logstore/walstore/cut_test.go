@@ -88,7 +88,7 @@ func TestTruncationsTakeNoRoom(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stock.Close() //nolint:errcheck // of a test
+	defer stock.Close() //nolint:errcheck // test cleanup
 	for i := uint64(1); i <= last; i++ {
 		if err := stock.GetLog(i, new(raft.Log)); err != nil {
 			t.Fatalf("a stock raft-wal reads entry %d: %v", i, err)

@@ -15,7 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// KeyDroppedTail is the stable key of a DroppedTail, in JSON. Earlier releases ignore it.
+// KeyDroppedTail is the key in the stable store under which a DroppedTail is stored as JSON. Earlier releases ignore
+// it.
 const KeyDroppedTail = "HoldfastDroppedTail"
 
 // keyTerm is raft's stable key of the current term.

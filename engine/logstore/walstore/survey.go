@@ -99,7 +99,7 @@ func (f *frames) laterBatch(bad batch, badIndex, base uint64, end int64) (start 
 	}
 	for off := resume(bad); off < end && f.err == nil; {
 		index, _ := f.varint(off + frameHeaderLen)
-		fit := uint64((off - bad.start) / frameLen(minEntryLen)) //nolint:gosec // off is larger
+		fit := uint64((off - bad.start) / frameLen(minEntryLen)) //nolint:gosec // off is above bad.start
 		if index <= badIndex || index-badIndex > fit || !f.looksLikeEntry(off) {
 			off += frameHeaderLen
 			continue

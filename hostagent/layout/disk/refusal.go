@@ -32,7 +32,7 @@ func (r *Refusal) Error() string {
 
 // Refusals returns the refusals that err consists of, in their order.
 func Refusals(err error) []*Refusal {
-	switch e := err.(type) { //nolint:errorlint // all of a tree of errors, where errors.As finds one
+	switch e := err.(type) { //nolint:errorlint // this walks the whole tree; errors.As finds only the first match
 	case *Refusal:
 		return []*Refusal{e}
 	case interface{ Unwrap() error }:

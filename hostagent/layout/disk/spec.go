@@ -44,7 +44,7 @@ type Disk struct {
 	// LocalSSD refuses any device that is not a local SSD, because only local SSDs may be reformatted automatically.
 	LocalSSD bool `json:"local_ssd,omitempty"`
 	// Anew allows the file system of a lost store to be recreated if the device is blank or its file system is
-	// incomplete. Otherwise is the advice for the operator in that case if Anew is false.
+	// incomplete. If Anew is false, that case is refused, and the field Otherwise holds the advice for the operator.
 	Anew      bool   `json:"anew,omitempty"`
 	Otherwise string `json:"otherwise,omitempty"`
 	// Directories are created below the mount point, in this order.

@@ -164,7 +164,7 @@ func (r *recorder) ReadByte() (byte, error) {
 	return 0, cmp.Or(err, errMalformed)
 }
 
-// fields reads a record that is a map. The library sees it only after its lengths are known to be true.
+// fields reads a record that is a map. Its lengths are validated before it is passed to the MessagePack library.
 func (p msgpackReader) fields() (Fields, error) {
 	r := &recorder{byteReader: p.byteReader}
 	if err := (msgpackReader{r}).skip(); err != nil {

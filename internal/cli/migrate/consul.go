@@ -24,7 +24,8 @@ type consul struct {
 	acl     migrateproto.ACLMode
 	version string
 
-	// cache has the ACL objects of the last call of Tables whose lists lack fields. last is the result of that call.
+	// cache holds the complete ACL objects that the last call of Tables fetched individually, because Consul's lists
+	// omit some fields. last is the result of that call.
 	cache map[migrateproto.Ref]migrateproto.Object
 	last  migrateproto.Tables
 	// services are those of the external nodes, as of servicesIndex.
@@ -32,7 +33,7 @@ type consul struct {
 	servicesIndex uint64
 	// agentServices are the names of services by node, as of the first call of Tables.
 	agentServices map[string][]string
-	// ids maps what Apply may refer to onto its ID in Consul. Tables resets it.
+	// ids holds the Consul ID of each object that Apply may refer to. Tables resets it.
 	ids map[migrateproto.Ref]string
 }
 

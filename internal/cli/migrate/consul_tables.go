@@ -190,7 +190,8 @@ func (c *consul) readCatalog(ctx context.Context, t *migrateproto.Tables) error 
 	return err
 }
 
-// servicesOf returns the services of nodes. index is that of all services.
+// servicesOf returns the services of nodes. It reuses cached results while index, that of the service list, is
+// unchanged.
 func (c *consul) servicesOf(ctx context.Context, nodes []migrateproto.Object, index uint64) ([]migrateproto.Object, error) {
 	found := make([][]migrateproto.Object, len(nodes))
 	err := inParallel(ctx, len(nodes), func(ctx context.Context, i int) error {

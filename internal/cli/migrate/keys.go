@@ -22,7 +22,7 @@ type keyState struct {
 	digest migrateproto.Digest
 	size   int64  // as the quota counts it
 	index  uint64 // a lower bound of its ModifyIndex
-	copied bool   // it follows the source without further consent
+	copied bool   // the migration may overwrite or delete it without further consent
 	seen   uint64 // the last pass in which the source had it
 	origin provenance
 }
@@ -48,7 +48,7 @@ func (r *runner) loadKeys(ctx context.Context) error {
 	return err
 }
 
-// checksum returns that of the keys that the target should have.
+// checksum returns the checksum of the keys that the target should have.
 func (r *runner) checksum() (sum migrateproto.Checksum) {
 	for _, s := range r.keys {
 		sum.Add(s.digest)
@@ -63,7 +63,7 @@ type keyPass struct {
 	out    *keyWriter
 	locked []*migrateproto.Key // they wait for their sessions
 	locks  []Lock
-	report time.Time // of the last progress
+	report time.Time // when progress was last reported
 }
 
 const progressInterval = 2 * time.Second
@@ -134,7 +134,7 @@ func (p *keyPass) finish(sessions []api.Session) error {
 		byID[s.ID] = s
 	}
 	for _, k := range p.locked {
-		s, alive := byID[k.Session] // if it is not, the key has changed again
+		s, alive := byID[k.Session] // a missing session means that the key has changed since it was read
 		lock := Lock{Key: string(k.Name), Session: k.Session, SessionName: s.Name, Node: s.Node, Copied: alive && s.Behavior != "delete"}
 		if p.locks = append(p.locks, lock); !lock.Copied {
 			p.skipped = append(p.skipped, migrateproto.KeyRef(lock.Key))
@@ -187,7 +187,7 @@ func (p *keyPass) prune() error {
 
 // keyWriter writes keys in concurrent batches. No key may be given twice.
 type keyWriter struct {
-	ctx    context.Context //nolint:containedctx // that of the group
+	ctx    context.Context //nolint:containedctx // the group's context
 	group  *errgroup.Group
 	target Target
 	batch  migrateproto.Changes

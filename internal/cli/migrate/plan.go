@@ -13,13 +13,14 @@ import (
 // consent is what a plan may do to the objects of the target.
 type consent struct {
 	overwrite, prune bool
-	// back means that the target is the cluster that the data came from. What must stay there is not replaced either.
+	// back means that the target is the cluster that the data came from. Objects in kept are then protected from
+	// replacement as well as deletion.
 	back    bool
 	history history
 	// copied reports whether an object follows the source, so that it needs no consent. created reports whether the migration has
 	// created it in a closed target, so that nothing is lost with it.
 	copied, created func(*migrateproto.Object) bool
-	// needed cannot be deleted yet: the migration would lock itself out.
+	// needed holds the objects that cannot be deleted yet: the migration would lock itself out.
 	needed map[migrateproto.Ref]bool
 	// kept is the result of retain.
 	kept map[migrateproto.Ref]string

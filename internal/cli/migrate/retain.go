@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
-// provenance is what is known about whether the source ever had a key or object of the target. If the source lacks it now, that
-// is evidence of a deletion only if it was received.
+// provenance records whether the source ever had a key or object of the target. If the source lacks it now, that proves
+// a deletion only if the source had received it.
 type provenance uint8
 
 const (
@@ -73,8 +73,9 @@ func (h history) ofKey(k *migrateproto.Key) provenance {
 	return h.of(migrateproto.KeyRef(string(k.Name)), k.CreateIndex, k.ModifyIndex)
 }
 
-// protect marks what the way back must leave as it is. In the target, that is what the source skipped or cannot store, and what
-// depends on it. In the source, it is what would overwrite such an object. Both lists must have been screened.
+// protect marks the objects that a reverse migration must not change. In the target, it marks those that the source
+// skipped or cannot store, and their dependents. In the source, it marks those that would overwrite such an object.
+// Both lists must have been screened.
 func (h history) protect(source, target objects) {
 	wanted := source.byRef()
 	for i := range target {
@@ -117,7 +118,7 @@ func retain(source, target objects, sessions []api.Session, c *consent) map[migr
 		ref, replacement := o.Folded(), wanted[o.Folded()]
 		switch alias, _ := aliasOf(o); {
 		case replacement != nil && replacement.Unsupported == "":
-			continue // it will have the links of the source's
+			continue // the source's version replaces it, including its links
 		case o.Token != nil && c.needed[ref] && (secrets[alias] == nil || secrets[alias].Unsupported != ""):
 			keep(ref, "it is the token in use")
 		case replacement == nil && !c.copied(o), replacement != nil && !c.created(o):

@@ -218,7 +218,7 @@ func TestMigration(t *testing.T) {
 		t.Errorf("the query: %+v", found)
 	}
 
-	// The way back needs consent, and deletes only with -prune.
+	// The reverse migration needs consent, and deletes only with -prune.
 	to.put("app/a=changed")
 	to.ok(to.Delete(ctx, "secret", api.Write{}))
 	if _, err := run(to, from, Options{}, faulty{}); !errors.Is(err, ErrConflict) {

@@ -28,7 +28,7 @@ type Resetter interface {
 	// zone that does not respond may have one.
 	Loss(ctx context.Context, id string) (*Loss, error)
 	// Reset deletes what remains of the servers, so that Ensure creates them like those of a new cluster, and
-	// records c.Hold on what survives. Addresses and firewall rules are kept. It never deletes a data disk: unless
+	// records c.Ownership on what survives. Addresses and firewall rules are kept. It never deletes a data disk: unless
 	// Loss reports a loss, it returns ErrDataRemains. progress is as in Ensure.
 	Reset(ctx context.Context, c Cluster, progress func(string)) error
 }

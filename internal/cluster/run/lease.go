@@ -103,7 +103,7 @@ func (w *Apply) awaitLease(ctx context.Context, agent *agentapi.Client, me *agen
 			return context.Cause(ctx)
 		}
 		if err != nil || now.ID == me.ID {
-			return nil //nolint:nilerr // an agent that cannot be asked keeps nobody from mending it
+			return nil //nolint:nilerr // an unreachable agent must not block the apply that repairs it
 		}
 		if me.Instead = ""; me.Host != "" && now.Host == me.Host && hasExited(now.PID) {
 			me.Instead = now.ID

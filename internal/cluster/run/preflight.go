@@ -120,7 +120,7 @@ func Causes(err error) []error {
 		return nil
 	}
 	list := err
-	if p, ok := err.(*problem.Cause); ok { //nolint:errorlint // one of a single machine stays whole
+	if p, ok := err.(*problem.Cause); ok { //nolint:errorlint // a wrapped Cause describes one machine and is not split
 		list = p.Err
 	}
 	joined, ok := list.(interface{ Unwrap() []error }) //nolint:errorlint // as above

@@ -77,7 +77,8 @@ func (w *Apply) checkRemains(ctx context.Context) error {
 			"If the backups are stored elsewhere, you can instead delete these resources yourself. Nothing was changed."}
 }
 
-// withoutData says how to give up a restore that fails. A rebuild never leaves a cluster empty under its old ID.
+// withoutData returns advice on how to abandon a failing restore. A rebuild never leaves a cluster empty under its old
+// ID.
 func (w *Apply) withoutData() string {
 	if w.rebuilds {
 		return "run terraform destroy to delete the cluster"

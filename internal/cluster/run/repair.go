@@ -35,7 +35,7 @@ func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine
 					return "", err
 				}
 				if p := plan.MayRepair(w.Want, names, nodes); p != nil {
-					return p.Why + ". " + p.Next, nil //nolint:nilerr // it is why the step waits
+					return p.Why + ". " + p.Next, nil //nolint:nilerr // the problem is the reason to wait, not a failure
 				}
 				return "", nil
 			},

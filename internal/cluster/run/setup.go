@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 )
 
-// A new cluster accepts no clients until an apply opens it: putSpecs marks its stores, restore loads the data, and settle
-// opens it together with its settings. A creation that fails before that has no data of clients.
+// A new cluster accepts no clients until an apply opens it: putSpecs marks its stores, restore loads the data, and
+// applySettings opens it together with its settings. A creation that fails before that has no data of clients.
 
 // awaitsSetup reports whether stores that are created now must refuse clients. That has no effect in a cluster that was opened.
 func (w *Apply) awaitsSetup(ctx context.Context) bool {

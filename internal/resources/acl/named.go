@@ -48,8 +48,8 @@ func namedAttributes(what string, own map[string]schema.Attribute) map[string]sc
 	return attributes(own)
 }
 
-// A model is Terraform's representation of an ACL object whose API type is T. wanted converts the model to a T, and
-// show copies a T into the model.
+// A model is Terraform's representation of an ACL object whose API type is T. toAPI converts the model to a T, and
+// fromAPI copies a T into the model.
 type model[M, T any] interface {
 	*M
 	named() *Named

@@ -12,7 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestRefused: a deletion that a working cluster refuses is told from one that an unavailable cluster cannot serve.
+// TestRefused checks that a deletion that a healthy cluster refuses is distinguished from one that an unavailable
+// cluster cannot serve.
 func TestRefused(t *testing.T) {
 	for cause, want := range map[error]bool{
 		&api.Error{Status: http.StatusUnauthorized}:        true,

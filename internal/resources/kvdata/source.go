@@ -84,7 +84,7 @@ func (s *source) read(ctx context.Context, w Where, what string, ds *diag.Diagno
 	}
 }
 
-// encode returns a value as text, which is null unless it is UTF-8, and in base64.
+// encode returns a value both as text and in base64. The text is null unless the value is valid UTF-8.
 func encode(value []byte) (text, encoded types.String) {
 	if utf8.Valid(value) {
 		text = types.StringValue(string(value))

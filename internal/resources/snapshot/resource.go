@@ -142,7 +142,7 @@ func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
 		return
 	}
 	m.SnapshotID, m.Created = types.StringValue(info.ID), types.StringValue(info.Created.Format(time.RFC3339))
-	m.Index, m.Keys = types.Int64Value(int64(info.Index)), types.Int64Value(info.Keys) //nolint:gosec // an index takes ages to get there
+	m.Index, m.Keys = types.Int64Value(int64(info.Index)), types.Int64Value(info.Keys) //nolint:gosec // an index never reaches 2^63
 }
 
 // client returns a client for the cluster, or nil if the cluster does not exist.

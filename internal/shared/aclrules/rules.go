@@ -165,8 +165,8 @@ func decode(text []byte) (map[string]any, error) {
 	return hcltext.Map(text)
 }
 
-// attributesOnce is Value.Once for HCL, where blocks may repeat. It must not become stricter: a stored policy that
-// no longer parses denies everything.
+// attributesOnce is Value.CheckUniqueKeys for HCL, where blocks may repeat. It must not become stricter: a stored
+// policy that no longer parses denies everything.
 func attributesOnce(block textfile.Value) error {
 	seen := map[string]bool{}
 	members, _ := block.Is.(textfile.Object)
@@ -188,7 +188,7 @@ func attributesOnce(block textfile.Value) error {
 // rulesOf returns the rules under one top-level key of a policy.
 func rulesOf(key string, value any) ([]Rule, error) {
 	name, prefix := strings.CutSuffix(key, "_prefix")
-	resource := Resource(slices.Index(resourceNames[:], name)) //nolint:gosec // -1 is no resource either
+	resource := Resource(slices.Index(resourceNames[:], name)) //nolint:gosec // -1 does not convert to a valid resource
 	if resource >= Resources || prefix && !resource.Named() {
 		return nil, parseError("unknown rule type %q: the types are %s, and the first %d also have a _prefix form", key, strings.Join(resourceNames[:], ", "), ACL)
 	}

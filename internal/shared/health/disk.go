@@ -115,7 +115,7 @@ func sideDisks(s *api.Store) (all []Finding) {
 	return all
 }
 
-// timeLeft returns a clause that says when a growing journal is full.
+// timeLeft returns a clause that estimates when a growing journal will be full.
 func timeLeft(side api.Side) string {
 	if side.TimeLeftNS <= 0 {
 		return ""

@@ -29,7 +29,8 @@ func orphanSize(f *os.File) int64 {
 	if unix.Fstat(int(f.Fd()), &stat) != nil || stat.Nlink > 0 {
 		return 0
 	}
-	// The kernel grants a write lease only if no other descriptor or mapping exists. Without a name, none can follow.
+	// The kernel grants a write lease only if no other descriptor or mapping exists. The file has no name, so it cannot
+	// be opened later either.
 	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
 		return 0
 	}

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 )
 
-// maxInterpreters is the kernel's limit on nested interpreters, and one more for the dynamic linker.
+// maxInterpreters is the kernel's limit on nested interpreters, plus one for the dynamic linker.
 const maxInterpreters = 6
 
 // Prefetch reads what the kernel will read to start cmd. Call it immediately before cmd.Start or cmd.Run.

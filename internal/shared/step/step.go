@@ -27,8 +27,8 @@ type Step struct {
 	// to BusyFor, Done does not time out.
 	Busy    Gate
 	BusyFor time.Duration
-	// Prepare, if set, runs once May is open, and May is then checked again. Cancel reverses it if the step fails
-	// before Do has succeeded; its context is not canceled.
+	// Prepare, if set, runs once Precondition is met, and Precondition is then checked again. Cancel reverses it if the
+	// step fails before Do has succeeded; its context is not canceled.
 	Prepare func(context.Context) error
 	Cancel  func(context.Context)
 	Do      func(context.Context) error

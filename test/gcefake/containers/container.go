@@ -113,7 +113,7 @@ func udev(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // as on any machine
+	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // the usual mode of a system directory
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, "control"), nil, 0o600)
@@ -143,7 +143,7 @@ func (k *container) power(ctx context.Context, m emulator.Machine, argv []string
 	var enter strings.Builder
 	for _, h := range world.Hierarchies() {
 		group := filepath.Join(h, k.world.Group(), m.Name+"-"+strconv.FormatUint(m.ID, 10))
-		if err := os.MkdirAll(group, 0o755); err != nil { //nolint:gosec // as all control groups
+		if err := os.MkdirAll(group, 0o755); err != nil { //nolint:gosec // the usual mode of a cgroup
 			return err
 		}
 		fmt.Fprintf(&enter, "echo $$ >%s/cgroup.procs\n", group)

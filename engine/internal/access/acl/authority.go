@@ -71,7 +71,7 @@ func AliasOf(secret string) string {
 	return HashSecret(secret)
 }
 
-// ResolveHash is like Who, but takes the hash of the secret.
+// ResolveHash is like Resolve, but takes the hash of the secret.
 func (a *Authority) ResolveHash(c kv.Catalog, alias string, allows bool) (*Identity, error) {
 	at, mode := c.Index(kv.Query{Kind: kv.QueryACL}), modeOf(c.Settings(), allows)
 	mode.KeyList = mode.KeyList || a.KeyList

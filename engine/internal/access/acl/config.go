@@ -28,7 +28,8 @@ type Config struct {
 	RecoveryToken string
 	// RegistrationToken registers the services of configuration files that have no token of their own.
 	RegistrationToken string
-	// AgentToken does so if neither that nor DefaultToken is set. The node's own entry needs only its certificate.
+	// AgentToken registers those services if neither RegistrationToken nor DefaultToken is set. The node's own entry
+	// needs only its certificate.
 	AgentToken string
 	// PersistTokens keeps the tokens that are set through the API across restarts.
 	PersistTokens bool

@@ -97,7 +97,7 @@ func (i *Identity) Denied(r Resource, name string, a Access) error {
 const serversService = "consul"
 
 // OwnNode returns the identity of a client node that acts for itself. The node has proved its name, and is confined to its
-// own entries. With kv.SettingEnforceAgentTokens, package auth also requires a token for its services.
+// own entries. With kv.SettingEnforceAgentTokens, package resolver also requires a token for its services.
 func OwnNode(name string) *Identity {
 	id := NewIdentity("node "+name, Merge([]Rule{
 		{Resource: Node, Name: Node.Fold(name), Access: Write}, {Resource: Session, Name: Session.Fold(name), Access: Write}, {Resource: Service, Prefix: true, Access: Write},

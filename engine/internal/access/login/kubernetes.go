@@ -26,7 +26,7 @@ type kubernetesConfig struct {
 // serviceNameAnnotation on a service account replaces its name in the identity.
 const serviceNameAnnotation = "consul.hashicorp.com/service-name"
 
-// kubernetesVerifier has an API server review the tokens of service accounts.
+// kubernetesVerifier verifies service account tokens by asking the Kubernetes API server.
 type kubernetesVerifier struct {
 	host   string
 	remote *remote

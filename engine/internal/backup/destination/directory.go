@@ -141,7 +141,7 @@ func removeAbandoned(dir string, ours func(name string) bool) {
 
 // writer and reader fail once their context is canceled.
 type writer struct {
-	ctx   context.Context //nolint:containedctx // of the one call that writes
+	ctx   context.Context //nolint:containedctx // scoped to one write call
 	f     *os.File
 	pacer *vfs.Pacer // the disk may be shared with an engine
 }
@@ -156,7 +156,7 @@ func (w *writer) Write(b []byte) (int, error) {
 }
 
 type reader struct {
-	ctx context.Context //nolint:containedctx // of the one call that reads
+	ctx context.Context //nolint:containedctx // scoped to one read call
 	r   io.Reader
 }
 

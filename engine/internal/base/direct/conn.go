@@ -149,7 +149,7 @@ func (b *streamedBody) Read(p []byte) (int, error) {
 	}
 	n, err := b.ReadCloser.Read(p)
 	switch {
-	case err == io.EOF: //nolint:errorlint // of an io.Reader
+	case err == io.EOF: //nolint:errorlint // io.Reader returns it unwrapped
 		if !b.done.Swap(true) {
 			b.conn.release(b.stop() && !b.last)
 		}

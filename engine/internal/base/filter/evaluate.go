@@ -19,10 +19,11 @@ import (
 const DefaultMaxCost = 2000
 
 const (
-	// initialElements is for how many elements an evaluation has steps in advance, so that a few large ones pass.
+	// initialElements sets the initial budget of an evaluation: the steps of this many elements. It lets a few large
+	// elements pass.
 	initialElements = 5
-	// A comparison takes one more step for so many bytes of a string times instructions of a regular expression, or
-	// for so many elements of a list.
+	// A comparison costs one extra step per bytesPerStep bytes of a string, multiplied by the instruction count of a
+	// regular expression, and one per elementsPerStep elements of a list.
 	bytesPerStep    = 256
 	elementsPerStep = 32
 )
@@ -59,7 +60,7 @@ type evaluation struct {
 	*Filter
 	ctx     context.Context //nolint:containedctx // the request's
 	maxCost int
-	steps   int             // that remain
+	steps   int             // the remaining budget
 	lists   map[string]bool // fields of the element that are lists of structs
 
 	element   any
@@ -107,7 +108,7 @@ func (e *evaluation) scope(path []string) (from any, rest []string, isVariable b
 	return e.element, path, false
 }
 
-// get follows a path. A missing key of a map is no error.
+// get follows a path. A missing map key is not an error.
 func (e *evaluation) get(from any, path []string) (value any, present bool, err error) {
 	if err := e.spend(1); err != nil {
 		return nil, false, err

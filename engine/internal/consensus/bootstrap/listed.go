@@ -79,7 +79,7 @@ func chooseID(cluster string, servers []contract.Server, derived string, respons
 	return derived, ""
 }
 
-// endpoints returns a list in a form that can be compared.
+// endpoints returns the servers as sorted name=address strings, so that two lists can be compared.
 func endpoints(servers []contract.Server) (all []string) {
 	for _, s := range servers {
 		all = append(all, s.Name+"="+s.Address)

@@ -11,8 +11,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 )
 
-// Verified returns the members without those whose claim to be a server would change the current list and fails verify.
-// Any node can announce any name, address and role in gossip. verify is called concurrently.
+// Verified filters out the members that falsely claim to be servers, because any node can announce any name, address
+// and role in gossip. It calls verify, concurrently, for each live server that is not in current, and omits those that
+// fail.
 func Verified(current []contract.Server, members []gossip.Member, verify func(node, address string) error) []gossip.Member {
 	refused := make([]bool, len(members))
 	var wg sync.WaitGroup

@@ -34,7 +34,7 @@ type Reply struct {
 	rest *listCursor // the following pages, if another node leads
 }
 
-// long reports whether the reply is so large that others should not wait for it.
+// long reports whether the reply is so large that other replies should not queue behind it.
 func (r *Reply) long() bool {
 	n := len(r.Text)
 	for i := 0; i < len(r.Answer.Entries) && n < longReply; i++ {

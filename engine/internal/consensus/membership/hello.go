@@ -36,7 +36,8 @@ type hello struct {
 	State   quorum.State `json:"state"`
 	// Lineage is nil from versions without lineages.
 	Lineage *lineage.Peer `json:"lineage,omitempty"`
-	// Asks means that the raft configuration differs from the sender's list of servers about the sender.
+	// Asks requests a configuration change: the sender is missing from the raft configuration, or its voter status
+	// there is not the one that it wants.
 	Asks  bool `json:"asks,omitempty"`
 	Voter bool `json:"voter,omitempty"`
 	// Leaves means that it gives up its vote because it is about to stop.

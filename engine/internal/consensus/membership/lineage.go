@@ -92,7 +92,7 @@ func (m *Manager) lineageReport() lineage.Peer {
 	return self
 }
 
-// lineagePeer returns the report in a hello. Versions without lineages have the zero one.
+// lineagePeer returns the report in a hello. It returns the zero value for versions without lineages.
 func (h *hello) lineagePeer() (p lineage.Peer) {
 	if h.Lineage != nil {
 		p = *h.Lineage

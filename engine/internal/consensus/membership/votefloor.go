@@ -22,10 +22,10 @@ const droppedTailGrace = 5
 
 // restoreVoteFloor asks the other servers what they remember of this one, until a majority of the voters has responded.
 //
-// If the log has dropped an incomplete last batch, that was almost certainly never acknowledged, but the disk may have lost
-// a part of it. The server therefore waits for all voters, and then supports only the longest log among those that responded,
-// each for a grace period.
-// It cannot do so indefinitely, because after a power failure any majority must elect a leader.
+// If the log has dropped an incomplete last batch, that batch was almost certainly never acknowledged, but the disk may
+// instead have lost part of an acknowledged one. The server therefore waits up to one grace period for all voters. For
+// a second grace period, it votes only for logs as long as the longest one reported. Both are limited, because after a
+// power failure any majority must be able to elect a leader.
 func (m *Manager) restoreVoteFloor(ctx context.Context) {
 	var graceEnd time.Time
 	grace := droppedTailGrace * m.opts.Timing.HeartbeatTimeout

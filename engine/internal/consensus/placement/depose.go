@@ -59,7 +59,7 @@ type Symptom struct {
 
 // A Backoff records a server's attempts to step down for one trouble.
 type Backoff struct {
-	Count int           // of attempts; for the urgent troubles, of terms with an attempt
+	Count int           // attempts so far; for urgent troubles, terms with an attempt
 	Age   time.Duration // of the last attempt
 	Retry bool          // that attempt was in the current term, so it has failed
 }
@@ -200,7 +200,7 @@ func (s Symptom) limit() time.Duration {
 	}
 }
 
-// catchesUp reports whether a follower acknowledges entries, and only has not reached the uncommitted ones yet.
+// catchesUp reports whether a follower is acknowledging entries but has not yet reached the uncommitted ones.
 func (s Symptom) catchesUp(f Follower) bool { return f.Storing > 0 && f.Storing < s.For/2 }
 
 // seemsToWork reports whether a follower could be part of a majority, judging by its acknowledgements.

@@ -126,7 +126,7 @@ func (p *Planner) Next(now time.Time, v *View) Decision {
 	return Decision{To: w.to, Reason: w.reason, Why: why}
 }
 
-// wishes returns the moves whose reason holds, the best first, or why there is none.
+// wishes returns the moves whose reason holds, the best first, or the reason why no move applies.
 func (v *View) wishes() ([]wish, string) {
 	leader := &v.Leader
 	if leader.Policy.Mode == options.PlacementOff {

@@ -167,7 +167,7 @@ func TestMeter(t *testing.T) {
 	for _, step := range []struct {
 		what   string
 		at     time.Duration
-		rtts   []time.Duration // to the first of the others
+		rtts   []time.Duration // to b, c, and so on
 		voters int
 		want   Measurement
 	}{

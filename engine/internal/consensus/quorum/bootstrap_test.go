@@ -41,7 +41,7 @@ func TestNextBootstrapStep(t *testing.T) {
 }
 
 // A server that lost its disk never bootstraps a second log, in any order of responses, bootstraps and the disk loss.
-// The test fails if Begin does not wait for all promises.
+// The test fails if NextBootstrapStep does not wait for all promises.
 func TestBootstrapsOnlyOnce(t *testing.T) {
 	for seed := range uint64(5000) {
 		rnd := rand.New(rand.NewPCG(seed, 1))

@@ -62,7 +62,7 @@ const (
 	repairedFailures = "repaired_failures"
 )
 
-// Unreadable implements verify.Watcher. It has a corrupt file repaired.
+// Unreadable implements verify.Watcher. It requests the repair of a corrupt file.
 func (c *Checkpoints) Unreadable(err error) {
 	if file, ok := errors.AsType[*vfs.CorruptError](err); ok && c.corrupt != nil {
 		c.mu.Lock()
@@ -129,7 +129,7 @@ const checkpointTimeout = time.Minute
 // pendingCheckpoint is the last checkpoint that was passed to raft.
 type pendingCheckpoint struct {
 	term    uint64
-	applied uint64 // before it
+	applied uint64 // Checkpoints.applied when it was submitted
 	at      time.Time
 }
 

@@ -72,8 +72,8 @@ func changesACLs(e *raft.Log) bool {
 	return e.Type == raft.LogCommand && kv.EffectOf(e.Data).ChangesACLs
 }
 
-// awaitRelease records that a server has this leader's log of a term up to index, and waits until raft may learn that. It
-// returns an error if raft never may.
+// awaitRelease records that a server has this leader's log of a term up to index, and waits until that acknowledgement
+// may be passed to raft. It returns an error if it must be dropped.
 func (a *AheadLog) awaitRelease(id raft.ServerID, term, index uint64) error {
 	a.gate.record(id, term, index)
 	if a.Durable(index) {

@@ -16,7 +16,7 @@ import (
 // small ones on a long link. So the transport limits requests in bytes: it splits raft's append, and continues it from the
 // log. Raft takes the follower's progress from the last entry that is left in its request.
 
-// BatchEntries is the value for raft's MaxAppendEntries. Raft reads that many entries at once, whatever their size.
+// BatchEntries is the value for raft's MaxAppendEntries. Raft reads that many entries per batch, whatever their size.
 const BatchEntries = 32
 
 // partsTime is how long sendInParts keeps sending before it reports progress to raft.

@@ -60,7 +60,8 @@ func TestBacklogOverSlowLink(t *testing.T) {
 	})
 }
 
-// A full batch continues from the log, but only with what was read while this server led.
+// After a full batch, the backlog continues with entries from the log, but only with those read while this server was
+// the leader.
 func TestBacklog(t *testing.T) {
 	for name, tc := range map[string]struct {
 		passed, size     int    // the entries of raft's request, and the bytes of every entry

@@ -23,7 +23,7 @@ import (
 // errYielded means that this server supports another candidate.
 var errYielded = errors.New("another server is a candidate")
 
-// A candidate is a server that requests pre-votes. The zero value is no server.
+// A candidate is a server that requests pre-votes. The zero value means that no server does.
 type candidate struct {
 	id   raft.ServerID
 	last position

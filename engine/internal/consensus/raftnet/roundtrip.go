@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tripPeriod is how long a measurement counts at least. It counts for less than two periods.
+// tripPeriod is the length of a measurement period. A measurement stays valid for between one and two periods.
 const tripPeriod = 2 * time.Second
 
 // roundTrips estimates the network's share of a commit from heartbeats. It uses each follower's shortest recent round trip,
@@ -27,7 +27,7 @@ type roundTrips struct {
 // shortest is the minimum of the round trips in the current and the previous period.
 type shortest struct {
 	current, previous time.Duration
-	started, updated  time.Time // the current period; its latest measurement
+	started, updated  time.Time // when the current period started; when it was last measured
 }
 
 func (s shortest) with(trip time.Duration, now time.Time) shortest {

@@ -58,7 +58,7 @@ func statedLease(req *raft.AppendEntriesRequest) time.Duration {
 // A contact is what a follower knows about the leader of the newest term.
 type contact struct {
 	term  uint64
-	at    time.Time     // when its last request arrived, which is after the time that its lease counts from
+	at    time.Time     // when its last request arrived; the leader's lease started earlier
 	lease time.Duration // 0 if it has stated none
 }
 
@@ -139,8 +139,9 @@ func (t *Transport) WatchLeader(stop <-chan struct{}, expectElection func()) {
 			if s.duration < limit {
 				step = min(step, limit-s.duration)
 			} else if limit < usual {
-				// A lower timeout makes raft check immediately. It refuses to if its own last contact, which follows a
-				// write to the disk, is more recent than that timeout. The lease is the lowest that it accepts.
+				// Lowering the heartbeat timeout makes raft check the leader immediately. The check has no effect if
+				// raft's own last contact, which it records after writing to the disk, is more recent than the new
+				// timeout. Raft accepts no timeout below the lease.
 				if step = interval / 10; time.Since(r.LastContact()) >= t.leaseTime {
 					want = t.leaseTime
 				}

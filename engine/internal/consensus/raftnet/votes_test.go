@@ -28,7 +28,7 @@ const voteWrite = 300 * time.Millisecond
 type slowVotes struct {
 	*raft.InmemStore
 	mu     sync.Mutex
-	writes []string // the durable state after each
+	writes []string // the durable state after each write
 }
 
 func (s *slowVotes) SetAll(values map[string][]byte, numbers map[string]uint64) error {

@@ -35,15 +35,15 @@ type Offline struct {
 	Logger   hclog.Logger
 }
 
-// SetAside moves the partition's data to the store's evidence, if the leader permits that. The next start then joins
-// the cluster under a new ID. Otherwise the error gives the reason and the next step, and wraps
+// SetAside moves the partition's data to the store's evidence directory, if the leader permits that. The next start
+// then joins the cluster under a new ID. Otherwise the error gives the reason and the next step, and wraps
 // membership.ErrRejoinLater if a later attempt may succeed without an operator.
 func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	l := o.Log
 	server := membership.Rejoiner{Node: l.Identity.Node, ID: cmp.Or(l.Identity.ServerID, l.Identity.Node), Servers: o.Servers, Endpoint: o.Endpoint}
 	if record, err := lineage.Load(l.Dir); err == nil {
 		server.Lineage = &record
-	} else if !errors.Is(err, vfs.ErrCorrupt) { // without it, the leader of another lineage could give the permission
+	} else if !errors.Is(err, vfs.ErrCorrupt) { // without the record, a leader of another lineage could permit the rejoin
 		return err
 	}
 	err := cmp.Or(damage.CheckRecurring(l.StorePath), fitsCopy(l.Dir, l.StorePath, l.QuerySize))

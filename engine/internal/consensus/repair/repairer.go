@@ -33,7 +33,8 @@ const (
 	barrierTimeout = 5 * time.Second
 	// transferInterval is the minimum time between transfers of a leader that cannot read what a follower needs.
 	transferInterval = time.Minute
-	// listInterval is how often the status learns that an operator has deleted evidence.
+	// listInterval is how often the evidence files are listed, so that the status notices when an operator deletes
+	// them.
 	listInterval = time.Minute
 )
 
@@ -132,7 +133,7 @@ func (p *Repairer) step(ctx context.Context) bool {
 			err = p.fromMemory(ctx, plan.Kinds, findings)
 		}
 		if err == nil {
-			return !slices.Contains(plan.Kinds, damage.Identity) // which has no limit on its rounds
+			return !slices.Contains(plan.Kinds, damage.Identity) // identity repairs have no limit on their rounds
 		}
 		if ctx.Err() == nil {
 			p.setState(api.RepairFromMemory, err, "The server retries automatically")
@@ -158,7 +159,7 @@ func (p *Repairer) keepEvidence(findings []damage.Finding) error {
 		return damage.Space{Total: total, Free: free}.Fits(bytes, log.StorePath)
 	}
 	for _, f := range findings {
-		if f.Kept || damage.KindOf(f.Err.Path, log.Dir) == damage.Snapshot { // which stays until it is retired
+		if f.Kept || damage.KindOf(f.Err.Path, log.Dir) == damage.Snapshot { // a snapshot stays until it is retired
 			continue
 		}
 		if err := p.evidence(f).Keep(f.Err.Path, fits); err != nil {
@@ -270,7 +271,7 @@ func (p *Repairer) rejoin(ctx context.Context, cause damage.Finding) error {
 	return nil
 }
 
-// yieldLeadership lets another server supply a follower that this one cannot supply until it is repaired.
+// yieldLeadership transfers leadership if a follower needs data that this server cannot read until it is repaired.
 func (p *Repairer) yieldLeadership(ctx context.Context) {
 	findings := p.opts.Findings.All()
 	i := slices.IndexFunc(findings, func(f damage.Finding) bool { return time.Since(f.ReadAt) < barrierTimeout })

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// firstScrub is the time between a start and its first scrub, which leaves the disk to the start.
+	// firstScrub is the delay before the first scrub, so that it does not compete with startup for the disk.
 	firstScrub = 10 * time.Second
 	// scrubRate limits a scheduled scrub, in bytes per second. verifyRate limits the one that verifies a repair.
 	scrubRate  = 8 << 20
@@ -39,8 +39,8 @@ func scrubInterval(settings map[string]string) time.Duration {
 
 // A schedule decides when the next scrub starts.
 type schedule struct {
-	started  time.Time // of the partition
-	finished time.Time // of the last scrub; zero before the first
+	started  time.Time // when the partition started
+	finished time.Time // when the last scrub finished; zero before the first
 }
 
 func (s schedule) due(now time.Time, interval time.Duration) bool {

@@ -93,7 +93,8 @@ const (
 	expressRatio = 8
 )
 
-// An express entry still waits for the entry in flight, so the next contendedEntries are limited to half the size.
+// contendedEntries is how many entries after an express entry are limited to half the size. An express entry still
+// waits for the entry in flight, so smaller entries shorten that wait.
 const contendedEntries = 16
 
 // entryLocked returns the entry to which a command of the given size must be appended.

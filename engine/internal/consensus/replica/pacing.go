@@ -20,7 +20,7 @@ const (
 
 // pacing decides when the leader starts a log entry while earlier ones are in flight.
 type pacing struct {
-	least, most int                  // entries in flight: always allowed; never exceeded
+	least, most int                  // least entries may always be in flight, and never more than most
 	roundTrip   func() time.Duration // to a majority
 }
 
@@ -29,8 +29,8 @@ func newPacing(o *Options, roundTrip func() time.Duration) pacing {
 	return pacing{least: o.Timing.EntriesInFlight, most: min(maxInFlight, logCacheEntries(o.Memory)/2), roundTrip: roundTrip}
 }
 
-// interval returns how long after the previous entry the next one may start. full means that it cannot grow any more. ok is
-// false if it must wait for an entry to complete.
+// interval returns how long after the previous entry the next one may start. full means that the next entry has reached
+// its size limit. ok is false if the next entry must wait for an entry to complete.
 func (p pacing) interval(inFlight int, full bool) (interval time.Duration, ok bool) {
 	if inFlight < p.least {
 		return 0, true

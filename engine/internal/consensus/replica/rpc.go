@@ -24,7 +24,8 @@ import (
 // rpcIdleTimeout is how long an idle connection stays open.
 const rpcIdleTimeout = time.Minute
 
-// maxIdleRPCs is how many idle connections stay open. After an election each renewal of a session occupies one for a commit.
+// maxIdleRPCs is how many idle connections stay open. After an election, each session renewal occupies a connection for
+// the duration of a commit.
 const maxIdleRPCs = 64
 
 // maxRPCResponse limits the size of a response.

@@ -84,7 +84,7 @@ func (r *Replica) Compact(purge bool) error {
 func (r *Replica) awaitLeaderState(ctx context.Context) error {
 	// No key has an empty name, and for a missing key the leader returns the index of the last change of any key.
 	last, _, err := r.Read(ctx, kv.Query{Kind: kv.QueryGet}, contract.Consistent)
-	if err == nil && last.Index == 1 { // which also stands for no change
+	if err == nil && last.Index == 1 { // 1 is also the index of an unchanged state
 		last, _, err = r.Read(ctx, kv.Query{Kind: kv.QueryKeys}, contract.Consistent)
 		if !last.Found {
 			last.Index = 0

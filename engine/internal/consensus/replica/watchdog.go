@@ -39,7 +39,8 @@ func (r *Replica) UseChecker(c Checker) { r.checker = c }
 // TestDisk returns how long a write to the log takes. The replica must be running.
 func (r *Replica) TestDisk(ctx context.Context) (time.Duration, error) { return r.votes.Rewrite(ctx) }
 
-// diskWait returns for how long a write has been waiting for every disk of the log, or the read of an entry to be applied.
+// diskWait returns how long a write has been blocked on all disks of the log, or how long the read of an entry to apply
+// has been blocked.
 func (r *Replica) diskWait() time.Duration {
 	late := r.opts.Log.Stalled()
 	if guard := r.guard.Load(); guard != nil {
@@ -57,7 +58,7 @@ type watchdog struct {
 	r        *Replica
 	results  chan checked // the goroutines of checks → run; unbuffered; never closed
 	attempts map[placement.Trouble]attempts
-	loggedAt time.Time // that there is no successor
+	loggedAt time.Time // when it last logged that there is no successor
 	tenure
 }
 
@@ -71,7 +72,7 @@ type tenure struct {
 	triedUntil        time.Time // until when the last of them may still be elected
 }
 
-// attempts are those to give way for one trouble.
+// attempts records the attempts to step down for one trouble.
 type attempts struct {
 	count int
 	at    time.Time
@@ -83,7 +84,7 @@ type checked struct {
 	id      raft.ServerID
 	result  *placement.Check // nil if it failed
 	at      time.Time
-	running bool // the next one
+	running bool // another check is in progress
 }
 
 func newWatchdog(r *Replica) *watchdog {

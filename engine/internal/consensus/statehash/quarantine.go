@@ -116,7 +116,7 @@ func stoppedAt(log raft.LogStore, q *divergence.Quarantine) uint64 {
 		if e.Type != raft.LogCommand {
 			continue
 		}
-		cmds, _ := kv.DecodeBatch(e.Data) // an entry that does not decode is no evidence
+		cmds, _ := kv.DecodeBatch(e.Data) // an entry that does not decode is ignored
 		if slices.ContainsFunc(cmds, func(c kv.Command) bool { return c.Op == kv.OpLevel && c.Index > supported }) {
 			return e.Index
 		}

@@ -49,7 +49,7 @@ func (set *Set) watchDisks() *diskWatch {
 	return w
 }
 
-// minReserve is how many bytes of a side disk the journals leave free at least.
+// minReserve is the minimum number of bytes that the journals leave free on a side disk.
 const minReserve = 256 << 20
 
 // headroom returns how many more bytes journals may allocate on a side disk. A disk that holds another store keeps half of

@@ -48,7 +48,7 @@ type Disk struct {
 	Failover  api.LogState `json:"failover"`
 }
 
-// An observation is a server's report, or why there is none.
+// An observation is a server's report, or the reason why it is missing.
 type observation struct {
 	contract.Server
 

@@ -128,7 +128,7 @@ func (s *Service) issue(ctx context.Context, req enrollproto.Request, from strin
 	if err != nil {
 		return nil, &enrollproto.Refusal{Why: "the certificate request is invalid: " + err.Error(), Next: "Send a signed PKCS #10 request."}
 	}
-	source, _, _ := net.SplitHostPort(from) // that of a connection
+	source, _, _ := net.SplitHostPort(from) // a connection's address is always valid
 	if refusal := cluster.checkName(req.Node, enrollproto.KeyID(csr.RawSubjectPublicKeyInfo), source); refusal != nil {
 		return nil, refusal
 	}

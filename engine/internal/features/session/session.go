@@ -67,7 +67,8 @@ func (m *Manager) Renew(ctx context.Context, id string) (s kv.Session, err error
 
 // renew restarts the TTL on the leader, and stops the session's idle timer, which later leaders would deduct.
 func (m *Manager) renew(ctx context.Context, l feature.Leader, id string) (kv.Session, error) {
-	// The timer is read first. Otherwise the term's first check could deduct it, and another request stop it, in between.
+	// Read the timer before restarting the TTL. In the opposite order, the term's first check could deduct the timer
+	// between the two steps, and another request could stop it.
 	_, running := m.replica.State().IdleTimers().Session(id)
 	s, err := m.restartTTL(ctx, l, id)
 	if err != nil || !running {

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Serf and memberlist report misconfiguration only in their logs, and repeatedly. plain maps such lines to actionable
-// warnings, each logged at most once per quietTime. Their original lines are logged at trace level.
+// Serf and memberlist report misconfiguration only in their logs, and repeatedly. knownWarnings maps such lines to
+// actionable warnings, each logged at most once per quietTime. Their original lines are logged at trace level.
 var knownWarnings = []struct {
 	pattern *regexp.Regexp
 	text    string

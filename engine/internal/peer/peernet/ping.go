@@ -18,7 +18,7 @@ import (
 //	askLarge    largeFollows and largeBytes of padding. The caller then sends as much padding, and receives one byte
 //	any other   the same byte
 //
-// Version 0.2.0 echoes every byte, which tells the caller that it supports neither request.
+// Version 0.2.0 echoes every byte, from which the caller learns that it supports neither request.
 const (
 	askReport    = 1
 	askLarge     = 2

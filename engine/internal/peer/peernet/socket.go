@@ -5,7 +5,8 @@ package peernet
 
 import "net"
 
-// Socket returns the network's own connection below a connection of this package, for socket options.
+// Socket unwraps a connection of this package and returns the underlying network connection, for setting socket
+// options.
 func Socket(conn net.Conn) net.Conn {
 	for {
 		switch c := conn.(type) {

@@ -64,8 +64,8 @@ func secure(ctx context.Context, raw net.Conn, s Security, node string, kind Kin
 	return conn, nil
 }
 
-// fullRecords returns a copy of a configuration whose connections do not start with small records. Those would pass a link
-// that loses large packets, and so would a probe.
+// fullRecords returns a copy of a configuration whose connections do not start with small records. Small records pass a
+// link that drops large packets, so a probe would not detect the fault.
 func fullRecords(c *tls.Config) *tls.Config {
 	if c == nil {
 		return nil

@@ -62,7 +62,7 @@ func (c catalog) ServicesAt(_ context.Context, address netip.Addr) (all []string
 	return all, nil
 }
 
-// Query has the query near.est, which returns the service "many" in order.
+// Query knows one prepared query, near.est, which returns the instances of the service "many" in order.
 func (c catalog) Query(ctx context.Context, name string) (api.QueryResult, bool, error) {
 	many, err := c.Service(ctx, "many")
 	return api.QueryResult{Nodes: many, DNS: api.QueryDNS{TTL: "1m30s"}}, name == "near.est", err

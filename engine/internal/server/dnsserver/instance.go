@@ -76,7 +76,7 @@ func instancesOf(entries []api.ServiceEntry) []instance {
 		if hasStatus(e, api.HealthWarning) {
 			weight = weights.Warning
 		}
-		own, _ := netip.ParseAddr(e.Service.Address) // the zero Addr if it is none
+		own, _ := netip.ParseAddr(e.Service.Address) // the zero Addr if it is not an IP address
 		all = append(all, instance{host: h, node: &e.Node, own: own.Unmap(), port: clamp(e.Service.Port), weight: clamp(weight)})
 	}
 	return all

@@ -31,7 +31,7 @@ func TestBodies(t *testing.T) {
 			}
 			w.Header()["Content-Length"] = []string{strconv.Itoa(len(long))}
 			_, _ = w.Write(long)
-			if w.(*responseWriter).out != nil { //nolint:forcetypeassert // the request is brief
+			if w.(*responseWriter).out != nil { //nolint:forcetypeassert // the request takes the fast path
 				t.Error("a long body was copied")
 			}
 			if _, err := w.Write(long[:1]); !errors.Is(err, http.ErrContentLength) {

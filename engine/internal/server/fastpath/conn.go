@@ -294,7 +294,7 @@ func (b *body) Read(p []byte) (int, error) {
 		n, err = b.Conn.Read(p)
 	}
 	b.left -= int64(n)
-	if err == io.EOF { //nolint:errorlint // a connection's own
+	if err == io.EOF { //nolint:errorlint // a connection returns io.EOF unwrapped
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err

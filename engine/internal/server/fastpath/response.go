@@ -95,7 +95,7 @@ func hasBody(status int) bool {
 
 func (a *responseWriter) buffer() *[]byte {
 	if a.out == nil {
-		a.out = buffers.Get().(*[]byte) //nolint:forcetypeassert // New's
+		a.out = buffers.Get().(*[]byte) //nolint:forcetypeassert // the pool holds only this type
 	}
 	return a.out
 }

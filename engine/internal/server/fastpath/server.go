@@ -78,7 +78,7 @@ func (s *Server) accept(ctx context.Context, l *listener) {
 	pause := time.Duration(0)
 	for {
 		conn, err := l.Listener.Accept()
-		//nolint:staticcheck // what http.Server asks, too: it is true where there are too many files
+		//nolint:staticcheck // http.Server uses Temporary too; it is true when file descriptors run out
 		if t, ok := errors.AsType[net.Error](err); ok && t.Temporary() {
 			// Back off here: http.Server would not accept handovers during its own backoff.
 			pause = min(max(2*pause, firstPause), lastPause)

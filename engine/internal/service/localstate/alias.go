@@ -38,7 +38,7 @@ func (a *Agent) follow(ctx context.Context, c *check) {
 	}
 }
 
-// followCatalog keeps the last status while no server responds: an outage of the cluster is not one of the target.
+// followCatalog keeps the last status while no server responds: a cluster outage does not mean that the target is down.
 func (a *Agent) followCatalog(ctx context.Context, c *check) {
 	for wait := time.Duration(0); sleep(ctx, wait); wait = aliasEvery {
 		target, err := a.cfg.Lookup(ctx, c.def.AliasNode)
@@ -65,8 +65,8 @@ func (a *Agent) localLocked(service string) *Listing {
 	return l
 }
 
-// aliasResult is the worst status of the target's checks and its node's. The output omits theirs, which the readers of
-// the alias may not be permitted to see.
+// aliasResult returns the worst status among the checks of the target and of its node. The output omits the output of
+// those checks, which readers of the alias may not be permitted to see.
 func aliasResult(d *servicedef.Check, target *Listing) (status, output string) {
 	switch {
 	case target.Node.Node == "":

@@ -3,9 +3,9 @@
 
 // Package localstate keeps the services and checks of one node, runs the checks, and syncs both to the cluster's catalog.
 //
-// The node is the authority on its own entries: any other that the catalog lists for it is removed, except those that the
-// leader maintains. A change is written immediately, and everything is compared every minute. An output that changes while
-// the status does not waits for that comparison.
+// The node is the authority on its own entries: any other entry that the catalog lists for the node is removed, except
+// those that the leader maintains. A change is written immediately, and all entries are compared every minute. If only
+// a check's output changes, the write waits for that comparison.
 //
 // # Guarantees
 //

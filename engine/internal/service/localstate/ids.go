@@ -16,7 +16,7 @@ func SameID(a, b string) bool {
 	return true
 }
 
-// FoldID returns the form of an ID that is equal for all that have the SameID.
+// FoldID returns the canonical form of an ID. Two IDs have the same form if SameID reports true for them.
 func FoldID(id string) string {
 	b := []byte(id)
 	for i, c := range b {
@@ -27,7 +27,7 @@ func FoldID(id string) string {
 	return string(b)
 }
 
-// sameIn returns a key of a map that has the SameID.
+// sameIn returns the key of m that matches id according to SameID.
 func sameIn[V any](m map[string]V, id string) (string, bool) {
 	for other := range m {
 		if SameID(other, id) {

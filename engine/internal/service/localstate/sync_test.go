@@ -63,7 +63,7 @@ func crashed(t *testing.T, root string, cfg Config) *memory {
 
 const web = `{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}`
 
-// Seen to fail without the wait in await.
+// The test fails without the wait in await.
 func TestAcknowledgedIsInTheCatalog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemory(t)
@@ -152,7 +152,7 @@ func TestTagOverride(t *testing.T) {
 	})
 }
 
-// Seen to fail without the side file.
+// The test fails without the side file.
 func TestCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root, stall := t.TempDir(), vfstest.NewStall(vfs.OS{})
@@ -178,7 +178,7 @@ func TestCrashes(t *testing.T) {
 	})
 }
 
-// Seen to fail without readSideLate, and if a file with the side copy's serial is not written again.
+// The test fails without readSideLate, and if a file with the side copy's serial is not written again.
 func TestSideFileIsKeptUntilSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root, data := t.TempDir(), vfstest.NewStall(vfs.OS{})
@@ -221,7 +221,7 @@ func TestSideFileIsKeptUntilSaved(t *testing.T) {
 	})
 }
 
-// Seen to fail when every change was acknowledged after diskWait.
+// The test fails if every change is acknowledged after diskWait.
 func TestNoDiskResponds(t *testing.T) {
 	for _, side := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

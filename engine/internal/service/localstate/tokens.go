@@ -23,11 +23,12 @@ type ACLs interface {
 	Who(ctx context.Context, secret string) (*acl.Identity, error)
 }
 
-// A token is the secret with which an entry is written to the catalog, and where the operator finds it.
+// A token is the secret with which an entry is written to the catalog. source describes where it was configured, for
+// messages.
 type token struct{ secret, source string }
 
-// ownToken returns the token that an entry keeps from its registration. The default token is not kept, so that the entry
-// follows when it is replaced.
+// ownToken returns the token that an entry keeps from its registration. The default token is not kept, so that
+// replacing the default token also affects the entry.
 func (a *Agent) ownToken(by *Caller) string {
 	if by.token() == a.cfg.Tokens.Token(acl.TokenDefault) {
 		return ""
@@ -35,7 +36,8 @@ func (a *Agent) ownToken(by *Caller) string {
 	return by.token()
 }
 
-// serviceTokenLocked returns the token of a service and, by default, of its checks. There is none for the node's own checks.
+// serviceTokenLocked returns the token of a service and, by default, of its checks. It returns the zero token for the
+// node's own checks.
 func (a *Agent) serviceTokenLocked(id string) token {
 	s := a.mu.services[id]
 	switch {
@@ -57,9 +59,10 @@ func entryToken(secret string, configured bool) token {
 	return token{secret, "the token of its registration"}
 }
 
-// tokenLocked returns the token for the next write of an entry, which belongs to a service or, if that is empty, to the node.
+// tokenLocked returns the token for the next write of an entry. service is the entry's service, or empty if the entry
+// belongs to the node.
 func (a *Agent) tokenLocked(k key, service string) token {
-	ofService := a.mu.pending[serviceKey(service)] // while it is being written, its checks must go with it
+	ofService := a.mu.pending[serviceKey(service)] // while the service is pending, its checks use the same token
 	if r := a.mu.pending[k]; r != nil && r.token != "" && (ofService == nil || rejected(ofService.err)) {
 		return token{r.token, "the token of the last request"}
 	}
@@ -81,7 +84,7 @@ func (a *Agent) lendLocked(check string, by *Caller) {
 	r.token = by.token()
 }
 
-// retryLocked has a rejected entry written again immediately, because its token has changed.
+// retryLocked schedules an immediate retry of a rejected entry, because its token has changed.
 func (a *Agent) retryLocked(k key) {
 	if r := a.mu.pending[k]; r != nil && rejected(r.err) {
 		a.mu.clock++
@@ -183,7 +186,7 @@ func (a *Agent) tokenProblemLocked() *api.Problem {
 		reasons = append(reasons, fmt.Sprintf("%v, with %s: %v", k, cmp.Or(d.token.source, "no token"), d.err))
 	}
 	p := &api.Problem{Why: Summarize(reasons), Next: TokenRemedy}
-	switch { // without ACLs there is no audit, so that refused is true
+	switch { // without ACLs the audit finds nothing, so refused is true
 	case refused || a.cfg.ACLs.Enforcement() == acl.Enforced:
 		p.Kind, p.What = string(health.Services), fmt.Sprintf("the servers refuse the tokens of %d of this node's services and checks", len(denied))
 		p.Next += " Until then, these entries can fail or be deregistered, but cannot be added or recover."

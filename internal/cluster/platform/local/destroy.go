@@ -199,7 +199,7 @@ func (l *Local) checkForeign(rec *record) error {
 }
 
 // removeNode removes the images of a node and its directory, in which nothing is mounted. If other nodes remain, it frees
-// the images in steps, because freeing one at once delays their syncs on the same disk.
+// the images in steps, because freeing a whole image delays their syncs on the same disk.
 func (l *Local) removeNode(rec *record, node string, othersRemain bool) error {
 	for _, v := range l.volumes(rec, node) {
 		if v.image == "" {

@@ -19,7 +19,7 @@ var _ platform.Planner = (*Local)(nil)
 func (l *Local) Pending(_ context.Context, c platform.Cluster) (platform.Pending, error) {
 	rec, err := l.loadRecord()
 	if err != nil || rec == nil || rec.Destroying {
-		return nil, nil //nolint:nilerr // Observe says so
+		return nil, nil //nolint:nilerr // Observe reports the error
 	}
 	kept, err := l.whyNotRecreate(rec)
 	if err != nil {

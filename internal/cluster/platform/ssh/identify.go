@@ -270,8 +270,8 @@ var errOwnerUnknown = errors.New("some machines do not respond, and none of the 
 // owningCluster returns the cluster that all records name. ok is false if no cluster exists or if it is partially destroyed. An
 // unclaimed machine is one that an interrupted apply did not reach.
 //
-// Unreachable machines are ignored if another machine names a cluster. Otherwise whose returns errOwnerUnknown, because an
-// unreachable machine may be the only one that an apply claimed.
+// Unreachable machines are ignored if another machine names a cluster. Otherwise owningCluster returns errOwnerUnknown,
+// because an unreachable machine may be the only one that an apply claimed.
 func (as answers) owningCluster() (cluster agentapi.Cluster, ok bool, err error) {
 	var first, dying *claim
 	for _, name := range as.names() {

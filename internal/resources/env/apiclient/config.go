@@ -30,8 +30,8 @@ const (
 	maxPEM   = 1 << 20
 )
 
-// ErrCredentials is returned, wrapped, if the credentials are invalid, or if either end refuses those of the other.
-// Unlike an outage, that does not pass with time.
+// ErrCredentials is returned, wrapped, if the credentials are invalid, or if the client or the server rejects the
+// other's credentials. Unlike an outage, this is not resolved by retrying.
 var ErrCredentials = errors.New("the credentials are not accepted")
 
 // Config is the provider's attribute api. Each empty field defaults to the CLI's environment variable, which is read
