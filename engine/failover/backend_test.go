@@ -155,7 +155,7 @@ func contents(t testing.TB, s raft.LogStore) (out []string) {
 }
 
 // TestBackendFaults injects EIO into appends (including rotations), truncations and votes of both backends, before or
-// after they take effect (point 12). Callers see no error, and the log has the expected contents, both through the
+// after they take effect. Callers see no error, and the log has the expected contents, both through the
 // failover log and in the backend opened on its own.
 //
 // It fails if the failed handle is reused, because both stores reject every later mutation.
@@ -330,8 +330,7 @@ func TestBackendCompaction(t *testing.T) {
 	}
 }
 
-// TestBackendConversion covers this package's part of point 19. A closed log is disarmed and entirely in its backend,
-// so it can be copied to the other backend and used there.
+// A closed log is disarmed and entirely in its backend, so it can be copied to the other backend and used there.
 func TestBackendConversion(t *testing.T) {
 	for from, to := range map[string]string{"wal": "boltdb", "boltdb": "wal"} {
 		t.Run(from+" to "+to, func(t *testing.T) {

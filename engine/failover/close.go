@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// An shutdown ensures that the log's resources are released once, however often Close is called.
+// A shutdown ensures that the log's resources are released once, however often Close is called.
 type shutdown struct {
 	begin sync.Once
 	done  chan struct{} // closed after err is set

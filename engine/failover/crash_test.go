@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestCrashEverywhere covers points 1 and 11 (torn records). A machine runs through hangs, failovers, drains, fences
+// TestCrashEverywhere covers power failures and torn records. A machine runs through hangs, failovers, drains, fences
 // and failbacks with random latencies. A power failure is simulated before every change to a disk, including in the
 // middle of a batch. A restart must recover a prefix of the operations that includes all acknowledged ones, even after
 // a second power failure during its replay.

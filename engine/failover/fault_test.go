@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestTornHeadOfAChain covers point 11. A power failure keeps the second file of a batch and loses the first, which had
-// no durable records. That is a torn write, not corruption, however many operations the primary had applied before.
+// A power failure keeps the second file of a batch and loses the first, which had no durable records. That is a torn
+// write, not corruption, however many operations the primary had applied before.
 //
 // It fails with ErrDamaged if records count operations applied by the primary as durable in the journal.
 func TestTornHeadOfAChain(t *testing.T) {
@@ -42,8 +42,8 @@ func TestTornHeadOfAChain(t *testing.T) {
 	})
 }
 
-// TestSideWriteLandsLate covers point 11. The primary hangs, an epoch opens, and the side disk hangs too. The primary
-// recovers and closes the epoch. The journal write completes only after later operations, and must have no effect.
+// The primary hangs, an epoch opens, and the side disk hangs too. The primary recovers and closes the epoch. The
+// journal write completes only after later operations, and must have no effect.
 //
 // It fails if recovery ignores the fence.
 func TestSideWriteLandsLate(t *testing.T) {
@@ -82,7 +82,7 @@ func TestSideWriteLandsLate(t *testing.T) {
 	}
 }
 
-// TestSyncErrorOfTheSide covers point 11 with Linux's behavior after a failed sync: the journal's sync fails once and
+// TestSyncErrorOfTheSide simulates Linux's behavior after a failed sync: the journal's sync fails once and
 // its data is lost, although the next sync succeeds. The side disk must not acknowledge anything after the gap. When
 // the primary recovers, the side disk is disarmed, reopened and armed again, and handles the next stall.
 //
@@ -122,9 +122,8 @@ func TestSyncErrorOfTheSide(t *testing.T) {
 	})
 }
 
-// TestFullSide covers point 11. The side disk has no space for more journal files. The log stays armed with its
-// existing files and reports the error. Once they are full, it behaves as if the side disk hung, and it recovers when
-// the primary does.
+// The side disk has no space for more journal files. The log stays armed with its existing files and reports the error.
+// Once they are full, it behaves as if the side disk hung, and it recovers when the primary does.
 func TestFullSide(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		full := m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Create, Name: "*.jnl.new"}, Err: syscall.ENOSPC})
@@ -162,8 +161,8 @@ func TestFullSide(t *testing.T) {
 	})
 }
 
-// TestFullPrimary covers point 11. The primary gets ENOSPC when it rotates its segment. It is closed and reopened, and
-// resumes once there is space. Writes continue meanwhile.
+// The primary gets ENOSPC when it rotates its segment. It is closed and reopened, and resumes once there is space.
+// Writes continue meanwhile.
 //
 // If the failed handle is reused, it returns "segment is sealed" forever.
 func TestFullPrimary(t *testing.T) {
@@ -193,7 +192,7 @@ func TestFullPrimary(t *testing.T) {
 	})
 }
 
-// TestPrimaryFaults covers point 12 over raft-wal. The file system returns EIO during appends and truncations. Callers
+// TestPrimaryFaults runs over raft-wal. The file system returns EIO during appends and truncations. Callers
 // see no error, and the log keeps its contents across the reopen and a power failure.
 //
 // A sync that fails while raft-wal seals a segment corrupts the segment, with or without failover. Package walstore

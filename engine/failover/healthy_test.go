@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestHealthyPathAddsNoSync covers point 21. While both disks are healthy, the failover log adds no file system call to
-// those of the primary, on either disk. BenchmarkAdded measures the added time (under 5 µs).
+// While both disks are healthy, the failover log adds no file system call to those of the primary, on either disk.
+// BenchmarkAdded measures the added time (under 5 µs).
 //
 // It fails if the fence is written after every batch.
 func TestHealthyPathAddsNoSync(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 // disk, one of which may already be in progress.
 const bound = minHedge + 2*sideSync + 500*time.Microsecond // plus the transfer time
 
-// TestOneHang covers point 14 with 200 writes per second during a hang of 30 s. One write waits for H, and all others
+// TestOneHang issues 200 writes per second during a hang of 30 s. One write waits for H, and all others
 // wait only for the side disk.
 //
 // If operations of an open epoch are journaled only once they are late themselves (submitLocked without issueLocked),
@@ -72,8 +72,8 @@ func TestOneOperationWaits(t *testing.T) {
 	})
 }
 
-// TestTenStalls covers point 13. With repeated stalls inside one segment, the tenth is no worse than the first. This
-// includes stalls of 200 ms every few seconds.
+// With repeated stalls inside one segment, the tenth is no worse than the first. This includes stalls of 200 ms every
+// few seconds.
 //
 // If hangs count towards the latencies from which H is computed (hedge.observe without its threshold), the second stall
 // takes 50 ms.
@@ -101,8 +101,7 @@ func TestTenStalls(t *testing.T) {
 	}
 }
 
-// TestSlowDisk covers point 14. Neither a disk that always takes 45 ms nor a large batch at normal throughput counts as
-// late.
+// Neither a disk that always takes 45 ms nor a large batch at normal throughput counts as late.
 //
 // It fails if H ignores the size of a write, or is fixed at 10 ms.
 func TestSlowDisk(t *testing.T) {
@@ -208,7 +207,7 @@ func TestCompactionIsNotLate(t *testing.T) {
 	})
 }
 
-// TestSharedSide covers point 22 with five logs on one side disk. While one primary hangs under load, the other logs
+// TestSharedSide runs five logs on one side disk. While one primary hangs under load, the other logs
 // are unaffected. When all primaries hang, each log is as fast as the side disk.
 //
 // It fails if the writer syncs all files of a journal instead of those that it wrote to.

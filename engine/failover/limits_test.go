@@ -16,10 +16,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestEveryDiskHangs covers this package's part of point 10. While both disks hang, a leader's append fails with
-// ErrStalled and is rolled back, a follower's append waits, and Stalled reports the duration. The side disk recovers
-// first and accepts the waiting append. Then the primary recovers, and may have written the append that was rolled
-// back.
+// While both disks hang, a leader's append fails with ErrStalled and is rolled back, a follower's append waits, and
+// Stalled reports the duration. The side disk recovers first and accepts the waiting append. Then the primary recovers,
+// and may have written the append that was rolled back.
 //
 // It fails if an abandoned append is not rolled back.
 func TestEveryDiskHangs(t *testing.T) {

@@ -14,7 +14,8 @@ import (
 // side disk's headroom, which all logs share. Files that the fence has passed are removed again.
 
 const (
-	// removeRate is how many surplus files of a journal are removed per tendEvery. Freeing many blocks delays syncs.
+	// removeRate is how many surplus files of a journal are removed per sideCheckInterval. Freeing many blocks delays
+	// syncs.
 	removeRate = 16
 	// maxPacedSync is the side disk's latency above which a file is cheaper in one sync than in many.
 	maxPacedSync = 20 * time.Millisecond

@@ -19,9 +19,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestStart covers points 8 and 9. A machine that was stopped cleanly, or lost power while failed over, starts with a
-// fault. If acknowledged writes may be unreachable, Open fails in time with an error that explains what to do.
-// Otherwise it succeeds, and the status reports the fault.
+// A machine that was stopped cleanly, or lost power while failed over, starts with a fault. If acknowledged writes may
+// be unreachable, Open fails in time with an error that explains what to do. Otherwise it succeeds, and the status
+// reports the fault.
 //
 // It fails without openArmed, or if the records after the end of a chain are not inspected.
 func TestStart(t *testing.T) {
@@ -371,8 +371,8 @@ func TestBudget(t *testing.T) {
 	}, func(c *Config) { c.Leader = func() bool { return true } })
 }
 
-// TestSideChanges covers point 19. The side disk is replaced, removed and added again. Each time, the old one is first
-// drained through prev_path, and is no longer required afterwards.
+// The side disk is replaced, removed and added again. Each time, the old one is first drained through prev_path, and is
+// no longer required afterwards.
 //
 // It fails if the record is not rewritten after a side disk is drained.
 func TestSideChanges(t *testing.T) {

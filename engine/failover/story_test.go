@@ -19,9 +19,8 @@ import (
 // policies are the kinds of power failure that the tests simulate.
 var policies = []vfstest.Policy{vfstest.LoseAll(), vfstest.KeepAll(), vfstest.Tear(1), vfstest.Tear(2)}
 
-// TestHungAppendLands covers point 2. A hung append becomes durable before its call blocks, when the primary is
-// released, or not at all before a power failure. Meanwhile the log fails over and replaces that entry. The result must
-// be the same in each case.
+// A hung append becomes durable before its call blocks, when the primary is released, or not at all before a power
+// failure. Meanwhile the log fails over and replaces that entry. The result must be the same in each case.
 //
 // It fails if recovery replays nothing.
 func TestHungAppendLands(t *testing.T) {
@@ -59,8 +58,8 @@ func TestHungAppendLands(t *testing.T) {
 	}
 }
 
-// TestFigure8 covers points 3 and 4. While the primary hangs, a suffix with a high term is replaced by one with a lower
-// term, as Figure 8 of the Raft paper allows. Then the power fails.
+// While the primary hangs, a suffix with a high term is replaced by one with a lower term, as Figure 8 of the Raft
+// paper allows. Then the power fails.
 //
 // If recovery replays nothing, the entry with the higher term reappears.
 func TestFigure8(t *testing.T) {
@@ -87,8 +86,7 @@ func TestFigure8(t *testing.T) {
 	}
 }
 
-// TestVoteOnTheSideAlone covers point 5. A term and a vote that only the side disk has survive two power failures, so
-// that the server cannot vote twice.
+// A term and a vote that only the side disk has survive two power failures, so that the server cannot vote twice.
 //
 // It fails if Set is acknowledged as soon as the value is in memory.
 func TestVoteOnTheSideAlone(t *testing.T) {
@@ -108,8 +106,8 @@ func TestVoteOnTheSideAlone(t *testing.T) {
 	})
 }
 
-// TestLateFence covers point 6. The fence that would close an epoch hangs, before or after it becomes durable, while
-// more operations are journaled. Nothing is lost, and no operation waits for the fence.
+// The fence that would close an epoch hangs, before or after it becomes durable, while more operations are journaled.
+// Nothing is lost, and no operation waits for the fence.
 //
 // If a close is never canceled, the next append hangs with the fence.
 func TestLateFence(t *testing.T) {
@@ -206,8 +204,8 @@ func TestClosingCanceled(t *testing.T) {
 	})
 }
 
-// TestSideFromAnOlderCopy covers point 6. The side disk reverts to an earlier state, as after restoring a disk
-// snapshot. Recovery must not erase what the primary has written since.
+// The side disk reverts to an earlier state, as after restoring a disk snapshot. Recovery must not erase what the
+// primary has written since.
 //
 // It fails if recovery ignores the fence.
 func TestSideFromAnOlderCopy(t *testing.T) {
@@ -255,9 +253,8 @@ func copyDir(t *testing.T, from, to *vfstest.Mem, dir string) {
 	}
 }
 
-// TestLaterOperationExpiresFirst covers point 7. A large append has a longer hedge delay than the small operation after
-// it. When the small one is late, both are journaled. Whichever disk completes first, a power failure immediately
-// afterwards loses no acknowledged operation.
+// A large append has a longer hedge delay than the small operation after it. When the small one is late, both are
+// journaled. Whichever disk completes first, a power failure immediately afterwards loses no acknowledged operation.
 //
 // Like TestModel, it fails if an epoch opens at the late operation.
 func TestLaterOperationExpiresFirst(t *testing.T) {
@@ -301,8 +298,8 @@ func TestLaterOperationExpiresFirst(t *testing.T) {
 	}
 }
 
-// TestSnapshotWhileFailedOver covers point 16. A snapshot is installed while the primary hangs: all entries are
-// removed, and the log continues at a higher index. A user's restore does the same.
+// A snapshot is installed while the primary hangs: all entries are removed, and the log continues at a higher index. A
+// user's restore does the same.
 //
 // It fails if recovery skips resets.
 func TestSnapshotWhileFailedOver(t *testing.T) {

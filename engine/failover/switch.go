@@ -232,7 +232,8 @@ func (l *Log) beyondMaxSyncLocked(now time.Time) error {
 		ErrHung, what, busy.Round(time.Second), l.mu.maxSync)
 }
 
-// mayOutlastLocked reports whether the side disk can keep the log running. A short stall of it is no reason to exit.
+// mayOutlastLocked reports whether the side disk can keep the log running. A short stall of the side disk does not
+// justify an exit.
 func (l *Log) mayOutlastLocked(now time.Time) bool {
 	return l.cfg.Outlast != nil && l.side != nil && l.mu.side.armed && !l.offLocked() && l.mu.sideErr == nil &&
 		max(l.stalledLocked(now), l.side.Overdue()) <= l.mu.maxSync

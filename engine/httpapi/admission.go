@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// limited returns the handler behind the limits of a controller, which may be nil.
+// limited returns the handler wrapped in the limits of a controller, which may be nil.
 func (h *handler) limited(c *admission.Controller) http.Handler {
 	if c == nil {
 		return h

@@ -20,7 +20,7 @@ import (
 // Autopilot is how the cluster manages its servers, in Consul's terms. Cluster settings override CleanupDeadServers and
 // ServerStabilizationTime; the other fields are fixed.
 type Autopilot struct {
-	// CleanupDeadServers demotes a voter that stays unresponsive. It is never removed.
+	// CleanupDeadServers demotes a voter that stays unresponsive. The server is never removed.
 	CleanupDeadServers bool
 	// LastContactThreshold and MaxTrailingLogs are the limits of Member.Healthy.
 	LastContactThreshold time.Duration

@@ -12,7 +12,7 @@ import (
 
 // A server's replica is the cache for ?cached: a hit is a stale read, and a miss is a read at the leader.
 
-// cachedRead returns the mode and the maximum staleness that a request's Cache-Control header allows. 0 is no maximum.
+// cachedRead returns the mode and the maximum staleness that a request's Cache-Control header allows. 0 means no limit.
 func cachedRead(r *http.Request) (c Consistency, maxAge time.Duration) {
 	for directive := range strings.SplitSeq(strings.ToLower(r.Header.Get("Cache-Control")), ",") {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(directive), "="); name {

@@ -37,7 +37,7 @@ type registeredCheck struct {
 	inScope
 }
 
-// entries returns what is to be stored, and the partitions that the parts name.
+// entries returns the registration to store, and the partitions that its node, service and checks specify.
 func (reg *registration) entries() (out api.CatalogRegistration, partitions []string, err error) {
 	out, scopes := reg.CatalogRegistration, []inScope{reg.inScope}
 	if reg.Service != nil {

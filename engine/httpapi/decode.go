@@ -98,7 +98,8 @@ func (s clusterWide) validate() error {
 	return nil
 }
 
-// writeRequest has the fields of Consul's internal requests that its HTTP API accepts. The token of the HTTP request counts.
+// writeRequest has the fields of Consul's internal requests that its HTTP API accepts. Only the token of the HTTP
+// request is used.
 type writeRequest struct {
 	Token        string
 	WriteRequest struct{ Token string }

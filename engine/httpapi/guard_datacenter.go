@@ -163,7 +163,7 @@ func forwardNamed(named acl.Resource, others ...acl.Resource) forwardRule {
 	}
 }
 
-// forwardControl is for routes whose writes can give control of a cluster.
+// forwardControl returns the rule for routes whose writes can give the caller control of a cluster.
 func forwardControl(read forwardRule) forwardRule {
 	return func(id *acl.Identity, f *forwarded) error {
 		if f.access == acl.Write {

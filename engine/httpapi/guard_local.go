@@ -16,7 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// localState is the caller's view of this node's services and checks. It wraps the methods of checks.Agent with ACL checks.
+// localState is the caller's view of this node's services and checks. It wraps the methods of localstate.Agent with ACL
+// checks.
 type localState struct {
 	agent  *localstate.Agent
 	ctx    context.Context //nolint:containedctx // the request's

@@ -36,7 +36,8 @@ func (h *handler) admitDuringMigration(ctx context.Context, path string) error {
 	return h.migrator.Migration().Confirmed(ctx)
 }
 
-// reader is identity for a read of keys or sessions. While it waits, a node that has just started may learn of a migration.
+// reader is like identity, for a read of keys or sessions. It also checks for a migration, which a node that has just
+// started may learn of while it waits.
 func (g *guard) reader(ctx context.Context, c Consistency) (*acl.Identity, error) {
 	id, err := g.identity(ctx, c)
 	if err == nil && g.migrator != nil {
@@ -45,7 +46,7 @@ func (g *guard) reader(ctx context.Context, c Consistency) (*acl.Identity, error
 	return id, err
 }
 
-// migrating adapts a function that serves a route of package migration, and returns the value of its response.
+// migrating turns serve into the handler of a migrateproto route. serve returns the value to respond with.
 func migrating(serve func(*handler, *importer.Gate, http.ResponseWriter, *http.Request) (any, error)) func(*handler, http.ResponseWriter, *http.Request, *params) error {
 	return func(h *handler, w http.ResponseWriter, r *http.Request, p *params) error {
 		g, err := h.migrationGate(r)

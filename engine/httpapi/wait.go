@@ -38,7 +38,7 @@ type blockingQuery struct {
 	recheck   time.Duration // maximum wait before the next read; 0 until this node has seen a change
 }
 
-// firstRecheck is the initial value of patience.recheck, which doubles after each recheck. A follower can apply a
+// firstRecheck is the initial value of blockingQuery.recheck, which doubles after each recheck. A follower can apply a
 // change before the leader does. The following read from the leader then finds nothing new, and no further change may
 // arrive to wake the query.
 const firstRecheck = 5 * time.Millisecond
@@ -48,8 +48,8 @@ func (h *handler) newBlockingQuery(w http.ResponseWriter, p *params, q kv.Query)
 	return h.newBlockingQueryOn(w, p, h.waiter, q)
 }
 
-// newBlockingQueryOn is like waits, but gets its change notifications from waiter. If waiter is nil, the request does not
-// block.
+// newBlockingQueryOn is like newBlockingQuery, but gets its change notifications from waiter. If waiter is nil, the
+// request does not block.
 func (h *handler) newBlockingQueryOn(w http.ResponseWriter, p *params, waiter Waiter, q kv.Query) (*blockingQuery, error) {
 	if p.index == "" && p.wait == "" {
 		return nil, nil //nolint:nilnil // the request does not block

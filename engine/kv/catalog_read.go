@@ -199,7 +199,7 @@ func CatalogEntry(e *Entry) any {
 	}
 	r := &row{value: append([]byte{0}, e.Value...), create: e.CreateIndex, modify: e.ModifyIndex}
 	c := Catalog{&view{}}
-	switch tableID(e.Flags) { //nolint:gosec // another number is no table
+	switch tableID(e.Flags) { //nolint:gosec // other values match no table
 	case tableNodes:
 		return c.node(r)
 	case tableServices:

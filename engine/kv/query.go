@@ -85,7 +85,7 @@ type Entry struct {
 
 // An Answer is the result of a query.
 type Answer struct {
-	// Found is whether there was any key.
+	// Found reports whether any key matched.
 	Found bool
 	// Entries is the result of QueryGet (at most one) or QueryList. The values are shared with the state machine and
 	// must not be modified.

@@ -23,8 +23,8 @@ func (n *Node) storeOptions() stores.Options {
 	}
 }
 
-// dispensable surveys the other voters, and reports whether they keep a healthy quorum without this server. A node that is
-// still starting serves nobody.
+// dispensable surveys the other voters, and reports whether they keep a healthy quorum without this server. A node that
+// is still starting serves no clients.
 func (n *Node) dispensable(ctx context.Context) bool {
 	if !n.up.Load() {
 		return true

@@ -26,7 +26,8 @@ var (
 	ErrRepairPending = membership.ErrRejoinLater
 	// ErrLogLost is returned by Start if the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
 	ErrLogLost = membership.ErrLogLost
-	// ErrOrder is returned by Start if a store holds the log of another partition than its position in Config.Stores selects.
+	// ErrOrder is returned by Start if a store holds the log of a partition that does not match its position in
+	// Config.Stores.
 	ErrOrder = stores.ErrOrder
 	// ErrPeers is returned by Start if peers.json cannot be used. Nothing was changed.
 	ErrPeers = membership.ErrPeers

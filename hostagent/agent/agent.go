@@ -89,7 +89,7 @@ type Agent struct {
 	sup     supervisor
 	dirs    *status.Dirs   // inspects the store directories
 	side    *status.Dirs   // inspects the side disk and backup directories
-	disks   status.Bounded // bounds disk operations, keyed by path or theDisks
+	disks   status.Bounded // bounds disk operations, keyed by path or allDisksKey
 
 	keyring  *pki.Keyring          // the cluster's certificates
 	program  *enginebinary.Program // of the engine

@@ -119,7 +119,7 @@ type node struct {
 
 func newNode(t *testing.T) *node {
 	t.Helper()
-	dir, err := os.MkdirTemp(scratch, "") //nolint:usetesting // what a killed run left is found below scratch
+	dir, err := os.MkdirTemp(scratch, "") //nolint:usetesting // the leftovers of a killed run must be under scratch
 	if err != nil {
 		t.Fatal(err)
 	}

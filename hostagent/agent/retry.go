@@ -82,7 +82,7 @@ func (a *Agent) reload(ctx context.Context, spec *agentapi.Spec) (told bool, err
 		return true, nil
 	}
 	if _, _, err := a.queryEngine(ctx, a.runs(p), spec); err != nil {
-		return false, nil //nolint:nilerr // it starts, or hangs: it is told another time
+		return false, nil //nolint:nilerr // the engine is starting or hung; a later convergence signals it
 	}
 	if err := a.sup.Hangup(); err != nil {
 		return true, err

@@ -33,7 +33,7 @@ func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) 
 		if format != "hcl" && format != "json" {
 			return errors.New("write hcl or json")
 		}
-		l.input.AnyExtension = true // the content tells the format
+		l.input.AnyExtension = true // the format is detected from the content
 		return nil
 	})
 	flags.StringVar(&l.logFile, "log-config-file", "", "logging configuration `file` (logs.yaml); overrides log_config_file")

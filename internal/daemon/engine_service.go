@@ -32,7 +32,7 @@ func writePIDFile(path string, log hclog.Logger) (remove func()) {
 func notifyReady(env *command.Env, log hclog.Logger) { notify(env, log, "READY=1") }
 
 // extendStartTimeout keeps systemd from killing an engine of Type=notify until stop is called. Replaying the journal of a
-// long stall can exceed TimeoutStartSec, and the engine gives up by itself when a disk makes no progress.
+// long stall can exceed TimeoutStartSec, and the engine has its own timeout for when a disk makes no progress.
 func extendStartTimeout(env *command.Env, log hclog.Logger) (stop func()) {
 	const interval = 10 * time.Second
 	done := make(chan struct{}) // closed by stop

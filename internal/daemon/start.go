@@ -189,7 +189,7 @@ func hostPort(name, value string) (host string, port int, err error) {
 	}
 	host, p, err := net.SplitHostPort(value)
 	if err != nil { // no port
-		return strings.Trim(value, "[]"), 0, nil //nolint:nilerr // the whole value is the host then
+		return strings.Trim(value, "[]"), 0, nil //nolint:nilerr // without a port, the whole value is the host
 	}
 	if p == "" {
 		return host, 0, nil

@@ -25,8 +25,8 @@ type Observation struct {
 	ID string
 	// Destroying is set if a destroy has started and not finished.
 	Destroying bool
-	// Known is set if an agent reported its spec. Is then holds the cluster's current configuration, with nil settings
-	// if no engine could be queried.
+	// Known is set if an agent reported its spec. Current then holds the cluster's current configuration, with nil
+	// settings if no engine could be queried.
 	Known    bool
 	Current  spec.Cluster
 	Machines map[string]platform.Machine

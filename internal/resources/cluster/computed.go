@@ -33,7 +33,7 @@ func (m *model) plan(ctx context.Context, was *model, want spec.Cluster, now map
 	known := map[string]effectiveNode{}
 	for _, name := range want.Names() {
 		n, client := now[name], want.Nodes[name].Client
-		// Only the spec has the directories that a log fails over to. There is none while a machine is missing.
+		// Only the spec has the directories that a log fails over to. No spec exists while a machine is missing.
 		sidesUnknown := specs[name] == nil && !client && (n.WALFailover.Mode != want.FailoverMode || grows && len(n.SpecDifferences) > 0)
 		if n.created(client) && !sidesUnknown {
 			known[name] = planned(want, name, n, specs[name])
@@ -65,7 +65,7 @@ func (m *model) planPartly(ctx context.Context, was *model, ds *diag.Diagnostics
 		for name, n := range was.effectiveOf(ctx, ds) {
 			converged := n.created(old.Nodes[name].Client) && reflect.DeepEqual(n, planned(old, name, n, nil))
 			if converged && m.sameOfNode(was, name, "server", "raft_logstore") {
-				n.AgentVersion = types.StringUnknown() // the binary or the image may be what is unknown
+				n.AgentVersion = types.StringUnknown() // the unknown part may be the binary or the image
 				known[name] = n
 			}
 		}
@@ -93,7 +93,8 @@ func plannedEndpoints(was *model, names []string, stays func(name string) bool) 
 	return types.MapValueMust(types.StringType, after)
 }
 
-// plannedEffective has an element for each name, which is unknown unless it is in known.
+// plannedEffective returns the planned "effective" map, with one element per name. Elements that known lacks are
+// unknown.
 func plannedEffective(ctx context.Context, names []string, known map[string]effectiveNode, ds *diag.Diagnostics) types.Map {
 	attributes := effectiveType.ElemType.(types.ObjectType).AttrTypes //nolint:forcetypeassert // the elements of a nested map are objects
 	all := map[string]attr.Value{}

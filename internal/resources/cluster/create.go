@@ -73,7 +73,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	own := plan.NextOwnership(was, w.Adopted, w.Want.Protected)
 	w.Ownership = new(own)
 	switch {
-	case was.Unopened(): // keep the record until the cluster opens, because any change voids the evidence that it never did
+	case was.Unopened(): // keep the record until the cluster opens, because only an unchanged record proves that it never opened
 		w.Ownership = new(*was)
 	case was != nil && was.OwnerID == "" && run.Unopened(limited, w.Platform, w.ID, was): // no disk has a record yet
 		w.Ownership.Revision = 0

@@ -77,7 +77,8 @@ func (m *model) setInstances(observed map[string]attr.Value) {
 	m.setCloud(types.MapValueMust(instanceType, observed))
 }
 
-// planInstances keeps the instance of each node that has one. The others are unknown, and all are if was is nil.
+// planInstances keeps the instance of each node that has one, and marks the others as unknown. If was is nil, all are
+// unknown.
 func (m *model) planInstances(was *model) {
 	if was == nil || m.Nodes.IsUnknown() {
 		m.setCloud(types.MapUnknown(instanceType))

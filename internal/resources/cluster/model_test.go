@@ -56,7 +56,7 @@ func TestEffectiveHidesNothing(t *testing.T) {
 			hidden = append(hidden, c.Attribute)
 		}
 	}
-	// These are attributes of effective. false → false is no difference.
+	// These are attributes of effective. false → false is not a difference.
 	shown := []string{"raft_logstore.backend", "raft_logstore.boltdb.no_freelist_sync", "raft_logstore.disable_log_cache",
 		"raft_logstore.verification.enabled", "raft_logstore.verification.interval", "raft_logstore.wal.segment_size_mb",
 		"server.leave_on_terminate", "server.rejoin_after_leave", "server.skip_leave_on_interrupt", "wal_failover.mode"}

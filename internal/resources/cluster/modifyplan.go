@@ -310,7 +310,7 @@ func machineSettings(d spec.Cluster) []any {
 func (r *Resource) machines(ctx context.Context, id string, l spec.Location) (map[string]platform.Machine, error) {
 	p, err := r.env.Open(l)
 	if err != nil {
-		return nil, nil //nolint:nilerr // an apply says so
+		return nil, nil //nolint:nilerr // the apply reports the error
 	}
 	expect(p, id)
 	machines, err := p.Observe(ctx)

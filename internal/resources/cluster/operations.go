@@ -23,7 +23,7 @@ import (
 type change struct {
 	id        string
 	old, want spec.Cluster
-	now       map[string]effectiveNode // the attribute effective before it
+	now       map[string]effectiveNode // the value of the "effective" attribute before the change
 }
 
 // baseline returns what the operations of a change start from. The baseline in rec is relative to the old configuration, so
@@ -105,7 +105,7 @@ func (r *Resource) stale(ctx context.Context, c change, last record, approved pl
 	return p
 }
 
-// withUpgrades returns the nodes with the upgrades among ops as pending, in place of those for the previous configuration.
+// withUpgrades returns a copy of nodes whose pending upgrades are replaced by those in ops.
 func withUpgrades(nodes map[string]effectiveNode, ops plan.Operations) map[string]effectiveNode {
 	all := map[string]effectiveNode{}
 	for name, n := range nodes {

@@ -12,17 +12,17 @@ import (
 )
 
 // A cluster has one location, but any number of states may refer to it. The location therefore records which state owns
-// the cluster (platform.Hold), and whether the cluster is protected. A creation that finds an existing cluster adopts
-// it, and the plan announces that; only an interrupted creation is resumed without notice. After an adoption, the
-// previous owner can no longer destroy the cluster. That owner may be another workspace, or the old resource when
+// the cluster (platform.Ownership), and whether the cluster is protected. A creation that finds an existing cluster
+// adopts it, and the plan announces that; only an interrupted creation is resumed without notice. After an adoption,
+// the previous owner can no longer destroy the cluster. That owner may be another workspace, or the old resource when
 // create_before_destroy creates its replacement at the same location.
 
-// ownershipKey is the key of held in the private state.
+// ownershipKey is the key of the ownership record in the private state.
 const ownershipKey = "hold"
 
 // ownership is what a state records about its ownership of the cluster.
 type ownership struct {
-	OwnerID string `json:"word"` // the owner ID in platform.Hold
+	OwnerID string `json:"word"` // the owner ID in platform.Ownership
 	// Protected copies deletion_protection for the plan of a replacement, which receives only the old resource's
 	// private state.
 	Protected bool `json:"protected,omitempty"`
@@ -31,8 +31,8 @@ type ownership struct {
 	Lost bool `json:"lost,omitempty"`
 	// Restore means that the restore or the ACL setup of a new cluster is not known to be complete.
 	Restore bool `json:"restore,omitempty"`
-	// Destroying means that the last refresh found the cluster partly destroyed. Unseen is the error if that refresh could
-	// not observe the cluster.
+	// Destroying means that the last refresh found the cluster partly destroyed. RefreshError is the error if that
+	// refresh could not observe the cluster.
 	Destroying   bool           `json:"dying,omitempty"`
 	RefreshError *problem.Error `json:"unseen,omitempty"`
 	// Loss is set when the last refresh found that all data of the cluster is lost.

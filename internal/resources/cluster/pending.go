@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
-// platformLines returns the lines of the attribute pending for the steps of a location's platform.
+// platformLines formats a platform's steps as lines of the "pending" attribute.
 func platformLines(l spec.Location, steps []platform.Step) []string {
 	all := []string{}
 	for _, s := range steps {

@@ -106,7 +106,7 @@ func (v view) set(ctx context.Context, m *model) diag.Diagnostics {
 }
 
 // effectiveType is the type of the "effective" attribute.
-var effectiveType = computedAttributes()["effective"].GetType().(types.MapType) //nolint:forcetypeassert // it is a map a few lines from here
+var effectiveType = computedAttributes()["effective"].GetType().(types.MapType) //nolint:forcetypeassert // the schema declares it as a map
 
 func effectiveValue(ctx context.Context, nodes map[string]effectiveNode) (types.Map, diag.Diagnostics) {
 	return types.MapValueFrom(ctx, effectiveType.ElemType, nodes)

@@ -13,7 +13,7 @@ const (
 	maxSlowdown = 3
 	// maxHold guarantees large writes a window per 250 ms, which is 8 MiB/s.
 	maxHold = 250 * time.Millisecond
-	// contentionTTL is how long a backlog, or a small write beside it, is remembered.
+	// contentionTTL is how long a backlog, or a small write that competes with it, is remembered.
 	contentionTTL = time.Second
 )
 

@@ -51,7 +51,7 @@ func (s *localNames) Catalog(ctx context.Context, datacenter string, fresh dnsse
 		return dnsserver.Remote{Transport: there, Token: token}.Catalog(ctx, "", fresh)
 	}
 	all, err := s.read(ctx, fresh)
-	if err == nil { // the replica may have caught up with the start of a migration
+	if err == nil { // check again: the read may have revealed that a migration has started
 		err = s.closed()
 	}
 	if err != nil {

@@ -286,7 +286,7 @@ func (b *Builder) awaitImage(ctx context.Context, r ImageSpec) (*Image, error) {
 		case err != nil:
 			return nil, advised("image "+r.Image(), err)
 		case i == nil:
-			return nil, nil //nolint:nilnil // there is none
+			return nil, nil //nolint:nilnil // the image does not exist
 		case !i.ours(r.Name):
 			return nil, notOurs(*i)
 		case i.status == "READY":

@@ -58,7 +58,7 @@ func TestAnotherSeries(t *testing.T) {
 	}
 }
 
-// If a change is rejected after the machine was stopped or deleted, the machine runs again unchanged. Without asBefore,
+// If a change is rejected after the machine was stopped or deleted, the machine runs again unchanged. Without rollBack,
 // it stays TERMINATED or deleted.
 func TestRefusedChange(t *testing.T) {
 	no := &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}

@@ -69,7 +69,7 @@ type safeguards struct {
 	noSecureBoot, noVTPM, noIntegrityChecks bool
 }
 
-// fixedDrift lists what differs in the settings that only a new machine gets.
+// fixedDrift lists the differences in settings that can be changed only by recreating the machine.
 func fixedDrift(want, have instance) string {
 	var d differences
 	d.compare("can_ip_forward", have.forwards, want.forwards)
@@ -107,7 +107,7 @@ func planBootDisk(want instance, have disk) []action {
 	return nil
 }
 
-// restoreLabels stores the labels that identify has completed.
+// restoreLabels returns the action that writes a disk's labels back after identify has filled in the missing ones.
 func restoreLabels(d disk) action {
 	return action{do: labelDisks, name: d.name, why: differing(d.labels, d.actual()), disk: d}
 }

@@ -33,13 +33,14 @@ type site struct {
 	client *client
 
 	lookupMu   sync.Mutex // held during a machine lookup, so that concurrent callers share its result
-	lastLookup time.Time  // time of the last lookup; guarded by looking
+	lastLookup time.Time  // time of the last lookup; guarded by lookupMu
 
 	mu struct {
 		sync.Mutex
 		closed bool
 		keys   map[uint64][]string // host keys by instance ID
-		// way connects to the machines in wayConfig, whose addresses and host keys were known when it was created.
+		// way is the connection to the machines in wayConfig, which holds the addresses and host keys that were known
+		// when way was created.
 		way       Connected
 		wayConfig map[string]ssh.Node
 		old       []io.Closer // replaced connections, which may be in use until Close

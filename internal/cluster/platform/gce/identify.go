@@ -217,8 +217,8 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 	return labels, with(c.labels)
 }
 
-// onLocalSSD reports whether a machine without labelData may have its stores on local SSDs. Some machine types have SSDs that
-// nobody requested. Then the boot disk decides, because its labels change only with the machine's.
+// onLocalSSD reports whether a machine without labelData may have its stores on local SSDs. Some machine types always
+// include SSDs. In that case the boot disk decides, because its labels change only with the machine's.
 func onLocalSSD(i instance, siblings []*candidate) bool {
 	if i.ssds == 0 || slices.ContainsFunc(i.disks, func(a attachment) bool { return storeNumber(a.device) > 0 }) {
 		return false

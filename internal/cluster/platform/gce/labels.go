@@ -26,7 +26,7 @@ const (
 	// labelState is "destroying" on disks once a destroy has started. On the first disk of a new node it is "unstarted"
 	// until the node has a machine. Nothing is installed on the machine before that label is removed.
 	labelState = "holdfast-state"
-	// labelHold records the cluster's ownership on disks; see holdLabel.
+	// labelHold records the cluster's ownership on disks; see ownershipLabel.
 	labelHold = "holdfast-hold"
 
 	destroying = "destroying"

@@ -80,7 +80,7 @@ func (p *Platform) Ownership(ctx context.Context, id string) (*platform.Ownershi
 		return nil, advised("the project cannot be inspected", err)
 	}
 	if have = have.of(id); have.destroying() {
-		return nil, nil //nolint:nilnil // as it says
+		return nil, nil //nolint:nilnil // a partly destroyed cluster has no owner
 	}
 	if len(have.disks) == 0 && len(have.firewalls) > 0 { // an interrupted apply left only rules, or the disks are in an unresponsive zone
 		if err := have.checkComplete("the cluster's owner cannot be determined"); err != nil {

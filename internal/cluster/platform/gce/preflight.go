@@ -329,7 +329,7 @@ func (f *preflightRun) fits(node, path string, kind *computepb.MachineType) {
 			f.found.add(nodeError{node, &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
 		}
 	}
-	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a few; with the side disk and the boot disk
+	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a small number; 2 counts the side disk and the boot disk
 	if isClient(f.c, node) {
 		disks = 1
 	}

@@ -85,7 +85,8 @@ func (c Config) managed(rules []firewall) []firewall {
 	return rules
 }
 
-// observeFirewalls lists the rules with the cluster's names: where they are configured, or else where have says they are.
+// observeFirewalls lists the firewall rules with the cluster's names. It searches the configured project or, if cfg has
+// no nodes, the project recorded in the labels of the observed resources.
 func (c *client) observeFirewalls(ctx context.Context, cfg Config, have observed) ([]firewall, error) {
 	label, certain := cfg.firewallLabel(), true
 	if len(cfg.Nodes) == 0 {

@@ -79,8 +79,8 @@ func dialRefused(err error) bool {
 const (
 	firstPause   = 200 * time.Millisecond
 	longestPause = 5 * time.Second
-	// keysBound is how long the keys of a machine with a rejected host key are fetched again. A small machine takes
-	// seconds to generate each key.
+	// keysBound is how long dial keeps refetching a machine's host keys after it has rejected one. A small machine
+	// takes seconds to generate each key.
 	keysBound = time.Minute
 )
 

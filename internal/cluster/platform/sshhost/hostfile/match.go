@@ -5,7 +5,7 @@ package hostfile
 
 import (
 	"crypto/hmac"
-	"crypto/sha1" //nolint:gosec // the format's; it hides names and secures nothing
+	"crypto/sha1" //nolint:gosec // required by the format, which uses it only to hide host names
 	"encoding/base64"
 	"strconv"
 	"strings"
