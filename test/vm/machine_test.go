@@ -308,7 +308,7 @@ func testPowerCut(t *testing.T, m *Machine) {
 		t.Fatal(err)
 	}
 	if _, err := m.QMP().Status(t.Context()); !errors.Is(err, errQEMUExited) {
-		t.Errorf("QMP status after the power cut: %v, want errOver", err)
+		t.Errorf("QMP status after the power cut: %v, want errQEMUExited", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bootMax)
 	defer cancel()
