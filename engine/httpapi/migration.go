@@ -25,10 +25,8 @@ func (h *handler) admitDuringMigration(ctx context.Context, path string) error {
 	if h.migrator == nil || h.migrator.Migration().Err() == nil {
 		return nil
 	}
-	for _, open := range []string{"/_status/", "/v1/status/", "/v1/operator/", "/v1/agent/", "/debug/", "/v1/acl/token/self"} {
-		if strings.HasPrefix(path, open) {
-			return nil
-		}
+	if openDuringMigration(path) {
+		return nil
 	}
 	if o := originOf(ctx); o != nil && o.Own {
 		return nil
@@ -36,8 +34,16 @@ func (h *handler) admitDuringMigration(ctx context.Context, path string) error {
 	return h.migrator.Migration().Confirmed(ctx)
 }
 
-// reader is like identity, for a read of keys or sessions. It also checks for a migration, which a node that has just
-// started may learn of while it waits.
+func openDuringMigration(path string) bool {
+	for _, open := range []string{"/_status/", "/v1/status/", "/v1/operator/", "/v1/agent/", "/debug/", "/v1/acl/token/self"} {
+		if strings.HasPrefix(path, open) {
+			return true
+		}
+	}
+	return false
+}
+
+// reader is identity for a read of keys or sessions. While it waits, a node that has just started may learn of a migration.
 func (g *guard) reader(ctx context.Context, c Consistency) (*acl.Identity, error) {
 	id, err := g.identity(ctx, c)
 	if err == nil && g.migrator != nil {

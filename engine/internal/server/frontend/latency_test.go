@@ -4,12 +4,17 @@
 package frontend
 
 import (
+	"flag"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -30,6 +35,34 @@ func TestRequestsAreTimedByKind(t *testing.T) {
 				t.Errorf("%s: got %+v, want 7 ms of kind %s", request, got, want)
 			}
 		})
+	}
+}
+
+var update = flag.Bool("update", false, "rewrite golden files")
+
+// TestRouteLatencyKinds records the kind of each request of httpapi.TestRouteDecisions.
+func TestRouteLatencyKinds(t *testing.T) {
+	requests, err := os.ReadFile("../../../httpapi/testdata/routes.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got strings.Builder
+	for line := range strings.Lines(string(requests)) {
+		f := strings.Fields(line)
+		fmt.Fprintln(&got, f[0], f[1], kindNames[kindOf(httptest.NewRequest(f[0], f[1], nil))])
+	}
+	const golden = "testdata/latency.golden"
+	if *update {
+		if err := os.WriteFile(golden, []byte(got.String()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(golden)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(string(want), got.String()); diff != "" {
+		t.Errorf("%s differs (-update rewrites it):\n%s", golden, diff)
 	}
 }
 
