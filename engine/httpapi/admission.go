@@ -19,7 +19,7 @@ func (h *handler) limited(c *admission.Controller) http.Handler {
 	verifier, _ := h.access.(tokenVerifier)
 	clients := clients{c, h.access, verifier}
 	h.data.backend = queuedBackend{h.data.backend, clients}
-	return c.Handler(h, func(r *http.Request) (admission.Client, bool) { return clients.identify(r.Context(), secretOf(r)) })
+	return c.Handler(h, Traits, func(r *http.Request) (admission.Client, bool) { return clients.identify(r.Context(), secretOf(r)) })
 }
 
 // clients identifies the senders of requests for admission.

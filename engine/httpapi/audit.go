@@ -20,61 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
-
-// An endpoint is a method and the path of a route.
-type endpoint struct{ method, path string }
-
-// auditedActions names the administrative actions. Log pipelines match these names, so they must not change.
-var auditedActions = map[endpoint]string{
-	{"DELETE", "/v1/operator/raft/peer"}:            "raft.remove_peer",
-	{"POST", "/v1/operator/raft/transfer-leader"}:   "raft.transfer_leader",
-	{"PUT", "/v1/operator/autopilot/configuration"}: "autopilot.configure",
-	{"PUT", "/v1/operator/level"}:                   "level.raise",
-	{"PUT", "/v1/operator/settings"}:                "settings.update",
-	{"PUT", setupPath}:                              "setup.complete",
-	{"PUT", setupRestorePath}:                       "setup.restore",
-	{"PUT", migrateproto.Path}:                      "migration.begin",
-	{"GET", migrateproto.KeysPath}:                  "migration.read_keys",
-	{"GET", migrateproto.TablesPath}:                "migration.read_tables",
-	{"PUT", migrateproto.CheckPath}:                 "migration.check",
-	{"PUT", migrateproto.ChangesPath}:               "migration.write",
-	{"PUT", migrateproto.CompletePath}:              "migration.complete",
-	{"GET", "/v1/snapshot"}:                         "snapshot.save",
-	{"PUT", "/v1/snapshot"}:                         "snapshot.restore",
-	{"POST", "/v1/snapshot"}:                        "snapshot.check",
-	{"PUT", "/v1/agent/reload"}:                     "agent.reload",
-	{"PUT", "/v1/agent/join/"}:                      "agent.join",
-	{"PUT", "/v1/agent/drain"}:                      "agent.drain",
-	{"DELETE", "/v1/agent/drain"}:                   "agent.cancel_drain",
-	{"PUT", "/v1/agent/leave"}:                      "agent.leave",
-	{"PUT", "/v1/agent/force-leave/"}:               "agent.force_leave",
-	{"PUT", "/v1/agent/maintenance"}:                "agent.maintenance",
-	{"PUT", "/v1/agent/service/maintenance/"}:       "service.maintenance",
-	{"PUT", "/v1/acl/bootstrap"}:                    "acl.bootstrap",
-	{"PUT", "/v1/acl/token"}:                        "acl.token.create",
-	{"PUT", "/v1/acl/token/"}:                       "acl.token.update",
-	{"DELETE", "/v1/acl/token/"}:                    "acl.token.delete",
-	{"PUT", "/v1/acl/policy"}:                       "acl.policy.create",
-	{"PUT", "/v1/acl/policy/"}:                      "acl.policy.update",
-	{"DELETE", "/v1/acl/policy/"}:                   "acl.policy.delete",
-	{"PUT", "/v1/acl/role"}:                         "acl.role.create",
-	{"PUT", "/v1/acl/role/"}:                        "acl.role.update",
-	{"DELETE", "/v1/acl/role/"}:                     "acl.role.delete",
-	{"PUT", "/v1/acl/auth-method"}:                  "acl.auth_method.create",
-	{"PUT", "/v1/acl/auth-method/"}:                 "acl.auth_method.update",
-	{"DELETE", "/v1/acl/auth-method/"}:              "acl.auth_method.delete",
-	{"PUT", "/v1/acl/binding-rule"}:                 "acl.binding_rule.create",
-	{"PUT", "/v1/acl/binding-rule/"}:                "acl.binding_rule.update",
-	{"DELETE", "/v1/acl/binding-rule/"}:             "acl.binding_rule.delete",
-	{"POST", "/v1/acl/login"}:                       "acl.login",
-	{"POST", "/v1/acl/logout"}:                      "acl.logout",
-	{"PUT", "/v1/agent/token/"}:                     "agent.set_token",
-	{"POST", "/v1/operator/keyring"}:                "keyring.install",
-	{"PUT", "/v1/operator/keyring"}:                 "keyring.use",
-	{"DELETE", "/v1/operator/keyring"}:              "keyring.remove",
-}
 
 // auditedParams are the query parameters that are logged. Any other one may be a secret.
 var auditedParams = []string{"partition", "id", "address", "prune", "enable", "reason", "stale", "other-cluster", "only-empty", "keep-acls"}
@@ -215,7 +161,7 @@ var errAborted = errors.New("the response was aborted")
 
 // serveAudited serves an admitted request, and logs it if it is an administrative action.
 func (h *handler) serveAudited(route *route, w http.ResponseWriter, r *http.Request, p *params) error {
-	action, audited := auditedActions[endpoint{r.Method, route.path}]
+	action, audited := route.audit[r.Method]
 	if !audited {
 		return route.serve(h, w, r, p)
 	}
@@ -259,7 +205,7 @@ func (h *handler) auditForwarded(r *http.Request, datacenter string) {
 	if route == nil {
 		return
 	}
-	if action, audited := auditedActions[endpoint{r.Method, route.path}]; audited {
+	if action, audited := route.audit[r.Method]; audited {
 		h.audit.write(hclog.Info, "administrative action", r, 0, []string{"action", action, "by", h.actor(r), "datacenter", datacenter, "result", "forwarded"})
 	}
 }

@@ -83,7 +83,7 @@ func TestEveryAdministrativeRouteIsAudited(t *testing.T) {
 			status, _ := g.call(method+" "+path+"?token="+g.first, "", "{}")
 			got := lines()
 			if len(got) != 1 {
-				t.Errorf("%s %s has %d audit lines: add it to auditedActions or to dataRoutes", method, path, len(got))
+				t.Errorf("%s %s has %d audit lines: name an action in its row of routes, or add it to dataRoutes", method, path, len(got))
 				continue
 			}
 			l := got[0]

@@ -45,7 +45,7 @@ func (h *handler) catalog(w http.ResponseWriter, r *http.Request, p *params, q k
 	for {
 		all, m, err := h.data.Catalog(r.Context(), p.partition, c)
 		if err == nil { // the node may have caught up with the start of a migration
-			err = h.admitDuringMigration(r.Context(), r.URL.Path)
+			err = h.admitDuringMigration(r.Context(), p.traits)
 		}
 		switch {
 		case p.cached && c == Stale && errors.Is(err, ErrNotReady):

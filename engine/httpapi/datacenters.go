@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 // An Elsewhere forwards requests to the HTTP API of a cluster in another datacenter.
@@ -37,10 +39,14 @@ func (h *handler) remoteDatacenter(query string) Elsewhere {
 // relayed reports whether a client node forwards a request to a server. Events are handled locally unless they target
 // another datacenter, which only servers can reach.
 func (h *handler) relayed(r *http.Request) bool {
-	if strings.HasPrefix(r.URL.Path, "/v1/event/") {
+	traits := Traits(r.URL.Path)
+	if traits.Has(trait.PerDatacenter) {
 		if _, err := h.params(r.URL.RawQuery); errors.Is(err, errNoDatacenter) {
 			return true
 		}
+	}
+	if h.clientNode && traits.Has(trait.Local) {
+		return false
 	}
 	return r.URL.Path == clusterStatusPath || !slices.ContainsFunc(h.localPrefixes, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
 }

@@ -18,8 +18,8 @@
 //
 // # Access control
 //
-// The table in routes.go names the ACL permission of each endpoint, and guard.go checks access to data. While ACLs are
-// disabled, every client may read and write.
+// The table in routes.go names the ACL permission and the other attributes of each endpoint, and guard.go checks access
+// to data. While ACLs are disabled, every client may read and write.
 //
 // Cross-site requests from browsers are blocked. A page of another site cannot write, because key writes use PUT and
 // DELETE, which need a CORS preflight that no handler grants, and because [http.CrossOriginProtection] rejects

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 // Restrictions are the security settings of one node's configuration. The zero value adds no restriction.
@@ -46,7 +47,7 @@ func (h *handler) restrict(r *http.Request) (*http.Request, error) {
 			return r, fmt.Errorf("%w: Access is restricted: writes from this address are not allowed (http_config.allow_write_http_from)", acl.ErrDenied)
 		}
 	}
-	if c.ACL.Deny && h.relay != nil && h.relayed(r) && !strings.HasPrefix(r.URL.Path, "/v1/status/") {
+	if c.ACL.Deny && h.relay != nil && h.relayed(r) && !Traits(r.URL.Path).Has(trait.AnyDefaultPolicy) {
 		if _, err := h.access.Who(r.Context(), ""); err != nil { // it fails unless the servers deny by default
 			return r, err
 		}

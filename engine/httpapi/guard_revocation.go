@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 )
@@ -23,12 +22,6 @@ func (h *handler) expireToken(r *http.Request) {
 	if cache, ok := h.access.(cachingAccess); ok {
 		cache.Expire(secretOf(r))
 	}
-}
-
-// isHeartbeat reports whether a route updates a TTL check. These are too frequent to consult the servers for each.
-func isHeartbeat(path string) bool {
-	action, ok := strings.CutPrefix(path, "/v1/agent/check/")
-	return ok && (action == "pass/" || action == "warn/" || action == "fail/" || action == "update/")
 }
 
 // watchKey identifies requests that remain authorized under the same condition.

@@ -8,10 +8,10 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
@@ -19,28 +19,15 @@ import (
 // migrator is a Backend that holdfast migrate can copy into and out of.
 type migrator interface{ Migration() *importer.Gate }
 
-// admitDuringMigration refuses requests for replicated data while a migration is in progress. Nodes can be administered,
-// and services can be registered with them, so that they are in the catalog when the cluster opens.
-func (h *handler) admitDuringMigration(ctx context.Context, path string) error {
-	if h.migrator == nil || h.migrator.Migration().Err() == nil {
-		return nil
-	}
-	if openDuringMigration(path) {
+// admitDuringMigration refuses requests for replicated data while a migration is in progress.
+func (h *handler) admitDuringMigration(ctx context.Context, traits trait.Set) error {
+	if h.migrator == nil || h.migrator.Migration().Err() == nil || traits.Has(trait.DuringMigration) {
 		return nil
 	}
 	if o := originOf(ctx); o != nil && o.Own {
 		return nil
 	}
 	return h.migrator.Migration().Confirmed(ctx)
-}
-
-func openDuringMigration(path string) bool {
-	for _, open := range []string{"/_status/", "/v1/status/", "/v1/operator/", "/v1/agent/", "/debug/", "/v1/acl/token/self"} {
-		if strings.HasPrefix(path, open) {
-			return true
-		}
-	}
-	return false
 }
 
 // reader is identity for a read of keys or sessions. While it waits, a node that has just started may learn of a migration.

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 // params holds the query parameters of all routes. As in Consul, unknown parameters are ignored, and the first value of
@@ -20,8 +22,9 @@ type params struct {
 	cas, flags                  string
 	hasCAS, hasFlags            bool
 	hasAcquire, hasRelease      bool
-	session                     string // of ?acquire or ?release
-	rest                        string // the path after the route's prefix
+	session                     string    // of ?acquire or ?release
+	rest                        string    // the path after the route's prefix
+	traits                      trait.Set // of the route
 	separator, partition, dc    string
 	named                       bool // whether ?partition was given
 	otherCluster, onlyEmpty     bool

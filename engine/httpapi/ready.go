@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -44,22 +43,38 @@ func (g *guard) readable(ctx context.Context) error {
 	return nil
 }
 
-// awaitACLs delays requests that change the cluster, or that read its ACLs or settings, until the node knows whether
-// ACLs are enabled. The routes that diagnose and recover a cluster without a leader are not delayed.
-func (h *handler) awaitACLs(r *http.Request, path string, p *params) error {
-	read, aboutACLs := r.Method == http.MethodGet, strings.HasPrefix(path, "/v1/acl/")
+// An aclWait says which requests of a route wait until the node knows whether ACLs are enabled. The routes that diagnose
+// and recover a cluster without a leader must not wait.
+type aclWait byte
+
+const (
+	awaitAlways aclWait = iota
+	// awaitACLState lets a stale read wait only until the local state is readable.
+	awaitACLState
+	// awaitSettings lets every read wait only until the local state is readable.
+	awaitSettings
+	// awaitUnlessStale does not delay a stale read.
+	awaitUnlessStale
+	// awaitWrites does not delay reads.
+	awaitWrites
+	// awaitIfUninformed delays writes while the node has no record of the ACL settings, because it later writes them into
+	// the catalog without a token.
+	awaitIfUninformed
+	// awaitNever leaves any waiting to the guard of the data.
+	awaitNever
+)
+
+// awaitACLs delays a request as its route requires.
+func (h *handler) awaitACLs(r *http.Request, await aclWait, p *params) error {
+	read := r.Method == http.MethodGet
 	switch {
-	case read && (path == "/v1/operator/settings" || aboutACLs && p.stale):
+	case await == awaitACLState && read && p.stale, await == awaitSettings && read:
 		return h.data.readable(r.Context())
-	case aboutACLs, path == "/v1/snapshot" && (!read || !p.stale), !read && strings.HasPrefix(path, "/v1/operator/"):
-		return h.access.Settled(r.Context())
-	case !read && (strings.HasPrefix(path, "/v1/agent/service/") || strings.HasPrefix(path, "/v1/agent/check/") || path == "/v1/agent/maintenance"):
-		// The node later writes these into the catalog without a token.
-		if h.starting != nil && h.starting.Uninformed() {
-			return h.access.Settled(r.Context())
-		}
+	case await == awaitNever, await == awaitWrites && read, await == awaitUnlessStale && read && p.stale,
+		await == awaitIfUninformed && (read || h.starting == nil || !h.starting.Uninformed()):
+		return nil
 	}
-	return nil
+	return h.access.Settled(r.Context())
 }
 
 // ready serves /_status/ready.

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 // right is the permission that a route requires before its handler runs. The zero value denies every request.
@@ -86,16 +86,21 @@ func (needs right) access(r *http.Request) acl.Access {
 	return acl.Write
 }
 
+// servesNodeState reports whether a route needs only the state of the node itself, and so no leader.
+func (r *route) servesNodeState() bool {
+	return r.traits.Has(trait.Local) && !r.traits.Has(trait.PerDatacenter)
+}
+
 // admit rejects a request whose sender lacks the permission that its route requires.
 func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	needs := route.right
-	if err := h.awaitACLs(r, route.path, p); err != nil {
+	if err := h.awaitACLs(r, route.await, p); err != nil {
 		return err
 	}
 	if on, _ := h.access.On(); !on {
 		return nil
 	}
-	if r.Method != http.MethodGet && !isHeartbeat(route.path) {
+	if r.Method != http.MethodGet && !route.traits.Has(trait.CachedToken) {
 		h.expireToken(r)
 	}
 	switch needs.kind {
@@ -103,7 +108,7 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 		return nil
 	case ofData: // reject an invalid token early
 		_, err := h.identity(r.Context())
-		if errors.Is(err, ErrNotReady) && !p.stale && !strings.HasPrefix(route.path, "/v1/agent/") {
+		if errors.Is(err, ErrNotReady) && !p.stale && !route.servesNodeState() {
 			_, err = h.data.identity(r.Context(), Default) // waits for a leader
 		}
 		return err

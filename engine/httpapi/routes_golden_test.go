@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
 
@@ -117,20 +118,20 @@ func handlerDecisions(r *http.Request) string {
 	acls := fmt.Sprintf("acls=%s stale=%s uninformed=%s", waits(false, false), waits(true, false), waits(false, true))
 
 	setup := "open"
-	if h.admitDuringSetup(r, route.path) != nil {
+	if h.admitDuringSetup(r, route.traits) != nil {
 		setup = "owner"
 		r.Header.Set("X-Consul-Token", "owner")
-		if h.admitDuringSetup(r, route.path) != nil {
+		if h.admitDuringSetup(r, route.traits) != nil {
 			setup = "closed"
 		}
 	}
 	return fmt.Sprintf("route=%s audit=%s setup=%s migration=%t %s fast=%t",
-		route.path, auditedActions[endpoint{r.Method, route.path}], setup, openDuringMigration(route.path), acls, Brief(r))
+		route.path, route.audit[r.Method], setup, route.traits.Has(trait.DuringMigration), acls, Brief(r))
 }
 
 func clientNodeDecisions(r *http.Request) string {
 	node := &tracingNode{}
-	h := newHandler(Config{Backend: node, Access: node, Relay: http.NotFoundHandler(), Local: []string{"/v1/agent/", "/v1/event/", "/_status/", "/debug/"}})
+	h := newHandler(Config{Backend: node, Access: node, Relay: http.NotFoundHandler(), ClientNode: true})
 	h.restrictions.ACL.Enabled, h.restrictions.ACL.Deny = true, true
 	if _, err := h.restrict(r); err != nil {
 		return "client=relayed-if-deny"
@@ -152,7 +153,7 @@ func admissionDecisions(t *testing.T, request func() *http.Request) (decisions s
 			next := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				paced = strings.Contains(fmt.Sprintf("%T", r.Body), "paced")
 			})
-			h := c.Handler(next, func(*http.Request) (admission.Client, bool) { return 1, false })
+			h := c.Handler(next, Traits, func(*http.Request) (admission.Client, bool) { return 1, false })
 			w, ctx := httptest.NewRecorder(), admission.WithConn(t.Context(), conn)
 			h.ServeHTTP(httptest.NewRecorder(), request().WithContext(ctx))
 			h.ServeHTTP(w, request().WithContext(ctx))
@@ -194,7 +195,7 @@ func relayDecisions(t *testing.T, request func() *http.Request) (decisions strin
 		succeeds := func(target relayTarget) bool {
 			to := &relay.Relay{
 				Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: target, Window: time.Second, Logger: hclog.NewNullLogger(),
-				Number: func(*http.Request) (func(), bool) { numbered = true; return func() {}, true },
+				Traits: Traits, Number: func(*http.Request) (func(), bool) { numbered = true; return func() {}, true },
 			}
 			w, r := httptest.NewRecorder(), request()
 			r.Header.Set("Under-Test", "1")

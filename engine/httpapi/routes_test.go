@@ -6,6 +6,8 @@ package httpapi
 import (
 	"errors"
 	"net/http/httptest"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -16,6 +18,51 @@ func TestRoutesAreReachable(t *testing.T) {
 		if r := &routes[i]; findRoute(r.path) != r {
 			t.Errorf("%s is shadowed by %s", r.path, findRoute(r.path).path)
 		}
+	}
+}
+
+func TestFindRoute(t *testing.T) {
+	for _, r := range routes {
+		for _, path := range []string{r.path[:len(r.path)-1], r.path + "x", r.path + "/", r.path + strings.Repeat("/x", 100)} {
+			var want *route // the longest match
+			for i, other := range routes {
+				matches := other.path == path || strings.HasSuffix(other.path, "/") && strings.HasPrefix(path, other.path)
+				if matches && (want == nil || len(other.path) > len(want.path)) {
+					want = &routes[i]
+				}
+			}
+			if got := findRoute(path); got != want {
+				t.Errorf("%s: got %+v, want %+v", path, got, want)
+			}
+			if n := testing.AllocsPerRun(100, func() { Traits(path) }); n != 0 {
+				t.Errorf("%s: %v allocations", path, n)
+			}
+		}
+	}
+}
+
+func TestRowWithoutAttributesIsStrict(t *testing.T) {
+	node := &tracingNode{}
+	h := newHandler(Config{Backend: node, Access: node})
+	for _, method := range []string{"GET", "PUT"} {
+		r := httptest.NewRequestWithContext(t.Context(), method, "/v1/new?token=owner", nil)
+		if h.admitDuringSetup(r, 0) == nil {
+			t.Errorf("%s is allowed during the setup", method)
+		}
+		node.calls = nil
+		if err := h.awaitACLs(r, awaitAlways, &params{stale: true}); err != nil || !slices.Equal(node.calls, []string{"settled"}) {
+			t.Errorf("%s waited for %v: %v", method, node.calls, err)
+		}
+	}
+}
+
+func BenchmarkFindRoute(b *testing.B) {
+	for _, path := range []string{"/v1/kv/a/b", "/v1/status/leader", "/v1/session/renew/s", "/v1/health/service/web"} {
+		b.Run(strings.Split(path, "/")[2], func(b *testing.B) {
+			for b.Loop() {
+				findRoute(path)
+			}
+		})
 	}
 }
 

@@ -62,6 +62,8 @@ type Config struct {
 	// Local.
 	Relay http.Handler
 	Local []string
+	// ClientNode also exempts from Relay the routes that a client node serves itself, such as those below /v1/agent/.
+	ClientNode bool
 	// Drainer serves /v1/agent/drain; 501 if it is nil.
 	Drainer Drainer
 	// Stopping is closed to terminate streaming responses.
@@ -133,7 +135,7 @@ func newHandler(cfg Config) *handler {
 		audit: &audit{log: cfg.Logger.Named("audit")}, lists: newGate(maxLists), archives: make(chan struct{}, maxArchives), restoring: make(chan struct{}, 1), log: cfg.Logger,
 		metrics: cfg.Metrics, prometheus: cfg.Prometheus, console: cfg.Console, surveyor: cfg.Surveyor,
 		times: cfg.Times.withDefaults(), hosts: slices.Clone(cfg.Hosts), anyHost: slices.Contains(cfg.Hosts, "*"),
-		services: cfg.Services, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), autopilot: cfg.Autopilot, reload: cfg.Reload, stop: cfg.Stop, datacenters: cfg.Datacenters, relay: cfg.Relay, localPrefixes: slices.Clone(cfg.Local),
+		services: cfg.Services, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), autopilot: cfg.Autopilot, reload: cfg.Reload, stop: cfg.Stop, datacenters: cfg.Datacenters, relay: cfg.Relay, localPrefixes: slices.Clone(cfg.Local), clientNode: cfg.ClientNode,
 		monitors: make(chan struct{}, maxMonitors), stopping: cfg.Stopping, drainer: cfg.Drainer,
 		restrictions: cfg.Restrictions, authorities: authoritiesOf(cfg.Datacenters),
 		others: prepared.NewOthers(cfg.Datacenters), byNodeID: cfg.ServersByNodeID, addresses: cfg.Addresses,
@@ -171,6 +173,7 @@ type handler struct {
 	datacenters         map[string]Elsewhere
 	relay               http.Handler
 	localPrefixes       []string // path prefixes that are not relayed
+	clientNode          bool
 	stopping            <-chan struct{}
 	drainer             Drainer
 	crossOrigin         http.CrossOriginProtection
@@ -277,12 +280,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if pending {
-		if err := h.admitDuringSetup(r, route.path); err != nil {
+		if err := h.admitDuringSetup(r, route.traits); err != nil {
 			h.failErr(w, err)
 			return
 		}
 	}
-	if err := h.admitDuringMigration(r.Context(), route.path); err != nil {
+	if err := h.admitDuringMigration(r.Context(), route.traits); err != nil {
 		h.failErr(w, err)
 		return
 	}
@@ -295,6 +298,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.failErr(w, err)
 		return
 	}
+	p.traits = route.traits
 	h.bindFilter(r, &p)
 	if strings.HasSuffix(route.path, "/") {
 		p.rest = path[len(route.path):]

@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -45,25 +45,17 @@ var (
 
 // admitDuringSetup refuses everything but status and administration while the setup is pending. ACLs are not enabled yet,
 // so changes require the owner token. Not even the owner may write data: the restore would find keys, and replace none.
-func (h *handler) admitDuringSetup(r *http.Request, path string) error {
-	read := r.Method == http.MethodGet
-	switch {
-	case strings.HasPrefix(path, "/_status/"), strings.HasPrefix(path, "/v1/status/"):
+func (h *handler) admitDuringSetup(r *http.Request, traits trait.Set) error {
+	switch read := r.Method == http.MethodGet; {
+	case read && traits.Has(trait.SetupReads):
 		return nil
-	case path == "/v1/operator/settings" && !read, path == "/v1/snapshot" && read: // the first would open the cluster
-	case strings.HasPrefix(path, "/v1/operator/"), path == "/v1/snapshot", nodeAdministration[path]:
-		if read || h.setup.IsOwner(secretOf(r)) {
+	case !read && traits.Has(trait.SetupWrites):
+		if h.setup.IsOwner(secretOf(r)) {
 			return nil
 		}
 		return errOwnerOnly
 	}
 	return contract.ErrSetupPending
-}
-
-// nodeAdministration are the routes below /v1/agent/ that involve no data of clients.
-var nodeAdministration = map[string]bool{
-	"/v1/agent/self": true, "/v1/agent/members": true, "/v1/agent/version": true, "/v1/agent/host": true, "/v1/agent/metrics": true,
-	"/v1/agent/monitor": true, "/v1/agent/reload": true, "/v1/agent/join/": true, "/v1/agent/leave": true, "/v1/agent/drain": true, "/v1/agent/force-leave/": true,
 }
 
 // guardedBootstrap is aclBootstrap for the clients that the cluster's settings allow to create the first management token.

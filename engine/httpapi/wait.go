@@ -121,5 +121,5 @@ func (p *blockingQuery) wait(ctx context.Context) error {
 	default:
 		p.over = err != nil // the wait time has passed, or the node is stopping: the client gets the current state
 	}
-	return p.handler.admitDuringMigration(ctx, "")
+	return p.handler.admitDuringMigration(ctx, clusterData)
 }

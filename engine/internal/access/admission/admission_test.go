@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 func TestDefaults(t *testing.T) {
@@ -59,13 +61,20 @@ func TestBudgetKeepsAReserve(t *testing.T) {
 	}
 }
 
+// traitsOf stands in for the table of routes.
+func traitsOf(path string) trait.Set {
+	return map[string]trait.Set{
+		"/v1/session/renew/s": trait.Renewal, "/v1/operator/settings": trait.Unlimited, "/_status/stores": trait.Unlimited, "/v1/snapshot": trait.Archive,
+	}[path]
+}
+
 // limited returns a function that sends a request as a client, and returns the response. Client 0 is a client node.
 func limited(c *Controller, next http.HandlerFunc) func(client Client, request string, length int64) *httptest.ResponseRecorder {
 	return func(client Client, request string, length int64) *httptest.ResponseRecorder {
 		method, target, _ := strings.Cut(request, " ")
 		w, r := httptest.NewRecorder(), httptest.NewRequest(method, target, http.NoBody)
 		r.ContentLength = length
-		c.Handler(next, func(*http.Request) (Client, bool) { return client, client == 0 }).ServeHTTP(w, r)
+		c.Handler(next, traitsOf, func(*http.Request) (Client, bool) { return client, client == 0 }).ServeHTTP(w, r)
 		return w
 	}
 }
@@ -264,7 +273,7 @@ func TestRefusalClosesTheConnection(t *testing.T) {
 		conn := &Conn{Relayed: tc.relayed, Crowded: new(atomic.Bool), Scarce: new(atomic.Bool)}
 		conn.Scarce.Store(tc.scarce)
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(WithConn(t.Context(), conn), http.MethodGet, "/v1/kv/k?index=7", http.NoBody)
-		c.Handler(http.NotFoundHandler(), func(*http.Request) (Client, bool) { return 1, false }).ServeHTTP(w, r)
+		c.Handler(http.NotFoundHandler(), traitsOf, func(*http.Request) (Client, bool) { return 1, false }).ServeHTTP(w, r)
 		if w.Code != http.StatusTooManyRequests || (w.Header().Get("Connection") == "close") != tc.closes {
 			t.Errorf("%+v: %d %v", tc, w.Code, w.Header())
 		}

@@ -8,39 +8,29 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
-var (
-	// operatorPaths are prefixes of the routes that must work while a node is overloaded. A client node that could
-	// not resolve a token would fall back on its cache.
-	operatorPaths = []string{"/v1/acl/token/self", "/_status/", "/v1/status/", "/v1/operator/", "/v1/agent/self", "/v1/agent/members", "/v1/agent/metrics"}
-	// renewalPaths are prefixes of the routes that keep sessions and checks alive.
-	renewalPaths = []string{"/v1/session/renew/", "/v1/agent/check/pass/", "/v1/agent/check/warn/", "/v1/agent/check/fail/", "/v1/agent/check/update/"}
-)
-
-const (
-	snapshotPath = "/v1/snapshot"
-	// maxBuffered is the largest body that a route reads into memory. It is assumed for a body of unknown length.
-	maxBuffered = 512 << 10
-)
+// maxBuffered is the largest body that a route reads into memory. It is assumed for a body of unknown length.
+const maxBuffered = 512 << 10
 
 // An Identify function returns the client of a request, and whether that is a client node acting for itself.
 type Identify func(*http.Request) (client Client, node bool)
 
 // Handler applies the limits before next sees a request. The server must set ReadTimeout to BodyTimeout. identify is
 // called only for a request that a limit applies to.
-func (c *Controller) Handler(next http.Handler, identify Identify) http.Handler {
+func (c *Controller) Handler(next http.Handler, traitsOf trait.Lookup, identify Identify) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		conn := ConnOf(r.Context())
-		r = c.watchBody(w, r, conn)
+		conn, traits := ConnOf(r.Context()), traitsOf(r.URL.Path)
+		r = c.watchBody(w, r, conn, traits)
 		resource, amount := c.demand(r)
-		refusal := c.checkRate(r, identify)
+		refusal := c.checkRate(r, traits, identify)
 		if conn != nil && conn.Refusal != nil {
 			w.Header().Set("Connection", "close")
-			if !hasPrefix(r.URL.Path, operatorPaths) {
+			if !traits.Has(trait.Unlimited) {
 				refusal = conn.Refusal
 			}
 		}
@@ -66,11 +56,11 @@ func (c *Controller) Handler(next http.Handler, identify Identify) http.Handler 
 }
 
 // watchBody returns the request with a body that reports its progress, if that is necessary.
-func (c *Controller) watchBody(w http.ResponseWriter, r *http.Request, conn *Conn) *http.Request {
+func (c *Controller) watchBody(w http.ResponseWriter, r *http.Request, conn *Conn, traits trait.Set) *http.Request {
 	if conn != nil {
 		conn.receiving.Store(0) // the previous request may have left its body unread
 	}
-	tracked, paced := conn != nil && conn.Crowded.Load(), r.URL.Path == snapshotPath
+	tracked, paced := conn != nil && conn.Crowded.Load(), traits.Has(trait.Archive)
 	if r.ContentLength == 0 || !tracked && !paced {
 		return r
 	}
@@ -109,25 +99,21 @@ func blocking(r *http.Request) bool {
 	return strings.TrimLeft(query.Get("index"), "0") != "" || query.Get("hash") != ""
 }
 
-func (c *Controller) checkRate(r *http.Request, identify Identify) *Refusal {
+func (c *Controller) checkRate(r *http.Request, traits trait.Set, identify Identify) *Refusal {
 	limiter := c.writes
 	if r.Method == http.MethodGet {
 		limiter = c.reads
 	}
-	if limiter == nil || hasPrefix(r.URL.Path, operatorPaths) {
+	if limiter == nil || traits.Has(trait.Unlimited) {
 		return nil
 	}
 	client, node := identify(r)
-	refusal := limiter.take(client, node || hasPrefix(r.URL.Path, renewalPaths), time.Now())
+	refusal := limiter.take(client, node || traits.Has(trait.Renewal), time.Now())
 	if refusal != nil && c.limits.Permissive {
 		c.record(refusal)
 		return nil
 	}
 	return refusal
-}
-
-func hasPrefix(path string, prefixes []string) bool {
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
 
 // BodyError returns the response to an error of reading a request's body.

@@ -91,7 +91,7 @@ func newRelay(t *testing.T, a, b behavior) (*Relay, *network) {
 	n.Store("b", b)
 	return &Relay{
 		Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: n, Window: window, Logger: hclog.NewNullLogger(),
-		Number: func(*http.Request) (func(), bool) { return func() {}, true },
+		Traits: traitsOf, Number: func(*http.Request) (func(), bool) { return func() {}, true },
 	}, n
 }
 

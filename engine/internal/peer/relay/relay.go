@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 // writeTime is how long a client may take to read one piece of a response.
@@ -43,6 +44,8 @@ type Relay struct {
 	Probes http.RoundTripper
 	// Window is how long a request waits for a server that can serve it.
 	Window time.Duration
+	// Traits says which writes may be retried, and which requests have no time limit. If it is nil, there are none.
+	Traits trait.Lookup
 	// Number adds a header with the number of a write; done reports that the write will not be sent again. If Number is nil or ok is
 	// false, the write is sent once.
 	Number func(*http.Request) (done func(), ok bool)

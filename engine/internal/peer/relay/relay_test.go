@@ -16,7 +16,22 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
+
+// traitsOf stands in for the table of routes.
+func traitsOf(path string) trait.Set {
+	switch path {
+	case "/v1/snapshot":
+		return trait.Archive
+	case "/v1/session/renew/s":
+		return trait.Idempotent
+	case "/v1/acl/token":
+		return trait.Numbered | trait.CreatesToken
+	}
+	return trait.Numbered
+}
 
 // servers maps each host to the function that handles its requests.
 type servers map[string]func(*http.Request) (*http.Response, error)
@@ -72,6 +87,7 @@ func TestRelay(t *testing.T) {
 			var open atomic.Int32
 			r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: servers{"a": tc.first, "b": responds(200, "b")}, Logger: hclog.NewNullLogger()}
 			if tc.numbered {
+				r.Traits = traitsOf
 				r.Number = func(r *http.Request) (func(), bool) {
 					open.Add(1)
 					r.Header.Set("Holdfast-Write", "1")

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 const (
@@ -25,13 +27,13 @@ const (
 
 // request is one request across all its attempts.
 type request struct {
-	out  *http.Request
-	body []byte // nil if the request has no body, or if it is streamed
+	out    *http.Request
+	body   []byte // nil if the request has no body, or if it is streamed
+	traits trait.Set
 
 	write      bool // a failed attempt may have changed data
 	repeatable bool // it may be sent again after a server received it
 	streamed   bool // the body is too large to keep, and can be read once
-	snapshot   bool // it may take any amount of time
 	stale      bool // it needs no leader
 	blocking   bool
 	wait       time.Duration // ?wait of a blocking query, or 0
@@ -55,8 +57,10 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 	if more, ok := in.Context().Value(withKey{}).([2]string); ok {
 		out.Header.Set(more[0], more[1])
 	}
-	path := out.URL.Path
-	req := &request{out: out, snapshot: path == "/v1/snapshot", release: func() {}}
+	req := &request{out: out, release: func() {}}
+	if r.Traits != nil {
+		req.traits = r.Traits(out.URL.Path)
+	}
 	if isRead(in) {
 		q := out.URL.Query()
 		out.Body, out.ContentLength = nil, 0
@@ -78,25 +82,19 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 		out.Body = &stream{io.MultiReader(bytes.NewReader(body), out.Body), req, out.Body.Close}
 		return req, nil
 	}
-	req.body, req.write = body, !strings.HasPrefix(path, "/v1/session/renew/")
+	req.body, req.write = body, !req.traits.Has(trait.Idempotent)
 	switch {
 	case !req.write:
 		req.repeatable = true
-	case req.snapshot, strings.HasPrefix(path, "/v1/operator/raft/"): // not a single command, so a number would not deduplicate it
-	case r.Number != nil:
+	case req.traits.Has(trait.Numbered) && r.Number != nil:
 		if done, ok := r.Number(out); ok {
 			req.release, req.repeatable = done, true
 		}
-		if req.createsToken() {
+		if req.traits.Has(trait.CreatesToken) {
 			out.Header.Set(secretHeader, uuid.NewString())
 		}
 	}
 	return req, nil
-}
-
-func (q *request) createsToken() bool {
-	rest, ok := strings.CutPrefix(q.out.URL.Path, "/v1/acl/")
-	return ok && (rest == "bootstrap" || rest == "login" || rest == "token" || rest == "token/" || strings.HasSuffix(rest, "/clone"))
 }
 
 // to builds one attempt. A blocking query that moves to another server waits only for the rest of its time.
@@ -137,7 +135,7 @@ func (q *request) final(resp *http.Response, body []byte) bool {
 	if resp.Header.Get(resultHeader) != "" {
 		return true
 	}
-	return resp.StatusCode == http.StatusOK && !q.createsToken() && (!q.out.URL.Query().Has("acquire") || bytes.HasPrefix(body, []byte("true")))
+	return resp.StatusCode == http.StatusOK && !q.traits.Has(trait.CreatesToken) && (!q.out.URL.Query().Has("acquire") || bytes.HasPrefix(body, []byte("true")))
 }
 
 // stream is a body whose progress shows that the server is alive, even if the transfer starves the probes.

@@ -15,6 +15,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
 
 const (
@@ -174,7 +176,7 @@ func (a *attempt) watch(ctx context.Context) error {
 			return nil //nolint:nilerr // the attempt is complete
 		case !serving && req.unserved() >= r.Window:
 			return fmt.Errorf("it is %v", h)
-		case waiting && !req.snapshot && time.Since(sent) >= req.timeout(r.Window):
+		case waiting && !req.traits.Has(trait.Archive) && time.Since(sent) >= req.timeout(r.Window):
 			return errors.New("it did not respond in time")
 		case serving && (!slices.Contains(a.declined, a.server) || time.Since(sent) > 2*r.Window):
 			// A server that looks healthy but declines again and again must not keep the window open.

@@ -39,9 +39,6 @@ const (
 	maxMembers  = 32 << 20 // the same for the list of members
 )
 
-// localPaths are the routes that a client node serves itself.
-var localPaths = []string{"/v1/agent/", "/v1/event/", "/_status/", "/debug/"}
-
 // Options configure a Client.
 type Options struct {
 	// Options must have Gossip, with addresses of servers. Its ClusterID may be empty: any server reports it.
@@ -114,13 +111,13 @@ func (c *Client) start() error {
 	}
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Transport: transport(256), Probes: transport(1),
+		Traits: httpapi.Traits, Transport: transport(256), Probes: transport(1),
 	}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	if err := c.openServices(); err != nil {
 		return err
 	}
-	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, Local: localPaths, Services: c.services, Access: c.access}); err != nil {
+	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, ClientNode: true, Services: c.services, Access: c.access}); err != nil {
 		return err
 	}
 	c.front.Mux().Serve()

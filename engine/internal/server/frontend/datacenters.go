@@ -34,6 +34,7 @@ func Relays(all []Datacenter, window time.Duration, log hclog.Logger) map[string
 		r := &relay.Relay{
 			Context: context.Background(), // every request and probe has a deadline
 			Servers: func() []string { return d.Addresses }, Window: window, Logger: log.Named("relay").With("datacenter", d.Name), Scheme: "http",
+			Traits: httpapi.Traits,
 			Transport: &http.Transport{
 				DialContext:     (&net.Dialer{Timeout: peernet.HandshakeTimeout, KeepAliveConfig: peernet.KeepAlive}).DialContext,
 				TLSClientConfig: d.TLS, TLSHandshakeTimeout: peernet.HandshakeTimeout, DisableCompression: true, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 64,

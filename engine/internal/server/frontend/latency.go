@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/profiling"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -34,21 +35,20 @@ var kindNames = [...]string{
 func kindOf(r *http.Request) requestKind {
 	read, query := r.Method == http.MethodGet, r.URL.RawQuery
 	has := func(name string) bool { return strings.HasPrefix(query, name[1:]) || strings.Contains(query, name) }
-	under := func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) }
-	switch {
+	switch traits := httpapi.Traits(r.URL.Path); {
 	case read && (has("&index=") || has("&hash=")):
 		return blockingQuery
-	case under("/v1/kv/") && read:
+	case traits.Has(trait.KV) && read:
 		return kvRead
-	case under("/v1/kv/"):
+	case traits.Has(trait.KV):
 		return kvWrite
-	case under("/v1/txn"):
+	case traits.Has(trait.Txn):
 		return txnRequest
-	case under("/v1/session/"):
+	case traits.Has(trait.Session):
 		return sessionRequest
-	case under("/v1/catalog/"), under("/v1/health/"), under("/v1/query"):
+	case traits.Has(trait.Catalog):
 		return catalogRequest
-	case under("/v1/snapshot"), under("/v1/agent/monitor"), under(profiling.Path):
+	case traits.Has(trait.Stream):
 		return streamRequest
 	}
 	return otherRequest

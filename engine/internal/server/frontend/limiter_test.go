@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
@@ -67,7 +68,7 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 					}
 				})
 				controller := admission.NewController(limits, time.Second, hclog.NewNullLogger())
-				standard := &http.Server{ReadHeaderTimeout: time.Minute, Handler: controller.Handler(handler, nil)}
+				standard := &http.Server{ReadHeaderTimeout: time.Minute, Handler: controller.Handler(handler, httpapi.Traits, nil)}
 				s.limiter.attach(standard, false)
 				var server webServer = standard
 				if fast {
