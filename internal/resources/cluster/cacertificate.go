@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
-	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -18,16 +17,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
-func caCertificateAttribute() schema.Attribute {
-	return schema.StringAttribute{Computed: true,
-		MarkdownDescription: "The CA certificates that API clients must trust, in PEM: the cluster's own CA, both CAs during a rotation, or `tls.ca_certificates`. " +
-			"Null without TLS, and until the agents of an earlier release are upgraded."}
-}
-
 // observeCA updates ca_certificate. It keeps the last value if the nodes cannot be queried.
-func (m *model) observeCA(ctx context.Context, p platform.Platform, d spec.Cluster, nodes observe.Nodes) {
+func observeCA(ctx context.Context, m *model.Cluster, p platform.Platform, d spec.Cluster, nodes observe.Nodes) {
 	if m.CACertificate.IsUnknown() {
 		m.CACertificate = types.StringNull()
 	}
@@ -51,7 +45,7 @@ func (m *model) observeCA(ctx context.Context, p platform.Platform, d spec.Clust
 
 // planCA sets ca_certificate for an apply that changes the cluster. It is unknown only if the apply may change it, and
 // depends on the state and the configuration alone, so that Terraform's second plan agrees with the first.
-func (m *model) planCA(ctx context.Context, was *model, old spec.Cluster, in private, ds *diag.Diagnostics) {
+func planCA(ctx context.Context, m, was *model.Cluster, old spec.Cluster, in private, ds *diag.Diagnostics) {
 	external, _ := m.TLS.Attributes()["ca_certificates"].(types.String)
 	rotation, _ := m.TLS.Attributes()["ca_rotation"].(types.String)
 	copied, _ := load[bool](ctx, in, caCopiedKey, ds)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
 // copiedCA is a private state that has only caCopiedKey.
@@ -47,14 +48,14 @@ func TestPlanCA(t *testing.T) {
 		"all down, with a copy": {tls: tls(null, text("1")), was: text(pem), down: true, copied: "true", want: text(pem)},
 	} {
 		var ds diag.Diagnostics
-		m, was, old := model{TLS: tc.tls}, model{CACertificate: tc.was}, spec.Cluster{CARotation: "1"}
+		m, was, old := model.Cluster{TLS: tc.tls}, model.Cluster{CACertificate: tc.was}, spec.Cluster{CARotation: "1"}
 		if !tc.down {
 			was.ReadyNodes = listOf(t.Context(), []string{"a"}, &ds)
 		}
 		if !tc.plain {
 			old.TLS = &agentapi.TLS{}
 		}
-		if m.planCA(t.Context(), &was, old, tc.copied, &ds); ds.HasError() || !m.CACertificate.Equal(tc.want) {
+		if planCA(t.Context(), &m, &was, old, tc.copied, &ds); ds.HasError() || !m.CACertificate.Equal(tc.want) {
 			t.Errorf("%s: planned %v, want %v: %v", name, m.CACertificate, tc.want, ds)
 		}
 	}

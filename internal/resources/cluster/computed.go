@@ -15,19 +15,20 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
 // The maps effective and endpoints are planned node by node: Terraform replaces a resource that depends on an unknown value.
 
-// plan sets the computed attributes to their values after a successful apply. moved are the nodes that get another address.
-func (m *model) plan(ctx context.Context, was *model, want spec.Cluster, now map[string]effectiveNode, specs map[string]*agentapi.Spec, moved []string) diag.Diagnostics {
+// planComputed sets the computed attributes to their values after a successful apply. moved are the nodes that get another address.
+func planComputed(ctx context.Context, m, was *model.Cluster, want spec.Cluster, now map[string]effectiveNode, specs map[string]*agentapi.Spec, moved []string) diag.Diagnostics {
 	var ds, d diag.Diagnostics
 	m.ReadyNodes, d = types.ListValueFrom(ctx, types.StringType, want.Names())
 	ds.Append(d...)
 	m.Pending, d = types.ListValueFrom(ctx, types.StringType, []string{})
 	ds.Append(d...)
 	m.Endpoints = plannedEndpoints(was, want.Names(), func(name string) bool { return !slices.Contains(moved, name) })
-	m.planInstances(was)
+	planInstances(m, was)
 
 	grows := slices.ContainsFunc(want.Names(), func(name string) bool { return !now[name].created(want.Nodes[name].Client) })
 	known := map[string]effectiveNode{}
@@ -45,27 +46,27 @@ func (m *model) plan(ctx context.Context, was *model, want spec.Cluster, now map
 
 // planPartly sets the computed attributes while a part of the configuration is unknown. Terraform plans again when that part is
 // known, and requires the same values. So a value is kept only if nothing that it depends on can change.
-func (m *model) planPartly(ctx context.Context, was *model, ds *diag.Diagnostics) {
-	m.planInstances(was)
-	m.Effective, m.Endpoints = types.MapUnknown(effectiveType.ElemType), types.MapUnknown(types.StringType)
+func planPartly(ctx context.Context, m, was *model.Cluster, ds *diag.Diagnostics) {
+	planInstances(m, was)
+	m.Effective, m.Endpoints = types.MapUnknown(model.EffectiveType.ElemType), types.MapUnknown(types.StringType)
 	m.ReadyNodes, m.Pending = types.ListUnknown(types.StringType), was.Pending
 	if len(was.Pending.Elements()) > 0 || was.Pending.IsNull() {
 		m.Pending = types.ListUnknown(types.StringType)
 	}
-	old, ok := was.desired(ctx, ds)
+	old, ok := was.Desired(ctx, ds)
 	if !ok || m.Nodes.IsUnknown() {
 		return
 	}
 	names := slices.Sorted(maps.Keys(m.Nodes.Elements()))
 	// Ports and TLS cannot change while the cluster exists.
-	m.Endpoints = plannedEndpoints(was, names, func(name string) bool { return m.sameOfNode(was, name, "address", "cluster_address") })
+	m.Endpoints = plannedEndpoints(was, names, func(name string) bool { return sameOfNode(m, was, name, "address", "cluster_address") })
 
 	known := map[string]effectiveNode{}
 	if m.RaftLogStore.Equal(was.RaftLogStore) && m.WALFailover.Equal(was.WALFailover) && m.Stores.Equal(was.Stores) && m.SideDisk.Equal(was.SideDisk) {
-		for name, n := range was.effectiveOf(ctx, ds) {
+		for name, n := range effectiveOf(ctx, was, ds) {
 			converged := n.created(old.Nodes[name].Client) && reflect.DeepEqual(n, planned(old, name, n, nil))
-			if converged && m.sameOfNode(was, name, "server", "raft_logstore") {
-				n.AgentVersion = types.StringUnknown() // the unknown part may be the binary or the image
+			if converged && sameOfNode(m, was, name, "server", "raft_logstore") {
+				n.AgentVersion = types.StringUnknown() // the binary or the image may be what is unknown
 				known[name] = n
 			}
 		}
@@ -74,7 +75,7 @@ func (m *model) planPartly(ctx context.Context, was *model, ds *diag.Diagnostics
 }
 
 // sameOfNode reports whether both models have the node, with the same known values of the given attributes.
-func (m *model) sameOfNode(was *model, node string, attributes ...string) bool {
+func sameOfNode(m, was *model.Cluster, node string, attributes ...string) bool {
 	before, existed := was.Nodes.Elements()[node].(types.Object)
 	after, exists := m.Nodes.Elements()[node].(types.Object)
 	return existed && exists && !after.IsUnknown() &&
@@ -82,7 +83,7 @@ func (m *model) sameOfNode(was *model, node string, attributes ...string) bool {
 }
 
 // plannedEndpoints keeps the endpoint of each node that stays at its address. The others are unknown.
-func plannedEndpoints(was *model, names []string, stays func(name string) bool) types.Map {
+func plannedEndpoints(was *model.Cluster, names []string, stays func(name string) bool) types.Map {
 	before, after := was.Endpoints.Elements(), map[string]attr.Value{}
 	for _, name := range names {
 		after[name] = types.StringUnknown()
@@ -96,7 +97,7 @@ func plannedEndpoints(was *model, names []string, stays func(name string) bool) 
 // plannedEffective returns the planned "effective" map, with one element per name. Elements that known lacks are
 // unknown.
 func plannedEffective(ctx context.Context, names []string, known map[string]effectiveNode, ds *diag.Diagnostics) types.Map {
-	attributes := effectiveType.ElemType.(types.ObjectType).AttrTypes //nolint:forcetypeassert // the elements of a nested map are objects
+	attributes := model.EffectiveType.ElemType.(types.ObjectType).AttrTypes //nolint:forcetypeassert // the elements of a nested map are objects
 	all := map[string]attr.Value{}
 	for _, name := range names {
 		all[name] = types.ObjectUnknown(attributes)
@@ -106,7 +107,7 @@ func plannedEffective(ctx context.Context, names []string, known map[string]effe
 			all[name] = v
 		}
 	}
-	v, d := types.MapValue(effectiveType.ElemType, all)
+	v, d := types.MapValue(model.EffectiveType.ElemType, all)
 	ds.Append(d...)
 	return v
 }

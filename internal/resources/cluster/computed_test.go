@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
 // TestPlanPartly checks which nodes stay known while one value of the configuration is unknown.
@@ -49,7 +51,7 @@ func TestPlanPartly(t *testing.T) {
 			was.Effective, ds = effectiveValue(t.Context(), nodes)
 			was.Endpoints = types.MapValueMust(types.StringType, map[string]attr.Value{"a": types.StringValue("url a"), "b": types.StringValue("url b")})
 
-			if m.planPartly(t.Context(), &was, &ds); ds.HasError() {
+			if planPartly(t.Context(), &m, &was, &ds); ds.HasError() {
 				t.Fatal(ds)
 			}
 			if got := knownKeys(m.Endpoints); !slices.Equal(got, tc.endpoints) {
@@ -63,9 +65,9 @@ func TestPlanPartly(t *testing.T) {
 }
 
 // modelOf decodes a configuration, with the value at the given path unknown.
-func modelOf(t *testing.T, config string, unknown *tftypes.AttributePath) model {
+func modelOf(t *testing.T, config string, unknown *tftypes.AttributePath) model.Cluster {
 	t.Helper()
-	s := clusterSchema(t.Context())
+	s := model.Schema(t.Context())
 	v, err := (&tfprotov6.DynamicValue{JSON: []byte(config)}).Unmarshal(s.Type().TerraformType(t.Context()))
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +81,7 @@ func modelOf(t *testing.T, config string, unknown *tftypes.AttributePath) model 
 	if err != nil {
 		t.Fatal(err)
 	}
-	var m model
+	var m model.Cluster
 	if ds := (&tfsdk.Plan{Raw: v, Schema: s}).Get(t.Context(), &m); ds.HasError() {
 		t.Fatal(ds)
 	}

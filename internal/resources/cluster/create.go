@@ -13,13 +13,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Create implements resource.Resource. See failed.go for what a failure leaves in the state.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
-	var m model
+	var m model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	w := r.newApply(ctx, &m, req.Config, &resp.Diagnostics)
 	if w == nil {
@@ -125,7 +126,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		}
 	}
 	v := r.afterApply(after, w, nil, resp.Private, &resp.Diagnostics)
-	m.observeCA(after, w.Platform, w.Want, v.seen.Nodes)
+	observeCA(after, &m, w.Platform, w.Want, v.seen.Nodes)
 	for _, p := range plan.OneDevice(w.Want, knownOf(v.effective), v.specs) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}

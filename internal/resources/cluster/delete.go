@@ -11,15 +11,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Delete implements resource.Resource.
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
-	var m model
+	var m model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
-	where, ok := m.clusterLocation(ctx, &resp.Diagnostics)
+	where, ok := m.DesiredLocation(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}
@@ -30,13 +31,13 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	mine, _ := loadOwnership(ctx, req.Private, &resp.Diagnostics)
 	p, err := r.env.Open(where)
 	switch {
-	case !m.creationFailed() && m.DeletionProtection.ValueBool() && !mine.Destroying && !mine.Loss.complete():
+	case !creationFailed(&m) && m.DeletionProtection.ValueBool() && !mine.Destroying && !mine.Loss.complete():
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 		return
 	case err != nil:
 		resp.Diagnostics.Append(diags.Error(notDestroyed(err)))
 		return
-	case m.creationFailed():
+	case creationFailed(&m):
 		if !mayDeleteFailed(ctx, p, &m, mine.OwnerID, &resp.Diagnostics) {
 			return
 		}
@@ -50,7 +51,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 }
 
 // mayDelete reports whether this state owns the cluster and the cluster is unprotected. Otherwise it adds an error.
-func mayDelete(ctx context.Context, p platform.Platform, m *model, where spec.Location, mine ownership, resp *resource.DeleteResponse) bool {
+func mayDelete(ctx context.Context, p platform.Platform, m *model.Cluster, where spec.Location, mine ownership, resp *resource.DeleteResponse) bool {
 	hold, err := p.Ownership(ctx, m.ID.ValueString())
 	var loss *platform.Loss
 	if err == nil && mine.Loss.complete() { // a disk may have been put back since the refresh

@@ -190,3 +190,20 @@ func TestEffectiveAfterApply(t *testing.T) {
 		t.Errorf("unknown agent version: got %v, want the observed one", got)
 	}
 }
+
+// TestOverriddenIsNoDiff checks that effective has the value that a drop-in sets, and that no apply is planned for it.
+func TestOverriddenIsNoDiff(t *testing.T) {
+	d := clustertest.ThreeNodes()
+	d.FailoverMode = agentapi.SideDiskMode
+	want, _ := d.NodeSpec("an id", "a", clustertest.Machines(d))
+	st := agentapi.Status{Spec: want, Side: &agentapi.StoreStatus{Path: want.SideDisk.Path}, Stores: []agentapi.StoreStatus{{Backend: "wal"}},
+		Engine: agentapi.Engine{State: agentapi.EngineRunning,
+			Overridden: []agentapi.Override{{Attribute: "wal_failover.mode", Actual: "disabled", Wanted: "side-disk", File: "/etc/extra.hcl"}}}}
+	now := observed(observe.Node{Name: "a", Status: st}, nil, want, effectiveNode{})
+	if diff := cmp.Diff(effectiveMode{"disabled", []string{}}, now.WALFailover); diff != "" {
+		t.Error(diff)
+	}
+	if diff := cmp.Diff(now, planned(d, "a", now, want)); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -28,7 +29,7 @@ import (
 const failedCreation = "complete the failed creation"
 
 // creationFailed reports whether the state is that of a failed creation which no apply has continued.
-func (m *model) creationFailed() bool {
+func creationFailed(m *model.Cluster) bool {
 	return slices.ContainsFunc(m.Pending.Elements(), types.StringValue(failedCreation).Equal)
 }
 
@@ -81,7 +82,7 @@ func creationError(ctx context.Context, w *run.Apply, cause error) (p problem.Er
 
 // mayDeleteFailed reports whether the cluster of a failed creation may be destroyed. If not, and ds has no error, it is
 // only removed from the state. word is this state's; it is empty when Terraform replaces the resource.
-func mayDeleteFailed(ctx context.Context, p platform.Platform, m *model, word string, ds *diag.Diagnostics) bool {
+func mayDeleteFailed(ctx context.Context, p platform.Platform, m *model.Cluster, word string, ds *diag.Diagnostics) bool {
 	left, err := remainsOf(ctx, p, m.ID.ValueString())
 	var hold *platform.Ownership
 	if err == nil && left == remainsInUse {

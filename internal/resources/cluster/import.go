@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -69,7 +70,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	}
 	set("nodes", f.nodes)
 	set("ports", config.Ports{Server: int64(d.Ports.Server), HTTP: int64(d.Ports.HTTP), HTTPS: new(int64(cmp.Or(d.Ports.HTTPS, 8501))), DNS: nonDefault(int64(d.Ports.DNS), 0)})
-	resp.Diagnostics.Append(importOptions(ctx, d.Options, &resp.State)...)
+	resp.Diagnostics.Append(model.ImportOptions(ctx, d.Options, &resp.State)...)
 	if len(d.HTTPHosts) > 0 {
 		set("http_hosts", d.HTTPHosts)
 	}
@@ -107,7 +108,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		ownership{OwnerID: hold.OwnerID}.save(ctx, resp.Private, &resp.Diagnostics)
 	}
 	set("deletion_protection", protected)
-	set("effective", types.MapValueMust(effectiveType.ElemType, nil))
+	set("effective", types.MapValueMust(model.EffectiveType.ElemType, nil))
 	set("pending", []string{})
 	set("endpoints", map[string]string{})
 	set("ready_nodes", []string{})
@@ -243,4 +244,12 @@ func (f *importedCluster) setLocation(where spec.Location) {
 		n.User, n.Port, n.HostKeys = nonDefault(m.User, user), nonDefault(int64(m.Port), int64(port)), m.HostKeys
 		f.nodes[name] = n
 	}
+}
+
+// nonDefault returns a pointer to value if it differs from base, and nil otherwise.
+func nonDefault[T comparable](value, base T) *T {
+	if value == base {
+		return nil
+	}
+	return &value
 }

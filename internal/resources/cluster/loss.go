@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -44,8 +45,8 @@ func (l *totalLoss) complete() bool {
 
 // findLoss returns nil unless the cluster once had data and no data is found now. found and exists are the results of
 // Adopt.
-func findLoss(ctx context.Context, p platform.Platform, m *model, d spec.Cluster, found string, exists bool, ds *diag.Diagnostics) *totalLoss {
-	id, last := m.ID.ValueString(), m.effectiveOf(ctx, ds)
+func findLoss(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, found string, exists bool, ds *diag.Diagnostics) *totalLoss {
+	id, last := m.ID.ValueString(), effectiveOf(ctx, m, ds)
 	hadData := slices.ContainsFunc(d.Names(), func(name string) bool { return len(last[name].Stores) > 0 })
 	// An unprotected cluster is recreated empty if its destruction was started, or if it is local and its directory was deleted.
 	disposable := !d.Protected && !exists && (found == id || !d.Location.Remote())
@@ -94,33 +95,33 @@ func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spe
 }
 
 // planRebuild plans a cluster that has lost all of its data.
-func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was *model, loss totalLoss, resp *resource.ModifyPlanResponse) {
+func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was *model.Cluster, loss totalLoss, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
-	old, _ := was.desired(ctx, ds)
-	want, known := m.desired(ctx, ds)
+	old, _ := was.Desired(ctx, ds)
+	want, known := m.Desired(ctx, ds)
 	m.Location = types.StringUnknown()
-	if where, ok := m.clusterLocation(ctx, ds); ok {
+	if where, ok := m.DesiredLocation(ctx, ds); ok {
 		m.Location = types.StringValue(where.String())
 	}
 	if m.RestoreFrom.IsNull() || loss.Doubt != "" {
 		// Terraform plans before it destroys, so an error would block the destroy. The difference in ready_nodes leads to rebuild, which refuses.
 		ds.Append(diags.Warning(dataLost(old, loss)))
 		location := m.Location
-		m.keepComputed(was)
+		keepComputed(m, was)
 		m.Location = location
 		m.ReadyNodes = listOf(ctx, old.Names(), ds)
 		ds.Append(resp.Plan.Set(ctx, m)...)
 		return
 	}
-	m.planInstances(nil)
-	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(effectiveType.ElemType)
+	planInstances(m, nil)
+	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(model.EffectiveType.ElemType)
 	m.CACertificate = types.StringUnknown()
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
 	if known && !ds.HasError() {
 		for _, p := range plan.Refusals(old, want, nil) {
 			ds.Append(diags.Error(p))
 		}
-		if restoring := want; withRestoreIdentity(ctx, config, &restoring, ds) {
+		if restoring := want; model.WithRestoreIdentity(ctx, config, &restoring, ds) {
 			if p := run.CheckSnapshot(restoring); p != nil {
 				ds.Append(obstacle(*p, old, want))
 			}
@@ -167,7 +168,7 @@ func (l totalLoss) notices(want spec.Cluster) []problem.Error {
 }
 
 // rebuild applies what planRebuild planned. If it fails, the state stays as it was.
-func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine ownership, resp *resource.UpdateResponse) {
+func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model.Cluster, mine ownership, resp *resource.UpdateResponse) {
 	ds := &resp.Diagnostics
 	if w.Want.RestoreFrom == "" || mine.Loss.Doubt != "" {
 		ds.Append(diags.Error(dataLost(w.Want, *mine.Loss)))
@@ -189,7 +190,7 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine own
 	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
 	defer cancelAfter()
 	v := r.afterApply(after, w, nil, resp.Private, ds)
-	m.observeCA(after, w.Platform, w.Want, v.seen.Nodes)
+	observeCA(after, m, w.Platform, w.Want, v.seen.Nodes)
 	v.settings = nil // they were set as planned
 	m.Endpoints = types.MapValueMust(types.StringType, nil)
 	ds.Append(v.set(ctx, m)...)

@@ -4,48 +4,12 @@
 package cluster
 
 import (
-	"slices"
 	"testing"
-
-	"github.com/hashicorp/terraform-plugin-framework/attr"
-	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
-
-func TestBackupAccess(t *testing.T) {
-	null, unknown, text := types.StringNull(), types.StringUnknown(), types.StringValue
-	gce := func(account types.String) types.Object {
-		return types.ObjectValueMust(map[string]attr.Type{"service_account": types.StringType}, map[string]attr.Value{"service_account": account})
-	}
-	backup := func(to string, file types.String) types.Object {
-		return types.ObjectValueMust(map[string]attr.Type{"destination": types.StringType, "credentials_file": types.StringType},
-			map[string]attr.Value{"destination": text(to), "credentials_file": file})
-	}
-	for name, tc := range map[string]struct {
-		m    model
-		want []string
-	}{
-		"no credentials":     {model{GCE: gce(null), Backup: backup("gs://b", null)}, []string{"backup.destination"}},
-		"a restore":          {model{GCE: gce(null), RestoreFrom: text("gs://b")}, []string{"restore_from"}},
-		"an account":         {model{GCE: gce(text("a@p")), Backup: backup("gs://b", null)}, nil},
-		"an unknown account": {model{GCE: gce(unknown), Backup: backup("gs://b", null)}, nil},
-		"an unknown gce":     {model{GCE: types.ObjectUnknown(nil), Backup: backup("gs://b", null)}, nil},
-		"a file":             {model{GCE: gce(null), Backup: backup("gs://b", text("/etc/key"))}, nil},
-		"S3":                 {model{GCE: gce(null), Backup: backup("s3://b", null)}, nil},
-		"another platform":   {model{Backup: backup("gs://b", null)}, nil},
-	} {
-		var got []string
-		for _, p := range tc.m.backupAccess() {
-			got = append(got, p.Field)
-		}
-		if !slices.Equal(got, tc.want) {
-			t.Errorf("%s: warnings for %v, want %v", name, got, tc.want)
-		}
-	}
-}
 
 func TestBootDisksLost(t *testing.T) {
 	type observed = map[string]platform.Machine

@@ -22,7 +22,7 @@ func configured(t *testing.T, config string) spec.Cluster {
 	t.Helper()
 	m := modelOf(t, config, nil)
 	var more diag.Diagnostics
-	d, ok := m.desired(t.Context(), &more)
+	d, ok := m.Desired(t.Context(), &more)
 	if more.HasError() || !ok {
 		t.Fatalf("%t, %v", ok, more)
 	}

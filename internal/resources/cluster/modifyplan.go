@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -34,7 +35,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		r.planNew(ctx, req, resp)
 		return
 	}
-	var was model
+	var was model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
 	if resp.Diagnostics.HasError() {
 		return
@@ -43,18 +44,18 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	mine.Protected, mine.OnlyUnprotects = was.DeletionProtection.ValueBool() && !mine.Destroying && !mine.Loss.complete(), false
 	defer func() { mine.save(ctx, resp.Private, &resp.Diagnostics) }()
 	if req.Plan.Raw.IsNull() { // a destroy
-		if mine.Protected && !was.creationFailed() { // Delete removes a failed creation only if it has no data
+		if mine.Protected && !creationFailed(&was) { // Delete removes a failed creation only if it has no data
 			resp.Diagnostics.Append(diags.Error(plan.Protected(was.Name.ValueString())))
 		}
 		return
 	}
-	var m model
+	var m model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
 	if mine.Destroying {
-		m.planReplacement(resp)
+		planReplacement(&m, resp)
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
@@ -66,8 +67,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if replanning {
 		defer func() { resp.Diagnostics = resp.Diagnostics.Errors() }()
 	}
-	old, ok := was.desired(ctx, &resp.Diagnostics)
-	want, known := m.desired(ctx, &resp.Diagnostics)
+	old, ok := was.Desired(ctx, &resp.Diagnostics)
+	want, known := m.Desired(ctx, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -83,27 +84,27 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		if ok && recorded {
 			pending = plan.For(m.ID.ValueString(), old, old, rec.Baseline)
 		}
-		resp.Diagnostics.Append(diags.Warning(m.unknownSteps(ctx, pending)))
-		m.planPartly(ctx, &was, &resp.Diagnostics)
-		m.planCA(ctx, &was, old, req.Private, &resp.Diagnostics)
+		resp.Diagnostics.Append(diags.Warning(unknownSteps(ctx, &m, pending)))
+		planPartly(ctx, &m, &was, &resp.Diagnostics)
+		planCA(ctx, &m, &was, old, req.Private, &resp.Diagnostics)
 		m.PlannedOperations = types.ListUnknown(types.StringType)
 		m.Location = types.StringUnknown()
-		if where, ok := m.clusterLocation(ctx, &resp.Diagnostics); ok {
+		if where, ok := m.DesiredLocation(ctx, &resp.Diagnostics); ok {
 			m.Location = types.StringValue(where.String())
 		}
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
-	if onlyUnprotects(old, want) && was.skipsFullApply(ctx, want, &resp.Diagnostics) {
+	if onlyUnprotects(old, want) && skipsFullApply(ctx, &was, want, &resp.Diagnostics) {
 		mine.OnlyUnprotects = true
-		m.keepComputed(&was)
+		keepComputed(&m, &was)
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
 	if mine.RefreshError != nil {
 		resp.Diagnostics.Append(obstacle(*mine.RefreshError, old, want))
 	}
-	now := was.effectiveOf(ctx, &resp.Diagnostics)
+	now := effectiveOf(ctx, &was, &resp.Diagnostics)
 	repairs, mayNot := r.repairs(ctx, old, want)
 	refused := append(plan.Refusals(old, want, r.withStalls(ctx, want, knownOf(now))), mayNot...)
 	for _, p := range refused {
@@ -169,7 +170,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		now = withUpgrades(now, ops)
 	}
 	m.Location = types.StringValue(want.Location.String())
-	resp.Diagnostics.Append(m.plan(ctx, &was, want, now, specs, plan.Moves(old, want))...)
+	resp.Diagnostics.Append(planComputed(ctx, &m, &was, want, now, specs, plan.Moves(old, want))...)
 	m.PlannedOperations, m.CACertificate = was.PlannedOperations, was.CACertificate
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 	keepUnrepairable(ctx, req, resp)
@@ -180,7 +181,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 				return
 			}
 		}
-		m.planCA(ctx, &was, old, req.Private, &resp.Diagnostics)
+		planCA(ctx, &m, &was, old, req.Private, &resp.Diagnostics)
 		m.PlannedOperations = listOf(ctx, ops.Lines(), &resp.Diagnostics)
 		if nowhere != nil {
 			m.PlannedOperations = types.ListUnknown(types.StringType)
@@ -265,7 +266,7 @@ func (r *Resource) dryRun(ctx context.Context, want spec.Cluster, specs map[stri
 	var given types.Map
 	var ds diag.Diagnostics // discarded: unknown secrets are omitted from the dry run
 	ds.Append(config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
-	would, refused := observe.DryRuns(ctx, p, specs, secretsOf(ctx, given, &ds))
+	would, refused := observe.DryRuns(ctx, p, specs, model.SecretsOf(ctx, given, &ds))
 	return plan.DryRun(would, refused, cloud.Lines())
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -121,10 +121,10 @@ func withUpgrades(nodes map[string]effectiveNode, ops plan.Operations) map[strin
 }
 
 // unknownSteps returns the warning for a plan whose configuration is partly unknown. pending is what an apply does in any case.
-func (m *model) unknownSteps(ctx context.Context, pending plan.Operations) problem.Error {
+func unknownSteps(ctx context.Context, m *model.Cluster, pending plan.Operations) problem.Error {
 	p := problem.Error{What: "Engines may restart", Why: "A part of the configuration is unknown until the apply, and so are its steps. Depending on that part, the apply restarts every engine",
 		Next: "To review the exact steps, apply what the cluster depends on first, with -target."}
-	if !fullyKnown(ctx, m.GCE) || !m.GCE.IsNull() && !fullyKnown(ctx, m.Nodes) {
+	if !model.FullyKnown(ctx, m.GCE) || !m.GCE.IsNull() && !model.FullyKnown(ctx, m.Nodes) {
 		p.Field, p.What = "gce", "All machines may be replaced"
 		p.Why += ", and stops or replaces every machine (a new image replaces it). Data disks and addresses are kept"
 	}
@@ -136,12 +136,6 @@ func (m *model) unknownSteps(ctx context.Context, pending plan.Operations) probl
 		p.Why += " These steps are necessary already:\n  " + strings.Join(pending.Lines(), "\n  ")
 	}
 	return p
-}
-
-// fullyKnown reports whether a value has no unknown parts.
-func fullyKnown(ctx context.Context, v attr.Value) bool {
-	raw, err := v.ToTerraformValue(ctx)
-	return err == nil && raw.IsFullyKnown()
 }
 
 func listOf(ctx context.Context, lines []string, ds *diag.Diagnostics) types.List {

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -23,12 +24,12 @@ import (
 // planNew checks the prerequisites of a new cluster before the user approves the plan: the binary, and any machines
 // that already exist.
 func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	var m model
+	var m model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	if resp.Diagnostics.HasError() || r.env == nil {
 		return
 	}
-	want, known := m.desired(ctx, &resp.Diagnostics)
+	want, known := m.Desired(ctx, &resp.Diagnostics)
 	if !known || resp.Diagnostics.HasError() {
 		return
 	}
@@ -61,7 +62,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		resp.Diagnostics.Append(diags.Error(problem.From("The machines cannot be reached", err, "")))
 		return
 	}
-	if !withRestoreIdentity(ctx, req.Config, &want, &resp.Diagnostics) {
+	if !model.WithRestoreIdentity(ctx, req.Config, &want, &resp.Diagnostics) {
 		return
 	}
 	found := run.Preflight(ctx, p, want, binary)

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -22,9 +23,9 @@ import (
 
 // Read implements resource.Resource. An unresponsive node causes a warning.
 func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
-	var m model
+	var m model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
-	d, ok := m.desired(ctx, &resp.Diagnostics)
+	d, ok := m.Desired(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}
@@ -108,7 +109,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if mine.Restore = mine.Restore || len(v.seen.Nodes.AwaitingSetup()) > 0; mine.Restore {
 		v.pending = append(v.pending, plan.Setup(d).Lines()...)
 	}
-	if m.creationFailed() {
+	if creationFailed(&m) {
 		v.pending = append(v.pending, failedCreation)
 	}
 	if v.seen.Nodes.BootstrapOpen(ctx, p, v.settings) {

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
 // Terraform plans a second time during an apply, from the state that the first plan refreshed, and requires the same values.
@@ -72,7 +73,7 @@ func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, 
 }
 
 // beginRefresh records that no node has responded to this refresh yet.
-func (r *Resource) beginRefresh(ctx context.Context, m *model, d spec.Cluster, state private, ds *diag.Diagnostics) {
+func (r *Resource) beginRefresh(ctx context.Context, m *model.Cluster, d spec.Cluster, state private, ds *diag.Diagnostics) {
 	id := m.ID.ValueString()
 	r.env.MarkRefreshed(id)
 	rec, exists := load[record](ctx, state, recordKey, ds)
@@ -82,13 +83,13 @@ func (r *Resource) beginRefresh(ctx context.Context, m *model, d spec.Cluster, s
 }
 
 // refresh observes and records the cluster. It empties planned_operations, so that a plan shows only its own steps.
-func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model, d spec.Cluster, state private, ds *diag.Diagnostics) view {
+func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, state private, ds *diag.Diagnostics) view {
 	last, _ := load[record](ctx, state, recordKey, ds)
-	v, rec := r.observe(ctx, p, m.ID.ValueString(), d, m.effectiveOf(ctx, ds), last)
+	v, rec := r.observe(ctx, p, m.ID.ValueString(), d, effectiveOf(ctx, m, ds), last)
 	rec.Refreshed = true
 	store(ctx, state, recordKey, rec, ds)
 	noteCACopy(ctx, v.seen.Nodes, state, ds)
-	m.observeCA(ctx, p, d, v.seen.Nodes)
+	observeCA(ctx, m, p, d, v.seen.Nodes)
 	m.PlannedOperations = types.ListValueMust(types.StringType, nil)
 	return v
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -56,32 +57,32 @@ func onlyUnprotects(old, want spec.Cluster) bool {
 
 // skipsFullApply reports whether a plan that disables deletion protection should skip all other work. Compute Engine machines
 // have their own protection flag, so if all nodes are ready, a full apply runs and clears that flag too.
-func (m *model) skipsFullApply(ctx context.Context, want spec.Cluster, ds *diag.Diagnostics) bool {
+func skipsFullApply(ctx context.Context, m *model.Cluster, want spec.Cluster, ds *diag.Diagnostics) bool {
 	var ready []string
 	ds.Append(m.ReadyNodes.ElementsAs(ctx, &ready, false)...)
 	return want.Cloud == nil || !slices.Equal(ready, want.Names())
 }
 
 // keepComputed copies all computed attributes from the prior state, for an apply that changes none of them.
-func (m *model) keepComputed(was *model) {
+func keepComputed(m, was *model.Cluster) {
 	m.ID, m.Location, m.Endpoints, m.ReadyNodes, m.Pending = was.ID, was.Location, was.Endpoints, was.ReadyNodes, was.Pending
 	m.Instances, m.NetworkTag = was.Instances, was.NetworkTag
 	m.PlannedOperations, m.Effective, m.CACertificate = was.PlannedOperations, was.Effective, was.CACertificate
 }
 
 // planReplacement plans the replacement of a partly destroyed cluster.
-func (m *model) planReplacement(resp *resource.ModifyPlanResponse) {
+func planReplacement(m *model.Cluster, resp *resource.ModifyPlanResponse) {
 	m.ID, m.Location, m.Endpoints = types.StringUnknown(), types.StringUnknown(), types.MapUnknown(types.StringType)
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
-	m.planInstances(nil)
-	m.Effective, m.CACertificate = types.MapUnknown(effectiveType.ElemType), types.StringUnknown()
+	planInstances(m, nil)
+	m.Effective, m.CACertificate = types.MapUnknown(model.EffectiveType.ElemType), types.StringUnknown()
 	resp.RequiresReplace = append(resp.RequiresReplace, path.Root("id"))
 }
 
 // unprotect disables deletion protection, regardless of any other problem with the cluster. If the cluster cannot record
 // the change, the state still does.
-func (r *Resource) unprotect(ctx context.Context, m *model, mine ownership, resp *resource.UpdateResponse) {
-	where, ok := m.clusterLocation(ctx, &resp.Diagnostics)
+func (r *Resource) unprotect(ctx context.Context, m *model.Cluster, mine ownership, resp *resource.UpdateResponse) {
+	where, ok := m.DesiredLocation(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}

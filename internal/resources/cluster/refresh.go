@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -82,7 +83,7 @@ func observeCluster(ctx context.Context, p platform.Platform, id, program string
 }
 
 // set writes the observations into the model.
-func (v view) set(ctx context.Context, m *model) diag.Diagnostics {
+func (v view) set(ctx context.Context, m *model.Cluster) diag.Diagnostics {
 	var ds, d diag.Diagnostics
 	m.Effective, d = effectiveValue(ctx, v.effective)
 	ds.Append(d...)
@@ -94,7 +95,7 @@ func (v view) set(ctx context.Context, m *model) diag.Diagnostics {
 		m.Endpoints, d = types.MapValueFrom(ctx, types.StringType, v.endpoints)
 		ds.Append(d...)
 	}
-	m.setInstances(v.instances)
+	setInstances(m, v.instances)
 	v.settings = spec.Observed(v.settings, m.Settings.Elements())
 	switch {
 	case v.settings == nil, len(v.settings) == 0 && len(m.Settings.Elements()) == 0: // null and {} are equivalent, so keep the current value
@@ -105,23 +106,20 @@ func (v view) set(ctx context.Context, m *model) diag.Diagnostics {
 	return ds
 }
 
-// effectiveType is the type of the "effective" attribute.
-var effectiveType = computedAttributes()["effective"].GetType().(types.MapType) //nolint:forcetypeassert // the schema declares it as a map
-
 func effectiveValue(ctx context.Context, nodes map[string]effectiveNode) (types.Map, diag.Diagnostics) {
-	return types.MapValueFrom(ctx, effectiveType.ElemType, nodes)
+	return types.MapValueFrom(ctx, model.EffectiveType.ElemType, nodes)
 }
 
 // effectiveOf decodes the "effective" attribute, and omits nodes that are unknown. In the plan of an unresponsive node,
 // only agent_version is unknown.
-func (m *model) effectiveOf(ctx context.Context, ds *diag.Diagnostics) map[string]effectiveNode {
+func effectiveOf(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) map[string]effectiveNode {
 	if m.Effective.IsNull() || m.Effective.IsUnknown() {
 		return nil
 	}
 	nodes := map[string]effectiveNode{}
 	known := m.Effective.Elements()
 	maps.DeleteFunc(known, func(_ string, v attr.Value) bool { return v.IsUnknown() })
-	ds.Append(types.MapValueMust(effectiveType.ElemType, known).ElementsAs(ctx, &nodes, false)...)
+	ds.Append(types.MapValueMust(model.EffectiveType.ElemType, known).ElementsAs(ctx, &nodes, false)...)
 	return nodes
 }
 

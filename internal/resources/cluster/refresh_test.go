@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -29,9 +30,9 @@ func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 	if ds.HasError() {
 		t.Fatal(ds)
 	}
-	m := model{Effective: v}
+	m := model.Cluster{Effective: v}
 	var read diag.Diagnostics
-	planned := m.effectiveOf(t.Context(), &read)
+	planned := effectiveOf(t.Context(), &m, &read)
 	if read.HasError() {
 		t.Fatal(read)
 	}
@@ -82,8 +83,8 @@ func TestPlanWithoutMachines(t *testing.T) {
 		if tc.specs {
 			all = clustertest.Specs(want)
 		}
-		var m model
-		if ds := m.plan(t.Context(), &model{}, want, asWanted(d), all, nil); ds.HasError() {
+		var m model.Cluster
+		if ds := planComputed(t.Context(), &m, &model.Cluster{}, want, asWanted(d), all, nil); ds.HasError() {
 			t.Fatal(ds)
 		}
 		if m.Effective.Elements()["a"].IsUnknown() != tc.open {

@@ -5,7 +5,6 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -60,6 +60,16 @@ func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, r
 	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
+// Schema implements resource.Resource.
+func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
+	resp.Schema = model.Schema(ctx)
+}
+
+// ValidateConfig implements resource.ResourceWithValidateConfig.
+func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
+	resp.Diagnostics.Append(model.Validate(ctx, req.Config)...)
+}
+
 // IdentitySchema implements resource.ResourceWithIdentity.
 func (r *Resource) IdentitySchema(_ context.Context, _ resource.IdentitySchemaRequest, resp *resource.IdentitySchemaResponse) {
 	resp.IdentitySchema = identityschema.Schema{Attributes: map[string]identityschema.Attribute{
@@ -73,29 +83,6 @@ func setIdentity(ctx context.Context, id *tfsdk.ResourceIdentity, l spec.Locatio
 	}
 }
 
-// ValidateConfig implements resource.ResourceWithValidateConfig.
-func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
-	var m model
-	resp.Diagnostics.Append(req.Config.Get(ctx, &m)...)
-	if resp.Diagnostics.HasError() {
-		return
-	}
-	d := m.partialSpec(ctx)
-	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems(), m.certificateProblems(ctx)) {
-		resp.Diagnostics.Append(diags.Error(p))
-	}
-	for _, p := range append(spec.Warnings(d), m.backupAccess()...) {
-		resp.Diagnostics.Append(diags.Warning(p))
-	}
-	modeKnown := !m.WALFailover.IsUnknown() && (m.WALFailover.IsNull() || !m.WALFailover.Attributes()["mode"].IsUnknown())
-	if !m.SideDisk.IsNull() && !m.SideDisk.IsUnknown() && modeKnown {
-		warn(spec.UnusedSideDisk(d.FailoverMode), &resp.Diagnostics)
-	}
-	var whole types.Object
-	resp.Diagnostics.Append(req.Config.Get(ctx, &whole)...)
-	warnOfAttributes(path.Empty(), whole, &resp.Diagnostics)
-}
-
 func warn(all []problem.Error, ds *diag.Diagnostics) {
 	for _, p := range all {
 		ds.Append(diags.Warning(p))
@@ -104,11 +91,11 @@ func warn(all []problem.Error, ds *diag.Diagnostics) {
 
 // newApply prepares an apply, or returns nil after adding an error to ds. It needs config because plans do not contain the
 // secrets.
-func (r *Resource) newApply(ctx context.Context, m *model, config tfsdk.Config, ds *diag.Diagnostics) *run.Apply {
+func (r *Resource) newApply(ctx context.Context, m *model.Cluster, config tfsdk.Config, ds *diag.Diagnostics) *run.Apply {
 	if ds.HasError() {
 		return nil
 	}
-	d, ok := m.desired(ctx, ds)
+	d, ok := m.Desired(ctx, ds)
 	if !ok {
 		if !ds.HasError() {
 			ds.AddError("The configuration is not known", "Part of it is still unknown during the apply, which is a bug in the provider: please report it.")
@@ -121,7 +108,7 @@ func (r *Resource) newApply(ctx context.Context, m *model, config tfsdk.Config, 
 		return nil
 	}
 	w := &run.Apply{Binary: binary, Want: d}
-	withRestoreIdentity(ctx, config, &w.Want, ds)
+	model.WithRestoreIdentity(ctx, config, &w.Want, ds)
 	if w.Platform, err = r.open(d); err != nil {
 		ds.Append(diags.Error(problem.From("The cluster's location cannot be used", err, "")))
 		return nil
@@ -131,7 +118,7 @@ func (r *Resource) newApply(ctx context.Context, m *model, config tfsdk.Config, 
 	var key types.String
 	ds.Append(config.GetAttribute(ctx, path.Root("gossip_key"), &key)...)
 	ds.Append(config.GetAttribute(ctx, path.Root("tls_certificates"), &w.Certificates)...)
-	secrets := spec.WithGossipKey(secretsOf(ctx, given, ds), key.ValueString())
+	secrets := spec.WithGossipKey(model.SecretsOf(ctx, given, ds), key.ValueString())
 	if ds.HasError() {
 		return nil
 	}

@@ -15,13 +15,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Update implements resource.Resource. If it fails, the state records the progress made.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	var m, was model
+	var m, was model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
 	mine, _ := loadOwnership(ctx, req.Private, &resp.Diagnostics)
@@ -40,15 +41,15 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		r.rebuild(ctx, w, &m, mine, resp)
 		return
 	}
-	planned := m.effectiveOf(ctx, &resp.Diagnostics)
-	last := was.effectiveOf(ctx, &resp.Diagnostics)
+	planned := effectiveOf(ctx, &m, &resp.Diagnostics)
+	last := effectiveOf(ctx, &was, &resp.Diagnostics)
 	w.Known = createdNodes(w.Want, last)
 	w.Plan, _ = load[plan.Operations](ctx, req.Private, approvedKey, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
 	if m.PlannedOperations.IsUnknown() { // the zones of new nodes were unknown
 		m.PlannedOperations = listOf(ctx, w.Plan.Lines(), &resp.Diagnostics)
 	}
-	old, oldKnown := was.desired(ctx, &resp.Diagnostics)
+	old, oldKnown := was.Desired(ctx, &resp.Diagnostics)
 	if oldKnown {
 		w.Leaving = r.leaving(old, w.Plan, &resp.Diagnostics)
 	}
@@ -98,12 +99,12 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		// not work.
 		m.TLS, m.SecretsVersion, m.SSH, m.Location = was.TLS, was.SecretsVersion, was.SSH, was.Location
 		m.CACertificate = was.CACertificate
-		m.observeCA(after, w.Platform, old, v.seen.Nodes)
+		observeCA(after, &m, w.Platform, old, v.seen.Nodes)
 		m.Nodes = withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics)
 		m.Stores, m.SideDisk, m.Binary, m.Settings, m.Endpoints = was.Stores, was.SideDisk, was.Binary, was.Settings, was.Endpoints
 		resp.Diagnostics.Append(v.set(ctx, &m)...)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
-		if where, ok := was.clusterLocation(ctx, &resp.Diagnostics); ok {
+		if where, ok := was.DesiredLocation(ctx, &resp.Diagnostics); ok {
 			setIdentity(ctx, resp.Identity, where, &resp.Diagnostics)
 		}
 		return
@@ -113,7 +114,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 	if m.CACertificate.IsUnknown() {
 		m.CACertificate = was.CACertificate
-		m.observeCA(after, w.Platform, w.Want, v.seen.Nodes)
+		observeCA(after, &m, w.Platform, w.Want, v.seen.Nodes)
 	}
 	v.settings = nil // they were set as planned
 	resp.Diagnostics.Append(v.set(ctx, &m)...)

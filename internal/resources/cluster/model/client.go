@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -22,7 +22,7 @@ func isClient(node types.Object) bool {
 }
 
 // clientProblems returns an error for each server-only attribute that a client node sets.
-func (m *model) clientProblems() []problem.Error {
+func (m *Cluster) clientProblems() []problem.Error {
 	var all []problem.Error
 	for _, name := range slices.Sorted(maps.Keys(m.Nodes.Elements())) {
 		node, ok := m.Nodes.Elements()[name].(types.Object)

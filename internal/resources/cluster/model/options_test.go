@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"encoding/json"
@@ -20,8 +20,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	engine "github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 )
 
 // otherNames are the engine's keys whose attribute has another name.
@@ -79,7 +77,7 @@ var notDeclared = map[string]string{
 
 // TestEveryEngineOptionIsDeclared fails for a key of the engine's configuration that has neither an attribute nor a reason.
 func TestEveryEngineOptionIsDeclared(t *testing.T) {
-	attributes := attributePaths("", clusterSchema(t.Context()).Attributes)
+	attributes := attributePaths("", Schema(t.Context()).Attributes)
 	keys := keyPaths("", reflect.TypeFor[engine.File]())
 	for _, key := range keys {
 		name, renamed := otherNames[key]
@@ -157,10 +155,10 @@ func fill(v reflect.Value) {
 func TestOptionsReachTheEngine(t *testing.T) {
 	var want agentapi.Options
 	fill(reflect.ValueOf(&want).Elem())
-	ctx, s := t.Context(), clusterSchema(t.Context())
+	ctx, s := t.Context(), Schema(t.Context())
 	state := tfsdk.State{Schema: s, Raw: tftypes.NewValue(s.Type().TerraformType(ctx), nil)}
-	ds := importOptions(ctx, want, &state)
-	var m model
+	ds := ImportOptions(ctx, want, &state)
+	var m Cluster
 	ds.Append(state.Get(ctx, &m)...)
 	got, known := m.options(ctx, &ds)
 	if diff := cmp.Diff(want, got); diff != "" || !known || ds.HasError() {
@@ -189,22 +187,5 @@ func TestOptionsReachTheEngine(t *testing.T) {
 	more.Append(state.Get(ctx, &m)...)
 	if got, known := m.options(ctx, &more); known || got.Domain != "x" || more.HasError() {
 		t.Errorf("with an unknown value: known: %t, %+v, %v", known, got, more)
-	}
-}
-
-// TestOverriddenIsNoDiff checks that effective has the value that a drop-in sets, and that no apply is planned for it.
-func TestOverriddenIsNoDiff(t *testing.T) {
-	d := clustertest.ThreeNodes()
-	d.FailoverMode = agentapi.SideDiskMode
-	want, _ := d.NodeSpec("an id", "a", clustertest.Machines(d))
-	st := agentapi.Status{Spec: want, Side: &agentapi.StoreStatus{Path: want.SideDisk.Path}, Stores: []agentapi.StoreStatus{{Backend: "wal"}},
-		Engine: agentapi.Engine{State: agentapi.EngineRunning,
-			Overridden: []agentapi.Override{{Attribute: "wal_failover.mode", Actual: "disabled", Wanted: "side-disk", File: "/etc/extra.hcl"}}}}
-	now := observed(observe.Node{Name: "a", Status: st}, nil, want, effectiveNode{})
-	if diff := cmp.Diff(effectiveMode{"disabled", []string{}}, now.WALFailover); diff != "" {
-		t.Error(diff)
-	}
-	if diff := cmp.Diff(now, planned(d, "a", now, want)); diff != "" {
-		t.Error(diff)
 	}
 }

@@ -1,43 +1,52 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
+	"slices"
 	"strings"
 
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// cloudNotices returns the warnings that depend on the project's network and on the credentials. made is nil for a new cluster.
-func (r *Resource) cloudNotices(ctx context.Context, want spec.Cluster, id string, made map[string]bool) []problem.Error {
-	if want.Cloud == nil {
-		return nil
+// Validate checks the rules that involve several attributes. Unknown values cause no diagnostics.
+func Validate(ctx context.Context, config tfsdk.Config) (ds diag.Diagnostics) {
+	var m Cluster
+	ds.Append(config.Get(ctx, &m)...)
+	if ds.HasError() {
+		return ds
 	}
-	p, err := r.open(want)
-	at, ok := p.(*gce.Platform)
-	if err != nil || !ok {
-		return nil
+	d := m.partialSpec(ctx)
+	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems(), m.certificateProblems(ctx)) {
+		ds.Append(diags.Error(p))
 	}
-	var buckets []gce.Bucket
-	own := want.Backup != nil && want.Backup.CredentialsFile != ""
-	if want.Backup != nil {
-		buckets = append(buckets, gce.Bucket{Field: "backup.destination", URL: want.Backup.Destination, Write: true, OwnCredentials: own})
+	for _, p := range append(spec.Warnings(d), m.backupAccess()...) {
+		ds.Append(diags.Warning(p))
 	}
-	if made == nil && want.RestoreFrom != "" {
-		buckets = append(buckets, gce.Bucket{Field: "restore_from", URL: want.RestoreFrom, OwnCredentials: own})
+	modeKnown := !m.WALFailover.IsUnknown() && (m.WALFailover.IsNull() || !m.WALFailover.Attributes()["mode"].IsUnknown())
+	if !m.SideDisk.IsNull() && !m.SideDisk.IsUnknown() && modeKnown {
+		for _, p := range spec.UnusedSideDisk(d.FailoverMode) {
+			ds.Append(diags.Warning(p))
+		}
 	}
-	return at.Notices(ctx, want.Platform(id, "", made), buckets)
+	var whole types.Object
+	ds.Append(config.Get(ctx, &whole)...)
+	warnOfAttributes(path.Empty(), whole, &ds)
+	return ds
 }
 
 // backupAccess warns of a Cloud Storage bucket that machines on Compute Engine have no credentials for. It is not an error,
 // because an image or a provisioning step can set GOOGLE_APPLICATION_CREDENTIALS for the engine.
-func (m *model) backupAccess() []problem.Error {
+func (m *Cluster) backupAccess() []problem.Error {
 	unset := func(o types.Object, name string) bool {
 		v := o.Attributes()[name]
 		return o.IsNull() || v != nil && v.IsNull()

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// model is the resource's Terraform data model.
-type model struct {
+// Cluster is a configuration, plan or state of holdfast_cluster.
+type Cluster struct {
 	optionValues
 
 	ID           types.String `tfsdk:"id"`
@@ -65,7 +65,7 @@ type model struct {
 
 // decode converts an object, map or list to a Go value. ok is false if the value is null or not fully known.
 func decode[T any](ctx context.Context, v attr.Value, diags *diag.Diagnostics) (t T, ok bool) {
-	if v.IsNull() || !fullyKnown(ctx, v) {
+	if v.IsNull() || !FullyKnown(ctx, v) {
 		return t, false
 	}
 	var ds diag.Diagnostics
@@ -92,8 +92,8 @@ func read[T any](ctx context.Context, v attr.Value, into *T, diags *diag.Diagnos
 // refused returns the diagnostic for an invalid configuration.
 func refused(what string, err error) diag.Diagnostic { return diags.Error(problem.From(what, err, "")) }
 
-// desired converts the configuration to a spec.Cluster. ok is false while any part of it is unknown.
-func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cluster, ok bool) {
+// Desired converts the configuration to a spec.Cluster. ok is false while any part of it is unknown.
+func (m *Cluster) Desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cluster, ok bool) {
 	c := config.Cluster{Name: m.Name.ValueString(), Binary: m.Binary.ValueString(),
 		DeletionProtection: m.DeletionProtection.IsUnknown() || m.DeletionProtection.ValueBool()}
 	c.RestoreFrom, c.RestoreKeepACLs = m.RestoreFrom.ValueString(), m.RestoreKeepACLs.ValueBool()
@@ -138,7 +138,7 @@ func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cl
 }
 
 // decodePlatform decodes the platform attribute (local, gce or ssh) into c.
-func (m *model) decodePlatform(ctx context.Context, c *config.Cluster, diags *diag.Diagnostics) (ok bool) {
+func (m *Cluster) decodePlatform(ctx context.Context, c *config.Cluster, diags *diag.Diagnostics) (ok bool) {
 	switch {
 	case !m.Local.IsNull():
 		c.Local = new(config.Local)
@@ -151,8 +151,8 @@ func (m *model) decodePlatform(ctx context.Context, c *config.Cluster, diags *di
 	return read(ctx, m.SSH, c.SSH, diags)
 }
 
-// clusterLocation returns the cluster's location. ok is false while it is unknown.
-func (m *model) clusterLocation(ctx context.Context, diags *diag.Diagnostics) (l spec.Location, ok bool) {
+// DesiredLocation returns the cluster's location. ok is false while it is unknown.
+func (m *Cluster) DesiredLocation(ctx context.Context, diags *diag.Diagnostics) (l spec.Location, ok bool) {
 	if !m.GCE.IsNull() { // the other attributes of gce may be unknown
 		project, ok := attribute[types.String](m.GCE, "project")
 		return spec.Location{Project: project.ValueString(), Cluster: m.Name.ValueString()}, ok && !m.Name.IsUnknown()
@@ -171,18 +171,8 @@ func (m *model) clusterLocation(ctx context.Context, diags *diag.Diagnostics) (l
 	return l, err == nil
 }
 
-// nonDefault returns a pointer to value if it differs from base, and nil otherwise.
-func nonDefault[T comparable](value, base T) *T {
-	if value == base {
-		return nil
-	}
-	return &value
-}
-
-func deref[T any](p *T) T {
-	if p == nil {
-		var zero T
-		return zero
-	}
-	return *p
+// FullyKnown reports whether a value has no unknown parts.
+func FullyKnown(ctx context.Context, v attr.Value) bool {
+	raw, err := v.ToTerraformValue(ctx)
+	return err == nil && raw.IsFullyKnown()
 }

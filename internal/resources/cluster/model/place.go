@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ import (
 )
 
 // kinds returns the platforms that the configuration sets. ok is false while any platform attribute is unknown.
-func (m *model) kinds() (given []config.Kind, ok bool) {
+func (m *Cluster) kinds() (given []config.Kind, ok bool) {
 	for _, o := range []struct {
 		kind config.Kind
 		v    types.Object
@@ -36,7 +36,7 @@ func (m *model) kinds() (given []config.Kind, ok bool) {
 }
 
 // placeProblems validates the platform and machine attributes. Unknown values cause no errors.
-func (m *model) placeProblems() []problem.Error {
+func (m *Cluster) placeProblems() []problem.Error {
 	given, ok := m.kinds()
 	if !ok {
 		return nil
@@ -55,7 +55,7 @@ func (m *model) placeProblems() []problem.Error {
 }
 
 // otherPlatformProblems returns an error for each attribute that is set but does not apply to platform k.
-func (m *model) otherPlatformProblems(k config.Kind) []problem.Error {
+func (m *Cluster) otherPlatformProblems(k config.Kind) []problem.Error {
 	var all []problem.Error
 	said := func(at string, v attr.Value, of []config.Kind) {
 		if v == nil || v.IsNull() {
@@ -93,7 +93,7 @@ func (m *model) otherPlatformProblems(k config.Kind) []problem.Error {
 
 // cloudProblems checks the name and the required attributes of a Compute Engine cluster. The platform validates the
 // rest once all values are known.
-func (m *model) cloudProblems() []problem.Error {
+func (m *Cluster) cloudProblems() []problem.Error {
 	var all []problem.Error
 	missing := func(at, why, next string) {
 		all = append(all, problem.Error{Field: at, What: "Missing required argument", Why: why, Next: next})
@@ -125,7 +125,7 @@ func (m *model) cloudProblems() []problem.Error {
 }
 
 // machineProblems validates the machines of an SSH cluster.
-func (m *model) machineProblems() []problem.Error {
+func (m *Cluster) machineProblems() []problem.Error {
 	machines := map[string]config.Connection{}
 	var disks []problem.Error
 	for _, name := range slices.Sorted(maps.Keys(m.Nodes.Elements())) {
@@ -160,7 +160,7 @@ func optionalString(o types.Object, name string) *string {
 }
 
 // diskProblems validates the disks of one machine.
-func (m *model) diskProblems(name string, node types.Object) []problem.Error {
+func (m *Cluster) diskProblems(name string, node types.Object) []problem.Error {
 	if m.Stores.IsUnknown() || m.SideDisk.IsUnknown() {
 		return nil
 	}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -59,7 +59,7 @@ func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o agen
 	values := map[string]attr.Value{}
 	known = true
 	for name, value := range v.attributes() {
-		if complete := fullyKnown(ctx, value); !complete || value.IsNull() {
+		if complete := FullyKnown(ctx, value); !complete || value.IsNull() {
 			known = known && (complete || value.IsNull())
 			t := optionsType.AttrTypes[name]
 			value, _ = t.ValueFromTerraform(ctx, tftypes.NewValue(t.TerraformType(ctx), nil)) // null is valid for every type
@@ -82,8 +82,8 @@ func (v optionValues) attributes() map[string]attr.Value {
 	return all
 }
 
-// importOptions sets the attributes of the options. Those that are not set are null.
-func importOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) (ds diag.Diagnostics) {
+// ImportOptions sets the attributes of the options. Those that are not set are null.
+func ImportOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) (ds diag.Diagnostics) {
 	var raw tftypes.Value
 	var value attr.Value
 	text, err := json.Marshal(o)
@@ -105,7 +105,7 @@ func importOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) 
 }
 
 // gossipKeyProblems checks gossip_key and its version in a configuration, once both are known.
-func (m *model) gossipKeyProblems() []problem.Error {
+func (m *Cluster) gossipKeyProblems() []problem.Error {
 	if m.GossipKey.IsUnknown() || m.GossipKeyVersion.IsUnknown() {
 		return nil
 	}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -31,7 +31,7 @@ func tlsCertificatesAttribute() schema.Attribute {
 }
 
 // certificateProblems checks tls_certificates against tls and nodes in a configuration, once those are known.
-func (m *model) certificateProblems(ctx context.Context) []problem.Error {
+func (m *Cluster) certificateProblems(ctx context.Context) []problem.Error {
 	tls, known := decode[config.TLS](ctx, m.TLS, new(diag.Diagnostics))
 	if !known && !m.TLS.IsNull() || m.TLSCertificates.IsUnknown() || m.Nodes.IsUnknown() {
 		return nil

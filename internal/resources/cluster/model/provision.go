@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 )
 
 // provisionProblems validates the provisioning steps, if they are known.
-func (m *model) provisionProblems(ctx context.Context) []problem.Error {
+func (m *Cluster) provisionProblems(ctx context.Context) []problem.Error {
 	var ds diag.Diagnostics // discarded: each attribute's validator reports invalid values
 	objects, ok := decode[[]steps.OnNode](ctx, m.Provision, &ds)
 	if !ok {
@@ -38,8 +38,8 @@ func (m *model) provisionProblems(ctx context.Context) []problem.Error {
 	return steps.Problems(all, nodes, secrets)
 }
 
-// secretsOf decodes provision_secrets. The result must be sent only to the agents.
-func secretsOf(ctx context.Context, config types.Map, ds *diag.Diagnostics) agentapi.Secrets {
+// SecretsOf decodes provision_secrets. The result must be sent only to the agents.
+func SecretsOf(ctx context.Context, config types.Map, ds *diag.Diagnostics) agentapi.Secrets {
 	if config.IsNull() || config.IsUnknown() {
 		return nil
 	}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
-	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/booldefault"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/listdefault"
@@ -26,12 +25,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
-// Schema implements resource.Resource.
-func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
-	resp.Schema = clusterSchema(ctx)
-}
-
-func clusterSchema(ctx context.Context) schema.Schema {
+// Schema returns the schema of holdfast_cluster.
+func Schema(ctx context.Context) schema.Schema {
 	s := schema.Schema{
 		MarkdownDescription: "A replicated, strongly consistent key-value cluster: its nodes with their disks, host agents, engines and settings.\n\n" +
 			"Every plan checks each node for drift. If a node has drifted, `effective` shows both values, and the next apply restores " +

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func settingsList() string {
 		if s.WithFailover != s.Default {
 			fallback += ", with failover on " + s.WithFailover
 		}
-		values := Brief(s.Min) + " to " + Brief(s.Max)
+		values := shortDuration(s.Min) + " to " + shortDuration(s.Max)
 		if s.Choices != nil {
 			values = strings.Join(s.Choices, " or ")
 		}
@@ -36,8 +36,8 @@ func settingsList() string {
 	return strings.Join(all, " ")
 }
 
-// Brief formats a duration without trailing zero units, such as "1h" for "1h0m0s".
-func Brief(d time.Duration) string {
+// shortDuration formats a duration without trailing zero units, such as "1h" for "1h0m0s".
+func shortDuration(d time.Duration) string {
 	if d == 0 {
 		return "0s"
 	}

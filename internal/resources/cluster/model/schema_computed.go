@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -98,3 +98,21 @@ func directoryAttributes(of string) map[string]schema.Attribute {
 		"size_bytes": schema.Int64Attribute{Computed: true, MarkdownDescription: "Size of its file system in bytes."},
 	}
 }
+
+func instancesAttribute() schema.MapNestedAttribute {
+	return schema.MapNestedAttribute{Computed: true, MarkdownDescription: "With `gce`: the machine of each node, by name. Replacing a machine does not change these values.",
+		NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
+			"name":      schema.StringAttribute{Computed: true, MarkdownDescription: "Name of the instance."},
+			"zone":      schema.StringAttribute{Computed: true, MarkdownDescription: "Zone of the instance."},
+			"self_link": schema.StringAttribute{Computed: true, MarkdownDescription: "URL of the instance."},
+		}}}
+}
+
+func caCertificateAttribute() schema.Attribute {
+	return schema.StringAttribute{Computed: true,
+		MarkdownDescription: "The CA certificates that API clients must trust, in PEM: the cluster's own CA, both CAs during a rotation, or `tls.ca_certificates`. " +
+			"Null without TLS, and until the agents of an earlier release are upgraded."}
+}
+
+// EffectiveType is the type of the "effective" attribute.
+var EffectiveType = computedAttributes()["effective"].GetType().(types.MapType) //nolint:forcetypeassert // computedAttributes declares a map

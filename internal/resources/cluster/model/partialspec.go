@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 // partialSpec returns a partial spec from the known values of a configuration, before Terraform fills in defaults. It is
 // sufficient to detect contradictions and risky settings. Unknown values are replaced by ones that cause no
 // diagnostics.
-func (m *model) partialSpec(ctx context.Context) spec.Cluster {
+func (m *Cluster) partialSpec(ctx context.Context) spec.Cluster {
 	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{}, Ports: agentapi.Ports{Server: 8300, HTTP: 8500}}
 	d.Name = m.Name.ValueString()
 	if directory, ok := attribute[types.String](m.Local, "directory"); ok {
@@ -90,7 +90,7 @@ func (m *model) partialSpec(ctx context.Context) spec.Cluster {
 }
 
 // localityOf returns the locality of a node, which may be empty, and whether it is known.
-func (m *model) localityOf(node types.Object) (locality string, known bool) {
+func (m *Cluster) localityOf(node types.Object) (locality string, known bool) {
 	if l, ok := attribute[types.String](node, "locality"); ok {
 		return l.ValueString(), true
 	}

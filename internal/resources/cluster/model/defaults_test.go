@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 
 // TestDefaults checks that the schema and cluster files have the same defaults.
 func TestDefaults(t *testing.T) {
-	attributes := clusterSchema(t.Context()).Attributes
+	attributes := Schema(t.Context()).Attributes
 	var c config.Cluster
 	var node config.Node
 	var ssh config.SSH
@@ -93,7 +93,7 @@ func boolDefault(t *testing.T, a schema.Attribute) bool {
 
 // TestFileKnowsAll checks that cluster files accept every attribute that Terraform does.
 func TestFileKnowsAll(t *testing.T) {
-	for name, a := range clusterSchema(t.Context()).Attributes {
+	for name, a := range Schema(t.Context()).Attributes {
 		if !a.IsOptional() && !a.IsRequired() {
 			continue
 		}

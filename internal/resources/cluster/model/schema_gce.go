@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"errors"
@@ -120,4 +120,23 @@ func addressRange() validate.Text {
 		}
 		return nil
 	})
+}
+
+func stringList(description string, each validator.String) schema.Attribute {
+	return schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: description,
+		Validators: []validator.List{listvalidator.NoNullValues(), listvalidator.ValueStringsAre(each)}}
+}
+
+func sourceRanges(who string) schema.Attribute {
+	return stringList("IPv4 ranges of "+who+". Without ranges or tags, no firewall rule is created for them.", addressRange())
+}
+
+func sourceTags(ranges string) schema.Attribute {
+	return stringList("Network tags of machines that are admitted like `"+ranges+"`. Not with `firewall_by_service_account`.", validate.CloudName("tag"))
+}
+
+func instanceGroups() schema.Attribute {
+	return stringList("Self links of existing unmanaged instance groups, at most one per zone. Each server is added to the group of its zone as soon as its "+
+		"machine is created or replaced, so a load balancer keeps its backends during an apply. Do not set the `instances` of those groups. "+
+		"Removing a group from the list does not remove its members.", validate.NotEmpty())
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"context"
@@ -69,9 +69,9 @@ func restoreIdentityAttribute() schema.Attribute {
 			"It is in no plan or state, is sent to no node, and may be ephemeral. Requires Terraform 1.11 or OpenTofu 1.11."}
 }
 
-// withRestoreIdentity copies the write-only restore_identity from the configuration. It returns false while the value
+// WithRestoreIdentity copies the write-only restore_identity from the configuration. It returns false while the value
 // is unknown.
-func withRestoreIdentity(ctx context.Context, config tfsdk.Config, want *spec.Cluster, ds *diag.Diagnostics) (known bool) {
+func WithRestoreIdentity(ctx context.Context, config tfsdk.Config, want *spec.Cluster, ds *diag.Diagnostics) (known bool) {
 	var id types.String
 	ds.Append(config.GetAttribute(ctx, path.Root("restore_identity"), &id)...)
 	want.RestoreIdentity = backupcrypt.Identity(id.ValueString())

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"slices"
@@ -35,7 +35,7 @@ func TestPreferredLocalityWithUnknownValues(t *testing.T) {
 		"unknown zone":      {gce: true, attribute: "zone", value: types.StringUnknown()},
 		"zone not chosen":   {gce: true, attribute: "voter", value: types.BoolValue(true)},
 	} {
-		ctx, s := t.Context(), clusterSchema(t.Context())
+		ctx, s := t.Context(), Schema(t.Context())
 		state := tfsdk.State{Schema: s, Raw: tftypes.NewValue(s.Type().TerraformType(ctx), nil)}
 		var ds diag.Diagnostics
 		ds.Append(state.SetAttribute(ctx, path.Root("leader_placement").AtName("preferred_locality"), "region=us-east4")...)
@@ -43,7 +43,7 @@ func TestPreferredLocalityWithUnknownValues(t *testing.T) {
 		if tc.gce {
 			ds.Append(state.SetAttribute(ctx, path.Root("gce").AtName("project"), "p")...)
 		}
-		var m model
+		var m Cluster
 		if ds.Append(state.Get(ctx, &m)...); ds.HasError() {
 			t.Fatal(ds)
 		}
