@@ -6,21 +6,27 @@ package snapshot
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
-// save writes a snapshot to a temporary file, and renames it to file once it is complete, synced and verified.
+// save writes a snapshot to a temporary file, and renames it to file once it is complete, synced and verified. It
+// then syncs the directory, because a power failure could otherwise undo the rename.
 func save(ctx context.Context, c *api.Client, partition, file string, recipients []string) (info api.SnapshotInfo, err error) {
 	crypt, err := backupcrypt.NewEncrypter(recipients)
 	if err != nil {
 		return info, err
 	}
 	dir := filepath.Dir(file)
+	changed := changedDirs(dir)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return info, err
 	}
@@ -28,8 +34,9 @@ func save(ctx context.Context, c *api.Client, partition, file string, recipients
 	if err != nil {
 		return info, err
 	}
+	renamed := false
 	defer func() {
-		if err != nil {
+		if !renamed {
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
@@ -49,5 +56,44 @@ func save(ctx context.Context, c *api.Client, partition, file string, recipients
 	if err = errors.Join(err, f.Close()); err != nil {
 		return info, err
 	}
-	return info, os.Rename(f.Name(), file)
+	if err = os.Rename(f.Name(), file); err != nil {
+		return info, err
+	}
+	renamed = true
+	for _, dir := range changed {
+		if err = syncDir(dir); err != nil {
+			return info, fmt.Errorf("the file is complete, but may not survive a power failure: %w", err)
+		}
+	}
+	return info, nil
+}
+
+// changedDirs returns the directories that get a new entry when a file is created in dir: dir itself, and the parent of
+// each directory that does not exist yet.
+func changedDirs(dir string) []string {
+	all := []string{dir}
+	for dir != filepath.Dir(dir) {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		dir = filepath.Dir(dir)
+		all = append(all, dir)
+	}
+	return all
+}
+
+// syncDir makes the entries of a directory durable. It does nothing where directories cannot be synced: on Windows, and
+// on some network file systems.
+func syncDir(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	if err = d.Sync(); errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) {
+		err = nil
+	}
+	return errors.Join(err, d.Close())
 }
