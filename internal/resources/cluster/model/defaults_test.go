@@ -5,7 +5,8 @@ package model
 
 import (
 	"context"
-	"strings"
+	"errors"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/file"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // TestDefaults checks that the schema and cluster files have the same defaults.
@@ -93,12 +95,22 @@ func boolDefault(t *testing.T, a schema.Attribute) bool {
 
 // TestFileKnowsAll checks that cluster files accept every attribute that Terraform does.
 func TestFileKnowsAll(t *testing.T) {
+	problems := func(name string) []problem.Error {
+		_, err := file.Parse([]byte(`{"`+name+`": null}`), "/")
+		found, _ := errors.AsType[file.Problems](err)
+		return slices.DeleteFunc(found, func(p problem.Error) bool { return p.Field != name })
+	}
+	// The expected summary comes from the parser, so a change of its wording cannot disable this test.
+	unknown := problems("no_such_attribute")
+	if len(unknown) != 1 {
+		t.Fatalf("an unknown attribute is reported as %v", unknown)
+	}
 	for name, a := range Schema(t.Context()).Attributes {
 		if !a.IsOptional() && !a.IsRequired() {
 			continue
 		}
-		if _, err := file.Parse([]byte(`{"`+name+`": null}`), "/"); err == nil || strings.Contains(err.Error(), name+" is not known") {
-			t.Errorf("%s: %v", name, err)
+		if slices.ContainsFunc(problems(name), func(p problem.Error) bool { return p.What == unknown[0].What }) {
+			t.Errorf("a cluster file does not accept %s", name)
 		}
 	}
 }
