@@ -170,7 +170,6 @@ func (s *Observation) known() map[string]plan.Known {
 		if server && !k.HoldsData() { // unreachable, but it was created and may hold data
 			k.Stores = make([]platform.Directory, max(len(s.Current.Stores), 1))
 		}
-		k.Stalled = n.Stalled()
 		all[name] = k
 	}
 	return all

@@ -158,22 +158,17 @@ func (c *Cluster) planOwnership(p *Plan) {
 
 // planChanges plans the update of an existing cluster.
 func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
-	s, known := p.seen, p.seen.known()
-	p.refuse(plan.Refusals(s.Current, c.Want, known)...)
-	if damaged := plan.MayRepair(c.Want, plan.Repairs(c.Want, s.Nodes), plan.AfterFailback(plan.Nodes(c.Want, s.Nodes))); damaged != nil {
-		p.refuse(*damaged)
-	}
-	if stranger := plan.CheckForeignMachines(c.Want, known, s.Machines); stranger != nil {
+	s := p.seen
+	update := plan.Update{Old: s.Current, Want: c.Want, Known: s.known(), Nodes: s.Nodes}
+	p.refuse(update.Errors()...)
+	if stranger := plan.CheckForeignMachines(c.Want, update.Known, s.Machines); stranger != nil {
 		p.refuse(*stranger)
 	}
 	c.planOwnership(p)
 	if len(p.Errors) > 0 {
 		return
 	}
-	specs := c.Want.NodeSpecs(s.ID, s.Machines)
-	p.warn(plan.Notices(s.Current, c.Want, known, specs)...)
-	p.warn(plan.RepairNotice(s.Current, c.Want, s.Nodes)...)
-	p.warn(plan.SlowSideDisks(c.Want, s.Nodes)...)
+	p.warn(update.Warnings(c.Want.NodeSpecs(s.ID, s.Machines))...)
 	verdict := s.Nodes.Health()
 	p.warn(plan.HealthWarnings(verdict)...)
 	p.add(c.operations(ctx, p)...)

@@ -105,9 +105,11 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(obstacle(*mine.RefreshError, old, want))
 	}
 	now := effectiveOf(ctx, &was, &resp.Diagnostics)
-	repairs, mayNot := r.repairs(ctx, old, want)
-	refused := append(plan.Refusals(old, want, r.withStalls(ctx, want, knownOf(now))), mayNot...)
-	for _, p := range refused {
+	update := plan.Update{Old: old, Want: want, Known: knownOf(now)}
+	if update.ErrorsNeedNodes() {
+		update.Nodes = r.agents(ctx, want)
+	}
+	for _, p := range update.Errors() {
 		resp.Diagnostics.Append(diags.Error(p))
 	}
 	if _, err := r.env.FindBinary(want.Binary); err != nil && !errors.Is(err, env.ErrUnknown) {
@@ -121,7 +123,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(diags.Error(problem.From("The machines cannot be used for the cluster", err, "Nothing was changed.")))
 		return
 	}
-	if p := plan.CheckForeignMachines(want, knownOf(now), machines); p != nil {
+	if p := plan.CheckForeignMachines(want, update.Known, machines); p != nil {
 		resp.Diagnostics.Append(diags.Error(*p))
 		return
 	}
@@ -192,7 +194,11 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if replanning {
 		return
 	}
-	warn(slices.Concat(plan.Notices(oldIn, wantIn, knownOf(now), specs), repairs, r.slowSides(ctx, want)), &resp.Diagnostics)
+	update.Old, update.Want = oldIn, wantIn
+	if update.Nodes == nil && update.WarningsNeedNodes() {
+		update.Nodes = r.agents(ctx, want)
+	}
+	warn(update.Warnings(specs), &resp.Diagnostics)
 	if changes {
 		warn(ops.Warnings(want), &resp.Diagnostics)
 		if cloud != nil { // the project responds
@@ -207,50 +213,14 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	}
 }
 
-// withStalls adds the stalled data disks if the plan depends on them. The state does not record them.
-func (r *Resource) withStalls(ctx context.Context, want spec.Cluster, known map[string]plan.Known) map[string]plan.Known {
-	if !plan.Converts(want, known) {
-		return known
-	}
-	p, err := r.env.Open(want.Location)
-	if err != nil {
-		return known // the apply reports the error
-	}
-	for name, n := range observe.Agents(ctx, p, want.Names()) {
-		k := known[name]
-		k.Stalled = n.Stalled()
-		known[name] = k
-	}
-	return known
-}
-
-// repairs returns the warnings and errors for the replace_store attributes. It queries the nodes, because only they
-// know their current store IDs.
-func (r *Resource) repairs(ctx context.Context, old, want spec.Cluster) (notices, refused []problem.Error) {
-	if !slices.ContainsFunc(want.Names(), func(name string) bool { return want.Nodes[name].ReplaceStore != "" }) {
-		return nil, nil
-	}
-	p, err := r.env.Open(want.Location)
-	if err != nil {
-		return nil, nil // the apply reports the error
-	}
-	nodes := observe.Agents(ctx, p, want.Names())
-	if p := plan.MayRepair(want, plan.Repairs(want, nodes), plan.AfterFailback(plan.Nodes(want, nodes))); p != nil {
-		return nil, []problem.Error{*p}
-	}
-	return plan.RepairNotice(old, want, nodes), nil
-}
-
-// slowSides warns of slow side disks if the configuration sends every write to both disks.
-func (r *Resource) slowSides(ctx context.Context, want spec.Cluster) []problem.Error {
-	if !plan.MirrorsWrites(want) {
-		return nil
-	}
+// agents returns the current status of the nodes, which the state does not record. It returns nil if the location cannot
+// be opened.
+func (r *Resource) agents(ctx context.Context, want spec.Cluster) observe.Nodes {
 	p, err := r.env.Open(want.Location)
 	if err != nil {
 		return nil // the apply reports the error
 	}
-	return plan.SlowSideDisks(want, observe.Agents(ctx, p, want.Names()))
+	return observe.Agents(ctx, p, want.Names())
 }
 
 // dryRun sends the agents a dry run of a configuration that changes their machines, and returns what they would do
