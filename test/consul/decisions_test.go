@@ -157,7 +157,10 @@ var stricterDecisions = []stricterDecision{
 	{"`write` on the owner of the entry that it replaces or deletes", func(a attempt, g grant, holdfast decision) bool {
 		return matching(`"CheckID": "up-web"\}\}`, `service:write' on \\?"web`)(a, g, holdfast) ||
 			matching(`^PUT /v1/txn .*"ID": "web"`, `service:write' on \\"web`)(a, g, holdfast) ||
-			matching(`^PUT /v1/txn .*"ID": "Bill"`, `service:write' on \\"Bill`)(a, g, holdfast)
+			matching(`^PUT /v1/txn .*"ID": "Bill"`, `service:write' on \\"Bill`)(a, g, holdfast) ||
+			// The nodes are stored as Db1 and x1, and the catalog ignores case.
+			matching(`^PUT /v1/txn .*"Node": "db1"`, `node:write' on \\"Db1`)(a, g, holdfast) ||
+			matching(`^PUT /v1/txn .*"Node": "X1"`, `node:write' on \\"x1`)(a, g, holdfast)
 	}},
 	{"shows the checks of the node only with `read` on the node", matching(`^GET /v1/agent/health/service/`, "own-check")},
 	{"also restricts the other spellings of its name", func(a attempt, g grant, _ decision) bool {
