@@ -162,7 +162,7 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 		t.unlinkObject(table, key, &was)
 		t.tables[table].delete(key, t.catalogAt)
 		t.changes.tables[table] = true
-		t.markChanged(table.query(), nil)
+		t.markChanged(tableDefs[table].query, nil)
 		if t.hasOwners(table) {
 			t.deleteObjectsOf(key)
 		}

@@ -57,25 +57,10 @@ func (m *StateMachine) Export() *Export {
 	e := &Export{Index: v.index, Keys: v.keys, scan: &Scan{machine: m}}
 	e.scan.at.Store(newCursor(v, Query{Kind: QueryList}))
 	m.scans.add(e.scan)
-	for i := range v.tables[:archivedTables] {
-		t := &v.tables[i]
-		t.walk(nil, func(name []byte, r *row) bool {
-			one := item{value: appendRow(nil, tableID(i), name, &row{r.value, t.of(r.create), t.of(r.modify)})}.append(nil)
-			before := len(e.rows)
-			e.rows = appendString(e.rows, one)
-			e.Rows++
-			if tableID(i) >= tableNodes { //nolint:gosec // few
-				e.CatalogRows++
-				e.CatalogBytes += int64(len(e.rows) - before)
-			}
-			switch tableID(i) { //nolint:gosec // few
-			case tableACL:
-				e.ACLRows, e.ACLBytes = e.ACLRows+1, e.ACLBytes+int64(len(e.rows)-before)
-			case tableQueries:
-				e.QueryRows, e.QueryBytes = e.QueryRows+1, e.QueryBytes+int64(len(e.rows)-before)
-			}
-			return false
-		})
+	for id := range tables {
+		if id.exported() {
+			e.addTable(id, &v.tables[id])
+		}
 	}
 	e.RowBytes = int64(len(e.rows))
 	e.Size = e.RowBytes
@@ -83,6 +68,28 @@ func (m *StateMachine) Export() *Export {
 		e.Size += int64(stringLen(v.withIndexes(it).size()))
 	}
 	return e
+}
+
+// addTable encodes and counts the rows of a table.
+func (e *Export) addTable(id tableID, t *table) {
+	rows, before := int64(0), len(e.rows)
+	t.walk(nil, func(name []byte, r *row) bool {
+		e.rows = appendString(e.rows, item{value: appendRow(nil, id, name, &row{r.value, t.of(r.create), t.of(r.modify)})}.append(nil))
+		rows++
+		return false
+	})
+	size := int64(len(e.rows) - before)
+	e.Rows += rows
+	if tableDefs[id].catalog {
+		e.CatalogRows += rows
+		e.CatalogBytes += size
+	}
+	switch id {
+	case tableACL:
+		e.ACLRows, e.ACLBytes = rows, size
+	case tableQueries:
+		e.QueryRows, e.QueryBytes = rows, size
+	}
 }
 
 // Next appends whole keys to dst until dst has at least size bytes. more reports whether keys may remain. As with a

@@ -6,18 +6,11 @@ package kv
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
 )
-
-var tableNames = map[tableID]string{
-	tableSessions: "sessions", tableLocks: "locks", tableNodes: "nodes", tableServices: "services", tableChecks: "checks",
-	tableNews: "catalog_indexes", tableACL: "acl", tableQueries: "prepared_queries",
-	tableDelays: "lock_delays", tableLockIndexes: "lock_indexes", tableIdle: "idle_timers",
-}
 
 // Checksums returns a checksum for each non-empty table, by name, and the number of bytes covered.
 // Replicas that applied the same log have the same checksums, whichever versions they ran and
@@ -91,10 +84,7 @@ func tableOfRecord(kind recordKind, body []byte) string {
 	case recordLoad, recordLoaded, recordLoadRow:
 		return "pending_restore"
 	case recordTable, recordRow:
-		if name, ok := tableNames[tableID(body[0])]; ok {
-			return name
-		}
-		return fmt.Sprintf("table_%d", body[0])
+		return tableDefs[body[0]].name
 	}
 	return "metadata"
 }

@@ -42,7 +42,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 		"request_results": func(m *StateMachine, _ *txn) { m.dedup.origins[1].at(1).state = slotNotOK },
 	}
 	for id := noTable + 1; id < tables; id++ {
-		changes[tableNames[id]] = func(_ *StateMachine, t *txn) { t.tables[id].put([]byte("row"), nil, 2) }
+		changes[tableDefs[id].name] = func(_ *StateMachine, t *txn) { t.tables[id].put([]byte("row"), nil, 2) }
 	}
 	for want, change := range changes {
 		m := hashedMachine(t, LatestLevel())

@@ -80,13 +80,13 @@ func (t *txn) raise(level uint64) {
 
 // OpOfRow returns an operation whose level is the one that introduced the table of a row from ExportedReader.
 func OpOfRow(e *Entry) Op {
-	switch {
-	case len(e.Value) > 0 && tableID(e.Value[0]) > tableNews:
-		return OpObjects
-	case len(e.Value) > 0 && tableID(e.Value[0]) > tableLocks:
-		return OpCatalog
+	if len(e.Value) == 0 || tableID(e.Value[0]) == noTable {
+		return OpSession
 	}
-	return OpSession
+	if id := tableID(e.Value[0]); id.exported() {
+		return tableDefs[id].since
+	}
+	return OpObjects // OpLoad rejects the row
 }
 
 // LevelOfRow returns the lowest level at which a row from ExportedReader may be written.

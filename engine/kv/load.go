@@ -128,7 +128,7 @@ func (l *load) add(it item) {
 func (l *load) addRow(b []byte) bool {
 	r := reader{b: b}
 	t, name, one, err := r.row()
-	if err != nil || len(r.b) > 0 || t >= archivedTables {
+	if err != nil || len(r.b) > 0 || !t.exported() {
 		return false
 	}
 	one.create, one.modify = 0, 0
@@ -171,20 +171,21 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 	t.subtractBytes(t.bytes)
 	t.tree, t.keys, t.bytes = l.tree, int64(l.keys-l.rows), l.bytes //nolint:gosec // a number of keys in memory
 	catalogAt := t.nextCatalogIndex()
-	for i := range archivedTables {
-		if i == tableACL && keepACLs {
-			continue
-		}
-		if t.tables[i].changed > 0 || l.tables[i].rows != nil || l.tables[i].txn != nil {
+	for id := range tables {
+		current, staged := &t.tables[id], &l.tables[id]
+		switch def := &tableDefs[id]; {
+		case def.restore == restoreClears:
+			*current = table{}
+		case !id.exported(), id == tableACL && keepACLs:
+		case current.changed > 0 || staged.rows != nil || staged.txn != nil:
 			at := t.index
-			if i >= tableNodes {
+			if def.catalog {
 				at = catalogAt
 			}
-			t.tables[i] = l.tables[i]
-			t.tables[i].changed, t.tables[i].loaded = at, at
+			*current = *staged
+			current.changed, current.loaded = at, at
 		}
 	}
-	t.tables[tableIdle] = table{}
 	t.markAllRemoved(catalogAt)
 	t.rebuildIndexes()
 	t.delayDisplacedLocks(&old)

@@ -141,7 +141,7 @@ func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
 	t.unlinkObject(table, o.key, was)
 	t.putRow(table, o)
 	t.linkObject(table, o.key, next, t.catalogAt)
-	t.markChanged(table.query(), nil)
+	t.markChanged(tableDefs[table].query, nil)
 	return ""
 }
 

@@ -31,8 +31,10 @@ func (v *view) get(key string) Answer {
 	case ok:
 	case key == "": // used to find out the leader's latest index
 		last := v.lastChange()
-		for i := range v.tables[:tableNodes] { // the catalog has an index of its own
-			last = max(last, v.tables[i].changed)
+		for id := range tables {
+			if id.exported() && !tableDefs[id].catalog { // user data that has the partition's index
+				last = max(last, v.tables[id].changed)
+			}
 		}
 		return Answer{Index: last}
 	default:

@@ -11,81 +11,78 @@ import (
 )
 
 // State other than keys is stored in tables of named rows, which have create and modify indexes like keys. Each table's
-// own file defines the format of its rows. Snapshots, exports, restores and blocking queries treat all tables alike, so
-// a new kind of state needs only an ID here, the operations that change it, and the query that reads it.
+// own file defines the format of its rows. Snapshots, checksums, sizes, exports, restores and blocking queries follow
+// tableDefs, so a new kind of state needs only an entry there, the operations that change it, and the code that reads it.
 
-// tableID names a table. The values are on disk: never renumber one.
+// tableID identifies a table. The values are on disk: never renumber one.
 type tableID byte
 
 const (
-	// noTable is the table of queries that read keys.
-	noTable tableID = 0
-	// tableSessions has the sessions by their ID (session.go).
-	tableSessions tableID = 1
-	// tableLocks has the keys that a session holds, each with the session's ID (lock.go).
-	tableLocks tableID = 2
-	// The tables of the catalog (catalog.go).
-	tableNodes    tableID = 3
-	tableServices tableID = 4
-	tableChecks   tableID = 5
-	tableNews     tableID = 6
-	// The object tables (object.go).
-	tableACL     tableID = 7
-	tableQueries tableID = 8
-	// tableDelays has the keys that are under a lock delay (delay.go).
-	tableDelays tableID = 9
-	// tableLockIndexes has the LockIndex of keys that a restore removed (load_locks.go).
-	tableLockIndexes tableID = 10
-	// tableIdle has the idle timers of sessions and nodes (idle.go).
-	tableIdle tableID = 11
-
-	// archivedTables is the first table that is neither exported nor replaced by a restore.
-	archivedTables = tableDelays
-
-	tables = 12 // the first unused ID
+	noTable          tableID = 0  // the table of queries that read keys
+	tableSessions    tableID = 1  // sessions by their ID (session.go)
+	tableLocks       tableID = 2  // the keys that a session holds, each with the session's ID (lock.go)
+	tableNodes       tableID = 3  // catalog.go
+	tableServices    tableID = 4  // catalog.go
+	tableChecks      tableID = 5  // catalog.go
+	tableNews        tableID = 6  // catalog.go
+	tableACL         tableID = 7  // object.go
+	tableQueries     tableID = 8  // object.go
+	tableDelays      tableID = 9  // the keys that are under a lock delay (delay.go)
+	tableLockIndexes tableID = 10 // the LockIndex of keys that a restore removed (load_locks.go)
+	tableIdle        tableID = 11 // the idle timers of sessions and nodes (idle.go)
 )
 
-// query returns the kind of query that reads the table. It also identifies the table to blocking queries.
-func (t tableID) query() QueryKind {
-	switch t {
-	case tableSessions:
-		return QuerySessions
-	case tableNodes:
-		return QueryNodes
-	case tableServices:
-		return QueryServices
-	case tableChecks:
-		return QueryChecks
-	case tableNews:
-		return QueryCatalog
-	case tableACL:
-		return QueryACL
-	case tableQueries:
-		return QueryPrepared
-	}
-	return 0
+// tableDefs declares every table. Replicas of different versions must agree on it, so a released entry never changes.
+var tableDefs = [...]tableDef{
+	tableSessions:    {name: "sessions", since: OpSession, restore: restoreReplaces, query: QuerySessions},
+	tableLocks:       {name: "locks", since: OpSession, restore: restoreReplaces},
+	tableNodes:       {name: "nodes", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryNodes},
+	tableServices:    {name: "services", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryServices},
+	tableChecks:      {name: "checks", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryChecks},
+	tableNews:        {name: "catalog_indexes", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryCatalog},
+	tableACL:         {name: "acl", since: OpObjects, restore: restoreReplaces, catalog: true, query: QueryACL},
+	tableQueries:     {name: "prepared_queries", since: OpObjects, restore: restoreReplaces, catalog: true, query: QueryPrepared},
+	tableDelays:      {name: "lock_delays", since: OpExpireDelay, restore: restoreKeeps},
+	tableLockIndexes: {name: "lock_indexes", since: OpExpireDelay, restore: restoreKeeps},
+	tableIdle:        {name: "idle_timers", since: OpIdle, restore: restoreClears},
 }
 
-// table is the table that a query reads.
-func (k QueryKind) table() tableID {
-	switch k {
-	case QuerySessions, QuerySession:
-		return tableSessions
-	case QueryNodes:
-		return tableNodes
-	case QueryServices:
-		return tableServices
-	case QueryChecks:
-		return tableChecks
-	case QueryCatalog:
-		return tableNews
-	case QueryACL:
-		return tableACL
-	case QueryPrepared:
-		return tableQueries
-	}
-	return noTable
+// tables is the first unused ID.
+const tables = tableID(len(tableDefs))
+
+// A tableDef is the declaration of a table.
+type tableDef struct {
+	name    string // the key of its checksum
+	since   Op     // an operation of the level that introduced it
+	restore restoreMode
+	catalog bool      // its rows have the catalog's index instead of the partition's
+	query   QueryKind // the query that reads it and identifies it to blocking queries, or 0
 }
+
+// A restoreMode is what the restore of a backup (load.go) does to a table. Raft snapshots contain every table.
+type restoreMode byte
+
+const (
+	restoreReplaces restoreMode = iota + 1 // it is exported, and replaced with the rows of the backup
+	restoreKeeps                           // it is not exported, and keeps its rows
+	restoreClears                          // it is not exported, and loses its rows
+)
+
+// exported reports whether backups contain the table. It is false for an unknown ID.
+func (t tableID) exported() bool { return t < tables && tableDefs[t].restore == restoreReplaces }
+
+// table returns the table that a query reads.
+func (k QueryKind) table() tableID { return tableOfQuery[k] }
+
+var tableOfQuery = func() (all [256]tableID) {
+	for id := range tables {
+		if kind := tableDefs[id].query; kind != 0 {
+			all[kind] = id
+		}
+	}
+	all[QuerySession] = tableSessions
+	return all
+}()
 
 // A row is an immutable value in a table.
 type row struct {

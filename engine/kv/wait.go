@@ -66,7 +66,7 @@ type subject struct {
 func subjectOf(q Query) subject {
 	switch {
 	case q.Kind.table() != noTable:
-		return subject{kind: q.Kind.table().query()}
+		return subject{kind: tableDefs[q.Kind.table()].query}
 	case q.Kind.Op() >= OpCatalog:
 		return subject{q.Kind, lower(q.Key)}
 	case q.Kind == QueryGet:
@@ -171,7 +171,7 @@ func (w *waits) wake(c *changes) {
 	}
 	for t, changed := range c.tables {
 		if changed {
-			w.wakeLocked(subject{kind: tableID(t).query()})
+			w.wakeLocked(subject{kind: tableDefs[t].query})
 		}
 	}
 	for _, name := range c.news {
