@@ -11,7 +11,7 @@ package kv
 //	1  release 0.1.0
 //	2  OpLevel itself, OpLoad and OpSwitch
 //	3  sessions, locks and transactions: OpSession to OpTxn, and their tables
-//	4  the catalog: OpCatalog, its verbs, queries and tables; settings of this level (settings_table.go)
+//	4  the catalog: OpCatalog, its verbs, queries and tables; settings of this level (package settings)
 //	5  tokens, policies, roles and prepared queries: OpObjects, its verbs and tables; settings of this level
 //	6  byte-equal replicas; OpExpireDelay and the tables of lock delays and lock indexes; KeepACLs
 //	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings of this level

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // ErrUnknownSetting means that a name is not in the table of settings.
@@ -34,8 +36,8 @@ type Settings struct {
 // it, or else the one in defaults.
 func (s Settings) Effective(defaults map[string]string) map[string]string {
 	all := maps.Clone(defaults)
-	for i := range settingsTable {
-		if row := &settingsTable[i]; s.strict(row) {
+	for i := range settings.All {
+		if row := &settings.All[i]; s.strict(row) {
 			all[row.Name] = row.Strict
 		}
 	}
@@ -48,7 +50,7 @@ func (s Settings) Enabled(name string) bool {
 	if value, ok := s.Set[name]; ok {
 		return value == "true"
 	}
-	row, ok := lookupSetting(name)
+	row, ok := settings.Lookup(name)
 	if ok && s.strict(&row) {
 		return row.Strict == "true"
 	}
@@ -59,8 +61,8 @@ func (s Settings) Enabled(name string) bool {
 // setting with an explicit value is not among them, and neither is one for ACLs while ACLs are disabled.
 func (s Settings) Lenient() []Setting {
 	var rows []Setting
-	for i := range settingsTable {
-		row := &settingsTable[i]
+	for i := range settings.All {
+		row := &settings.All[i]
 		_, set := s.Set[row.Name]
 		if row.Strict != "" && !set && !s.strict(row) && (!strings.HasPrefix(row.Name, SettingsOfACL) || s.Enabled(SettingACL)) {
 			rows = append(rows, *row)
@@ -82,7 +84,7 @@ func (s Settings) change(changes map[string]*string, index, level uint64) (Setti
 	// Sort the names, so that every replica reports the same error if there are several.
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		v := changes[name]
-		if row, ok := lookupSetting(name); !ok || row.Level > level {
+		if row, ok := settings.Lookup(name); !ok || row.Level > level {
 			return Settings{}, unknownSetting(name, level)
 		}
 		if v == nil {
@@ -100,7 +102,7 @@ func (s Settings) change(changes map[string]*string, index, level uint64) (Setti
 // ParseSetting validates a value against the table and, for a duration setting, returns the duration. The error
 // describes the valid values. It wraps ErrUnknownSetting if the name is unknown.
 func ParseSetting(name, value string) (time.Duration, error) {
-	s, ok := lookupSetting(name)
+	s, ok := settings.Lookup(name)
 	if !ok {
 		return 0, unknownSetting(name, LatestLevel())
 	}
@@ -110,13 +112,13 @@ func ParseSetting(name, value string) (time.Duration, error) {
 		}
 		return 0, nil
 	}
-	if s.Kind == KindAutoDuration && value == auto {
+	if s.Kind == KindAutoDuration && value == settings.Auto {
 		return Auto, nil
 	}
 	d, err := time.ParseDuration(value)
 	switch {
 	case err != nil && s.Kind == KindAutoDuration:
-		return 0, fmt.Errorf("setting %q: %q is not a duration: use a number and a unit, such as \"5ms\", or %q", name, value, auto)
+		return 0, fmt.Errorf("setting %q: %q is not a duration: use a number and a unit, such as \"5ms\", or %q", name, value, settings.Auto)
 	case err != nil:
 		return 0, fmt.Errorf("setting %q: %q is not a duration: use a number and a unit, such as %q", name, value, s.Default(false))
 	case d < s.Min || d > s.Max:
@@ -127,32 +129,23 @@ func ParseSetting(name, value string) (time.Duration, error) {
 
 // DefaultSettings returns the defaults by name. Some depend on whether failover is enabled.
 func DefaultSettings(failover bool) map[string]string {
-	m := make(map[string]string, len(settingsTable))
-	for i := range settingsTable {
-		m[settingsTable[i].Name] = settingsTable[i].Default(failover)
+	m := make(map[string]string, len(settings.All))
+	for i := range settings.All {
+		m[settings.All[i].Name] = settings.All[i].Default(failover)
 	}
 	return m
 }
 
 // KnownSettings returns all settings, sorted by name.
-func KnownSettings() []Setting { return slices.Clone(settingsTable) }
-
-func lookupSetting(name string) (Setting, bool) {
-	for i := range settingsTable {
-		if settingsTable[i].Name == name {
-			return settingsTable[i], true
-		}
-	}
-	return Setting{}, false
-}
+func KnownSettings() []Setting { return slices.Clone(settings.All) }
 
 // unknownSetting returns an error that lists only the settings of the given level. The text becomes replicated state,
 // so it must be the same on servers that do not know later levels.
 func unknownSetting(name string, level uint64) error {
 	var known []string
-	for i := range settingsTable {
-		if settingsTable[i].Level <= level {
-			known = append(known, settingsTable[i].Name)
+	for i := range settings.All {
+		if settings.All[i].Level <= level {
+			known = append(known, settings.All[i].Name)
 		}
 	}
 	return fmt.Errorf("%w %q: the settings are %s", ErrUnknownSetting, name, strings.Join(known, ", "))

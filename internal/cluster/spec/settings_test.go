@@ -12,23 +12,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// TestSettingsAreTheEngines compares the provider's table with the engine's own.
-func TestSettingsAreTheEngines(t *testing.T) {
-	var engine, own []string
-	for _, s := range kv.KnownSettings() {
-		if s.Kind != kv.KindDuration && s.Kind != kv.KindChoice && (s.Kind != kv.KindAutoDuration || s.Default(true) != auto) {
-			t.Errorf("%s is a %s, which the provider does not check", s.Name, s.Kind)
-		}
-		engine = append(engine, s.Name, s.Default(false), s.Default(true), s.Min.String(), s.Max.String(), strings.Join(s.Choices, " "))
-	}
-	for _, s := range Settings {
-		own = append(own, s.Name, s.Default, s.WithFailover, s.Min.String(), s.Max.String(), strings.Join(s.Choices, " "))
-	}
-	if diff := cmp.Diff(engine, own); diff != "" {
-		t.Error(diff)
-	}
-}
-
 // FuzzCheckSetting checks that the provider accepts exactly the settings that the engine accepts.
 func FuzzCheckSetting(f *testing.F) {
 	f.Add(SettingMaxSync, "20s")

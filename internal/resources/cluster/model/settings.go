@@ -16,16 +16,23 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
+
+// releaseOfLevel names the first release of each level that introduced a strict default.
+var releaseOfLevel = map[uint64]string{9: "0.3.0"}
 
 // settingsList describes the settings for the documentation. It uses sentences because each attribute is rendered as a
 // list item, and a table would end the list.
 func settingsList() string {
 	var all []string
-	for _, s := range spec.Settings {
-		fallback := "default " + s.Default
-		if s.WithFailover != s.Default {
-			fallback += ", with failover on " + s.WithFailover
+	for _, s := range settings.All {
+		if s.Strict != "" {
+			s.Help += "; " + s.Strict + " in clusters created by " + releaseOfLevel[s.Level] + " or later"
+		}
+		fallback := "default " + s.Default(false)
+		if s.Default(true) != s.Default(false) {
+			fallback += ", with failover on " + s.Default(true)
 		}
 		values := shortDuration(s.Min) + " to " + shortDuration(s.Max)
 		if s.Choices != nil {

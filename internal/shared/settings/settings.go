@@ -1,51 +1,53 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package kv
+// Package settings declares the cluster settings: their names, valid values and defaults. The engine stores and applies
+// them (engine/kv), and the provider validates and documents them without linking the engine.
+package settings
 
 import "time"
 
 // Names of the cluster settings.
 const (
-	// SettingUnhealthyOpThreshold is how long an operation of a store's disk
+	// UnhealthyOpThreshold is how long an operation of a store's disk
 	// may take before its log fails over.
-	SettingUnhealthyOpThreshold = "storage.wal_failover.unhealthy_op_threshold"
-	// SettingHedge is how long an operation of a store's disk may take before it is also written to the side disk.
+	UnhealthyOpThreshold = "storage.wal_failover.unhealthy_op_threshold"
+	// Hedge is how long an operation of a store's disk may take before it is also written to the side disk.
 	// "auto" selects a delay somewhat above the disk's normal latency.
-	SettingHedge = "storage.wal_failover.hedge"
-	// SettingMaxSyncDuration is how long one sync may take before the engine considers the disk failed and exits.
-	SettingMaxSyncDuration = "storage.max_sync_duration"
-	// SettingMaxSyncExit is when an engine exits after SettingMaxSyncDuration: ExitIfQuorum or ExitAlways.
-	SettingMaxSyncExit = "storage.max_sync_exit"
-	// SettingAutoRepair is whether a server repairs corrupt files without an operator.
-	SettingAutoRepair = "storage.auto_repair"
-	// SettingScrubInterval is how often a server reads all its files to verify their checksums. Zero disables it.
-	SettingScrubInterval = "storage.scrub_interval"
-	// SettingACL is whether ACLs are enforced.
-	SettingACL = SettingsOfACL + "enabled"
-	// SettingACLDefault is the policy for requests that no rule matches: "allow" or "deny".
-	SettingACLDefault = SettingsOfACL + "default_policy"
-	// SettingExactRules is whether ACL rules are evaluated as Consul evaluates them. Earlier releases ignored letter case,
+	Hedge = "storage.wal_failover.hedge"
+	// MaxSyncDuration is how long one sync may take before the engine considers the disk failed and exits.
+	MaxSyncDuration = "storage.max_sync_duration"
+	// MaxSyncExit is when an engine exits after MaxSyncDuration: ExitIfQuorum or ExitAlways.
+	MaxSyncExit = "storage.max_sync_exit"
+	// AutoRepair is whether a server repairs corrupt files without an operator.
+	AutoRepair = "storage.auto_repair"
+	// ScrubInterval is how often a server reads all its files to verify their checksums. Zero disables it.
+	ScrubInterval = "storage.scrub_interval"
+	// ACL is whether ACLs are enforced.
+	ACL = ACLPrefix + "enabled"
+	// ACLDefault is the policy for requests that no rule matches: "allow" or "deny".
+	ACLDefault = ACLPrefix + "default_policy"
+	// ExactRules is whether ACL rules are evaluated as Consul evaluates them. Earlier releases ignored letter case,
 	// and the deny rules of a token with the policy global-management.
-	SettingExactRules = SettingsOfACL + "exact_rules"
-	// SettingEnforceAgentTokens is whether servers require a token for the services and checks that a node registers.
-	SettingEnforceAgentTokens = SettingsOfACL + "enforce_agent_tokens"
-	// SettingRestrictBootstrap is whether ACL bootstrap requires a server's owner token under default deny. It has no strict
+	ExactRules = ACLPrefix + "exact_rules"
+	// EnforceAgentTokens is whether servers require a token for the services and checks that a node registers.
+	EnforceAgentTokens = ACLPrefix + "enforce_agent_tokens"
+	// RestrictBootstrap is whether ACL bootstrap requires a server's owner token under default deny. It has no strict
 	// default, because an engine without a host agent has no such token. An apply sets it when it opens a new cluster.
-	SettingRestrictBootstrap = SettingsOfACL + "restrict_bootstrap"
-	// SettingKeyListPolicy is whether listing keys requires the list permission.
-	SettingKeyListPolicy = SettingsOfACL + "enable_key_list_policy"
-	// SettingRefuseLinkLocal is whether health checks from the API may not connect to link-local and cloud metadata addresses.
-	SettingRefuseLinkLocal = "checks.refuse_link_local"
-	// SettingHashInterval is how often servers compare a hash of their state. Zero disables it.
-	SettingHashInterval = "consistency.hash_interval"
-	// SettingCleanupDeadServers is whether the leader demotes a voter that stays unresponsive.
-	SettingCleanupDeadServers = "autopilot.cleanup_dead_servers"
-	// SettingStabilizationTime is how long a server must stay caught up before it becomes a voter.
-	SettingStabilizationTime = "autopilot.server_stabilization_time"
+	RestrictBootstrap = ACLPrefix + "restrict_bootstrap"
+	// KeyListPolicy is whether listing keys requires the list permission.
+	KeyListPolicy = ACLPrefix + "enable_key_list_policy"
+	// RefuseLinkLocal is whether health checks from the API may not connect to link-local and cloud metadata addresses.
+	RefuseLinkLocal = "checks.refuse_link_local"
+	// HashInterval is how often servers compare a hash of their state. Zero disables it.
+	HashInterval = "consistency.hash_interval"
+	// CleanupDeadServers is whether the leader demotes a voter that stays unresponsive.
+	CleanupDeadServers = "autopilot.cleanup_dead_servers"
+	// StabilizationTime is how long a server must stay caught up before it becomes a voter.
+	StabilizationTime = "autopilot.server_stabilization_time"
 )
 
-// Values of SettingMaxSyncExit.
+// Values of MaxSyncExit.
 const (
 	// ExitIfQuorum keeps a server running on its side disk unless the other servers have a healthy quorum.
 	ExitIfQuorum = "if-quorum"
@@ -53,27 +55,25 @@ const (
 	ExitAlways = "always"
 )
 
-// SettingKind is the form of a setting's value.
-type SettingKind string
+// Kind is the form of a setting's value.
+type Kind string
 
 // KindDuration is a duration as Go writes it: "100ms", "1m30s".
-const KindDuration SettingKind = "duration"
+const KindDuration Kind = "duration"
 
-// KindAutoDuration is a duration, or the word "auto", which parses as Auto.
-const (
-	KindAutoDuration SettingKind = "auto or duration"
+// KindAutoDuration is a duration, or Auto.
+const KindAutoDuration Kind = "auto or duration"
 
-	Auto time.Duration = -1
-	auto               = "auto"
-)
+// Auto is the value with which the engine selects a duration.
+const Auto = "auto"
 
 // KindChoice is one of the values in Setting.Choices.
-const KindChoice SettingKind = "choice"
+const KindChoice Kind = "choice"
 
 // Setting is one row of the table of cluster settings.
 type Setting struct {
 	Name string
-	Kind SettingKind
+	Kind Kind
 	// Default returns the value that applies if none is set. failover is whether failover is enabled.
 	Default  func(failover bool) string
 	Min, Max time.Duration
@@ -86,11 +86,11 @@ type Setting struct {
 	Strict, Risk string
 }
 
-// settingsTable is sorted by name. Replicas validate changes against it, so a value that an earlier version accepted
-// must stay valid, and a new name may be set only once every server knows it.
-var settingsTable = []Setting{
+// All is sorted by name, and must not be modified. Replicas validate changes against it, so a value that an earlier
+// version accepted must stay valid, and a new name may be set only once every server knows it.
+var All = []Setting{
 	{
-		Name:    SettingACLDefault,
+		Name:    ACLDefault,
 		Kind:    KindChoice,
 		Choices: []string{"allow", "deny"},
 		Default: func(bool) string { return "allow" },
@@ -98,15 +98,15 @@ var settingsTable = []Setting{
 		Level:   5,
 	},
 	{
-		Name:    SettingKeyListPolicy,
+		Name:    KeyListPolicy,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether listing keys requires the `list` permission instead of `read`",
-		Level:   Level9,
+		Level:   9,
 	},
 	{
-		Name:    SettingACL,
+		Name:    ACL,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
@@ -114,61 +114,61 @@ var settingsTable = []Setting{
 		Level:   5,
 	},
 	{
-		Name:    SettingEnforceAgentTokens,
+		Name:    EnforceAgentTokens,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether servers require a token with `service:write` for the services that a node registers",
-		Level:   Level9,
+		Level:   9,
 		Strict:  "true",
 		Risk:    "any node can register as an instance of any service, whatever its tokens allow",
 	},
 	{
-		Name:    SettingExactRules,
+		Name:    ExactRules,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
-		Help:    "whether rules are case-sensitive, deny rules apply beside `global-management`, and requests are checked as in Consul; the table under \"Access control\" in the HTTP API reference lists all effects",
-		Level:   Level9,
+		Help:    "whether rules are case-sensitive and deny rules apply beside `global-management`, as in Consul",
+		Level:   9,
 		Strict:  "true",
 		Risk:    "ACL rules ignore letter case, and tokens with global-management ignore their deny rules",
 	},
 	{
-		Name:    SettingRestrictBootstrap,
+		Name:    RestrictBootstrap,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether ACL bootstrap requires a server's owner token while the default policy is `deny`; true in clusters that Terraform or `holdfast cluster` 0.3.0 or later created",
-		Level:   Level9,
+		Level:   9,
 	},
 	{
-		Name:    SettingCleanupDeadServers,
+		Name:    CleanupDeadServers,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "true" },
 		Help:    "whether a voter that stays unresponsive is demoted until it returns",
-		Level:   Level7,
+		Level:   7,
 	},
 	{
-		Name:    SettingStabilizationTime,
+		Name:    StabilizationTime,
 		Kind:    KindDuration,
 		Default: func(bool) string { return "10s" },
 		Max:     time.Hour,
 		Help:    "how long a server must stay caught up before it becomes a voter",
-		Level:   Level7,
+		Level:   7,
 	},
 	{
-		Name:    SettingRefuseLinkLocal,
+		Name:    RefuseLinkLocal,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether health checks that are registered through the API may not connect to link-local and cloud metadata addresses",
-		Level:   Level9,
+		Level:   9,
 		Strict:  "true",
 		Risk:    "a client that can register a health check can read the machine's metadata service",
 	},
 	{
-		Name:    SettingHashInterval,
+		Name:    HashInterval,
 		Kind:    KindDuration,
 		Default: func(bool) string { return "1m" },
 		Max:     24 * time.Hour,
@@ -176,15 +176,15 @@ var settingsTable = []Setting{
 		Level:   6,
 	},
 	{
-		Name:    SettingAutoRepair,
+		Name:    AutoRepair,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "true" },
 		Help:    "whether a server with a corrupt file repairs itself from its memory or from the other servers",
-		Level:   Level8,
+		Level:   8,
 	},
 	{
-		Name: SettingMaxSyncDuration,
+		Name: MaxSyncDuration,
 		Kind: KindDuration,
 		Default: func(failover bool) string {
 			if failover {
@@ -196,31 +196,31 @@ var settingsTable = []Setting{
 		Help: "how long one sync may take before the engine exits; see `storage.max_sync_exit`",
 	},
 	{
-		Name:    SettingMaxSyncExit,
+		Name:    MaxSyncExit,
 		Kind:    KindChoice,
 		Choices: []string{ExitAlways, ExitIfQuorum},
 		Default: func(bool) string { return ExitIfQuorum },
 		Help:    "whether a server that writes to its side disk exits after `storage.max_sync_duration` always, or only if the others have a healthy quorum",
-		Level:   Level8,
+		Level:   8,
 	},
 	{
-		Name:    SettingScrubInterval,
+		Name:    ScrubInterval,
 		Kind:    KindDuration,
 		Default: func(bool) string { return "1h" },
 		Max:     30 * 24 * time.Hour,
 		Help:    "how often a server reads its files to find corruption; `0s` disables scrubbing",
-		Level:   Level8,
+		Level:   8,
 	},
 	{
-		Name:    SettingHedge,
+		Name:    Hedge,
 		Kind:    KindAutoDuration,
-		Default: func(bool) string { return auto },
+		Default: func(bool) string { return Auto },
 		Max:     time.Second,
-		Help:    "how long an operation waits for the data disk before it is also written to the side disk; 0s: both concurrently",
+		Help:    "how long an operation waits for the data disk before it is also written to the side disk; `0s` writes to both concurrently",
 		Level:   4,
 	},
 	{
-		Name:    SettingUnhealthyOpThreshold,
+		Name:    UnhealthyOpThreshold,
 		Kind:    KindDuration,
 		Default: func(bool) string { return "100ms" },
 		// Above the largest max_sync_duration, so that failover can be turned off
@@ -230,5 +230,15 @@ var settingsTable = []Setting{
 	},
 }
 
-// SettingsOfACL is the name prefix of the ACL settings. Changing them requires the permission to manage ACLs.
-const SettingsOfACL = "acl."
+// ACLPrefix is the name prefix of the ACL settings. Changing them requires the permission to manage ACLs.
+const ACLPrefix = "acl."
+
+// Lookup returns the setting with the given name.
+func Lookup(name string) (Setting, bool) {
+	for i := range All {
+		if All[i].Name == name {
+			return All[i], true
+		}
+	}
+	return Setting{}, false
+}
