@@ -34,7 +34,7 @@ func TestEverythingIsOnAPage(t *testing.T) {
 		what string
 		all  []string
 	}{
-		{"configuration.md", "key", fields(reflect.TypeFor[config.File]())},
+		{"configuration.md", "key", fields(reflect.TypeFor[config.File](), "agent")},
 		{"configuration.md", "key of logs.yaml", literals(t, sinkKey, "../../hostagent/logs/decode.go")},
 		{"configuration.md", "variable", literals(t, variable, program...)},
 		{"testing.md", "target", checks(t)},
@@ -67,8 +67,9 @@ func checks(t *testing.T) []string {
 	return all
 }
 
-// fields returns the JSON field names of a type, including those of nested types.
-func fields(of reflect.Type) []string {
+// fields returns the JSON field names of a type, including those of nested types. It omits the options whose tag "on"
+// is one of except.
+func fields(of reflect.Type, except ...string) []string {
 	names := map[string]bool{}
 	var add func(reflect.Type)
 	add = func(of reflect.Type) {
@@ -79,6 +80,9 @@ func fields(of reflect.Type) []string {
 			return
 		}
 		for f := range of.Fields() {
+			if slices.Contains(except, f.Tag.Get("on")) {
+				continue
+			}
 			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
 				names[name] = true
 			}

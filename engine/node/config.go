@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
@@ -145,6 +146,10 @@ type Config struct {
 	// OpenTimeout is how long the disks may take to respond at the start; 40 s by default. Reading snapshots and logs may
 	// take one more second per 10 MiB.
 	OpenTimeout time.Duration
+
+	// Options holds the engine options that have no field above; the others are ignored here. A new option needs no
+	// field in Config. agentapi.OptionDefault returns the default of one that is unset.
+	Options agentapi.Options
 
 	// Logger receives the node's log; nil discards it.
 	Logger hclog.Logger

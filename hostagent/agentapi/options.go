@@ -7,7 +7,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 
 // Options are the engine options that a cluster declares for all of its nodes. This struct is their only definition:
 // the node spec, the engine's configuration file, the cluster file, the Terraform schema, validation and drift are
-// derived from it. A zero value selects the engine's default.
+// derived from it. A zero value selects the engine's default. The engine receives a new option in node.Config.Options.
 //
 // The tags of a field:
 //
@@ -17,7 +17,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 //	oneof        the allowed strings, separated by spaces
 //	min, max     the range of a number or a duration
 //	required     "true" if it cannot be omitted from its object
-//	on           "servers" if client nodes do not get it
+//	on           "servers" if client nodes do not get it, "agent" if it is not a key of the engine's configuration file
 //	doc          its description; 'text' is code
 type Options struct {
 	Datacenter       string            `json:"datacenter,omitempty" tfsdk:"datacenter" default:"dc1" is:"label" doc:"Name of the datacenter, which clients use in '?dc=' and in DNS names. It cannot be changed while the cluster exists."`
@@ -48,13 +48,13 @@ type Options struct {
 
 	RetryInterval    string `json:"retry_interval,omitempty" tfsdk:"retry_interval" default:"30s" is:"duration" min:"1s" doc:"Maximum time between two attempts to join the gossip pool."`
 	ReconnectTimeout string `json:"reconnect_timeout,omitempty" tfsdk:"reconnect_timeout" default:"72h" is:"duration" min:"8h" doc:"How long a failed node remains in the gossip pool."`
-	GossipKeyVersion string `json:"gossip_key_version,omitempty" tfsdk:"gossip_key_version" doc:"Arbitrary string that identifies 'gossip_key'. Change it whenever the key changes. A change is refused while the cluster has client nodes."`
+	GossipKeyVersion string `json:"gossip_key_version,omitempty" tfsdk:"gossip_key_version" on:"agent" doc:"Arbitrary string that identifies 'gossip_key'. Change it whenever the key changes. A change is refused while the cluster has client nodes."`
 
 	AutoEncrypt AutoEncrypt `json:"auto_encrypt,omitzero" tfsdk:"auto_encrypt" on:"servers" doc:"Certificates for client nodes that are not in 'nodes', such as those of an autoscaled group."`
 
 	EnableDebug *bool `json:"enable_debug,omitempty" tfsdk:"enable_debug" default:"false" doc:"Serve Go profiles at '/debug/pprof/' even if ACLs are disabled. With ACLs, they always require operator read permission."`
 
-	LogSinks []LogSink `json:"log_sinks,omitempty" tfsdk:"log_sinks" doc:"Additional destinations for the engine log or the audit log. Changes take effect without a restart."`
+	LogSinks []LogSink `json:"log_sinks,omitempty" tfsdk:"log_sinks" on:"agent" doc:"Additional destinations for the engine log or the audit log. Changes take effect without a restart."`
 }
 
 // OtherDatacenter is another cluster.

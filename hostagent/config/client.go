@@ -79,7 +79,7 @@ func (f *File) client() (*Config, error) {
 	if c.Times, err = f.times(); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(f.limits(c), f.dnsOptions(c), f.loadBalancer(c)); err != nil {
+	if err := cmp.Or(f.limits(c), f.dnsOptions(c), f.loadBalancer(c), f.applyOptions(c)); err != nil {
 		return nil, err
 	}
 	c.Gossip = f.gossip(c)

@@ -209,10 +209,10 @@ func (f *File) Config() (*Config, error) {
 	if err := cmp.Or(f.limits(c), f.dnsOptions(c), f.loadBalancer(c)); err != nil {
 		return nil, err
 	}
-	if problems := (agentapi.Options{LeaderPlacement: f.LeaderPlacement}).Problems(); len(problems) > 0 {
-		return nil, f.withConfigKeys(problems[0])
-	}
 	c.LeaderPlacement = f.LeaderPlacement
+	if err := f.applyOptions(c); err != nil {
+		return nil, err
+	}
 	c.Gossip = f.gossip(c)
 	c.ignore("it applies only to client nodes", clientKeys...)
 	f.warnAboutDeadServers(c)

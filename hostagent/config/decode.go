@@ -4,6 +4,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -60,20 +61,30 @@ func decodeTree(f *File, tree map[string]any, source string) (unknown []string, 
 	if _, ok := tree["stores"]; ok {
 		f.Stores = nil
 	}
+	plain := map[string]any{}
+	movePlainOptions(plain, tree)
 	var md mapstructure.Metadata
-	dec, err := mapstructure.NewDecoder(&mapstructure.DecoderConfig{
-		Metadata: &md, Result: f, TagName: "json", WeaklyTypedInput: true, ZeroFields: false,
-		MatchName: func(key, field string) bool { return key == field },
-	})
-	if err != nil {
+	if err := cmp.Or(decodeKeys(f, tree, &md), decodeKeys(&f.Options, plain, &md)); err != nil {
 		return nil, err
-	}
-	if err := dec.Decode(tree); err != nil {
-		return nil, typeError(err)
 	}
 	f.RetryJoin, f.Recursors = append(join, f.RetryJoin...), append(recursors, f.Recursors...) // as Consul does
 	f.UnknownKeys = append(f.UnknownKeys, slices.Sorted(slices.Values(md.Unused))...)
 	return append(md.Unused, ignored...), nil
+}
+
+// decodeKeys merges a tree into a struct, and adds the keys without a field to md.Unused.
+func decodeKeys(into any, tree map[string]any, md *mapstructure.Metadata) error {
+	dec, err := mapstructure.NewDecoder(&mapstructure.DecoderConfig{
+		Metadata: md, Result: into, TagName: "json", WeaklyTypedInput: true, ZeroFields: false,
+		MatchName: func(key, field string) bool { return key == field },
+	})
+	if err != nil {
+		return err
+	}
+	if err := dec.Decode(tree); err != nil {
+		return typeError(err)
+	}
+	return nil
 }
 
 // typeError converts a decoding error to a message with the expected type. It names the key but not the value.
@@ -107,14 +118,12 @@ func parse(b []byte) (tree map[string]any, places textfile.Value, err error) {
 	return tree, places, err
 }
 
-// objects lists the blocks that are single objects. The HCL parser returns every block as a list.
-var objects = map[string]bool{
-	"cluster": true, "addresses": true, "ports": true, "raft_logstore": true, "backup": true, "performance": true, "autopilot": true,
-	"locality": true, "tls": true, "tls.defaults": true, "tls.https": true, "tls.internal_rpc": true,
-	"limits": true, "limits.request_limits": true, "leader_placement": true, "load_balancer": true,
-	"dns_config": true, "dns_config.service_ttl": true, "dns_config.soa": true, "node_meta": true, "unix_sockets": true,
-	"raft_logstore.verification": true, "raft_logstore.boltdb": true, "raft_logstore.wal": true,
-}
+// objects lists the blocks that are single objects. The HCL parser returns every block as a list. auto_encrypt is
+// decoded with the security keys.
+var objects = append(optionKeys(isBlock, "auto_encrypt"),
+	"cluster", "ports", "backup", "autopilot", "locality", "unix_sockets", "tls", "tls.defaults", "tls.https", "tls.internal_rpc",
+	"raft_logstore", "raft_logstore.verification", "raft_logstore.boltdb", "raft_logstore.wal",
+)
 
 // otherNames maps alternative spellings to the names of File.
 var otherNames = map[string]string{"node": "node_name", "bind_address": "bind_addr", "start_join": "retry_join"}
@@ -190,7 +199,7 @@ func certificates(tree map[string]any) error {
 func merge(tree map[string]any, prefix string) error {
 	for key, v := range tree {
 		path := prefix + key
-		if _, text := v.(string); !objects[path] || v == nil || text && path == "locality" {
+		if _, text := v.(string); !slices.Contains(objects, path) || v == nil || text && path == "locality" {
 			continue
 		}
 		if blocks, ok := v.([]map[string]any); ok {

@@ -5,8 +5,6 @@ package config
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -129,6 +127,9 @@ type File struct {
 	Definitions             Definitions       `json:"-"`
 	PIDFile                 string            `json:"pid_file,omitempty"`
 
+	// Options holds the engine options that have no field above. Do not add a field for a new one; see options.go.
+	Options agentapi.Options `json:"-"`
+
 	// Defaults are those that the keys were merged into.
 	Defaults Defaults `json:"-"`
 
@@ -248,29 +249,18 @@ func FromSpec(s *agentapi.Spec, ids map[string]string, certs string) *File {
 	return f
 }
 
-// setOptions sets the keys that are named like the options. The others are in logs.yaml, or only concern the agent.
-func (f *File) setOptions(o agentapi.Options) {
-	b, err := json.Marshal(o)
-	if err == nil {
-		err = json.Unmarshal(b, f)
-	}
-	if err != nil {
-		panic(fmt.Sprintf("config: an option does not have the type of its key: %v", err)) // a test sets all options
-	}
-}
-
 // MarshalJSON writes an explicit leave_on_terminate = false if StaysOnTerminate is set, because a client node leaves by
 // default.
 func (f *File) MarshalJSON() ([]byte, error) {
 	type keys File
 	if !f.StaysOnTerminate {
-		return json.Marshal((*keys)(f))
+		return marshalWithOptions((*keys)(f), f.Options)
 	}
-	return json.Marshal(struct {
+	return marshalWithOptions(struct {
 		*keys
 
 		LeaveOnTerminate bool `json:"leave_on_terminate"`
-	}{keys: (*keys)(f)})
+	}{keys: (*keys)(f)}, f.Options)
 }
 
 // FailoverString formats f as a value of the key wal_failover.

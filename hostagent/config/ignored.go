@@ -29,13 +29,12 @@ func (c *Config) whyIgnored(key string) string {
 	return ""
 }
 
-// serverKeys have no effect on a client node.
-var serverKeys = []string{
-	"stores", "raft_logstore", "convert_log", "wal_failover", "backup", "bootstrap", "bootstrap_expect", "autopilot", "leader_placement", "locality",
-	"raft_snapshot_threshold", "raft_snapshot_interval", "raft_trailing_logs", "performance.raft_multiplier", "other_datacenters",
+// serverKeys have no effect on a client node. The host agent does not give it load_balancer and auto_encrypt, but its own
+// file may set them.
+var serverKeys = append(optionKeys(isForServers, "load_balancer", "auto_encrypt"),
+	"stores", "raft_logstore", "convert_log", "wal_failover", "backup", "bootstrap", "bootstrap_expect", "autopilot", "locality",
 	"acl.tokens.initial_management", "acl.enable_key_list_policy",
-	"limits.memory", "limits.data_quota", "limits.server_checks", "limits.request_limits",
-}
+)
 
 // sharedKeys have no effect on a client node either, but the host agent writes them for all nodes.
 var sharedKeys = []string{"session_ttl_min", "servers.name", "servers.voter", "leave_on_interrupt"}

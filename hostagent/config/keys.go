@@ -15,9 +15,12 @@ import (
 // effectiveKeys returns the keys that can be obeyed, under their current names and sorted. No other key gets that verdict,
 // and TestEveryObeyedKeyHasAnEffect requires an observation for each.
 var effectiveKeys = sync.OnceValue(func() []string {
-	all := slices.Concat(fieldKeys(reflect.TypeFor[File](), ""), definitionKeys, effectiveWithoutField)
+	all := slices.Concat(fileKeys, definitionKeys, effectiveWithoutField)
+	for _, o := range plainOptions {
+		all = append(all, fieldKeys(o.field.Type, o.key)...)
+	}
 	slices.Sort(all)
-	return all
+	return slices.Compact(all)
 })
 
 // effectiveWithoutField are decoded by hand.

@@ -1,0 +1,138 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package config
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+// This file derives configuration keys from agentapi.Options. Released options also have a field in File, which takes
+// precedence. Every other option is plain: it passes through File.Options and Config.Options to node.Config.Options, and
+// is decoded, validated, hashed and reported without any code of its own.
+
+// An option is a field of agentapi.Options or of one of its blocks.
+type option struct {
+	key   string // its path, such as limits.memory
+	index []int  // for reflect.Value.FieldByIndex
+	field reflect.StructField
+}
+
+var (
+	// allOptions has each block before its keys.
+	allOptions = optionsOf(reflect.TypeFor[agentapi.Options](), "", nil)
+	// plainOptions are the options that the engine reads and File has no field for.
+	plainOptions = slices.DeleteFunc(slices.Clone(allOptions), func(o option) bool {
+		return o.field.Tag.Get("on") == "agent" || slices.ContainsFunc(fileKeys, func(key string) bool { return overlap(key, o.key) })
+	})
+	fileKeys = fieldKeys(reflect.TypeFor[File](), "")
+)
+
+func optionsOf(t reflect.Type, prefix string, index []int) (all []option) {
+	for field := range t.Fields() {
+		o := option{key: prefix + field.Tag.Get("tfsdk"), index: slices.Concat(index, field.Index), field: field}
+		all = append(all, o)
+		if field.Type.Kind() == reflect.Struct && field.Tag.Get("on") != "agent" {
+			all = append(all, optionsOf(field.Type, o.key+".", o.index)...)
+		}
+	}
+	return all
+}
+
+// optionKeys returns the keys of the options that match, apart from the given ones.
+func optionKeys(match func(reflect.StructField) bool, except ...string) (keys []string) {
+	for _, o := range allOptions {
+		if match(o.field) && !slices.Contains(except, o.key) {
+			keys = append(keys, o.key)
+		}
+	}
+	return keys
+}
+
+func isBlock(f reflect.StructField) bool {
+	return f.Type.Kind() == reflect.Struct || f.Type.Kind() == reflect.Map
+}
+
+func isForServers(f reflect.StructField) bool { return f.Tag.Get("on") == "servers" }
+
+// copyPlainOptions sets the plain options of to, and leaves its others unchanged.
+func copyPlainOptions(to *agentapi.Options, from agentapi.Options) {
+	for _, o := range plainOptions {
+		reflect.ValueOf(to).Elem().FieldByIndex(o.index).Set(reflect.ValueOf(from).FieldByIndex(o.index))
+	}
+}
+
+// movePlainOptions moves the plain options from one tree of keys to another.
+func movePlainOptions(to, from map[string]any) {
+	for _, o := range plainOptions {
+		moveKey(to, from, o.key)
+	}
+}
+
+func moveKey(to, from map[string]any, key string) {
+	name, rest, nested := strings.Cut(key, ".")
+	if block, ok := from[name].(map[string]any); nested && ok {
+		target, ok := to[name].(map[string]any)
+		if !ok {
+			target = map[string]any{}
+		}
+		if moveKey(target, block, rest); len(target) > 0 {
+			to[name] = target
+		}
+	} else if value, ok := from[name]; !nested && ok {
+		to[name] = value
+		delete(from, name)
+	}
+}
+
+// setOptions sets the keys of all options that the engine reads.
+func (f *File) setOptions(o agentapi.Options) {
+	if err := recode(f, o); err != nil {
+		panic(fmt.Sprintf("config: an option does not have the type of its key: %v", err)) // a test sets all options
+	}
+	copyPlainOptions(&f.Options, o)
+}
+
+// marshalWithOptions encodes keys, and adds the plain options that are set in o.
+func marshalWithOptions(keys any, o agentapi.Options) ([]byte, error) {
+	if reflect.ValueOf(o).IsZero() {
+		return json.Marshal(keys) // keeps the order of keys that released versions write
+	}
+	var tree, options map[string]any
+	if err := recode(&tree, keys); err != nil {
+		return nil, err
+	}
+	if err := recode(&options, o); err != nil {
+		return nil, err
+	}
+	movePlainOptions(tree, options)
+	return json.Marshal(tree)
+}
+
+// recode decodes the JSON form of from into to.
+func recode(to, from any) error {
+	b, err := json.Marshal(from)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(b, to)
+}
+
+// applyOptions copies the plain options to c, and validates all options that c has.
+func (f *File) applyOptions(c *Config) error {
+	o := f.Options
+	if c.Client != nil {
+		o = o.ForClient()
+	}
+	copyPlainOptions(&c.Options, o)
+	if problems := c.Problems(); len(problems) > 0 {
+		return f.withConfigKeys(problems[0])
+	}
+	return nil
+}
