@@ -26,7 +26,7 @@ var scenarios = map[string]func(*lab){
 // observedElsewhere lists the keys whose effect takes minutes or hours, by the test file that observes them in
 // compressed time.
 var observedElsewhere = map[string][]string{
-	"../cli/internal/daemon/engine_slow_keys_test.go": {
+	"../../internal/daemon/engine_slow_keys_test.go": {
 		"reconnect_timeout", "retry_interval", "autopilot.cleanup_dead_servers", "autopilot.server_stabilization_time",
 	},
 }
