@@ -32,19 +32,19 @@ func TestTablesFollowTheirDeclaration(t *testing.T) {
 		}
 		names[def.name] = true
 
-		source, target := withRow(id, "new"), withRow(id, "old")
+		source, target := withRow(id, "n"), withRow(id, "o") // one byte is also a valid lock index
 		replica := New()
 		if err := replica.Restore(bytes.NewReader(snapshotOf(t, source))); err != nil {
 			t.Fatal(err)
 		}
-		if got := row(replica, id); got != "new" || source.Bytes() == 0 {
+		if got := row(replica, id); got != "n" || source.Bytes() == 0 {
 			t.Errorf("%s: the row is %q after a snapshot, and the size is %d", def.name, got, source.Bytes())
 		}
 		export := source.Export()
 		data := exported(t, export, 1<<20)
 		apply(t, target, Command{Op: OpLoad, Key: "load", Value: data},
 			Command{Op: OpSwitch, Key: "load", Index: uint64(export.Rows), Value: AppendLoadSum(nil, LoadSum(0, data))})
-		want := map[restoreMode]string{restoreReplaces: "new", restoreKeeps: "old", restoreClears: ""}[def.restore]
+		want := map[restoreMode]string{restoreReplaces: "n", restoreKeeps: "o", restoreClears: ""}[def.restore]
 		if got := row(target, id); got != want {
 			t.Errorf("%s: the row is %q after a restore, want %q", def.name, got, want)
 		}
