@@ -4,10 +4,18 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"reflect"
+	"strings"
 	"sync"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 )
@@ -94,4 +102,76 @@ func (r *reloader) request(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// reload applies the settings that can change at run time, and logs those that require a restart. The returned error is
+// also logged.
+func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Logs, read nextConfig) error {
+	log, next, err := sinks.Logger(), read.config, read.err
+	if err == nil {
+		err = cmp.Or(c.CheckRenumbering(next), checkNewSpelling(c, next))
+	}
+	if err != nil {
+		log.Error("reload: the configuration is invalid; nothing was changed", "error", err)
+		return err
+	}
+	sinks.Reload(read.sinks) // reopens every file
+	log.SetLevel(hclog.LevelFromString(next.Log.Level))
+	var refused []error
+	if server, ok := n.runningNode.(*node.Node); ok && next.Client == nil {
+		refused = reloadServer(server, next, log)
+	}
+	refused = append(refused, reloadLocal(ctx, c, next, n, log))
+	if (c.Client == nil) != (next.Client == nil) {
+		log.Warn("reload: switching between server and client mode requires a restart")
+	}
+	c.Log, c.LogConfigFile, c.ServerRules, c.Backup = next.Log, next.LogConfigFile, next.ServerRules, next.Backup
+	c.LeaderPlacement = next.LeaderPlacement
+	if c.Client != nil && next.Client != nil {
+		c.Client.Stay = next.Client.Stay
+	}
+	log.Info("reloaded", "log_level", c.Log.Level)
+	var names []string
+	for _, ch := range agentapi.RestartRequired(c.Spec, next.Spec) {
+		names = append(names, fmt.Sprintf("%s %q → %q", ch.Attribute, ch.From, ch.To))
+	}
+	if !reflect.DeepEqual(c.TLS, next.TLS) {
+		names = append(names, "tls")
+	}
+	if c.Datacenter != next.Datacenter {
+		names = append(names, fmt.Sprintf("datacenter %q → %q", c.Datacenter, next.Datacenter))
+	}
+	if c.Running != nil {
+		c.Running = c.RunningAfterReload(next)
+		names = nil
+		for _, ch := range agentapi.Compare(c.Running.Values, next.Running.Values, c.Node) {
+			names = append(names, fmt.Sprintf("%s %q → %q", ch.Attribute, ch.From, ch.To))
+		}
+	}
+	if c.Access.Tokens.InitialManagement != next.Access.Tokens.InitialManagement { // the running configuration omits this secret
+		names = append(names, "acl.tokens.initial_management")
+	}
+	if len(names) > 0 {
+		log.Warn("reload: these settings require a restart", "changes", strings.Join(names, ", "))
+	}
+	return errors.Join(refused...)
+}
+
+// reloadServer applies the settings that only servers have. It returns an error for each one that was refused.
+func reloadServer(n *node.Node, next *config.Config, log hclog.Logger) (refused []error) {
+	if next.Finds != nil {
+		log.Debug("reload: the servers are discovered, not listed")
+	} else if err := n.SetServers(serversOf(next)); err != nil {
+		log.Error("reload: the server list is unchanged", "error", err)
+		refused = append(refused, fmt.Errorf("the server list is unchanged: %w", err))
+	}
+	if err := n.SetLeaderPlacement(next.LeaderPlacement); err != nil {
+		log.Error("reload: leader placement is unchanged", "error", err)
+		refused = append(refused, fmt.Errorf("leader placement is unchanged: %w", err))
+	}
+	if err := n.SetBackup(backupOf(next)); err != nil {
+		log.Error("reload: the backup settings are unchanged", "error", err)
+		refused = append(refused, fmt.Errorf("the backup settings are unchanged: %w", err))
+	}
+	return refused
 }

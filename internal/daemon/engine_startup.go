@@ -1,0 +1,118 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"syscall"
+
+	"github.com/google/uuid"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+)
+
+// defaultServerPort is used for a server address without a port.
+const defaultServerPort = 8300
+
+func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningNode, error) {
+	if c.Client == nil {
+		return node.Start(ctx, cfg)
+	}
+	cfg.Gossip.AwaitJoin = len(c.Client.Join) == 0
+	if cfg.AdvertiseAddress = c.Client.Advertise; cfg.Gossip.Lookup == nil {
+		cfg.Gossip.Lookup = lookup(c.Client.Join, defaultServerPort, cfg.Logger)
+	}
+	if cfg.Security != nil {
+		cfg.ClusterID = "" // the certificates authenticate the cluster, and its servers supply the ID
+	}
+	return node.StartClient(cfg, c.Client.Dir)
+}
+
+// keepID replaces a cluster ID that was derived from the servers' addresses with the ID recorded in the stores. The two
+// differ if a server has changed its address since the stores were created.
+func keepID(c *config.Config) {
+	if !c.DerivedID {
+		return
+	}
+	for _, s := range c.Stores {
+		id, err := store.Read(s.Path)
+		if err != nil || id.Cluster != c.Cluster.Name || id.Node != c.Node {
+			continue // node.Start reports the problem
+		}
+		if c.NodeID == config.NodeID(c.Cluster.ID, c.Node) {
+			c.NodeID = config.NodeID(id.ClusterID, c.Node)
+		}
+		c.Cluster.ID = id.ClusterID
+		return
+	}
+}
+
+// initStores initializes each empty store that has no configured ID, and creates the side disk's directory. Stores with
+// an ID are skipped: the agent assigns IDs, and under an agent an empty directory means that the disk is not mounted.
+func initStores(c *config.Config, log hclog.Logger) error {
+	if c.SideDisk != nil && len(c.StoreIDs) == 0 {
+		if err := os.MkdirAll(c.SideDisk.Path, 0o700); err != nil {
+			return err
+		}
+	}
+	for _, s := range c.Stores {
+		if c.StoreIDs[s.Path] != "" {
+			continue
+		}
+		_, err := store.Read(s.Path)
+		if !errors.Is(err, store.ErrNoIdentity) {
+			continue // node.Start validates an existing store
+		}
+		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewString()}
+		if err := store.Create(s.Path, id); err != nil {
+			return err
+		}
+		log.Info("created a store", "path", s.Path, "id", id.StoreID)
+	}
+	return nil
+}
+
+// cannotStart wraps a startup error with the remedy for its cause.
+func cannotStart(err error) error {
+	e := &agentapi.Error{What: "the engine cannot start", Why: err.Error(), Next: "Fix the cause and restart the engine; no data was lost."}
+	addr := "the address"
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
+		addr = op.Addr.String()
+	}
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		_, port, _ := net.SplitHostPort(addr)
+		e.Next = fmt.Sprintf("Another process is listening on %s: find it with `ss -ltnp 'sport = :%s'` and stop it, or change ports or bind_addr.", addr, port)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		e.Next = addr + " is not an address of this machine: change bind_addr or addresses."
+	case errors.Is(err, syscall.EACCES):
+		e.Next = "Grant this user permission to use it, or use another path or port."
+	case errors.Is(err, store.ErrLocked):
+		e.Next = "Stop the engine that has the store open; two engines on one store would corrupt it."
+	case errors.Is(err, node.ErrOrder):
+		e.Next = "Specify all stores of the node, in their original order. A server that loses its log could lose acknowledged writes."
+	case errors.Is(err, store.ErrForeign):
+		e.Next = "Specify an empty directory, or this node's own. Nothing was changed."
+	case errors.Is(err, failover.ErrFull):
+		e.Next = "Free up space on that disk. No data was lost."
+	case errors.Is(err, failover.ErrHung):
+		e.Next = "Check that disk. No data was lost: restart the engine when the disk responds."
+	case errors.Is(err, failover.ErrSideUnknown), errors.Is(err, failover.ErrSideMissing):
+		e.Next = "Follow the instructions in the message: acknowledged writes may exist only on the side disk."
+	case errors.Is(err, node.ErrLogDamaged), errors.Is(err, failover.ErrDamaged), errors.Is(err, store.ErrCorrupt):
+		e.Next = "The other servers have the data. Reset this server: set replace_store to its store in the cluster's configuration and apply, or run holdfast operator reset-server here. If there is no other server, restore a snapshot into a new cluster."
+	case errors.Is(err, store.ErrNoIdentity):
+		e.Next = "Mount the disk of the store. If it is lost, apply the cluster again: the store is recreated, and the server joins as a new member."
+	}
+	return e
+}
