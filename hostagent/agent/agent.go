@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
@@ -144,11 +145,11 @@ func Run(ctx context.Context, opts Options) (err error) {
 	if opts.Socket == "" {
 		opts.Socket = filepath.Join(opts.Dir, SocketName)
 	}
-	held, err := lock(opts.Dir)
+	held, err := nodedir.Lock(opts.Dir)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, unlock(held)) }()
+	defer func() { err = errors.Join(err, nodedir.Unlock(held)) }()
 	a, err := open(ctx, opts)
 	if err != nil {
 		return err
@@ -167,7 +168,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 		_ = l.Close()              // already closed if the server was started
 		_ = os.Remove(opts.Socket) // on failure, the next agent removes it
 	}()
-	if err := writeProcess(opts.Dir, opts.Binary, opts.Version, opts.Socket, a.started); err != nil {
+	if err := nodedir.WriteProcess(opts.Dir, opts.Binary, opts.Version, opts.Socket, a.started); err != nil {
 		return err
 	}
 
@@ -217,7 +218,7 @@ func newAgent(opts Options) *Agent {
 	a.turn <- struct{}{}
 	a.sum = sync.OnceValue(ownSum)
 	a.program = enginebinary.New(opts.Binary, programDir(opts))
-	a.keyring = pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(opts.Dir, pkiDir)))
+	a.keyring = pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(opts.Dir, nodedir.PKIDir)))
 	a.dirs = &status.Dirs{Contents: contents, Bound: inspectTimeout}
 	a.side = &status.Dirs{Bound: inspectTimeout}
 	return a
@@ -226,24 +227,24 @@ func newAgent(opts Options) *Agent {
 // load reads the state that the previous agent persisted.
 func (a *Agent) load() error {
 	dir := a.opts.Dir
-	var rec specRecord
-	if _, err := readJSON(filepath.Join(dir, specFile), &rec, &rec.Format); err != nil {
+	var rec nodedir.SpecRecord
+	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.SpecFile), &rec, &rec.Format); err != nil {
 		return err
 	}
-	if _, err := readJSON(filepath.Join(dir, storesFile), &a.mu.stores, &a.mu.stores.Format); err != nil {
+	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.StoresFile), &a.mu.stores, &a.mu.stores.Format); err != nil {
 		return err
 	}
-	if _, err := readJSON(filepath.Join(dir, configsFile), &a.mu.configs, &a.mu.configs.Format); err != nil {
+	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.ConfigsFile), &a.mu.configs, &a.mu.configs.Format); err != nil {
 		return err
 	}
-	if _, err := readJSON(filepath.Join(dir, unitFile), &a.mu.unit, &a.mu.unit.Format); err != nil {
+	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.UnitFile), &a.mu.unit, &a.mu.unit.Format); err != nil {
 		return err
 	}
 	if err := a.loadApply(); err != nil {
 		return err
 	}
 	var rates ratesRecord
-	if found, err := readJSON(filepath.Join(dir, ratesFile), &rates, &rates.Format); err != nil {
+	if found, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.RatesFile), &rates, &rates.Format); err != nil {
 		a.log.Warn("disk performance will be measured again", "error", err) // nothing depends on the measurements
 	} else if found {
 		a.mu.rates.record = &rates
@@ -252,7 +253,7 @@ func (a *Agent) load() error {
 		a.mu.gossipKey = rec.GossipKey
 		c, err := a.engineConfig(rec.Spec, a.mu.stores).Config()
 		if err != nil {
-			return &agentapi.Error{What: "the agent cannot use its stored spec", Why: fmt.Sprintf("%s: %v", filepath.Join(dir, specFile), err),
+			return &agentapi.Error{What: "the agent cannot use its stored spec", Why: fmt.Sprintf("%s: %v", filepath.Join(dir, nodedir.SpecFile), err),
 				Next: "Restore the file, or rename it and send the spec again."}
 		}
 		a.mu.spec, a.mu.written, a.mu.hash = rec.Spec, rec.Spec, c.Hash()
@@ -276,7 +277,7 @@ func (a *Agent) supervise(ctx context.Context) error {
 		return err
 	}
 	s, err := supervise.New(&supervise.Engine{
-		Dir: a.opts.Dir, Binary: a.program.Path(), ConfigFile: filepath.Join(a.opts.Dir, engineFile),
+		Dir: a.opts.Dir, Binary: a.program.Path(), ConfigFile: filepath.Join(a.opts.Dir, nodedir.EngineFile),
 		Config: func() (string, *agentapi.Spec) {
 			a.mu.Lock()
 			defer a.mu.Unlock()

@@ -13,10 +13,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 )
-
-// applyFile records the apply in progress. It is persisted because the apply may restart the agent.
-const applyFile = "apply.json"
 
 type applyRecord struct {
 	Format int `json:"format"`
@@ -39,7 +37,7 @@ func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, e
 	defer a.applying.mu.Unlock()
 	now := time.Now()
 	next, heard := a.applying.now.Next(now.Sub(a.applying.heard), c)
-	path := filepath.Join(a.opts.Dir, applyFile)
+	path := filepath.Join(a.opts.Dir, nodedir.ApplyFile)
 	switch next.ID {
 	case a.applying.now.ID:
 	case "":
@@ -47,7 +45,7 @@ func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, e
 			return agentapi.Applying{}, err
 		}
 	default:
-		if err := atomicfile.WriteJSON(path, applyRecord{format, next}); err != nil {
+		if err := atomicfile.WriteJSON(path, applyRecord{nodedir.Format, next}); err != nil {
 			return agentapi.Applying{}, err
 		}
 	}
@@ -63,7 +61,7 @@ func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, e
 // heartbeat.
 func (a *Agent) loadApply() error {
 	var rec applyRecord
-	_, err := readJSON(filepath.Join(a.opts.Dir, applyFile), &rec, &rec.Format)
+	_, err := nodedir.ReadJSON(filepath.Join(a.opts.Dir, nodedir.ApplyFile), &rec, &rec.Format)
 	a.applying.now, a.applying.heard = rec.Applying, time.Now()
 	return err
 }

@@ -20,16 +20,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
-// certsDir holds the engine's copies of the certificates, next to its configuration.
-const certsDir = "certs"
-
 const noCANext = "Import the CA from another server, or create it: terraform apply and holdfast tls rotate do either as needed."
-
-// certs returns the directory of the engine's certificates.
-func (p place) certs() string { return filepath.Join(p.dir, certsDir) }
 
 // certificatesLocked ensures that the node has a certificate that matches its spec, and that the engine has a copy. The
 // caller holds the turn.
@@ -161,7 +156,7 @@ func (a *Agent) pendingCertificates(spec *agentapi.Spec) []agentapi.Operation {
 	if err != nil || len(differ) == 0 {
 		return nil
 	}
-	return []agentapi.Operation{{Part: agentapi.PartCertificates, Field: "tls", Text: "copy " + strings.Join(differ, ", ") + " to " + at.certs()}}
+	return []agentapi.Operation{{Part: agentapi.PartCertificates, Field: "tls", Text: "copy " + strings.Join(differ, ", ") + " to " + at.Certs()}}
 }
 
 // deliverCertificates installs changed certificates and notifies the engine.
@@ -191,20 +186,20 @@ type certFile struct {
 // outdatedCopies returns the engine's files that differ from the keyring, in the order in which to replace them: a CA is
 // trusted before its certificate is used. Between key and certificate the pair does not match. A running engine then keeps
 // the previous pair, and one that is starting is started again.
-func (a *Agent) outdatedCopies(at place) ([]certFile, error) {
+func (a *Agent) outdatedCopies(at nodedir.EngineFiles) ([]certFile, error) {
 	files, err := a.keyring.Files()
 	if err != nil {
 		return nil, err
 	}
-	to := pki.Dir(at.certs()).Node()
+	to := pki.Dir(at.Certs()).Node()
 	all := []certFile{{to.CA, files.CA}, {to.Key, files.Key}, {to.Cert, files.Cert}}
 	all = append(all, a.signerCopy(at)...)
-	return slices.DeleteFunc(all, func(f certFile) bool { return at.same(f.path, f.text) }), nil
+	return slices.DeleteFunc(all, func(f certFile) bool { return isInstalled(at, f.path, f.text) }), nil
 }
 
 // installCertificates updates the engine's copies, and reports whether any has changed.
-func (a *Agent) installCertificates(at place) (changed bool, err error) {
-	if err := at.makeCerts(); err != nil {
+func (a *Agent) installCertificates(at nodedir.EngineFiles) (changed bool, err error) {
+	if err := makeCerts(at); err != nil {
 		return false, err
 	}
 	if !a.keyring.IsExternal() { // those were checked when they arrived
@@ -220,16 +215,16 @@ func (a *Agent) installCertificates(at place) (changed bool, err error) {
 		return false, err
 	}
 	for _, f := range outdated {
-		if err := at.replace(f.path, f.text); err != nil {
+		if err := replace(at, f.path, f.text); err != nil {
 			return true, fmt.Errorf("install %s: %w", f.path, err)
 		}
 	}
-	a.log.Info("installed certificates for the engine", "dir", at.certs())
+	a.log.Info("installed certificates for the engine", "dir", at.Certs())
 	return true, nil
 }
 
 // copiesDiffer returns the names of the outdated copies.
-func (a *Agent) copiesDiffer(at place) (names []string, err error) {
+func (a *Agent) copiesDiffer(at nodedir.EngineFiles) (names []string, err error) {
 	outdated, err := a.outdatedCopies(at)
 	for _, f := range outdated {
 		names = append(names, filepath.Base(f.path))
@@ -243,32 +238,32 @@ func (a *Agent) engineCertificates(spec *agentapi.Spec) (*pki.Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return scopeOf(spec).Load(pki.Dir(at.certs()).Node(), pki.Identity{Cluster: spec.Cluster.ID, Role: pki.Node, Name: spec.Node}, time.Now())
+	return scopeOf(spec).Load(pki.Dir(at.Certs()).Node(), pki.Identity{Cluster: spec.Cluster.ID, Role: pki.Node, Name: spec.Node}, time.Now())
 }
 
 // makeCerts creates the certificate directory. If the engine runs as another user, the agent still owns the directory
 // and the engine's group can only read it. Otherwise that user could redirect the agent's writes.
-func (p place) makeCerts() error {
-	dir, mode := p.certs(), fs.FileMode(0o700)
+func makeCerts(at nodedir.EngineFiles) error {
+	dir, mode := at.Certs(), fs.FileMode(0o700)
 	if err := os.MkdirAll(dir, mode); err != nil {
 		return err
 	}
-	if p.uid >= 0 {
+	if at.UID >= 0 {
 		mode = 0o750
-		if err := os.Lchown(dir, os.Geteuid(), p.gid); err != nil {
+		if err := os.Lchown(dir, os.Geteuid(), at.GID); err != nil {
 			return err
 		}
 	}
 	return os.Chmod(dir, mode)
 }
 
-// same reports whether the file at path contains b and is accessible only to the engine's user.
-func (p place) same(path string, b []byte) bool {
+// isInstalled reports whether the file at path contains b and is accessible only to the engine's user.
+func isInstalled(at nodedir.EngineFiles, path string, b []byte) bool {
 	fi, err := os.Lstat(path)
 	if err != nil || !fi.Mode().IsRegular() || fi.Mode().Perm() != 0o600 {
 		return false
 	}
-	if st, ok := fi.Sys().(*syscall.Stat_t); p.uid >= 0 && (!ok || int(st.Uid) != p.uid || int(st.Gid) != p.gid) {
+	if st, ok := fi.Sys().(*syscall.Stat_t); at.UID >= 0 && (!ok || int(st.Uid) != at.UID || int(st.Gid) != at.GID) {
 		return false
 	}
 	have, err := os.ReadFile(path)
@@ -277,8 +272,8 @@ func (p place) same(path string, b []byte) bool {
 
 // replace atomically and durably writes b to path. The file is accessible only to the engine's user from the moment it
 // appears under that name.
-func (p place) replace(path string, b []byte) error {
-	return atomicfile.Write(path, b, atomicfile.Owner{UID: p.uid, GID: p.gid, Mode: 0o600})
+func replace(at nodedir.EngineFiles, path string, b []byte) error {
+	return atomicfile.Write(path, b, atomicfile.Owner{UID: at.UID, GID: at.GID, Mode: 0o600})
 }
 
 // running returns the spec that the engine was started with, or nil if no engine is running.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
@@ -109,7 +110,7 @@ func TestEndingCA(t *testing.T) {
 // An old certificate is renewed without a convergence.
 func TestRenew(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
-	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), turn: make(chan struct{}, 1), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, pkiDir)))}
+	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), turn: make(chan struct{}, 1), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, nodedir.PKIDir)))}
 	a.turn <- struct{}{}
 	old := now.Add(-pki.LeafLifetime * 3 / 4)
 	spec := &agentapi.Spec{Cluster: agentapi.Cluster{Name: "orders", ID: ordersID}, Node: "a", BindAddress: "127.0.0.1", Ports: agentapi.Ports{HTTPS: 1}, TLS: &agentapi.TLS{}}
@@ -146,7 +147,7 @@ func TestInstallForUser(t *testing.T) {
 		t.Skip("requires root")
 	}
 	dir := t.TempDir()
-	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, pkiDir)))}
+	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, nodedir.PKIDir)))}
 	now := time.Now()
 	if err := a.keyring.MakeCA(pki.Owner{ClusterName: "orders", Cluster: ordersID, Node: "a"}, "", now); err != nil {
 		t.Fatal(err)
@@ -154,7 +155,7 @@ func TestInstallForUser(t *testing.T) {
 	if err := a.keyring.Issue([]string{"127.0.0.1"}, "", now); err != nil {
 		t.Fatal(err)
 	}
-	at := place{dir: filepath.Join(dir, "etc"), uid: 65534, gid: 65533}
+	at := nodedir.EngineFiles{Dir: filepath.Join(dir, "etc"), UID: 65534, GID: 65533}
 	install := func(want bool) {
 		t.Helper()
 		changed, err := a.installCertificates(at)
@@ -169,7 +170,7 @@ func TestInstallForUser(t *testing.T) {
 		uid, gid uint32
 	}{"certs": {0o750, 0, 65533}, "certs/ca.crt": {0o600, 65534, 65533}, "certs/node.crt": {0o600, 65534, 65533}, "certs/node.key": {0o600, 65534, 65533}}
 	for name, w := range want {
-		fi, err := os.Lstat(filepath.Join(at.dir, name))
+		fi, err := os.Lstat(filepath.Join(at.Dir, name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -177,7 +178,7 @@ func TestInstallForUser(t *testing.T) {
 			t.Errorf("%s: %v %d:%d", name, fi.Mode(), st.Uid, st.Gid)
 		}
 	}
-	if entries, err := os.ReadDir(at.certs()); err != nil || len(entries) != 3 {
+	if entries, err := os.ReadDir(at.Certs()); err != nil || len(entries) != 3 {
 		t.Errorf("%v %v", entries, err)
 	}
 	// Any modification of a copy is detected and repaired.
@@ -188,7 +189,7 @@ func TestInstallForUser(t *testing.T) {
 		"missing": os.Remove,
 		"a link":  func(p string) error { return os.Rename(p, p+".moved") },
 	} {
-		key := filepath.Join(at.certs(), "node.key")
+		key := filepath.Join(at.Certs(), "node.key")
 		if err := spoil(key); err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +204,7 @@ func TestInstallForUser(t *testing.T) {
 		install(true)
 		install(false)
 	}
-	if _, err := pki.Load(pki.Dir(at.certs()).Node(), pki.Identity{Cluster: ordersID, Role: pki.Node, Name: "a"}, now); err != nil {
+	if _, err := pki.Load(pki.Dir(at.Certs()).Node(), pki.Identity{Cluster: ordersID, Role: pki.Node, Name: "a"}, now); err != nil {
 		t.Error(err)
 	}
 }

@@ -7,11 +7,8 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 )
-
-// configsFile maps configuration hashes to specs in systemd mode. An engine reports only the hash of the configuration
-// that it runs with.
-const configsFile = "configs.json"
 
 // configsKept is the number of configurations that are recorded. An engine with an older one needs a restart, but the
 // status cannot list the differences.
@@ -30,7 +27,7 @@ type configRecord struct {
 
 // with returns a copy of the record with the configuration added.
 func (r configsRecord) with(hash string, spec *agentapi.Spec) configsRecord {
-	next := configsRecord{Format: format, Configs: []configRecord{{hash, spec}}}
+	next := configsRecord{Format: nodedir.Format, Configs: []configRecord{{hash, spec}}}
 	for _, c := range r.Configs {
 		if c.Hash != hash && len(next.Configs) < configsKept {
 			next.Configs = append(next.Configs, c)

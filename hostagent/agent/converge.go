@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -221,7 +222,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		return problems
 	}
 	at, err := a.place()
-	if err == nil && a.opts.Systemd && at.uid < 0 {
+	if err == nil && a.opts.Systemd && at.UID < 0 {
 		err = errors.New("missing user " + units.DefaultUser + ", or its group, in /etc/passwd and /etc/group, where system services expect them")
 	}
 	if err != nil {
@@ -252,7 +253,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		return problems
 	}
 	a.ratesLocked(ctx, c, spec)
-	next := storesRecord{Format: format, SideMounts: stores.SideMounts}.withSides(mayArm(stores.Sides, spec), spec)
+	next := storesRecord{Format: nodedir.Format, SideMounts: stores.SideMounts}.withSides(mayArm(stores.Sides, spec), spec)
 	for i, st := range spec.Stores {
 		next.Stores = append(next.Stores, storeRecord{st.Path, ids[i]})
 	}
@@ -264,12 +265,12 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 
 // directoriesLocked creates the store and side directories concurrently, so that a hung disk does not delay the others.
 // ids holds the store IDs in order, with "" for a store that has a problem.
-func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at place, anew bool) (ids []string, problems []agentapi.Problem) {
+func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at nodedir.EngineFiles, anew bool) (ids []string, problems []agentapi.Problem) {
 	ws := desiredDirectories(spec, stores, anew)
 	ids, errs := make([]string, len(ws)), make([]error, len(ws))
 	var wg sync.WaitGroup
 	for i, w := range ws {
-		w.Owner = at.owner()
+		w.Owner = at.Owner()
 		wg.Go(func() {
 			made := make(chan string, 1) // avoids a data race with a result that arrives after the timeout
 			errs[i] = a.disks.Do(w.Path, diskBound, func() error {

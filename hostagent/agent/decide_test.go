@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 )
 
@@ -145,7 +146,7 @@ func TestReadJSON(t *testing.T) {
 				}
 			}
 			var rec storesRecord
-			found, err := readJSON(path, &rec, &rec.Format)
+			found, err := nodedir.ReadJSON(path, &rec, &rec.Format)
 			if found != tc.found || (err != nil) != (tc.says != "") {
 				t.Fatalf("found %v, %v", found, err)
 			}

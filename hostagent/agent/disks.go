@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -118,8 +119,8 @@ type bounder interface {
 //
 // If the node has converged before and only its side disk fails, the engine may start. It serves without a side disk
 // that it does not need, and refuses to start without one that it needs (rule 8 of package failover).
-func (a *Agent) disksLocked(ctx context.Context, c *convergence, spec *agentapi.Spec, stores storesRecord, at place) ([]disk.Mount, []agentapi.Problem) {
-	s := diskSpec(spec, stores, at.uid, at.gid, c.mayReplace(spec))
+func (a *Agent) disksLocked(ctx context.Context, c *convergence, spec *agentapi.Spec, stores storesRecord, at nodedir.EngineFiles) ([]disk.Mount, []agentapi.Problem) {
+	s := diskSpec(spec, stores, at.UID, at.GID, c.mayReplace(spec))
 	if !a.opts.Systemd || len(s.Disks) == 0 {
 		return nil, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -82,7 +83,7 @@ func (a *Agent) drift(running *api.RunningConfig, spec *agentapi.Spec) drift {
 	if a.opts.Systemd && len(changes) > 0 {
 		dropIns = a.dropIns.get(units.EngineUnit, func() []string { return units.EngineOverrides("/") })
 	}
-	return classify(changes, running, filepath.Join(a.engineDir(), engineFile), dropIns)
+	return classify(changes, running, filepath.Join(a.engineDir(), nodedir.EngineFile), dropIns)
 }
 
 // problems returns one problem for each file that overrides attributes.
@@ -156,7 +157,7 @@ func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
 	d := a.currentDrift(ctx, spec)
 	add("reload the configuration", d.reload)
 
-	path := filepath.Join(a.engineDir(), engineFile)
+	path := filepath.Join(a.engineDir(), nodedir.EngineFile)
 	file, _, err := config.Read([]string{path}, nil)
 	if err != nil { // the error may quote a secret
 		return append(ops, agentapi.Operation{Part: agentapi.PartEngine, Text: "restore " + path + ", which is missing or invalid"})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -49,7 +50,7 @@ func TestDrift(t *testing.T) {
 			if err != nil || !strings.Contains(string(text), tc.edit[0]) {
 				t.Fatalf("%s, %v", text, err)
 			}
-			files := []string{filepath.Join(a.opts.Dir, engineFile), filepath.Join(a.opts.Dir, "extra.hcl")}
+			files := []string{filepath.Join(a.opts.Dir, nodedir.EngineFile), filepath.Join(a.opts.Dir, "extra.hcl")}
 			for i, text := range []string{strings.Replace(string(text), tc.edit[0], tc.edit[1], 1), tc.second + "\nbootstrap = false"} {
 				if err := os.WriteFile(files[i], []byte(text), 0o600); err != nil {
 					t.Fatal(err)

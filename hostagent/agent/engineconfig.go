@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -26,12 +27,12 @@ func (a *Agent) engineDir() string {
 
 // engineConfig returns the engine.json for a spec.
 func (a *Agent) engineConfig(spec *agentapi.Spec, stores storesRecord) *config.File {
-	file := config.FromSpec(spec, stores.ids(), place{dir: a.engineDir()}.certs())
+	file := config.FromSpec(spec, stores.ids(), nodedir.EngineFiles{Dir: a.engineDir()}.Certs())
 	if spec.IsClient() {
 		file.DataDir = a.clientDir()
 	}
 	if spec.Log.Buffering != nil || len(spec.LogSinks) > 0 {
-		file.LogConfigFile = filepath.Join(a.engineDir(), logsFile)
+		file.LogConfigFile = filepath.Join(a.engineDir(), nodedir.LogsFile)
 	}
 	if spec.GossipKeyVersion != "" {
 		a.mu.Lock()
@@ -43,7 +44,7 @@ func (a *Agent) engineConfig(spec *agentapi.Spec, stores storesRecord) *config.F
 
 // logsConfig returns the logs.yaml for a spec.
 func (a *Agent) logsConfig(spec *agentapi.Spec) ([]byte, error) {
-	dir := filepath.Join(a.opts.Dir, logsDir)
+	dir := filepath.Join(a.opts.Dir, nodedir.LogsDir)
 	if a.opts.Systemd {
 		dir = units.EngineLogDir
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 )
 
@@ -116,7 +117,7 @@ func ReplaceStore(opts Options, path string) (id string, err error) {
 	}
 	spec, stores := a.mu.spec, a.mu.stores
 	if spec == nil || stores.id(path) == "" {
-		return "", refuse("the agent of "+opts.Dir+" has no record of a store there", "Find its path in "+filepath.Join(opts.Dir, storesFile)+".")
+		return "", refuse("the agent of "+opts.Dir+" has no record of a store there", "Find its path in "+filepath.Join(opts.Dir, nodedir.StoresFile)+".")
 	}
 	at, err := a.place()
 	if err != nil {
@@ -133,7 +134,7 @@ func ReplaceStore(opts Options, path string) (id string, err error) {
 		if err != nil {
 			return "", err
 		}
-		w.Anew, w.Owner = true, at.owner()
+		w.Anew, w.Owner = true, at.Owner()
 		step, err := layout.Decide(w, f)
 		if err != nil {
 			return "", err

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
@@ -318,17 +319,17 @@ func TestPlaceWrite(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("requires root")
 	}
-	at := place{dir: filepath.Join(t.TempDir(), "etc"), uid: 4711, gid: 4712}
+	at := nodedir.EngineFiles{Dir: filepath.Join(t.TempDir(), "etc"), UID: 4711, GID: 4712}
 	for range 2 {
-		if err := at.writeJSON("engine.json", map[string]int{"a": 1}); err != nil {
+		if err := at.WriteJSON("engine.json", map[string]int{"a": 1}); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(at.dir, "engine.json.new"), nil, 0o666); err != nil { // left by a killed agent
+		if err := os.WriteFile(filepath.Join(at.Dir, "engine.json.new"), nil, 0o666); err != nil { // left by a killed agent
 			t.Fatal(err)
 		}
 	}
 	for name, mode := range map[string]os.FileMode{"": os.ModeDir | 0o750, "engine.json": 0o640} {
-		fi, err := os.Stat(filepath.Join(at.dir, name))
+		fi, err := os.Stat(filepath.Join(at.Dir, name))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,9 +16,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// pkiDir is the keyring's directory within the node directory.
-const pkiDir = "pki"
-
 // PKI implements agentapi.Backend. It probes the engine for the certificates in use.
 func (a *Agent) PKI(ctx context.Context) (agentapi.PKI, error) {
 	p, held, err := a.readPKI()

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
@@ -21,7 +22,7 @@ func (a *Agent) allowsEnrollment() bool {
 }
 
 // signerCopy returns the engine's copy of the CA key, if it needs one and the keyring has the key.
-func (a *Agent) signerCopy(at place) []certFile {
+func (a *Agent) signerCopy(at nodedir.EngineFiles) []certFile {
 	if !a.allowsEnrollment() || a.keyring.IsExternal() {
 		return nil
 	}
@@ -29,15 +30,15 @@ func (a *Agent) signerCopy(at place) []certFile {
 	if err != nil {
 		return nil // the node's status reports the missing key, and an apply restores it
 	}
-	return []certFile{{pki.Dir(at.certs()).SignerKey(), key}}
+	return []certFile{{pki.Dir(at.Certs()).SignerKey(), key}}
 }
 
 // removeSignerCopy deletes that copy if the engine does not need it.
-func (a *Agent) removeSignerCopy(at place) error {
+func (a *Agent) removeSignerCopy(at nodedir.EngineFiles) error {
 	if a.allowsEnrollment() && !a.keyring.IsExternal() {
 		return nil
 	}
-	if err := os.Remove(pki.Dir(at.certs()).SignerKey()); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(pki.Dir(at.Certs()).SignerKey()); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

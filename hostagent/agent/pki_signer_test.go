@@ -12,13 +12,14 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
 // The engine has the key of the newest CA exactly while auto_encrypt.allow_tls is set.
 func TestSignerCopy(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
-	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, pkiDir)))}
+	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, nodedir.PKIDir)))}
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -38,7 +39,7 @@ func TestSignerCopy(t *testing.T) {
 		check(err)
 		held, err := a.keyring.Held(now)
 		check(err)
-		copies := pki.Dir(at.certs())
+		copies := pki.Dir(at.Certs())
 		if _, err := copies.OpenSigner(held.CAs[:1], now); (err == nil) != step.allow || pki.Exists(copies.SignerKey()) != step.allow {
 			t.Errorf("%+v: %v", step, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
 )
 
@@ -24,9 +25,6 @@ import (
 //
 // Once a node has converged, failing steps no longer prevent its engine from starting: a replica that stays down after
 // a reboot would be the worse problem. On a new node, the engine does not start until all steps have completed.
-
-// provisionDir holds the record of provisioning steps.
-const provisionDir = "provision"
 
 // provisioning is the state of the current spec's steps.
 type provisioning struct {
@@ -40,7 +38,7 @@ type provisioning struct {
 }
 
 func (a *Agent) provisionHost(node string) *provision.Host {
-	return provision.NewHost(filepath.Join(a.opts.Dir, provisionDir), node)
+	return provision.NewHost(filepath.Join(a.opts.Dir, nodedir.ProvisionDir), node)
 }
 
 // provisionLocked runs the provisioning steps that are due. It returns the problems that block the convergence, and

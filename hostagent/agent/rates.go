@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/rate"
 )
 
@@ -29,9 +30,6 @@ import (
 // down. The record identifies devices by attributes that are stable across reboots. A slow side disk is better than
 // none, so neither a slow disk nor a failed measurement prevents the engine from starting. Both are reported in the
 // status.
-
-// ratesFile is the record of a measurement.
-const ratesFile = "rates.json"
 
 // Limits of a measurement.
 const (
@@ -193,7 +191,7 @@ func (a *Agent) ratesLocked(ctx context.Context, c *convergence, spec *agentapi.
 		}
 	}
 	if err == nil && !sameRecord(next, at.record) {
-		err = atomicfile.WriteJSON(filepath.Join(a.opts.Dir, ratesFile), next)
+		err = atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.RatesFile), next)
 	}
 	at = ratesState{record: next}
 	switch {
@@ -250,7 +248,7 @@ func (r *ratesRecord) best(o *ratesRecord) *ratesRecord {
 
 // measure measures the disks sequentially, because they may share hardware.
 func (a *Agent) measure(ctx context.Context, data []rated, side rated) (*ratesRecord, error) {
-	rec := &ratesRecord{Format: format, At: time.Now()}
+	rec := &ratesRecord{Format: nodedir.Format, At: time.Now()}
 	each := ratesTime / time.Duration(3*(len(data)+1)) // see rate.Options.Time
 	one := func(d rated) (measured, error) {
 		ctx, cancel := context.WithTimeout(ctx, rateBound)

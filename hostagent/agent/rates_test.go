@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 )
 
 // Only directories on dedicated disks are compared.
@@ -237,7 +238,7 @@ func TestRates(t *testing.T) {
 	r := newRatesRig(t)
 	a := r.agent()
 	// An engine that the agent does not know of has the store open.
-	if _, problems := a.directoriesLocked(r.spec(), storesRecord{}, place{uid: -1, gid: -1}, false); len(problems) > 0 {
+	if _, problems := a.directoriesLocked(r.spec(), storesRecord{}, nodedir.EngineFiles{UID: -1, GID: -1}, false); len(problems) > 0 {
 		t.Fatalf("%+v", problems)
 	}
 	lock, err := os.Create(filepath.Join(r.spec().Stores[0].Path, store.LockName))
@@ -288,7 +289,7 @@ func TestRatesOfHungDisk(t *testing.T) {
 	t.Parallel()
 	r := newRatesRig(t)
 	a := r.agent()
-	if _, problems := a.directoriesLocked(r.spec(), storesRecord{}, place{uid: -1, gid: -1}, false); len(problems) > 0 {
+	if _, problems := a.directoriesLocked(r.spec(), storesRecord{}, nodedir.EngineFiles{UID: -1, GID: -1}, false); len(problems) > 0 {
 		t.Fatalf("%+v", problems)
 	}
 	point, err := os.Open(r.sidePoint)

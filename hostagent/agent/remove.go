@@ -20,7 +20,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
@@ -33,13 +35,13 @@ const claimFile = "node.json"
 // records lists everything that an agent in systemd mode keeps in its directory (see the package comment). The spec
 // determines what a removal has to do, so it is deleted last.
 var records = []string{
-	lockFile, processFile, applyFile, storesFile, ratesFile, configsFile, unitFile, provisionDir, engineFile, logsFile, logsDir, pkiDir, certsDir, agentapi.EngineTokenFile,
-	"wanted.json", "engine-process.json", "engine.log", "engine.log.1", disk.LockName, SocketName, specFile,
+	nodedir.LockFile, nodedir.ProcessFile, nodedir.ApplyFile, nodedir.StoresFile, nodedir.RatesFile, nodedir.ConfigsFile, nodedir.UnitFile, nodedir.ProvisionDir, nodedir.EngineFile, nodedir.LogsFile, nodedir.LogsDir, nodedir.PKIDir, nodedir.CertsDir, agentapi.EngineTokenFile,
+	"wanted.json", "engine-process.json", "engine.log", "engine.log.1", disk.LockName, SocketName, nodedir.SpecFile,
 }
 
 // unproven lists the records that are not evidence of a cluster. An agent that never had a spec leaves them behind, and
 // so does a removal that is interrupted near its end.
-var unproven = []string{lockFile, processFile, applyFile, "wanted.json", disk.LockName}
+var unproven = []string{nodedir.LockFile, nodedir.ProcessFile, nodedir.ApplyFile, "wanted.json", disk.LockName}
 
 // removeStop is the timeout for systemd to stop the engine or a mount.
 const removeStop = 2 * time.Minute
@@ -66,7 +68,7 @@ func Remove(ctx context.Context, r Removal) error {
 	if err != nil {
 		return err
 	}
-	etc := place{dir: filepath.Dir(units.DefaultConfig)}
+	etc := nodedir.EngineFiles{Dir: filepath.Dir(units.DefaultConfig)}
 	if err := r.configuration(etc, spec != nil); err != nil {
 		return err
 	}
@@ -104,7 +106,7 @@ func Remove(ctx context.Context, r Removal) error {
 			return err
 		}
 	}
-	if err := etc.clear(); err != nil {
+	if err := removeEngineFiles(etc); err != nil {
 		return err
 	}
 	if err := removeNamed(filepath.Dir(units.DefaultSocket), filepath.Base(units.DefaultSocket)); err != nil {
@@ -144,8 +146,8 @@ func (r Removal) records() (*agentapi.Spec, error) {
 	if id := claim.Cluster.ID; id != "" && id != r.ClusterID {
 		return nil, r.refuse(fmt.Sprintf("the machine is claimed by the cluster %q (%s), not by %s", claim.Cluster.Name, id, r.ClusterID), next)
 	}
-	var rec specRecord
-	if _, err := readJSON(filepath.Join(r.Dir, specFile), &rec, &rec.Format); err != nil {
+	var rec nodedir.SpecRecord
+	if _, err := nodedir.ReadJSON(filepath.Join(r.Dir, nodedir.SpecFile), &rec, &rec.Format); err != nil {
 		return nil, err
 	}
 	if rec.Spec != nil && rec.Spec.Cluster.ID != r.ClusterID {
@@ -169,8 +171,8 @@ func (r Removal) unknown() error {
 	}
 	for _, e := range entries {
 		if name := strings.TrimSuffix(e.Name(), ".new"); !slices.Contains(unproven, name) {
-			return r.refuse(fmt.Sprintf("%s has %s but no %s: the node's cluster cannot be determined", r.Dir, e.Name(), specFile),
-				"Nothing was changed. Restore "+specFile+", or inspect the contents and move them elsewhere.")
+			return r.refuse(fmt.Sprintf("%s has %s but no %s: the node's cluster cannot be determined", r.Dir, e.Name(), nodedir.SpecFile),
+				"Nothing was changed. Restore "+nodedir.SpecFile+", or inspect the contents and move them elsewhere.")
 		}
 	}
 	return nil
@@ -178,8 +180,8 @@ func (r Removal) unknown() error {
 
 // configuration returns an error if engine.json belongs to another cluster or was not written by the agent. known
 // indicates that the node's spec exists, which proves ownership.
-func (r Removal) configuration(etc place, known bool) error {
-	path := filepath.Join(etc.dir, engineFile)
+func (r Removal) configuration(etc nodedir.EngineFiles, known bool) error {
+	path := filepath.Join(etc.Dir, nodedir.EngineFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) || known {
 		return nil
@@ -271,7 +273,7 @@ func (r Removal) lockAgentDir() (done func(), err error) {
 	if _, err := os.Stat(r.Dir); errors.Is(err, os.ErrNotExist) {
 		return func() {}, nil
 	}
-	f, err := lock(r.Dir)
+	f, err := nodedir.Lock(r.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -385,4 +387,18 @@ func removeNamed(dir string, names ...string) error {
 		return err
 	}
 	return nil
+}
+
+// removeEngineFiles removes the files that the agent wrote for the engine, and their directory if it is then empty.
+func removeEngineFiles(at nodedir.EngineFiles) error {
+	var certs []string
+	n := pki.Dir(at.Certs()).Node()
+	for _, path := range []string{n.CA, n.Cert, n.Key, pki.Dir(at.Certs()).SignerKey()} {
+		name := filepath.Base(path)
+		certs = append(certs, name, name+".new")
+	}
+	if err := removeNamed(at.Certs(), certs...); err != nil {
+		return err
+	}
+	return removeNamed(at.Dir, nodedir.EngineFile, nodedir.EngineFile+".new", agentapi.EngineTokenFile, agentapi.EngineTokenFile+".new")
 }

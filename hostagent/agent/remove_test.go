@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 )
 
 // A removal requires the records to name the given cluster, or to be gone because an interrupted removal deleted them.
@@ -47,15 +48,15 @@ func TestRemovalRecords(t *testing.T) {
 				}
 			}
 			if tc.name == "neither claim nor spec" {
-				if err := os.Mkdir(filepath.Join(dir, pkiDir), 0o700); err != nil {
+				if err := os.Mkdir(filepath.Join(dir, nodedir.PKIDir), 0o700); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if err := os.WriteFile(filepath.Join(dir, lockFile), nil, 0o600); err != nil { // left by an interrupted removal
+			if err := os.WriteFile(filepath.Join(dir, nodedir.LockFile), nil, 0o600); err != nil { // left by an interrupted removal
 				t.Fatal(err)
 			}
 			if tc.spec {
-				if err := atomicfile.WriteJSON(filepath.Join(dir, specFile), specRecord{Format: format, Spec: spec}); err != nil {
+				if err := atomicfile.WriteJSON(filepath.Join(dir, nodedir.SpecFile), nodedir.SpecRecord{Format: nodedir.Format, Spec: spec}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -78,7 +79,7 @@ func TestRemovalRecords(t *testing.T) {
 func TestRemovalForgets(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "holdfast")
 	theirs := filepath.Join(dir, "data", "store", "wal")
-	for _, name := range []string{"pki/ca.key", specFile, storesFile, storesFile + ".new", claimFile, "data/store/wal"} {
+	for _, name := range []string{"pki/ca.key", nodedir.SpecFile, nodedir.StoresFile, nodedir.StoresFile + ".new", claimFile, "data/store/wal"} {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
 			t.Fatal(err)
@@ -143,16 +144,16 @@ func TestRemovalConfiguration(t *testing.T) {
 		{"damaged", "{", false, "cannot be determined"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			at := place{dir: filepath.Join(t.TempDir(), "etc"), uid: -1, gid: -1}
+			at := nodedir.EngineFiles{Dir: filepath.Join(t.TempDir(), "etc"), UID: -1, GID: -1}
 			files := []string{"logs.yaml", "certs/theirs.crt", "certs/node.key", "certs/node.crt.new", "engine.json.new"}
 			for _, name := range files {
-				path := filepath.Join(at.dir, name)
+				path := filepath.Join(at.Dir, name)
 				if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
 					t.Fatal(err)
 				}
 			}
 			if tc.text != "" {
-				if err := os.WriteFile(filepath.Join(at.dir, engineFile), []byte(tc.text), 0o600); err != nil {
+				if err := os.WriteFile(filepath.Join(at.Dir, nodedir.EngineFile), []byte(tc.text), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -160,15 +161,15 @@ func TestRemovalConfiguration(t *testing.T) {
 			if tc.says == "" && err != nil || tc.says != "" && (err == nil || !strings.Contains(err.Error(), tc.says)) {
 				t.Errorf("%v", err)
 			}
-			if ferr := at.foreign(false); (ferr != nil) != (tc.text != "") || at.foreign(true) != nil {
+			if ferr := at.CheckForeign(false); (ferr != nil) != (tc.text != "") || at.CheckForeign(true) != nil {
 				t.Errorf("without a record: %v", ferr)
 			}
-			if err := at.clear(); err != nil {
+			if err := removeEngineFiles(at); err != nil {
 				t.Fatal(err)
 			}
 			var left []string
-			for _, name := range append(files, engineFile) {
-				if _, err := os.Stat(filepath.Join(at.dir, name)); err == nil {
+			for _, name := range append(files, nodedir.EngineFile) {
+				if _, err := os.Stat(filepath.Join(at.Dir, name)); err == nil {
 					left = append(left, name)
 				}
 			}

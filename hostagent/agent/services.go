@@ -162,7 +162,7 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 			return nil, nil, err
 		}
 		// If the user does not exist yet, any IDs will do: its directories have to be created in any case.
-		s := diskSpec(spec, stores, max(at.uid, 0), max(at.gid, 0), anew)
+		s := diskSpec(spec, stores, max(at.UID, 0), max(at.GID, 0), anew)
 		if len(s.Disks) > 0 {
 			plan, err := a.planDisks(ctx, s)
 			sure := slices.DeleteFunc(disk.Refusals(err), func(r *disk.Refusal) bool { return r.Unsure })

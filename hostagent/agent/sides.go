@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -126,7 +127,7 @@ func (a *Agent) forgetSides(ctx context.Context) {
 		return
 	}
 	if err := a.install(spec, next); err != nil {
-		a.log.Warn("cannot record the state of previous side directories", "file", filepath.Join(a.opts.Dir, storesFile), "error", err)
+		a.log.Warn("cannot record the state of previous side directories", "file", filepath.Join(a.opts.Dir, nodedir.StoresFile), "error", err)
 		return
 	}
 	if a.opts.Systemd { // remove the mount and the engine's permission to write there

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -104,7 +105,7 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 		return res, nil
 	}
 	if len(res.Changes) > 0 || relocated || key != oldKey {
-		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, specFile), specRecord{format, spec, key}); err != nil {
+		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.SpecFile), nodedir.SpecRecord{Format: nodedir.Format, Spec: spec, GossipKey: key}); err != nil {
 			return agentapi.SpecResult{}, fmt.Errorf("save the spec: %w", err)
 		}
 		a.log.Info("new spec", "changes", attributes(res.Changes))
@@ -235,7 +236,7 @@ func (a *Agent) foreign() error {
 	a.mu.Lock()
 	known := len(a.mu.configs.Configs) > 0 && (len(a.mu.stores.Stores) > 0 || a.mu.configs.Configs[0].Spec.IsClient())
 	a.mu.Unlock()
-	return place{dir: filepath.Dir(units.DefaultConfig)}.foreign(known)
+	return nodedir.EngineFiles{Dir: filepath.Dir(units.DefaultConfig)}.CheckForeign(known)
 }
 
 // install writes the agent's records and the engine's configuration. The store IDs, and the side directories that logs
@@ -248,7 +249,7 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	if err := a.foreign(); err != nil { // check before writing the records that would prove ownership
 		return err
 	}
-	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, storesFile), stores); err != nil {
+	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.StoresFile), stores); err != nil {
 		return err
 	}
 	file := a.engineConfig(withPrevious(spec, stores.Sides), stores)
@@ -265,11 +266,11 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	a.mu.Unlock()
 	if a.opts.Systemd { // record the configuration before an engine can run with it
 		configs = configs.with(c.Hash(), spec)
-		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, configsFile), configs); err != nil {
+		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.ConfigsFile), configs); err != nil {
 			return err
 		}
 	}
-	if err := at.writeJSON(engineFile, file); err != nil {
+	if err := at.WriteJSON(nodedir.EngineFile, file); err != nil {
 		return err
 	}
 	a.mu.Lock()
@@ -283,7 +284,7 @@ func (a *Agent) clientDir() string {
 	if a.opts.Systemd {
 		return units.ClientDir
 	}
-	return filepath.Join(a.opts.Dir, clientDir)
+	return filepath.Join(a.opts.Dir, nodedir.ClientDir)
 }
 
 // problem converts an error to a status problem.

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
 )
 
@@ -47,7 +48,7 @@ func TestFailedStepInBackground(t *testing.T) {
 			t.Errorf("marks %q, %v; want %q", b, err, marks)
 		}
 	}
-	record := filepath.Join(dir, provisionDir)
+	record := filepath.Join(dir, nodedir.ProvisionDir)
 	if err := os.WriteFile(record, nil, 0o600); err != nil { // a file blocks the record's directory
 		t.Fatal(err)
 	}

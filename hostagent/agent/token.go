@@ -25,7 +25,7 @@ func (a *Agent) EngineToken(context.Context) (agentapi.EngineToken, error) {
 	}
 	a.token.Lock()
 	defer a.token.Unlock()
-	path := filepath.Join(at.dir, agentapi.EngineTokenFile)
+	path := filepath.Join(at.Dir, agentapi.EngineTokenFile)
 	b, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return agentapi.EngineToken{}, fmt.Errorf("read the engine's token: %w", err)
@@ -33,7 +33,7 @@ func (a *Agent) EngineToken(context.Context) (agentapi.EngineToken, error) {
 	secret := strings.TrimSpace(string(b))
 	if secret == "" {
 		secret = rand.Text()
-		if err := at.write(path, []byte(secret+"\n")); err != nil {
+		if err := at.Write(path, []byte(secret+"\n")); err != nil {
 			return agentapi.EngineToken{}, fmt.Errorf("write the engine's token: %w", err)
 		}
 	}

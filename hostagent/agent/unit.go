@@ -10,13 +10,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
-
-// unitFile records, in systemd mode, the unit file content that the engine was started with. Timestamps cannot
-// establish this, because a wrong clock may be corrected while the engine runs.
-const unitFile = "engine-unit.json"
 
 // unitRecord is engine-unit.json.
 type unitRecord struct {
@@ -41,7 +38,7 @@ func hashOf(text string) string {
 // have been started from the file's current content, because the agent always updates the record before it writes the
 // file and reloads systemd.
 func (r unitRecord) next(p *supervise.Info, plan servicePlan, why string) unitRecord {
-	n := unitRecord{Format: format, Wanted: hashOf(plan.unit)}
+	n := unitRecord{Format: nodedir.Format, Wanted: hashOf(plan.unit)}
 	if p == nil {
 		return n
 	}
@@ -99,7 +96,7 @@ func (a *Agent) recordUnit(plan servicePlan) error {
 	if next == old {
 		return nil
 	}
-	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, unitFile), next); err != nil {
+	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.UnitFile), next); err != nil {
 		return err
 	}
 	a.mu.Lock()

@@ -1,0 +1,138 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package nodedir names the files of a node directory, locks the directory, reads the agent's records, and writes the
+// files that the engine reads. Package agent describes what each file contains.
+//
+// Its functions do unbounded I/O on the boot disk, and block while that disk is stalled.
+package nodedir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+)
+
+// Names in the node directory. Package uninstall lists those that a removal deletes.
+const (
+	LockFile    = "agent.lock"
+	ProcessFile = "agent-process.json"
+	SocketName  = "agent.sock"
+	SpecFile    = "spec.json"
+	StoresFile  = "stores.json"
+	LogsFile    = "logs.yaml"
+	LogsDir     = "logs"
+	ClientDir   = "client"
+	// ApplyFile records the apply in progress. It is persisted because the apply may restart the agent.
+	ApplyFile = "apply.json"
+	// RatesFile records the measured speed of the disks.
+	RatesFile = "rates.json"
+	// ConfigsFile maps configuration hashes to specs in systemd mode. An engine reports only the hash of the
+	// configuration that it runs with.
+	ConfigsFile = "configs.json"
+	// UnitFile records, in systemd mode, the unit file content that the engine was started with. Timestamps cannot
+	// establish this, because a wrong clock may be corrected while the engine runs.
+	UnitFile = "engine-unit.json"
+	// ProvisionDir holds the record of provisioning steps.
+	ProvisionDir = "provision"
+	// PKIDir is the keyring's directory.
+	PKIDir = "pki"
+)
+
+// Names in EngineFiles.Dir, which is the node directory unless the agent runs in systemd mode.
+const (
+	EngineFile = "engine.json"
+	// CertsDir holds the engine's copies of the certificates.
+	CertsDir = "certs"
+)
+
+// Format is the version of the agent's records.
+const Format = 1
+
+// SpecRecord is spec.json.
+type SpecRecord struct {
+	Format int            `json:"format"`
+	Spec   *agentapi.Spec `json:"spec"`
+	// GossipKey is the key that Spec.GossipKeyVersion identifies.
+	GossipKey string `json:"gossip_key,omitempty"`
+}
+
+// processRecord is agent-process.json.
+type processRecord struct {
+	Format int `json:"format"`
+	supervise.Identity
+	Binary    string    `json:"binary"`
+	Version   string    `json:"version"`
+	StartedAt time.Time `json:"started_at"`
+	Socket    string    `json:"socket"`
+}
+
+// ReadJSON reads one of the agent's records into v and checks its format version. found is false if the file does not
+// exist.
+func ReadJSON(path string, v any, version *int) (found bool, err error) {
+	b, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	if err := json.Unmarshal(b, v); err != nil {
+		return false, &agentapi.Error{What: "the agent cannot read its saved state", Why: fmt.Sprintf("%s: %v", path, err),
+			Next: "Restore the file, or rename it and send the spec again."}
+	}
+	if *version != Format {
+		return false, &agentapi.Error{What: "the agent cannot read the state of another version", Why: fmt.Sprintf("%s has format %d, but this binary supports %d", path, *version, Format),
+			Next: "Use the holdfast binary that wrote it, or a newer one."}
+	}
+	return true, nil
+}
+
+// errLocked is returned while another agent holds the directory's lock.
+var errLocked = errors.New("another agent has locked it")
+
+// Unlock releases the lock explicitly. Closing the file is not enough while a forked child has not called exec yet.
+func Unlock(f *os.File) error { return errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_UN), f.Close()) }
+
+// Lock keeps other agents out of dir until the file is closed.
+func Lock(dir string) (*os.File, error) {
+	path := filepath.Join(dir, LockFile)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		_ = f.Close() // nothing was written
+		if !errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, fmt.Errorf("lock %s: %w", path, err)
+		}
+		var other processRecord
+		who := ""
+		if ok, err := ReadJSON(filepath.Join(dir, ProcessFile), &other, &other.Format); ok && err == nil {
+			who = fmt.Sprintf(", pid %d on %s", other.PID, other.Socket)
+		}
+		return nil, &agentapi.Error{What: "the agent cannot start on " + dir, Why: errLocked.Error() + who,
+			Next: "Use that agent, or stop it first; its engine keeps running."}
+	}
+	return f, nil
+}
+
+// WriteProcess records the calling process as the agent of dir.
+func WriteProcess(dir, binary, version, socket string, started time.Time) error {
+	id, err := supervise.Identify(os.Getpid())
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteJSON(filepath.Join(dir, ProcessFile), processRecord{
+		Format: Format, Identity: id, Binary: binary, Version: version, StartedAt: started, Socket: socket,
+	})
+}
