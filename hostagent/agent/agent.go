@@ -18,11 +18,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/certs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
@@ -92,7 +91,7 @@ type Agent struct {
 	side    *status.Dirs   // inspects the side disk and backup directories
 	disks   status.Bounded // bounds disk operations, keyed by path or allDisksKey
 
-	keyring  *pki.Keyring          // the cluster's certificates
+	certs    *certs.Manager
 	program  *enginebinary.Program // of the engine
 	applying applying
 	sum      func() string // SHA-256 of the agent's binary
@@ -122,8 +121,6 @@ type Agent struct {
 		ran       engineRun
 		problems  []agentapi.Problem
 		refused   *agentapi.Problem // why a new binary was rolled back
-		pki       *agentapi.PKI     // as last observed; nil without certificates
-		caCopy    agentapi.CACopy   // empty until the data disks have been read
 		steps     provisioning
 		rates     ratesState
 		// restartEngine is set if the last convergence left work to retry. left counts the consecutive convergences that did,
@@ -218,7 +215,7 @@ func newAgent(opts Options) *Agent {
 	a.turn <- struct{}{}
 	a.sum = sync.OnceValue(ownSum)
 	a.program = enginebinary.New(opts.Binary, programDir(opts))
-	a.keyring = pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(opts.Dir, nodedir.PKIDir)))
+	a.certs = certs.New(opts.Dir, a.certsHost(), a.log)
 	a.dirs = &status.Dirs{Contents: contents, Bound: inspectTimeout}
 	a.side = &status.Dirs{Bound: inspectTimeout}
 	return a
@@ -260,11 +257,7 @@ func (a *Agent) load() error {
 		a.readSteps(a.provisionHost(rec.Spec.Node), rec.Spec)
 		a.mu.next = &convergence{since: a.started, ended: make(chan struct{})} // finish what the previous agent left incomplete
 	}
-	if pki.Exists(string(a.keyring.Dir())) {
-		if _, _, err := a.readPKI(); err != nil { // the convergence reports this if it needs them
-			a.log.Warn("the node's certificates cannot be read", "error", err)
-		}
-	}
+	a.certs.Load()
 	return nil
 }
 

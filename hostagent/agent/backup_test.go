@@ -15,7 +15,7 @@ import (
 
 func TestInvalidRecipientIsRefused(t *testing.T) {
 	spec := twoStores()
-	spec.Cluster.ID, spec.BindAddress = ordersID, "127.0.0.1"
+	spec.Cluster.ID, spec.BindAddress = machineSpec().Cluster.ID, "127.0.0.1"
 	spec.Servers = []agentapi.Server{{Name: "a", Address: "127.0.0.1:8300", Voter: true}}
 	spec.Backup = &options.Backup{Destination: "s3://backups", Recipients: "age1mistyped"}
 	_, err := newAgent(Options{Dir: t.TempDir()}).PutSpec(t.Context(), spec, nil, true)

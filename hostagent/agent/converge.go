@@ -128,7 +128,7 @@ func (a *Agent) keepConverging(ctx context.Context) {
 			a.resumeTrial(ctx)
 		}
 		if time.Since(looked) > renewAfter {
-			a.renewCertificates(ctx)
+			a.certs.Renew(ctx)
 			looked = time.Now()
 		}
 	}
@@ -237,16 +237,16 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		c.onlySideMissing = len(stores.Stores) > 0 && !slices.Contains(ids[:len(spec.Stores)], "")
 		return problems
 	}
-	if problems = a.recoverCALocked(spec); len(problems) > 0 {
+	if problems = a.certs.RecoverCA(spec); len(problems) > 0 {
 		return problems
 	}
-	for _, o := range a.pendingCertificates(spec) {
+	for _, o := range a.certs.Pending(spec) {
 		c.doing(o)
 	}
-	if problems = a.certificatesLocked(ctx, spec); len(problems) > 0 {
-		return problems
+	if err := a.certs.Reconcile(ctx, spec); err != nil {
+		return []agentapi.Problem{problem("the node's certificates are not installed", err, "")}
 	}
-	if err := a.copyCALocked(spec); err != nil {
+	if err := a.certs.CopyCA(spec); err != nil {
 		c.nonBlocking, c.again = append(c.nonBlocking, problem("the CA is not copied to every data disk", err, "Check the disk. The agent keeps trying.")), true
 	}
 	if problems = a.programLocked(); len(problems) > 0 {

@@ -37,7 +37,7 @@
 //	configs.json          recent configurations by hash; an engine reports only
 //	                      the hash of its configuration
 //	engine-unit.json      the unit file content that the engine was started with
-//	<mount>/holdfast-ca/  a copy of the CA on each data disk; see cacopy.go
+//	<mount>/holdfast-ca/  a copy of the CA on each data disk; see package certs
 //	disk.lock             see package layout/disk
 //	/etc/holdfast         engine.json and logs.yaml, owned by root and readable
 //	                      by the engine's group

@@ -402,3 +402,6 @@ func removeEngineFiles(at nodedir.EngineFiles) error {
 	}
 	return removeNamed(at.Dir, nodedir.EngineFile, nodedir.EngineFile+".new", agentapi.EngineTokenFile, agentapi.EngineTokenFile+".new")
 }
+
+// removeCACopy deletes the copy of the CA from a mounted data disk. Erasing a disk removes only its signature.
+func removeCACopy(mount string) error { return os.RemoveAll(filepath.Join(mount, disk.CADir)) }

@@ -95,3 +95,15 @@ func (a *Agent) restartRequired(run engineRun, d drift, spec *agentapi.Spec, has
 	defer a.mu.Unlock()
 	return append(all, a.mu.unit.change(run.id)...)
 }
+
+// running returns the spec that the engine was started with, or nil if no engine is running.
+func (a *Agent) running(spec *agentapi.Spec) *agentapi.Spec {
+	p := a.sup.State().Process
+	if p == nil {
+		return nil
+	}
+	if run := a.runs(p); run.spec != nil {
+		return run.spec
+	}
+	return spec // the engine has not reported its configuration yet
+}

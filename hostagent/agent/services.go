@@ -178,8 +178,8 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 			ops, mounts = append(ops, diskOperations(plan.Steps)...), plan.Mounts
 		}
 	}
-	ops = append(ops, a.pendingCertificates(spec)...)
-	ops = append(ops, a.pendingSignature(spec)...)
+	ops = append(ops, a.certs.Pending(spec)...)
+	ops = append(ops, a.certs.PendingSignature(spec)...)
 	if a.opts.Systemd {
 		plan, err := a.servicePlan(ctx, spec, mounts)
 		if e, ok := errors.AsType[*agentapi.Error](err); ok {

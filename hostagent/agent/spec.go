@@ -312,3 +312,9 @@ func keepStartTimes(old, problems []agentapi.Problem) []agentapi.Problem {
 	}
 	return problems
 }
+
+func (a *Agent) currentSpec() *agentapi.Spec {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.mu.spec
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/certs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
@@ -45,7 +46,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	}
 	own := build.Own()
 	st.Agent.Level, st.Agent.Revision = own.Level, int(own.Revision)
-	st.PKI = a.knownPKI()
+	st.PKI = a.certs.Known()
 	if spec == nil {
 		st.Problems = problems
 		return st, false
@@ -80,8 +81,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	st.Rates, more = a.ratesNow(spec)
 	problems = append(problems, more...)
 	problems = append(problems, sharedDevices(spec, &st, a.started)...)
-	problems = append(problems, expiringCA(st.PKI, time.Now())...)
-	problems = append(problems, exposedCA(st.PKI, a.started)...)
+	problems = append(problems, certs.Problems(st.PKI, a.started)...)
 	for _, err := range slices.Concat(errs, sideErrs) {
 		switch {
 		case err == nil, errors.Is(err, os.ErrNotExist) && (st.Converging != nil || len(a.problemsNow()) > 0):

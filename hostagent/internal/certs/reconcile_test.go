@@ -1,9 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agent
+package certs
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,9 +18,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 )
 
 const ordersID = "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"
+
+// newManager returns the Manager of a node that has the given spec and runs no engine. The test fails if the Manager
+// requests a convergence.
+func newManager(t *testing.T, dir string, spec *agentapi.Spec) *Manager {
+	return New(dir, Host{
+		Spec:        func() *agentapi.Spec { return spec },
+		TakeTurn:    func(context.Context) (func(), error) { return func() {}, nil },
+		Converge:    func() { t.Error("a convergence was requested") },
+		EngineFiles: func() (nodedir.EngineFiles, error) { return nodedir.EngineFiles{Dir: dir, UID: -1, GID: -1}, nil },
+		Disks:       new(status.Bounded),
+	}, hclog.NewNullLogger())
+}
 
 // TestDue checks when a certificate is reissued.
 func TestDue(t *testing.T) {
@@ -110,33 +124,28 @@ func TestEndingCA(t *testing.T) {
 // An old certificate is renewed without a convergence.
 func TestRenew(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
-	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), turn: make(chan struct{}, 1), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, nodedir.PKIDir)))}
-	a.turn <- struct{}{}
 	old := now.Add(-pki.LeafLifetime * 3 / 4)
 	spec := &agentapi.Spec{Cluster: agentapi.Cluster{Name: "orders", ID: ordersID}, Node: "a", BindAddress: "127.0.0.1", Ports: agentapi.Ports{HTTPS: 1}, TLS: &agentapi.TLS{}}
-	a.mu.spec = spec
-	if err := a.keyring.MakeCA(pki.Owner{ClusterName: "orders", Cluster: ordersID, Node: "a"}, "", old); err != nil {
+	m := newManager(t, dir, spec)
+	if err := m.keyring.MakeCA(pki.Owner{ClusterName: "orders", Cluster: ordersID, Node: "a"}, "", old); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.keyring.Issue(certificateHosts(spec), "", old); err != nil {
+	if err := m.keyring.Issue(certificateHosts(spec), "", old); err != nil {
 		t.Fatal(err)
 	}
-	ops := a.pendingCertificates(spec)
+	ops := m.Pending(spec)
 	if len(ops) != 1 || ops[0].Part != agentapi.PartCertificates || !strings.Contains(ops[0].Text, "last third") {
 		t.Errorf("%+v", ops)
 	}
-	a.renewCertificates(t.Context())
-	if ops := a.pendingCertificates(spec); len(ops) != 0 || a.knownPKI() == nil || a.knownPKI().Certificate.NotAfter.Before(now) {
-		t.Errorf("%+v %+v", ops, a.knownPKI())
+	m.Renew(t.Context())
+	if ops := m.Pending(spec); len(ops) != 0 || m.Known() == nil || m.Known().Certificate.NotAfter.Before(now) {
+		t.Errorf("%+v %+v", ops, m.Known())
 	}
 	if err := os.Remove(filepath.Join(dir, "certs", "ca.crt")); err != nil {
 		t.Fatal(err)
 	}
-	if ops := a.pendingCertificates(spec); len(ops) != 1 || !strings.Contains(ops[0].Text, "copy ca.crt to ") {
+	if ops := m.Pending(spec); len(ops) != 1 || !strings.Contains(ops[0].Text, "copy ca.crt to ") {
 		t.Errorf("%+v", ops)
-	}
-	if a.mu.next != nil {
-		t.Error("a convergence was requested")
 	}
 }
 
@@ -147,18 +156,18 @@ func TestInstallForUser(t *testing.T) {
 		t.Skip("requires root")
 	}
 	dir := t.TempDir()
-	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, nodedir.PKIDir)))}
+	m := newManager(t, dir, nil)
 	now := time.Now()
-	if err := a.keyring.MakeCA(pki.Owner{ClusterName: "orders", Cluster: ordersID, Node: "a"}, "", now); err != nil {
+	if err := m.keyring.MakeCA(pki.Owner{ClusterName: "orders", Cluster: ordersID, Node: "a"}, "", now); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.keyring.Issue([]string{"127.0.0.1"}, "", now); err != nil {
+	if err := m.keyring.Issue([]string{"127.0.0.1"}, "", now); err != nil {
 		t.Fatal(err)
 	}
 	at := nodedir.EngineFiles{Dir: filepath.Join(dir, "etc"), UID: 65534, GID: 65533}
 	install := func(want bool) {
 		t.Helper()
-		changed, err := a.installCertificates(at)
+		changed, err := m.installCertificates(at)
 		if err != nil || changed != want {
 			t.Errorf("changed %v, %v", changed, err)
 		}
@@ -198,7 +207,7 @@ func TestInstallForUser(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if differ, err := a.copiesDiffer(at); err != nil || strings.Join(differ, ",") != "node.key" {
+		if differ, err := m.copiesDiffer(at); err != nil || strings.Join(differ, ",") != "node.key" {
 			t.Errorf("%s: %q differ, %v", name, differ, err)
 		}
 		install(true)

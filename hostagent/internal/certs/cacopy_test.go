@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agent
+package certs
 
 import (
 	"os"
@@ -9,8 +9,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
@@ -32,22 +30,21 @@ func TestCACopy(t *testing.T) {
 		spec.Stores = append(spec.Stores, agentapi.StoreSpec{Path: filepath.Join(mount, "store"), Disk: &agentapi.Disk{Mount: mount}})
 		copies = append(copies, filepath.Join(mount, disk.CADir))
 	}
-	boot := func(spec agentapi.Spec) (*Agent, []agentapi.Problem) {
-		a := newAgent(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
-		a.mu.spec = &spec
-		if p, _, err := a.readPKI(); err != nil || p.CACopy != agentapi.CACopyUnread {
+	boot := func(spec agentapi.Spec) (*Manager, []agentapi.Problem) {
+		m := newManager(t, t.TempDir(), &spec)
+		if p, _, err := m.readPKI(); err != nil || p.CACopy != agentapi.CACopyUnread {
 			t.Fatalf("before the disks are read: %q, %v", p.CACopy, err)
 		}
-		return a, a.recoverCALocked(&spec)
+		return m, m.RecoverCA(&spec)
 	}
-	held := func(a *Agent) agentapi.PKI {
-		p, _, err := a.readPKI()
+	held := func(m *Manager) agentapi.PKI {
+		p, _, err := m.readPKI()
 		must(err)
 		return p
 	}
 
-	a, _ := boot(*spec)
-	if p := held(a); len(p.CAs) > 0 || p.CACopy != agentapi.CACopyMissing {
+	m, _ := boot(*spec)
+	if p := held(m); len(p.CAs) > 0 || p.CACopy != agentapi.CACopyMissing {
 		t.Fatalf("with blank disks: %+v", p)
 	}
 	owner := pki.Owner{ClusterName: "orders", Cluster: ordersID, Node: "a"}
@@ -55,21 +52,21 @@ func TestCACopy(t *testing.T) {
 		name string
 		do   func() error
 	}{
-		{"the first CA", func() error { return a.keyring.MakeCA(owner, "1", time.Now()) }},
-		{"a rotation", func() error { return a.keyring.MakeCA(owner, "2", time.Now()) }},
-		{"its end", func() error { return a.keyring.Forget(time.Now()) }},
+		{"the first CA", func() error { return m.keyring.MakeCA(owner, "1", time.Now()) }},
+		{"a rotation", func() error { return m.keyring.MakeCA(owner, "2", time.Now()) }},
+		{"its end", func() error { return m.keyring.Forget(time.Now()) }},
 		{"damage to a copy", func() error { return os.WriteFile(filepath.Join(copies[1], "pki.json"), []byte("{"), 0o600) }},
 	} {
 		must(step.do())
-		must(a.copyCALocked(spec))
-		want := held(a)
+		must(m.CopyCA(spec))
+		want := held(m)
 		must(os.RemoveAll(copies[0]))
 		next, problems := boot(*spec)
 		got := held(next)
 		if len(problems) > 0 || want.CACopy != agentapi.CACopyCurrent || !got.CAKey || got.CARotation != want.CARotation || !slices.Equal(fingerprints(got.CAs), fingerprints(want.CAs)) {
 			t.Fatalf("after %s: recovered %+v, want %+v; problems: %v", step.name, got, want, problems)
 		}
-		a = next
+		m = next
 	}
 
 	other := *spec
@@ -78,7 +75,7 @@ func TestCACopy(t *testing.T) {
 		t.Error("another node imported the copy")
 	}
 	must(os.WriteFile(filepath.Join(copies[1], "host.key"), []byte("damaged"), 0o600))
-	if a, problems := boot(*spec); len(problems) != 1 || held(a).CACopy != agentapi.CACopyUnread {
+	if m, problems := boot(*spec); len(problems) != 1 || held(m).CACopy != agentapi.CACopyUnread {
 		t.Errorf("an unreadable copy counts as missing: %v", problems)
 	}
 }

@@ -1,12 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agent
+package certs
 
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -34,26 +33,30 @@ func caCopies(spec *agentapi.Spec) []*pki.Keyring {
 	return all
 }
 
-// recoverCALocked imports the CA from a data disk if the node has none. The caller has the turn and has mounted the disks.
-func (a *Agent) recoverCALocked(spec *agentapi.Spec) []agentapi.Problem {
+// RecoverCA imports the CA from a data disk if the node has none. The caller has the turn and has mounted the disks.
+func (m *Manager) RecoverCA(spec *agentapi.Spec) []agentapi.Problem {
 	copies := caCopies(spec)
 	if len(copies) == 0 {
 		return nil
 	}
-	if held, err := a.keyring.Held(time.Now()); err != nil || len(held.CAs) > 0 {
-		return nil // certificatesLocked reports the error
+	if held, err := m.keyring.Held(time.Now()); err != nil || len(held.CAs) > 0 {
+		return nil // Reconcile reports the error
 	}
 	var failed error
 	for _, from := range copies {
-		held, err := bounded(&a.disks, string(from.Dir()), diskBound, func() (pki.Held, error) { return from.Held(time.Now()) })
+		var held pki.Held // must not be read after an error, because a call that timed out may still write it
+		err := m.host.Disks.Do(string(from.Dir()), diskTimeout, func() (err error) {
+			held, err = from.Held(time.Now())
+			return err
+		})
 		if err == nil && (len(held.CAs) == 0 || held.Cluster != spec.Cluster.ID || held.Node != spec.Node) {
 			continue
 		}
 		if err == nil {
-			err = a.disks.Do(string(from.Dir()), diskBound, func() error { return a.keyring.ImportFrom(from, time.Now()) })
+			err = m.host.Disks.Do(string(from.Dir()), diskTimeout, func() error { return m.keyring.ImportFrom(from, time.Now()) })
 		}
 		if err == nil {
-			a.log.Info("recovered the CA from a data disk", "dir", from.Dir())
+			m.log.Info("recovered the CA from a data disk", "dir", from.Dir())
 			return nil
 		}
 		failed = errors.Join(failed, fmt.Errorf("%s: %w", from.Dir(), err))
@@ -62,59 +65,56 @@ func (a *Agent) recoverCALocked(spec *agentapi.Spec) []agentapi.Problem {
 		return []agentapi.Problem{{What: "the CA on the data disk cannot be read", Why: failed.Error(), At: time.Now(),
 			Next: "Check the disk. If the copy is damaged, delete its directory; unless another node has the CA, clients then need new certificates."}}
 	}
-	a.setCACopy(agentapi.CACopyMissing)
+	m.setCACopy(agentapi.CACopyMissing)
 	return nil
 }
 
-// copyCALocked updates the copies of the CA on the data disks. The caller has the turn and has mounted the disks.
-func (a *Agent) copyCALocked(spec *agentapi.Spec) error {
+// CopyCA updates the copies of the CA on the data disks. The caller has the turn and has mounted the disks.
+func (m *Manager) CopyCA(spec *agentapi.Spec) error {
 	copies := caCopies(spec)
 	if len(copies) == 0 {
 		return nil
 	}
 	var failed error
 	for _, to := range copies {
-		err := a.disks.Do(string(to.Dir()), diskBound, func() error { return a.keyring.CopyTo(to, time.Now()) })
+		err := m.host.Disks.Do(string(to.Dir()), diskTimeout, func() error { return m.keyring.CopyTo(to, time.Now()) })
 		failed = errors.Join(failed, err)
 	}
 	if failed != nil {
-		a.setCACopy(agentapi.CACopyMissing)
+		m.setCACopy(agentapi.CACopyMissing)
 		return failed
 	}
-	a.setCACopy(agentapi.CACopyCurrent)
+	m.setCACopy(agentapi.CACopyCurrent)
 	return nil
 }
 
-// recopyCALocked updates the copies after the CA was changed, and reports whether a convergence has to retry that.
+// recopyCA updates the copies after the CA was changed, and reports whether a convergence has to retry that.
 // It writes only to disks that are mounted and that the last convergence copied to. The caller has the turn.
-func (a *Agent) recopyCALocked() (retry bool) {
-	a.mu.Lock()
-	spec, state := a.mu.spec, a.mu.caCopy
-	a.mu.Unlock()
+func (m *Manager) recopyCA() (retry bool) {
+	spec := m.host.Spec()
+	m.mu.Lock()
+	state := m.mu.caCopy
+	m.mu.Unlock()
 	if len(caCopies(spec)) == 0 {
 		return false
 	}
-	unmounted, _ := a.unmounted(spec)
-	return unmounted || state != agentapi.CACopyCurrent || a.copyCALocked(spec) != nil
+	return m.host.StoreUnmounted(spec) || state != agentapi.CACopyCurrent || m.CopyCA(spec) != nil
 }
 
-func (a *Agent) setCACopy(state agentapi.CACopy) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.mu.caCopy = state
-	if a.mu.pki != nil {
-		seen := *a.mu.pki
-		seen.CACopy, a.mu.pki = state, &seen
+func (m *Manager) setCACopy(state agentapi.CACopy) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.caCopy = state
+	if m.mu.pki != nil {
+		seen := *m.mu.pki
+		seen.CACopy, m.mu.pki = state, &seen
 	}
 }
 
-// caCopyLocked returns the state of the copies. The caller holds a.mu.
-func (a *Agent) caCopyLocked() agentapi.CACopy {
-	if a.mu.caCopy == "" && len(caCopies(a.mu.spec)) > 0 {
+// caCopyLocked returns the state of the copies. The caller holds m.mu.
+func (m *Manager) caCopyLocked(spec *agentapi.Spec) agentapi.CACopy {
+	if m.mu.caCopy == "" && len(caCopies(spec)) > 0 {
 		return agentapi.CACopyUnread
 	}
-	return a.mu.caCopy
+	return m.mu.caCopy
 }
-
-// removeCACopy deletes the copy of the CA from a mounted data disk. Erasing a disk removes only its signature.
-func removeCACopy(mount string) error { return os.RemoveAll(filepath.Join(mount, disk.CADir)) }
