@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/certs"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/diskspeed"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
@@ -92,6 +93,7 @@ type Agent struct {
 	disks   status.Bounded // bounds disk operations, keyed by path or allDisksKey
 
 	certs    *certs.Manager
+	speed    *diskspeed.Meter
 	program  *enginebinary.Program // of the engine
 	applying applying
 	sum      func() string // SHA-256 of the agent's binary
@@ -122,7 +124,6 @@ type Agent struct {
 		problems  []agentapi.Problem
 		refused   *agentapi.Problem // why a new binary was rolled back
 		steps     provisioning
-		rates     ratesState
 		// restartEngine is set if the last convergence left work to retry. left counts the consecutive convergences that did,
 		// and ended is when the last one finished.
 		restartEngine bool
@@ -216,6 +217,7 @@ func newAgent(opts Options) *Agent {
 	a.sum = sync.OnceValue(ownSum)
 	a.program = enginebinary.New(opts.Binary, programDir(opts))
 	a.certs = certs.New(opts.Dir, a.certsHost(), a.log)
+	a.speed = diskspeed.New(opts.Dir, &a.disks, a.log)
 	a.dirs = &status.Dirs{Contents: contents, Bound: inspectTimeout}
 	a.side = &status.Dirs{Bound: inspectTimeout}
 	return a
@@ -240,12 +242,7 @@ func (a *Agent) load() error {
 	if err := a.loadApply(); err != nil {
 		return err
 	}
-	var rates ratesRecord
-	if found, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.RatesFile), &rates, &rates.Format); err != nil {
-		a.log.Warn("disk performance will be measured again", "error", err) // nothing depends on the measurements
-	} else if found {
-		a.mu.rates.record = &rates
-	}
+	a.speed.Load()
 	if rec.Spec != nil {
 		a.mu.gossipKey = rec.GossipKey
 		c, err := a.engineConfig(rec.Spec, a.mu.stores).Config()

@@ -252,7 +252,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 	if problems = a.programLocked(); len(problems) > 0 {
 		return problems
 	}
-	a.ratesLocked(ctx, c, spec)
+	a.measureLocked(ctx, c, spec)
 	next := storesRecord{Format: nodedir.Format, SideMounts: stores.SideMounts}.withSides(mayArm(stores.Sides, spec), spec)
 	for i, st := range spec.Stores {
 		next.Stores = append(next.Stores, storeRecord{st.Path, ids[i]})
@@ -261,6 +261,19 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		return []agentapi.Problem{problem("the engine's configuration is not installed", err, "The agent keeps retrying.")}
 	}
 	return a.servicesLocked(ctx, c, spec, mounts)
+}
+
+// measureLocked measures the speed of the disks if that is due and no engine is running.
+func (a *Agent) measureLocked(ctx context.Context, c *convergence, spec *agentapi.Spec) {
+	if a.sup.State().Process != nil {
+		return
+	}
+	a.speed.Reconcile(ctx, spec, func(text string) {
+		// The agent starts no engine until the convergence finishes. systemd may still restart a crashed engine, whose
+		// I/O then lowers the result.
+		a.sup.SetReady(false)
+		c.doing(agentapi.Operation{Part: agentapi.PartDisks, Field: sideField, Text: text})
+	})
 }
 
 // directoriesLocked creates the store and side directories concurrently, so that a hung disk does not delay the others.

@@ -11,7 +11,7 @@
 //	spec.json             the current spec
 //	stores.json           the ID of every store created so far, by path, and the
 //	                      side directories that logs may be armed on
-//	rates.json            measured performance of the data and side disks; see rates.go
+//	rates.json            measured performance of the data and side disks; see package diskspeed
 //	provision/            the record of provisioning steps; see package provision
 //	engine.json           the engine's configuration, generated from the spec
 //	logs.yaml, logs/      with log.buffering: the logging configuration and log files

@@ -110,10 +110,10 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 		}
 		a.log.Info("new spec", "changes", attributes(res.Changes))
 	}
+	a.speed.Retry()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.spec, a.mu.gossipKey = spec, key
-	a.mu.rates.tried = false
 	a.mu.steps = provisioning{secrets: secrets, asked: true, status: a.mu.steps.status}
 	if len(res.Changes) > 0 {
 		a.mu.problems = nil // they belong to the previous spec

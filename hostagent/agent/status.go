@@ -78,7 +78,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	}
 	problems = append(problems, more...)
 	problems = append(problems, a.refused()...)
-	st.Rates, more = a.ratesNow(spec)
+	st.Rates, more = a.speed.Status(spec)
 	problems = append(problems, more...)
 	problems = append(problems, sharedDevices(spec, &st, a.started)...)
 	problems = append(problems, certs.Problems(st.PKI, a.started)...)
