@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agent
+package uninstall
 
 import (
 	"errors"
@@ -15,12 +15,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 )
+
+func nodeSpec() *agentapi.Spec {
+	return &agentapi.Spec{Cluster: agentapi.Cluster{Name: "orders", ID: "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"}, Node: "a"}
+}
 
 // A removal requires the records to name the given cluster, or to be gone because an interrupted removal deleted them.
 // Corrupt records stop it.
 func TestRemovalRecords(t *testing.T) {
-	spec := machineSpec()
+	spec := nodeSpec()
 	const other = "00000000-7a53-4c1e-9a55-0f5b3d1c2e4f"
 	claim := func(id string) string {
 		return `{"format": "holdfast-node", "version": 1, "cluster": {"name": "orders", "id": "` + id + `"}, "node": "a"}`
@@ -117,11 +122,13 @@ func TestRemovalForgets(t *testing.T) {
 
 // A directory that is not on a disk of the spec is reported instead of removed.
 func TestRemovalLeaves(t *testing.T) {
-	spec := machineSpec()
-	spec.Stores = append(spec.Stores, agentapi.StoreSpec{Path: t.TempDir()})
+	mount, plain := t.TempDir(), t.TempDir()
 	var said []string
-	Removal{Report: func(s string) { said = append(said, s) }}.leftDirectories(spec)
-	if len(said) != 1 || !strings.Contains(said[0], spec.Stores[1].Path) {
+	Removal{
+		Report:      func(s string) { said = append(said, s) },
+		Directories: func(*agentapi.Spec) []layout.Want { return []layout.Want{{Path: mount, Mount: mount}, {Path: plain}} },
+	}.leftDirectories(nodeSpec())
+	if len(said) != 1 || !strings.Contains(said[0], plain) {
 		t.Errorf("%v", said)
 	}
 }
@@ -129,7 +136,7 @@ func TestRemovalLeaves(t *testing.T) {
 // If the engine's configuration belongs to the cluster, it is removed with the agent's other files and nothing else.
 // The test fails if all of /etc/holdfast is removed.
 func TestRemovalConfiguration(t *testing.T) {
-	spec := machineSpec()
+	spec := nodeSpec()
 	r := Removal{ClusterID: spec.Cluster.ID}
 	for _, tc := range []struct {
 		name, text string
