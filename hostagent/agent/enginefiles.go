@@ -4,11 +4,17 @@
 package agent
 
 import (
+	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
+	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -45,4 +51,29 @@ func (a *Agent) place() (nodedir.EngineFiles, error) {
 	}
 	at.UID, at.GID = uid, gid
 	return at, nil
+}
+
+var _ agentapi.Owner = (*Agent)(nil)
+
+// EngineToken implements agentapi.Owner. The engine reads the file when a request presents the token.
+func (a *Agent) EngineToken(context.Context) (agentapi.EngineToken, error) {
+	at, err := a.place()
+	if err != nil {
+		return agentapi.EngineToken{}, err
+	}
+	a.token.Lock()
+	defer a.token.Unlock()
+	path := filepath.Join(at.Dir, agentapi.EngineTokenFile)
+	b, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return agentapi.EngineToken{}, fmt.Errorf("read the engine's token: %w", err)
+	}
+	secret := strings.TrimSpace(string(b))
+	if secret == "" {
+		secret = rand.Text()
+		if err := at.Write(path, []byte(secret+"\n")); err != nil {
+			return agentapi.EngineToken{}, fmt.Errorf("write the engine's token: %w", err)
+		}
+	}
+	return agentapi.EngineToken{Token: secret}, nil
 }
