@@ -124,11 +124,11 @@ type Agent struct {
 		problems  []agentapi.Problem
 		refused   *agentapi.Problem // why a new binary was rolled back
 		steps     provisioning
-		// restartEngine is set if the last convergence left work to retry. left counts the consecutive convergences that did,
+		// retryPending is set if the last convergence left work to retry. left counts the consecutive convergences that did,
 		// and ended is when the last one finished.
-		restartEngine bool
-		left          int
-		ended         time.Time
+		retryPending bool
+		left         int
+		ended        time.Time
 		// changed is set when the spec is new, and reload when a running engine must reload part of it. The next
 		// convergence handles both.
 		changed, reload bool

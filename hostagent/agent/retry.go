@@ -30,14 +30,14 @@ func (a *Agent) dueLocked(unmounted bool) bool {
 	case a.mu.spec == nil:
 		return false
 	case !a.opts.Systemd:
-		return a.mu.restartEngine || !a.sup.State().Ready
+		return a.mu.retryPending || !a.sup.State().Ready
 	}
-	return (a.mu.restartEngine || unmounted || !a.sup.State().Ready) && time.Since(a.mu.ended) >= convergenceBackoff(a.mu.left)
+	return (a.mu.retryPending || unmounted || !a.sup.State().Ready) && time.Since(a.mu.ended) >= convergenceBackoff(a.mu.left)
 }
 
 // endedLocked records the outcome of a convergence.
 func (a *Agent) endedLocked(c *convergence, again bool) {
-	a.mu.restartEngine, a.mu.ended = again, time.Now()
+	a.mu.retryPending, a.mu.ended = again, time.Now()
 	switch {
 	case !again || c.asked:
 		a.mu.left = 0

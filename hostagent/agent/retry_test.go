@@ -97,7 +97,7 @@ func TestReload(t *testing.T) {
 	step("it cannot be installed", true, "ready false")
 	a.mu.spec = spec
 	step("the engine starts", true, "ready true", "retry")
-	if !a.mu.restartEngine {
+	if !a.mu.retryPending {
 		t.Error("no retry is scheduled")
 	}
 	answers, sup.hangup = true, errors.New("no such signal")
@@ -107,7 +107,7 @@ func TestReload(t *testing.T) {
 	}
 	sup.hangup = nil
 	step("the engine responds", false, "hangup", "ready true")
-	if len(a.problemsNow()) > 0 || a.mu.restartEngine {
+	if len(a.problemsNow()) > 0 || a.mu.retryPending {
 		t.Errorf("%+v", a.problemsNow())
 	}
 	step("once", false, "ready true")
@@ -210,7 +210,7 @@ func TestSideAlone(t *testing.T) {
 			if p := a.problemsNow(); len(p) == 0 || p[0].Beside {
 				t.Errorf("no blocking problem is reported: %+v", p)
 			}
-			if !a.mu.restartEngine {
+			if !a.mu.retryPending {
 				t.Error("no retry is scheduled")
 			}
 		})
