@@ -37,7 +37,7 @@ type Config struct {
 	Images []PublicImage
 	// ServiceAccounts may be assigned to instances, in addition to the project's default account.
 	ServiceAccounts []string
-	// Policies lists the enforced organization policy constraints. See policy.go.
+	// Policies lists the enforced organization policy constraints. See iam.go.
 	Policies []string
 	// Token, when set, is the bearer token that every request must carry.
 	Token string

@@ -4,10 +4,17 @@
 package sshhost
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/knownhosts"
 )
 
 // OpenSSH's default files: the user's in ~/.ssh, and the system-wide ones.
@@ -51,4 +58,55 @@ func KnownHosts(text string, record bool) []string {
 		return names
 	}
 	return []string{text}
+}
+
+// record appends a key to a known_hosts file. It uses a single write, because other processes may append concurrently.
+// If a crash left the last line unterminated, a newline is added first.
+func record(file, target string, key ssh.PublicKey) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%w: the key of %s is not recorded: %w", ErrKnownHosts, target, err)
+		}
+	}()
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(file, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	line := knownhosts.Line([]string{target}, key) + "\n"
+	if size, err := f.Seek(0, io.SeekEnd); err == nil && size > 0 {
+		last := make([]byte, 1)
+		if _, err := f.ReadAt(last, size-1); err == nil && last[0] != '\n' {
+			line = "\n" + line
+		}
+	}
+	if _, err = f.WriteString(line); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return syncDirectory(filepath.Dir(file))
+}
+
+func syncDirectory(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil // directories cannot be synced there
+	}
+	d, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+func expandHome(path string) (string, error) {
+	rest, ok := strings.CutPrefix(path, "~/")
+	if !ok {
+		return path, nil
+	}
+	home, err := os.UserHomeDir()
+	return filepath.Join(home, rest), err
 }
