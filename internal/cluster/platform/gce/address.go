@@ -106,7 +106,7 @@ func (c *client) changeAddress(ctx context.Context, a action) error {
 			return c.addresses.Delete(ctx, &computepb.DeleteAddressRequest{Project: c.project, Region: at.region, Address: at.name, RequestId: id})
 		}))
 	}
-	row := at.row()
+	row := addressRow(at)
 	err := c.mutate(ctx, "addresses.insert", at.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 		return c.addresses.Insert(ctx, &computepb.InsertAddressRequest{Project: c.project, Region: at.region, RequestId: id, AddressResource: row})
 	})

@@ -19,7 +19,7 @@ func TestAddressIsKept(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	before := c.ensure(c.open(), testCluster("a"))
 	remove := func() {
-		c.outOfBand("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
 		})
 	}

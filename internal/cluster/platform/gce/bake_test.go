@@ -54,14 +54,10 @@ func (c *cloud) bake() Image {
 // images describes the project's images, one per line.
 func (c *cloud) images() (lines []string) {
 	c.t.Helper()
-	g := c.google()
-	rows, err := all(c.t.Context(), g, "images.list", "", func(ctx context.Context) func() (*computepb.Image, error) {
-		return g.images.List(ctx, &computepb.ListImagesRequest{Project: testProject}).Next
-	})
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	for _, row := range rows {
+	for row, err := range c.google().images.List(c.t.Context(), &computepb.ListImagesRequest{Project: testProject}).All() {
+		if err != nil {
+			c.t.Fatal(err)
+		}
 		i := imageOf(row)
 		line := fmt.Sprintf("image %s: %s, %s", i.Name, i.status, i.Family)
 		if i.OwnerID != "" {
@@ -104,7 +100,7 @@ func TestBake(t *testing.T) {
 		!strings.HasPrefix(first.Source, "projects/debian-cloud/global/images/debian-12-") {
 		t.Errorf("unexpected image: %+v", first)
 	}
-	if left := c.project().summary(); len(left) > 0 {
+	if left := summary(c.project()); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 	for _, part := range []string{"creating machine holdfast-bake-base-h", "waiting for machine", "stopping machine", "creating image base-", "delete machine holdfast-bake-base-h"} {
@@ -147,7 +143,7 @@ func TestBakeFails(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if left := append(c.project().summary(), c.images()...); len(left) > 0 {
+	if left := append(summary(c.project()), c.images()...); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 }
@@ -155,10 +151,10 @@ func TestBakeFails(t *testing.T) {
 // An image with the same name that Holdfast did not build is neither adopted nor deleted.
 func TestNotOurs(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.outOfBand("disks.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("disks.insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: testProject, Zone: "us-east4-a", RequestId: id, DiskResource: &computepb.Disk{Name: new("d"), SizeGb: new(int64(10))}})
 	})
-	c.outOfBand("images.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("images.insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.images.Insert(ctx, &computepb.InsertImageRequest{Project: testProject, RequestId: id,
 			ImageResource: &computepb.Image{Name: new(testImageSpec.Image()), SourceDisk: new("zones/us-east4-a/disks/d")}})
 	})
@@ -261,7 +257,7 @@ func TestBakeSilent(t *testing.T) {
 	if !errors.Is(err, errSilent) || !strings.Contains(err.Error(), "login:") {
 		t.Error(err)
 	}
-	if left := append(c.project().summary(), c.images()...); len(left) > 0 {
+	if left := append(summary(c.project()), c.images()...); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 }
@@ -275,7 +271,7 @@ func TestBakeWaits(t *testing.T) {
 			HTTP: &emulator.HTTPError{Status: 400, Reason: "resourceNotReady", Message: "The resource is not ready"}})
 	}
 	c.bake()
-	if left := c.project().summary(); len(left) > 0 {
+	if left := summary(c.project()); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 }

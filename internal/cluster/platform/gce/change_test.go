@@ -98,7 +98,7 @@ func TestRefusedWhileStopped(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), testCluster("a"))
 	before := c.machines()
-	c.outOfBand("stop", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("stop", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: testProject, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
 	})
 	c.Inject(emulator.Fault{Method: "compute.instances.setMachineType", HTTP: &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}})

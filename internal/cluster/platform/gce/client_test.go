@@ -34,7 +34,7 @@ func TestClient(t *testing.T) {
 	if left := disks(); len(left) > 0 {
 		t.Errorf("the client has the disks %v", left)
 	}
-	c.outOfBand("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-west2-a", Instance: "orders-d", RequestId: id})
 	})
 	if again := c.ensure(p, cluster); again["d"].Address != made["d"].Address || !strings.Contains(c.machines()["d"], "RUNNING") {
@@ -43,7 +43,7 @@ func TestClient(t *testing.T) {
 	if err := p.Remove(t.Context(), testID, "d", nil); err != nil {
 		t.Error(err)
 	}
-	for _, line := range c.project().summary() {
+	for _, line := range summary(c.project()) {
 		if strings.Contains(line, "node d") {
 			t.Errorf("left: %s", line)
 		}

@@ -58,8 +58,14 @@ func (p plan) confirmRecreatable() {
 	}
 }
 
-// grant allows the deletion of one instance or disk.
+// grant allows the deletion of one instance or disk. Only permitMachine and permitDisk issue one.
 type grant struct{ zone, name string }
+
+// Zone returns the zone of the resource that may be deleted.
+func (g grant) Zone() string { return g.zone }
+
+// Name returns the name of the resource that may be deleted.
+func (g grant) Name() string { return g.name }
 
 // errNoEvidence is returned for a deletion that its evidence does not justify.
 var errNoEvidence = errors.New("it may hold data, and is not deleted")
@@ -158,13 +164,13 @@ func (c *client) delete(ctx context.Context, a action) error {
 }
 
 func (c *client) deleteInstance(ctx context.Context, g grant) error {
-	return ignoreNotFound(c.mutate(ctx, "instances.delete", g.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
-		return c.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: c.project, Zone: g.zone, Instance: g.name, RequestId: id})
+	return ignoreNotFound(c.mutate(ctx, "instances.delete", g.Name(), func(ctx context.Context, id *string) (*compute.Operation, error) {
+		return c.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: c.project, Zone: g.Zone(), Instance: g.Name(), RequestId: id})
 	}))
 }
 
 func (c *client) deleteDisk(ctx context.Context, g grant) error {
-	return ignoreNotFound(c.mutate(ctx, "disks.delete", g.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
-		return c.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: c.project, Zone: g.zone, Disk: g.name, RequestId: id})
+	return ignoreNotFound(c.mutate(ctx, "disks.delete", g.Name(), func(ctx context.Context, id *string) (*compute.Operation, error) {
+		return c.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: c.project, Zone: g.Zone(), Disk: g.Name(), RequestId: id})
 	}))
 }

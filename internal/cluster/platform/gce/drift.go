@@ -76,7 +76,7 @@ func fixedDrift(want, have instance) string {
 	d.compare("secure boot", !have.noSecureBoot, !want.noSecureBoot)
 	d.compare("vTPM", !have.noVTPM, !want.noVTPM)
 	d.compare("integrity monitoring", !have.noIntegrityChecks, !want.noIntegrityChecks)
-	d.compare("preemptible", have.scheduling.GetPreemptible(), want.scheduling.GetPreemptible()) // it cannot restart automatically
+	d.compare("preemptible", have.preemptible(), want.preemptible()) // it cannot restart automatically
 	if want.bootType != "" && have.bootType != "" {
 		d.compare("boot disk type", have.bootType, want.bootType)
 	}

@@ -79,12 +79,12 @@ func TestEveryFieldIsCompared(t *testing.T) {
 			})
 		}
 		for k, f := range want.firewalls {
-			check(f.row(), func(o *observed, row proto.Message) {
+			check(firewallRow(f), func(o *observed, row proto.Message) {
 				o.firewalls = slices.Clone(o.firewalls)
 				o.firewalls[k] = firewallOf(row.(*computepb.Firewall))
 			})
 		}
-		check(was.reserved[0].row(), func(o *observed, row proto.Message) {
+		check(addressRow(was.reserved[0]), func(o *observed, row proto.Message) {
 			o.reserved[0] = addressIn(row.(*computepb.Address))
 		})
 		for k, d := range was.disks { // the last one is the boot disk
@@ -178,21 +178,21 @@ func TestDriftIsRepaired(t *testing.T) {
 	p, cl := c.open(), testCluster("a")
 	c.ensure(p, cl)
 	const zone, machine = "us-east4-a", "orders-a"
-	type change = func(*client, context.Context, *string) (*compute.Operation, error)
+	type change = func(*google, context.Context, *string) (*compute.Operation, error)
 	patch := func(rule string, row *computepb.Firewall) change {
 		row.Name = new("holdfast-orders-" + rule)
-		return func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		return func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.firewalls.Patch(ctx, &computepb.PatchFirewallRequest{Project: testProject, Firewall: row.GetName(), RequestId: id, FirewallResource: row})
 		}
 	}
 	for _, do := range []change{
 		patch("nodes", &computepb.Firewall{SourceTags: []string{"web"}, Allowed: []*computepb.Allowed{{IPProtocol: new("udp"), Ports: []string{"8300", "8501"}}}}),
 		patch("ssh", &computepb.Firewall{SourceTags: []string{"bastion"}}),
-		func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.instances.SetScheduling(ctx, &computepb.SetSchedulingInstanceRequest{Project: testProject, Zone: zone, Instance: machine, RequestId: id,
 				SchedulingResource: &computepb.Scheduling{AutomaticRestart: new(false)}})
 		},
-		func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.instances.SetDiskAutoDelete(ctx, &computepb.SetDiskAutoDeleteInstanceRequest{Project: testProject, Zone: zone, Instance: machine, RequestId: id, DeviceName: bootRole})
 		},
 	} {

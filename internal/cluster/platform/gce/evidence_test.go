@@ -38,7 +38,7 @@ type deployment struct {
 	changes []func(*Config)
 	agent   *clustertest.Agent
 	on      *reached
-	api     *client // for changes by other tools
+	api     *google // for changes by other tools
 }
 
 // deploy creates a cluster with those servers. If released is set, its resources are those of release 0.2.
@@ -290,7 +290,7 @@ func (d *deployment) strike() {
 	d.t.Helper()
 	machine := instance{zone: "us-east4-a"}
 	err := errors.Join(d.api.act(d.t.Context(), Config{}, action{do: detachDisk, name: "orders-a", instance: machine, at: attachment{device: dataRole(0)}}),
-		d.api.deleteDisk(d.t.Context(), grant{machine.zone, "orders-a-data-1"}))
+		d.api.removeDisk(d.t.Context(), machine.zone, "orders-a-data-1"))
 	if err != nil {
 		d.t.Fatal(err)
 	}

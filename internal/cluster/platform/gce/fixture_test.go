@@ -22,6 +22,7 @@ import (
 	compute "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	sshlib "golang.org/x/crypto/ssh"
+	"google.golang.org/api/option"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -252,21 +253,11 @@ func (c *cloud) settled(p *Platform, cl platform.Cluster) {
 func (c *cloud) project() observed {
 	c.t.Helper()
 	p := c.open()
-	i, _, err := p.client.listInstances(c.t.Context(), "")
+	l, err := p.client.list(c.t.Context(), "")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	d, _, err := p.client.listDisks(c.t.Context(), "")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	var f []firewall
-	rows, err := all(c.t.Context(), p.client, "firewalls.list", "", func(ctx context.Context) func() (*computepb.Firewall, error) {
-		return p.client.firewalls.List(ctx, &computepb.ListFirewallsRequest{Project: testProject}).Next
-	})
-	for _, r := range rows {
-		f = append(f, firewallOf(r))
-	}
+	f, err := p.client.listFirewalls(c.t.Context(), testProject, nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -274,14 +265,14 @@ func (c *cloud) project() observed {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return observed{instances: i, disks: d, firewalls: f, reserved: addresses}
+	return observed{instances: l.instances, disks: l.disks, firewalls: f, reserved: addresses}
 }
 
 // summary describes the resources, one per line.
-func (o observed) summary() []string {
+func summary(o observed) []string {
 	var out []string
 	for _, f := range o.firewalls {
-		out = append(out, fmt.Sprintf("firewall %s: %s", f.name, f.traffic()))
+		out = append(out, fmt.Sprintf("firewall %s: %s", f.name, traffic(f)))
 	}
 	for _, d := range o.disks {
 		user := d.user
@@ -307,17 +298,45 @@ func (o observed) summary() []string {
 	return out
 }
 
-// google returns an open API client, for making changes outside Terraform.
-func (c *cloud) google() *client {
-	c.t.Helper()
-	p := c.open()
-	if err := p.client.open(c.t.Context()); err != nil {
-		c.t.Fatal(err)
-	}
-	return p.client
+// google makes changes outside Terraform, through the platform's client or through Google's own.
+type google struct {
+	*client
+	instances   *compute.InstancesClient
+	disks       *compute.DisksClient
+	firewalls   *compute.FirewallsClient
+	groups      *compute.InstanceGroupsClient
+	images      *compute.ImagesClient
+	subnetworks *compute.SubnetworksClient
 }
 
-func (c *cloud) outOfBand(call string, begin func(g *client, ctx context.Context, id *string) (*compute.Operation, error)) {
+func (c *cloud) google() *google {
+	c.t.Helper()
+	return &google{
+		client:    c.open().client,
+		instances: dial(c, compute.NewInstancesRESTClient), disks: dial(c, compute.NewDisksRESTClient),
+		firewalls: dial(c, compute.NewFirewallsRESTClient), groups: dial(c, compute.NewInstanceGroupsRESTClient),
+		images: dial(c, compute.NewImagesRESTClient), subnetworks: dial(c, compute.NewSubnetworksRESTClient),
+	}
+}
+
+// dial connects one of Google's clients to the emulator.
+func dial[C any](c *cloud, open func(context.Context, ...option.ClientOption) (C, error)) C {
+	c.t.Helper()
+	api, err := open(c.t.Context(), option.WithEndpoint(c.url), option.WithHTTPClient(&http.Client{}))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return api
+}
+
+// removeDisk deletes a disk without any evidence.
+func (g *google) removeDisk(ctx context.Context, zone, name string) error {
+	return g.mutate(ctx, "disks.delete", name, func(ctx context.Context, id *string) (*compute.Operation, error) {
+		return g.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: testProject, Zone: zone, Disk: name, RequestId: id})
+	})
+}
+
+func (c *cloud) outOfBand(call string, begin func(g *google, ctx context.Context, id *string) (*compute.Operation, error)) {
 	c.t.Helper()
 	g := c.google()
 	if err := g.mutate(c.t.Context(), call, "", func(ctx context.Context, id *string) (*compute.Operation, error) { return begin(g, ctx, id) }); err != nil {
@@ -355,7 +374,7 @@ func newSlow(t *testing.T, c *cloud, latency time.Duration) (endpoint string, ov
 }
 
 // traffic describes what a rule allows.
-func (f firewall) traffic() string {
+func traffic(f firewall) string {
 	s := strings.Join(f.ports, ",")
 	if len(f.ranges) > 0 {
 		s += " from " + strings.Join(f.ranges, ",")

@@ -81,13 +81,13 @@ func TestRetry(t *testing.T) {
 func TestNameTaken(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	stranger := func(name string) {
-		c.outOfBand("insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		c.outOfBand("insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: testProject, Zone: "us-east4-a", RequestId: id,
 				DiskResource: &computepb.Disk{Name: &name, SizeGb: new(int64(50)), Type: new("zones/us-east4-a/diskTypes/pd-ssd")}})
 		})
 	}
 	stranger("orders-a-side") // the name of a side disk
-	c.outOfBand("rule", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("rule", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.firewalls.Insert(ctx, &computepb.InsertFirewallRequest{Project: testProject, RequestId: id,
 			FirewallResource: &computepb.Firewall{Name: new("holdfast-orders-ssh"), Network: new("global/networks/default"), Allowed: []*computepb.Allowed{{IPProtocol: new("icmp")}}}})
 	})
@@ -117,7 +117,7 @@ func TestNameTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{"firewall holdfast-orders-ssh: all from 0.0.0.0/0", "disk us-east4-a/orders-a-side:  of node , pd-ssd, 50 GB, with nobody", "disk us-east4-a/orders-b:  of node , pd-ssd, 50 GB, with nobody"}
-	if diff := cmp.Diff(want, c.project().summary()); diff != "" {
+	if diff := cmp.Diff(want, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -126,7 +126,7 @@ func TestNameTaken(t *testing.T) {
 func TestOtherCluster(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), testCluster("a"))
-	before := c.project().summary()
+	before := summary(c.project())
 	other := testCluster("a", "b")
 	other.ID = "ffffffff-0000-4000-8000-000000000001"
 	p := c.open()
@@ -139,7 +139,7 @@ func TestOtherCluster(t *testing.T) {
 	if err := p.Destroy(t.Context(), other.ID, nil); err != nil {
 		t.Errorf("%v", err)
 	}
-	if diff := cmp.Diff(before, c.project().summary()); diff != "" {
+	if diff := cmp.Diff(before, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -202,17 +202,17 @@ func TestDeletionProtection(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	protected := func(cfg *Config) { cfg.DeletionProtection = true }
 	c.ensure(c.open(protected), testCluster("a"))
-	before := c.project().summary()
+	before := summary(c.project())
 	if err := c.open(protected).Destroy(t.Context(), testID, nil); !errors.Is(err, errProtected) {
 		t.Errorf("%v", err)
 	}
-	if diff := cmp.Diff(before, c.project().summary()); diff != "" {
+	if diff := cmp.Diff(before, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 	if err := c.open().Destroy(t.Context(), testID, nil); err != nil {
 		t.Error(err)
 	}
-	if left := c.project().summary(); len(left) > 0 {
+	if left := summary(c.project()); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 }
@@ -239,7 +239,7 @@ func TestInterruptedDestroyIsFinished(t *testing.T) {
 	next := testCluster()
 	next.ID = "ffffffff-0000-4000-8000-000000000001"
 	c.ensure(c.open(), next)
-	if diff := cmp.Diff(whole, c.project().summary()); diff != "" {
+	if diff := cmp.Diff(whole, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 	for name, id := range c.ids() {
@@ -259,7 +259,7 @@ func TestSilentMachine(t *testing.T) {
 	if !errors.Is(err, errSilent) || !strings.Contains(err.Error(), "orders-b login:") || strings.ContainsAny(err.Error(), "\r\x1b") {
 		t.Errorf("%v", err)
 	}
-	if diff := cmp.Diff(whole, c.project().summary()); diff != "" {
+	if diff := cmp.Diff(whole, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 	if seen, err := p.Observe(t.Context()); err != nil || len(seen) != 3 || len(seen["b"].Stores) != 0 || len(seen["a"].Stores) != 1 {

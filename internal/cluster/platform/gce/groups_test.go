@@ -31,7 +31,7 @@ func TestGroupsFollowReplacements(t *testing.T) {
 	if _, err := ensureAll(t.Context(), p, cl, nil); err == nil || !strings.Contains(err.Error(), "cannot be added to instance group backends") {
 		t.Errorf("without the group: %v", err)
 	}
-	c.outOfBand("create group", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("create group", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.groups.Insert(ctx, &computepb.InsertInstanceGroupRequest{Project: testProject, Zone: backends.zone, RequestId: id,
 			InstanceGroupResource: &computepb.InstanceGroup{Name: &backends.name}})
 	})
@@ -66,7 +66,7 @@ func TestSourceRules(t *testing.T) {
 	c.settled(p, cl)
 	rules := func() (all []string) {
 		for _, f := range c.project().firewalls {
-			all = append(all, strings.Join(slices.Concat([]string{strings.TrimPrefix(f.name, "holdfast-orders-")}, f.protocols, []string{f.traffic()}, f.sourceTags), " "))
+			all = append(all, strings.Join(slices.Concat([]string{strings.TrimPrefix(f.name, "holdfast-orders-")}, f.protocols, []string{traffic(f)}, f.sourceTags), " "))
 		}
 		return all
 	}
@@ -83,7 +83,7 @@ func TestSourceRules(t *testing.T) {
 		t.Errorf("an import reads %+v", m)
 	}
 
-	c.outOfBand("open up", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("open up", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		const name = "holdfast-orders-clients"
 		return g.firewalls.Patch(ctx, &computepb.PatchFirewallRequest{Project: testProject, Firewall: name, RequestId: id,
 			FirewallResource: &computepb.Firewall{Name: new(name), SourceRanges: []string{"0.0.0.0/0"}}})

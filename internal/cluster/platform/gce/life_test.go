@@ -52,7 +52,7 @@ func TestLife(t *testing.T) {
 	before := len(c.Calls())
 	got := c.ensure(p, testCluster())
 	calls := c.Calls()[before:]
-	if diff := cmp.Diff(whole, c.project().summary()); diff != "" {
+	if diff := cmp.Diff(whole, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 	if diff := cmp.Diff([]string{"a", "b", "c"}, sortedKeys(got)); diff != "" {
@@ -99,7 +99,7 @@ func TestLife(t *testing.T) {
 	if err := p.Destroy(t.Context(), testID, nil); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]string(nil), c.project().summary()); diff != "" {
+	if diff := cmp.Diff([]string(nil), summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 	if _, _, ok, err := p.Adopt(t.Context()); ok || err != nil {
@@ -115,7 +115,7 @@ func TestDrift(t *testing.T) {
 	made := c.ensure(c.open(), testCluster())
 	neighbour()
 	ids := c.ids()
-	g := func(call string, f func(g *client, ctx context.Context, id *string) (*compute.Operation, error)) {
+	g := func(call string, f func(g *google, ctx context.Context, id *string) (*compute.Operation, error)) {
 		t.Helper()
 		c.outOfBand(call, f)
 	}
@@ -128,37 +128,37 @@ func TestDrift(t *testing.T) {
 		want string
 	}{
 		{"stopped", func() {
-			g("stop", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("stop", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 				zone, name := at("a")
 				return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id})
 			})
 		}, "node a: start machine orders-a"},
 		{"suspended", func() {
-			g("suspend", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("suspend", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 				zone, name := at("a")
 				return g.instances.Suspend(ctx, &computepb.SuspendInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id})
 			})
 		}, "node a: resume machine orders-a"},
 		{"deleted", func() {
-			g("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 				zone, name := at("b")
 				return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id})
 			})
 		}, "node b: create machine orders-b"},
 		{"detached", func() {
-			g("detach", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("detach", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 				zone, name := at("c")
 				return g.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id, DeviceName: "data-1"})
 			})
 		}, "node c: attach disk orders-c (orders-c-data-1)"},
 		{"no longer kept", func() {
-			g("auto", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("auto", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 				zone, name := at("c")
 				return g.instances.SetDiskAutoDelete(ctx, &computepb.SetDiskAutoDeleteInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id, DeviceName: "side", AutoDelete: true})
 			})
 		}, "node c: keep disk orders-c (orders-c-side, auto-delete: true → false)"},
 		{"a rule deleted", func() {
-			g("rule", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("rule", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 				return g.firewalls.Delete(ctx, &computepb.DeleteFirewallRequest{Project: testProject, Firewall: "holdfast-orders-nodes", RequestId: id})
 			})
 		}, "create firewall rule holdfast-orders-nodes"},
@@ -175,7 +175,7 @@ func TestDrift(t *testing.T) {
 			t.Errorf("%s: node b moved from %s to %s", tc.what, made["b"].Address, now["b"].Address)
 		}
 	}
-	if diff := cmp.Diff(whole, c.project().summary()); diff != "" {
+	if diff := cmp.Diff(whole, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
 	if diff := cmp.Diff(ids, c.ids()); diff != "" {
@@ -189,11 +189,11 @@ func (c *cloud) neighbour(zone string) func() {
 	row := &computepb.Instance{Name: new("neighbour"), MachineType: new("zones/" + zone + "/machineTypes/e2-small"),
 		Disks:             []*computepb.AttachedDisk{{Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{SourceImage: new(debian)}}},
 		NetworkInterfaces: []*computepb.NetworkInterface{{Network: new("global/networks/default")}}}
-	c.outOfBand("insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Insert(ctx, &computepb.InsertInstanceRequest{Project: testProject, Zone: zone, RequestId: id, InstanceResource: row})
 	})
 	return func() {
-		c.outOfBand("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+		c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 			return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: zone, Instance: "neighbour", RequestId: id})
 		})
 	}
@@ -203,18 +203,13 @@ func (c *cloud) neighbour(zone string) func() {
 func (c *cloud) ids() map[string]uint64 {
 	c.t.Helper()
 	out := map[string]uint64{}
-	g := c.google()
-	pairs, err := all(c.t.Context(), g, "disks.aggregatedList", "", func(ctx context.Context) func() (compute.DisksScopedListPair, error) {
-		return g.disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{Project: testProject}).Next
-	})
+	l, err := c.open().client.list(c.t.Context(), "")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, p := range pairs {
-		for _, d := range p.Value.GetDisks() {
-			if d.GetLabels()[labelDisk] != bootRole {
-				out[d.GetName()] = d.GetId()
-			}
+	for _, d := range l.disks {
+		if d.role() != bootRole {
+			out[d.name] = d.id
 		}
 	}
 	return out

@@ -114,6 +114,19 @@ func TestCheckSide(t *testing.T) {
 	}
 }
 
+func validConfig() Config {
+	return Config{
+		Place: Place{Project: "holdfast-test", Cluster: "orders"},
+		Machines: Machines{
+			Network: "default", MachineType: "c3-standard-4", Image: "projects/debian-cloud/global/images/family/debian-12",
+			Nodes:  map[string]Node{"a": {Zone: "us-east4-a"}, "b": {Zone: "us-central1-a"}, "c": {Zone: "us-west2-a"}},
+			Stores: []DiskKind{{Type: "hyperdisk-balanced", IOPS: 3000, ThroughputMiBs: 140}}, SideDisk: DiskKind{Type: "pd-ssd"},
+			ServiceAccount: "node@holdfast-test.iam.gserviceaccount.com", SSHRanges: []string{"203.0.113.0/24"},
+			Labels: map[string]string{"team": "orders"}, User: "ops", PublicKey: "ssh-ed25519 AAAA ops@desk",
+		},
+	}
+}
+
 // New reports all invalid values together, without calling the API.
 func TestValidate(t *testing.T) {
 	for _, tc := range []struct {
@@ -137,9 +150,9 @@ func TestValidate(t *testing.T) {
 		{"a node's name like another's disk", func(c *Config) { c.Nodes["a-data-1"] = Node{Zone: "us-east4-a"} }, []error{errSameName}},
 		{"no nodes", func(c *Config) { c.Nodes = nil }, []error{errNoNodes}},
 	} {
-		cfg := testConfig()
+		cfg := validConfig()
 		tc.change(&cfg)
-		_, err := New(cfg)
+		err := cfg.withDefaults().validate()
 		if (err == nil) != (len(tc.want) == 0) {
 			t.Errorf("%s: %v", tc.name, err)
 		}

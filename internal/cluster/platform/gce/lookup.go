@@ -18,6 +18,13 @@ func (c *client) getProject(ctx context.Context) (*computepb.Project, error) {
 	})
 }
 
+// getSharedVPCHost returns the host project to which the project is attached.
+func (c *client) getSharedVPCHost(ctx context.Context) (*computepb.Project, error) {
+	return one(ctx, c, "projects.getXpnHost", c.project, func(ctx context.Context) (*computepb.Project, error) {
+		return c.projects.GetXpnHost(ctx, &computepb.GetXpnHostProjectRequest{Project: c.project}, noRetry)
+	})
+}
+
 func (c *client) getZone(ctx context.Context, name string) (*computepb.Zone, error) {
 	return one(ctx, c, "zones.get", name, func(ctx context.Context) (*computepb.Zone, error) {
 		return c.zones.Get(ctx, &computepb.GetZoneRequest{Project: c.project, Zone: name}, noRetry)

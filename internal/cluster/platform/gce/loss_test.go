@@ -4,10 +4,13 @@
 package gce
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
 
+	compute "cloud.google.com/go/compute/apiv1"
+	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -17,9 +20,9 @@ import (
 func TestLoss(t *testing.T) {
 	servers := func(o *observed) {
 		for _, node := range []string{"a", "b"} {
-			o.remove("instance", []string{node})
-			o.remove("disk", []string{node, "data-1"})
-			o.remove("disk", []string{node, "side"})
+			remove(o, "instance", []string{node})
+			remove(o, "disk", []string{node, "data-1"})
+			remove(o, "disk", []string{node, "side"})
 		}
 	}
 	for name, tc := range map[string]struct {
@@ -30,7 +33,7 @@ func TestLoss(t *testing.T) {
 		"healthy":               {damage: func(*observed) {}},
 		"one data disk is left": {damage: func(o *observed) { o.instances, o.disks = nil, o.disks[:1] }},
 		"a local SSD is left":   {local: []string{"b"}, damage: func(o *observed) { o.disks = nil }},
-		"a zone is out":         {damage: func(o *observed) { servers(o); o.hide([]string{"us-east4-a"}) }},
+		"a zone is out":         {damage: func(o *observed) { servers(o); hide(o, []string{"us-east4-a"}) }},
 		"everything":            {damage: func(o *observed) { o.instances, o.disks = nil, nil }, want: &platform.Loss{}},
 		"all servers":           {damage: servers, want: &platform.Loss{Clients: []string{"c"}}},
 		"a side disk is left":   {damage: func(o *observed) { o.instances, o.disks = nil, o.disks[1:2] }, want: &platform.Loss{Remains: []string{"disk orders-a-side"}}},
@@ -57,8 +60,10 @@ func TestReset(t *testing.T) {
 		t.Fatalf("with a data disk: %v", err)
 	}
 	was := c.project()
-	at := grant{"us-east4-a", "orders-a"}
-	if err := errors.Join(p.client.deleteInstance(t.Context(), at), p.client.deleteDisk(t.Context(), grant{at.zone, "orders-a-data-1"})); err != nil {
+	c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
+		return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
+	})
+	if err := c.google().removeDisk(t.Context(), "us-east4-a", "orders-a-data-1"); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.Reset(t.Context(), cl, nil); err != nil {

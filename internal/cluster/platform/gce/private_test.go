@@ -109,7 +109,7 @@ func TestSharedVPC(t *testing.T) {
 			if err := c.unconfigured().Destroy(t.Context(), testID, nil); err != nil {
 				t.Fatal(err)
 			}
-			if rules, left := c.hostRules(), c.project().summary(); len(rules)+len(left) > 0 {
+			if rules, left := c.hostRules(), summary(c.project()); len(rules)+len(left) > 0 {
 				t.Errorf("left behind: %v, %v", rules, left)
 			}
 		})
@@ -137,9 +137,9 @@ func TestSharedVPCRefusals(t *testing.T) {
 	c.Deny(hostProject)
 	other := firewall{name: "holdfast-orders-nodes", network: "projects/" + hostProject + "/global/networks/default", direction: "INGRESS",
 		protocols: []string{"tcp"}, description: owner("another-id") + lineProject + "acme-staging"}
-	c.outOfBand("firewalls.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.firewalls.Insert(ctx, &computepb.InsertFirewallRequest{Project: hostProject, RequestId: id, FirewallResource: other.row()})
-	})
+	if err := c.google().act(t.Context(), Config{}, action{do: createFirewall, name: other.name, firewall: other}); err != nil {
+		t.Fatal(err)
+	}
 	if _, id, _, err := c.open(shared).Adopt(t.Context()); id != "" || err != nil {
 		t.Errorf("adopted %q, %v", id, err)
 	}
@@ -171,7 +171,7 @@ func TestUnmanagedFirewall(t *testing.T) {
 	}
 	c.Deny(hostProject)
 	c.Deny(testProject)
-	if rules, left := c.hostRules(), c.project().summary(); len(rules)+len(left) > 0 {
+	if rules, left := c.hostRules(), summary(c.project()); len(rules)+len(left) > 0 {
 		t.Errorf("left behind: %v, %v", rules, left)
 	}
 }
@@ -198,6 +198,9 @@ func TestPermissionsAreNotAlwaysTested(t *testing.T) {
 		c.Deny(testProject, "compute.disks.use") // as if it were granted with a condition
 		c.ensure(c.open(func(c *Config) { c.API.SkipPermissionCheck = skip }), testCluster("a"))
 	}
+}
+
+func TestEveryActionNeedsAPermission(t *testing.T) {
 	for do, calls := range callsOf {
 		if len(iam.Of(calls...)) == 0 {
 			t.Errorf("%s needs no permission", do)
@@ -228,7 +231,7 @@ func TestFailingProxyChangesNothing(t *testing.T) {
 
 func TestBucketNotices(t *testing.T) {
 	c := newCloud(t, emulator.Config{NAT: []string{"us-west2"}})
-	c.outOfBand("subnetworks.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("subnetworks.insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.subnetworks.Insert(ctx, &computepb.InsertSubnetworkRequest{Project: testProject, Region: "us-east4", RequestId: id, SubnetworkResource: &computepb.Subnetwork{
 			Name: new("private"), Network: new("global/networks/default"), IpCidrRange: new("10.9.0.0/24"), PrivateIpGoogleAccess: new(true)}})
 	})
@@ -276,7 +279,8 @@ func TestLocalSSDIsNotRecovered(t *testing.T) {
 		c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n2-standard-4", DataDisk: machines.LocalSSD}
 	}), testCluster())
 	for _, i := range c.project().instances {
-		if timeout := i.scheduling.GetLocalSsdRecoveryTimeout(); (timeout != nil) != i.local() || timeout.GetSeconds() != 0 {
+		options, ok := i.scheduling.(*computepb.Scheduling)
+		if timeout := options.GetLocalSsdRecoveryTimeout(); !ok || (timeout != nil) != i.local() || timeout.GetSeconds() != 0 {
 			t.Errorf("%s: %v", i.name, i.scheduling)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 // This file converts resources to the form in which they are sent to the API.
 
-func (f firewall) row() *computepb.Firewall {
+func firewallRow(f firewall) *computepb.Firewall {
 	var allowed []*computepb.Allowed
 	each := len(f.ports) / len(f.protocols)
 	for i := range f.protocols {
@@ -28,7 +28,7 @@ func (f firewall) row() *computepb.Firewall {
 	}
 }
 
-func (a address) row() *computepb.Address {
+func addressRow(a address) *computepb.Address {
 	return &computepb.Address{Name: &a.name, Address: &a.ip, AddressType: new("INTERNAL"), Purpose: new("GCE_ENDPOINT"), Subnetwork: &a.subnetwork, Description: new(a.description())}
 }
 

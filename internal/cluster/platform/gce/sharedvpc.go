@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"cloud.google.com/go/compute/apiv1/computepb"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -32,10 +30,10 @@ const (
 var (
 	errNotAttached = errors.New("the project is not a Shared VPC service project of the network's project")
 	errSharedNet   = errors.New("a Shared VPC network needs explicit subnetworks")
-
-	// A label cannot contain the dots and the colon of a project ID with a domain, and an ID has no underscores.
-	toLabel, fromLabel = strings.NewReplacer(":", "__", ".", "_"), strings.NewReplacer("__", ":", "_", ".")
 )
+
+// A label cannot contain the dots and the colon of a project ID with a domain, and an ID has no underscores.
+var toLabel, fromLabel = strings.NewReplacer(":", "__", ".", "_"), strings.NewReplacer("__", ":", "_", ".")
 
 // projectOf returns the project of a path or link.
 func projectOf(link string) string {
@@ -133,13 +131,10 @@ func (f *preflightRun) checkShared(host string) error {
 	if slices.ContainsFunc(cfg.names(), func(node string) bool { return cfg.Nodes[node].Subnetwork == "" }) {
 		return &problem.Cause{What: what, Err: errSharedNet, Next: "Set the subnetwork of every node."}
 	}
-	c := f.p.client
-	attached, err := one(f.ctx, c, "projects.getXpnHost", c.project, func(ctx context.Context) (*computepb.Project, error) {
-		return c.projects.GetXpnHost(ctx, &computepb.GetXpnHostProjectRequest{Project: c.project}, noRetry)
-	})
+	attached, err := f.p.client.getSharedVPCHost(f.ctx)
 	if err == nil && attached.GetName() != host {
 		return &problem.Cause{What: what, Err: errNotAttached,
-			Next: fmt.Sprintf("Have a Shared VPC administrator run: gcloud compute shared-vpc associated-projects add %s --host-project %s", c.project, host)}
+			Next: fmt.Sprintf("Have a Shared VPC administrator run: gcloud compute shared-vpc associated-projects add %s --host-project %s", cfg.Project, host)}
 	}
 	return advised(what, err)
 }

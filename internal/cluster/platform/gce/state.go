@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"cloud.google.com/go/compute/apiv1/computepb"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
@@ -73,13 +71,19 @@ type instance struct {
 
 	// The remaining fields are set only for an observed instance.
 	stored                              map[string]string // its real labels, if identify has completed them
-	scheduling                          *computepb.Scheduling
+	scheduling                          scheduling
 	id                                  uint64
 	status                              string            // RUNNING, TERMINATED, PROVISIONING …
 	labelPrint, tagPrint, metadataPrint string            // fingerprints
 	others                              map[string]string // unmanaged metadata
 	external                            string            // external address; "" while stopped
 }
+
+// scheduling is the API's own message with an instance's scheduling options. It is kept whole, because a change must send
+// back the options that Holdfast does not manage.
+type scheduling interface{ GetPreemptible() bool }
+
+func (i instance) preemptible() bool { return i.scheduling != nil && i.scheduling.GetPreemptible() }
 
 // actual returns the labels that the instance has in the project.
 func (i instance) actual() map[string]string { return orLabels(i.stored, i.labels) }

@@ -46,7 +46,7 @@ func TestPlan(t *testing.T) {
 				if err != nil {
 					return refusal(err)
 				}
-				return p.text()
+				return planText(p)
 			case "destroy":
 				return destruction(have)
 			}
@@ -56,8 +56,8 @@ func TestPlan(t *testing.T) {
 	})
 }
 
-// text formats a plan stage by stage.
-func (p plan) text() string {
+// planText formats a plan stage by stage.
+func planText(p plan) string {
 	var b strings.Builder
 	write := func(t task) {
 		who := "node " + t.node
@@ -101,20 +101,20 @@ func destruction(have observed) string {
 	have = have.of(testID)
 	var b strings.Builder
 	if m := marks(have); !m.empty() {
-		fmt.Fprint(&b, m.text())
+		fmt.Fprint(&b, planText(m))
 	}
 	for i := 1; ; i++ {
 		p := removal(have, destroyed)
 		if p.empty() || i > 9 {
 			return b.String()
 		}
-		fmt.Fprintf(&b, "round %d\n%s", i, p.text())
-		have = have.without(p)
+		fmt.Fprintf(&b, "round %d\n%s", i, planText(p))
+		have = without(have, p)
 	}
 }
 
 // without returns the resources that remain after the removal p.
-func (o observed) without(p plan) observed {
+func without(o observed, p plan) observed {
 	gone := map[string]bool{}
 	for _, t := range p.parallel {
 		for _, stage := range t.stages {
@@ -273,13 +273,13 @@ func there(t *testing.T, d *datadriven.TestData) observed {
 				}
 			}
 		case "gone":
-			o.remove(words[1], words[2:])
+			remove(&o, words[1], words[2:])
 		case "instance":
-			o.editInstance(t, words[1], words[2:])
+			editInstance(t, &o, words[1], words[2:])
 		case "disk":
-			o.editDisk(t, words[1], words[2], words[3:])
+			editDisk(t, &o, words[1], words[2], words[3:])
 		case "attached":
-			o.editAttachment(words[1], words[2], words[3:])
+			editAttachment(&o, words[1], words[2], words[3:])
 		case "boot":
 			i := instanceName("orders", words[1])
 			for k := range o.disks {
@@ -288,13 +288,13 @@ func there(t *testing.T, d *datadriven.TestData) observed {
 				}
 			}
 			o.instances = slices.DeleteFunc(o.instances, func(x instance) bool { return x.name == i })
-			o.free(i)
+			free(&o, i)
 		case "rule":
-			o.editRule(t, words[1], words[2:])
+			editRule(t, &o, words[1], words[2:])
 		case "address":
-			o.editAddress(words[1], words[2])
+			editAddress(&o, words[1], words[2])
 		case "silent":
-			o.hide(words[1:])
+			hide(&o, words[1:])
 		default:
 			d.Fatalf(t, "%s is not known", line)
 		}
@@ -303,7 +303,7 @@ func there(t *testing.T, d *datadriven.TestData) observed {
 }
 
 // editAddress changes the reservation of a node's address.
-func (o *observed) editAddress(node, word string) {
+func editAddress(o *observed, node, word string) {
 	o.reserved = slices.Clone(o.reserved)
 	k := slices.IndexFunc(o.reserved, func(a address) bool { return a.node == node })
 	ip, other := strings.CutPrefix(word, "ip=")
@@ -319,14 +319,14 @@ func (o *observed) editAddress(node, word string) {
 }
 
 // hide makes zones unresponsive and removes their resources from o.
-func (o *observed) hide(zones []string) {
+func hide(o *observed, zones []string) {
 	o.unresponsive = zones
 	o.instances = slices.DeleteFunc(o.instances, func(i instance) bool { return slices.Contains(zones, i.zone) })
 	o.disks = slices.DeleteFunc(o.disks, func(d disk) bool { return slices.Contains(zones, d.zone) })
 }
 
 // free detaches all disks from the named machine.
-func (o *observed) free(name string) {
+func free(o *observed, name string) {
 	for k := range o.disks {
 		if o.disks[k].user == name {
 			o.disks[k].user = ""
@@ -334,13 +334,13 @@ func (o *observed) free(name string) {
 	}
 }
 
-func (o *observed) remove(what string, words []string) {
+func remove(o *observed, what string, words []string) {
 	switch what {
 	case "instance":
 		name := instanceName("orders", words[0])
 		o.instances = slices.DeleteFunc(o.instances, func(i instance) bool { return i.name == name })
 		o.disks = slices.DeleteFunc(o.disks, func(d disk) bool { return d.name == name })
-		o.free(name)
+		free(o, name)
 	case "disk":
 		name := diskName("orders", words[0], words[1])
 		o.disks = slices.DeleteFunc(o.disks, func(d disk) bool { return d.name == name })
@@ -352,7 +352,7 @@ func (o *observed) remove(what string, words []string) {
 	}
 }
 
-func (o *observed) editInstance(t *testing.T, node string, words []string) {
+func editInstance(t *testing.T, o *observed, node string, words []string) {
 	for k := range o.instances {
 		i := &o.instances[k]
 		if i.name != instanceName("orders", node) {
@@ -395,7 +395,7 @@ func (o *observed) editInstance(t *testing.T, node string, words []string) {
 	}
 }
 
-func (o *observed) editDisk(t *testing.T, node, role string, words []string) {
+func editDisk(t *testing.T, o *observed, node, role string, words []string) {
 	for k := range o.disks {
 		d := &o.disks[k]
 		if d.name != diskName("orders", node, role) {
@@ -435,7 +435,7 @@ func (o *observed) editDisk(t *testing.T, node, role string, words []string) {
 	}
 }
 
-func (o *observed) editAttachment(node, role string, words []string) {
+func editAttachment(o *observed, node, role string, words []string) {
 	for k := range o.instances {
 		i := &o.instances[k]
 		if i.name != instanceName("orders", node) {
@@ -467,7 +467,7 @@ func (o *observed) editAttachment(node, role string, words []string) {
 	}
 }
 
-func (o *observed) editRule(t *testing.T, name string, words []string) {
+func editRule(t *testing.T, o *observed, name string, words []string) {
 	o.firewalls = slices.Clone(o.firewalls)
 	for k := range o.firewalls {
 		f := &o.firewalls[k]

@@ -275,7 +275,7 @@ func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 // check compares the project with the expected state. ids are the disks that must not have been replaced.
 func (s scenario) check(c *cloud, ids map[string]uint64, what string) {
 	c.t.Helper()
-	if diff := cmp.Diff(s.want, append(c.project().summary(), c.images()...)); diff != "" {
+	if diff := cmp.Diff(s.want, append(summary(c.project()), c.images()...)); diff != "" {
 		c.t.Errorf("%s: %s", what, diff)
 	}
 	if len(ids) > 0 && s.name != "destroy" {

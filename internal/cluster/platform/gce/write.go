@@ -4,7 +4,6 @@
 package gce
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,7 +146,7 @@ func (c *client) changeFirewall(ctx context.Context, a action) error {
 			return c.firewalls.Delete(ctx, &computepb.DeleteFirewallRequest{Project: project, Firewall: f.name, RequestId: id})
 		}))
 	}
-	row := f.row()
+	row := firewallRow(f)
 	if a.do == changeFirewall {
 		return c.mutate(ctx, "firewalls.patch", f.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.firewalls.Patch(ctx, &computepb.PatchFirewallRequest{Project: project, Firewall: f.name, RequestId: id, FirewallResource: row})
@@ -233,7 +232,10 @@ func (c *client) changeInstance(ctx context.Context, a action) error {
 			return c.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id, DeviceName: a.at.device})
 		})
 	case setRestart:
-		row := proto.CloneOf(cmp.Or(i.scheduling, &computepb.Scheduling{})) // the call replaces all scheduling options
+		row := &computepb.Scheduling{}
+		if have, ok := i.scheduling.(*computepb.Scheduling); ok && have != nil { // the call replaces all scheduling options
+			row = proto.CloneOf(have)
+		}
 		row.AutomaticRestart = new(true)
 		return do("setScheduling", func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.instances.SetScheduling(ctx, &computepb.SetSchedulingInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id, SchedulingResource: row})

@@ -31,7 +31,7 @@ func TestOtherZoneOut(t *testing.T) {
 	if err := p.Destroy(t.Context(), testID, nil); err != nil {
 		t.Error(err)
 	}
-	if left := c.project().summary(); len(left) > 0 {
+	if left := summary(c.project()); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 }
@@ -42,7 +42,7 @@ func TestOwnZoneOut(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	made := c.ensure(c.open(), testCluster())
 	ids := c.ids()
-	c.outOfBand("delete", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-central1-a", Instance: "orders-b", RequestId: id})
 	})
 	c.SetOut("us-east4-a", true)
