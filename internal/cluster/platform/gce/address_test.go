@@ -7,9 +7,10 @@ import (
 	"context"
 	"testing"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
@@ -17,20 +18,20 @@ import (
 // it, and the machine cannot be recreated.
 func TestAddressIsKept(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	before := c.ensure(c.open(), testCluster("a"))
+	before := c.ensure(c.open(), modeltest.Cluster("a"))
 	remove := func() {
-		c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-			return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
+		c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+			return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: modeltest.Project, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
 		})
 	}
 	remove()
 	gone := c.neighbour("us-east4-a")
-	if after := c.ensure(c.open(), testCluster("a")); after["a"].Address != before["a"].Address {
+	if after := c.ensure(c.open(), modeltest.Cluster("a")); after["a"].Address != before["a"].Address {
 		t.Errorf("the address changed from %s to %s", before["a"].Address, after["a"].Address)
 	}
 	gone()
-	if err := c.open().Remove(t.Context(), testID, "a", nil); err != nil || len(c.project().reserved) > 0 {
-		t.Errorf("%v; still reserved: %v", err, c.project().reserved)
+	if err := c.open().Remove(t.Context(), modeltest.ClusterID, "a", nil); err != nil || len(c.project().Reserved) > 0 {
+		t.Errorf("%v; still reserved: %v", err, c.project().Reserved)
 	}
 }
 
@@ -40,9 +41,9 @@ func TestUnreservedAddress(t *testing.T) {
 		c := newCloud(t, emulator.Config{})
 		c.Inject(emulator.Fault{Method: "compute.addresses." + call, HTTP: emulator.Forbidden("compute.addresses."+call, "orders")})
 		p := c.open()
-		c.ensure(p, testCluster("a"))
-		c.settled(p, testCluster("a"))
-		if err := p.Destroy(t.Context(), testID, nil); err != nil {
+		c.ensure(p, modeltest.Cluster("a"))
+		c.settled(p, modeltest.Cluster("a"))
+		if err := p.Destroy(t.Context(), modeltest.ClusterID, nil); err != nil {
 			t.Errorf("%s: %v", call, err)
 		}
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/googleapis/gax-go/v2"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -29,7 +31,7 @@ import (
 // image with the same name and fingerprint is adopted instead of rebuilt. Builds with different names may run
 // concurrently.
 type Builder struct {
-	client *client
+	client *compute.Client
 	place  Place
 	// bake provisions the temporary machine. It is ssh.Bake except in tests.
 	bake func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error)
@@ -69,33 +71,33 @@ func (b *Builder) config(r ImageSpec, o BuildMachine) Config {
 	return Config{Place: b.place, Machines: Machines{
 		Nodes: map[string]Node{r.Name: {Zone: o.Zone, Subnetwork: o.Subnetwork}}, Network: o.Network, MachineType: o.MachineType,
 		Image: r.Source, BootDisk: o.DiskType, BootSizeGB: r.SizeGB, Tags: o.Tags, External: o.External, User: o.User, OSLogin: o.OSLogin,
-	}}.withDefaults()
+	}}.WithDefaults()
 }
 
 // check validates the configuration without calling the API.
 func (b *Builder) check(r ImageSpec, o BuildMachine) (Config, error) {
-	var all problems
-	all.add(r.validate())
+	var all model.Problems
+	all.Add(r.Validate())
 	cfg := b.config(r, o)
 	need := func(field, value string, ok bool, err error, next string) {
 		if value == "" {
-			ok, err = false, errEmpty
+			ok, err = false, model.ErrEmpty
 		}
 		if !ok {
-			all.add(&problem.Cause{What: strings.TrimSpace(fmt.Sprintf("%s %q cannot be used", field, value)), Err: err, Next: next})
+			all.Add(&problem.Cause{What: strings.TrimSpace(fmt.Sprintf("%s %q cannot be used", field, value)), Err: err, Next: next})
 		}
 	}
 	need("project", b.place.Project, true, nil, "Specify the project.")
-	need("zone", o.Zone, zoneRE.MatchString(o.Zone), errZone, "Specify the zone.")
-	need("machine type", o.MachineType, nameRE.MatchString(o.MachineType), errName, "Specify the machine type, such as e2-medium.")
-	need("user", o.User, !strings.ContainsAny(o.User, ": \t\r\n"), errName, "Specify the user to log in as.")
+	need("zone", o.Zone, model.ZonePattern.MatchString(o.Zone), model.ErrZone, "Specify the zone.")
+	need("machine type", o.MachineType, model.NamePattern.MatchString(o.MachineType), model.ErrName, "Specify the machine type, such as e2-medium.")
+	need("user", o.User, !strings.ContainsAny(o.User, ": \t\r\n"), model.ErrName, "Specify the user to log in as.")
 	if o.Subnetwork == "" {
 		need("network", o.Network, true, nil, "Specify the network or the subnetwork.")
 	}
 	for _, t := range o.Tags {
-		need("tag", t, nameRE.MatchString(t), errName, "Use another one.")
+		need("tag", t, model.NamePattern.MatchString(t), model.ErrName, "Use another one.")
 	}
-	return cfg, all.join("the image cannot be created as configured")
+	return cfg, all.Join("the image cannot be created as configured")
 }
 
 const cannotBake = "the image cannot be created on Compute Engine"
@@ -110,42 +112,42 @@ func (b *Builder) Preflight(ctx context.Context, r ImageSpec, o BuildMachine) er
 		c: platform.Cluster{Name: r.Name, Nodes: []platform.Node{{Name: r.Name}}}}
 	var there *Image
 	f.start(func() (err error) {
-		there, err = b.client.findImage(ctx, r.Image())
-		return advised("image "+r.Image(), err)
+		there, err = b.client.FindImage(ctx, r.Image())
+		return compute.WithAdvice("image "+r.Image(), err)
 	})
 	f.lookUpLocations()
 	f.wg.Wait()
 	if f.project != nil {
 		return f.project
 	}
-	if there != nil && !there.ours(r.Name) {
-		f.found.add(notOurs(*there))
+	if there != nil && !there.BuiltAs(r.Name) {
+		f.found.Add(notOurs(*there))
 	}
 	if image := f.images[r.Source]; image != nil {
 		if err := checkImage(image, f.types[o.Zone+"/"+o.MachineType], r.SizeGB); err != nil {
-			f.found.add(&problem.Cause{What: "image " + r.Source, Err: err, Next: "Use another image or machine type."})
+			f.found.Add(&problem.Cause{What: "image " + r.Source, Err: err, Next: "Use another image or machine type."})
 		}
 	}
-	var todo task
-	todo.then(action{do: createInstance, instance: instance{zone: o.Zone, machineType: o.MachineType, image: r.Source, public: o.External}})
-	needs := f.needs(plan{parallel: []task{todo}})
+	var todo model.Task
+	todo.Then(model.Action{Do: model.CreateInstance, Instance: model.Instance{Zone: o.Zone, MachineType: o.MachineType, Image: r.Source, Public: o.External}})
+	needs := f.needs(model.Plan{Parallel: []model.Task{todo}})
 	if needs[""] != nil {
 		needs[""]["IMAGES"] = 1
 	}
 	for place, need := range needs {
 		f.found = append(f.found, exceededQuotas(place, need, f.quotas[place])...)
 	}
-	return f.found.join(cannotBake)
+	return f.found.Join(cannotBake)
 }
 
 func notOurs(i Image) error {
-	return &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it was not built from this configuration", ErrTaken), Next: "Use another name, or delete that image. It was not modified."}
+	return &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it was not built from this configuration", model.ErrTaken), Next: "Use another name, or delete that image. It was not modified."}
 }
 
 // Find returns the named image, or nil if it does not exist.
 func (b *Builder) Find(ctx context.Context, name string) (*Image, error) {
-	i, err := b.client.findImage(ctx, name)
-	return i, advised("image "+name, err)
+	i, err := b.client.FindImage(ctx, name)
+	return i, compute.WithAdvice("image "+name, err)
 }
 
 // Bake builds the image or adopts an existing one. In both cases the image gets a new random owner ID, which Delete
@@ -170,19 +172,19 @@ func (b *Builder) Bake(ctx context.Context, r ImageSpec, with BuildInputs, progr
 			if err != nil {
 				return err
 			}
-			return advised("adopt image "+is.Name+"", b.client.labelImage(ctx, is, r.labelled(hold)))
+			return compute.WithAdvice("adopt image "+is.Name+"", b.client.LabelImage(ctx, is, r.LabelsFor(hold)))
 		})
 		if err != nil {
 			return Image{}, err
 		}
 		return b.mustFind(ctx, r)
 	}
-	source, err := b.client.getImage(ctx, r.Source)
+	source, err := b.client.GetImage(ctx, r.Source)
 	if err != nil {
-		return Image{}, advised("image "+r.Source, err)
+		return Image{}, compute.WithAdvice("image "+r.Source, err)
 	}
 	machine := b.machine(cfg, r)
-	err = b.build(ctx, cfg, r, machine, with, path(source.GetSelfLink(), b.place.Project), hold, progress)
+	err = b.build(ctx, cfg, r, machine, with, model.PathOf(source.GetSelfLink(), b.place.Project), hold, progress)
 	if b.killed && ctx.Err() != nil {
 		return Image{}, errors.Join(err, context.Cause(ctx))
 	}
@@ -210,67 +212,64 @@ func randomID() string {
 
 const randomIDLength = 13
 
-// bakePrefix starts the names of the machines on which images are built, and of their disks.
-const bakePrefix = "holdfast-bake-"
-
 // machine returns the instance on which the image is built.
-func (b *Builder) machine(cfg Config, r ImageSpec) instance {
+func (b *Builder) machine(cfg Config, r ImageSpec) model.Instance {
 	n := cfg.Nodes[r.Name]
-	return instance{
-		name: fit(bakePrefix+r.Name, maxName-randomIDLength-1) + "-" + b.newID(), zone: n.Zone, machineType: n.MachineType, image: n.Image,
-		labels: with(r.Labels, labelImage, r.Name), tags: cfg.Tags, subnetwork: cfg.subnetwork(n), public: cfg.External, bootGB: cfg.BootSizeGB,
-		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: flag(cfg.OSLogin), metaBlockKeys: flag(true)},
+	return model.Instance{
+		Name: model.FitName(model.BakePrefix+r.Name, model.MaxName-randomIDLength-1) + "-" + b.newID(), Zone: n.Zone, MachineType: n.MachineType, Image: n.Image,
+		Labels: model.With(r.Labels, model.LabelImage, r.Name), Tags: cfg.Tags, Subnetwork: cfg.SubnetworkPath(n), Public: cfg.External, BootGB: cfg.BootSizeGB,
+		Metadata: map[string]string{model.MetaAttributes: "TRUE", model.MetaOSLogin: model.MetadataFlag(cfg.OSLogin), model.MetaBlockKeys: model.MetadataFlag(true)},
 	}
 }
 
 // build creates and provisions the build machine, and creates the image from its boot disk.
-func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m instance, in BuildInputs, source, hold string, progress func(string)) error {
-	if project, err := b.client.getProject(ctx); err == nil && cfg.overridesOSLogin(enablesOSLogin(project)) {
-		progress("machine " + m.name + " disables the project's OS Login; set os_login to use it")
+func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m model.Instance, in BuildInputs, source, hold string, progress func(string)) error {
+	if project, err := b.client.GetProject(ctx); err == nil && cfg.OverridesOSLogin(compute.EnablesOSLogin(project)) {
+		progress("machine " + m.Name + " disables the project's OS Login; set os_login to use it")
 	}
-	progress("creating machine " + m.name + " in " + m.zone + " from " + last(source))
-	if err := b.client.insertInstance(ctx, cfg, m); err != nil {
-		return advised("create machine "+m.name, err)
+	progress("creating machine " + m.Name + " in " + m.Zone + " from " + model.LastSegment(source))
+	if err := b.client.InsertInstance(ctx, cfg, m); err != nil {
+		return compute.WithAdvice("create machine "+m.Name, err)
 	}
-	is, err := b.client.getInstance(ctx, m.zone, m.name)
+	is, err := b.client.GetInstance(ctx, m.Zone, m.Name)
 	if err != nil {
-		return advised("machine "+m.name, err)
+		return compute.WithAdvice("machine "+m.Name, err)
 	}
 	var keys []string
 	if len(b.place.Access.KnownHosts) == 0 {
-		progress("waiting for machine " + m.name + " to publish its host keys")
-		if keys, err = b.client.awaitKeys(ctx, is, cmp.Or(b.place.BootTimeout, cfg.BootTimeout)); err != nil {
+		progress("waiting for machine " + m.Name + " to publish its host keys")
+		if keys, err = b.client.AwaitHostKeys(ctx, is, cmp.Or(b.place.BootTimeout, cfg.BootTimeout)); err != nil {
 			return err
 		}
 	}
-	at := ssh.Node{User: in.Machine.User, Address: cmp.Or(is.external, is.address), HostKeys: keys, Instance: is.in(b.place.Project)}
+	at := ssh.Node{User: in.Machine.User, Address: cmp.Or(is.External, is.Address), HostKeys: keys, Instance: is.Identity(b.place.Project)}
 	if len(keys) > 0 {
-		at.MoreHostKeys = func(ctx context.Context) ([]string, error) { return b.client.readKeys(ctx, is) }
+		at.MoreHostKeys = func(ctx context.Context) ([]string, error) { return b.client.ReadHostKeys(ctx, is) }
 	}
 	binary, err := b.bake(ctx, at, b.place.Access, ssh.BakeInputs{Binary: in.Binary, Steps: r.Steps, Secrets: in.Secrets}, progress)
 	if err != nil {
 		return err
 	}
-	progress("stopping machine " + m.name)
-	if err := b.client.changeInstance(ctx, action{do: stopInstance, name: m.name, instance: m}); err != nil {
-		return advised("stop machine "+m.name, err)
+	progress("stopping machine " + m.Name)
+	if err := b.client.ChangeInstance(ctx, model.Action{Do: model.StopInstance, Name: m.Name, Instance: m}); err != nil {
+		return compute.WithAdvice("stop machine "+m.Name, err)
 	}
 	progress("creating image " + r.Image())
 	// The boot disk has the same name as the machine.
-	if err := b.client.insertImage(ctx, r, m.zone, m.name, hold, describe(source, binary)); err != nil {
-		return advised("create image "+r.Image(), err)
+	if err := b.client.InsertImage(ctx, r, m.Zone, m.Name, hold, compute.ImageDescription(source, binary)); err != nil {
+		return compute.WithAdvice("create image "+r.Image(), err)
 	}
 	return nil
 }
 
 // mustFind returns the image of r, or an error if it does not exist.
 func (b *Builder) mustFind(ctx context.Context, r ImageSpec) (Image, error) {
-	i, err := b.client.findImage(ctx, r.Image())
+	i, err := b.client.FindImage(ctx, r.Image())
 	switch {
 	case err != nil:
-		return Image{}, advised("image "+r.Image(), err)
+		return Image{}, compute.WithAdvice("image "+r.Image(), err)
 	case i == nil:
-		return Image{}, &problem.Cause{What: "image " + r.Image(), Err: fmt.Errorf("%w: it was deleted immediately after its creation", ErrNotFound), Next: "Apply again."}
+		return Image{}, &problem.Cause{What: "image " + r.Image(), Err: fmt.Errorf("%w: it was deleted immediately after its creation", model.ErrNotFound), Next: "Apply again."}
 	}
 	return *i, nil
 }
@@ -280,23 +279,23 @@ func (b *Builder) mustFind(ctx context.Context, r ImageSpec) (Image, error) {
 func (b *Builder) awaitImage(ctx context.Context, r ImageSpec) (*Image, error) {
 	const patience = 15 * time.Minute
 	give := time.Now().Add(patience)
-	for pause := b.client.initialBackoff; ; pause = min(pause*2, 5*time.Second) {
-		i, err := b.client.findImage(ctx, r.Image())
+	for pause := b.client.InitialBackoff; ; pause = min(pause*2, 5*time.Second) {
+		i, err := b.client.FindImage(ctx, r.Image())
 		switch {
 		case err != nil:
-			return nil, advised("image "+r.Image(), err)
+			return nil, compute.WithAdvice("image "+r.Image(), err)
 		case i == nil:
-			return nil, nil //nolint:nilnil // the image does not exist
-		case !i.ours(r.Name):
+			return nil, nil //nolint:nilnil // there is none
+		case !i.BuiltAs(r.Name):
 			return nil, notOurs(*i)
-		case i.status == "READY":
+		case i.Status == "READY":
 			return i, nil
-		case i.status == "FAILED":
-			if err := b.client.deleteImage(ctx, i.Name); err != nil {
-				return nil, advised("delete image "+i.Name+", which failed", err)
+		case i.Status == "FAILED":
+			if err := b.client.DeleteImage(ctx, i.Name); err != nil {
+				return nil, compute.WithAdvice("delete image "+i.Name+", which failed", err)
 			}
 		case time.Now().After(give):
-			return nil, &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it has been %s for too long", ErrNotReady, i.status), Next: next[ErrNotReady]}
+			return nil, &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it has been %s for too long", model.ErrNotReady, i.Status), Next: compute.NextStep[model.ErrNotReady]}
 		}
 		if err := gax.Sleep(ctx, pause); err != nil {
 			return nil, err
@@ -307,45 +306,45 @@ func (b *Builder) awaitImage(ctx context.Context, r ImageSpec) (*Image, error) {
 // sweep deletes the temporary machines and disks of the named build. It fails if the given zone does not respond.
 // Leftovers in other unresponsive zones remain for a later run.
 func (b *Builder) sweep(ctx context.Context, recipe, zone string, progress func(string)) error {
-	filter := fmt.Sprintf("labels.%s=%q", labelImage, recipe)
+	filter := fmt.Sprintf("labels.%s=%q", model.LabelImage, recipe)
 	for range rounds {
-		found, err := b.client.list(ctx, filter)
+		found, err := b.client.List(ctx, filter)
 		if err != nil {
-			return advised("the resources of image "+recipe+" cannot be inspected", err)
+			return compute.WithAdvice("the resources of image "+recipe+" cannot be inspected", err)
 		}
-		if slices.Contains(found.unresponsive, zone) {
-			return &problem.Cause{What: "the resources of image " + recipe + " cannot be inspected", Err: fmt.Errorf("%w: %s", errZoneUnresponsive, zone), Next: "Use another zone, or try again later."}
+		if slices.Contains(found.Unresponsive, zone) {
+			return &problem.Cause{What: "the resources of image " + recipe + " cannot be inspected", Err: fmt.Errorf("%w: %s", model.ErrZoneUnresponsive, zone), Next: "Use another zone, or try again later."}
 		}
-		machines := slices.DeleteFunc(found.instances, func(i instance) bool { return !strings.HasPrefix(i.name, bakePrefix) })
-		disks := slices.DeleteFunc(found.disks, func(d disk) bool { return !strings.HasPrefix(d.name, bakePrefix) })
-		todo := removal(observed{instances: machines, disks: unused(machines, disks)}, temporary)
-		if todo.empty() {
+		machines := slices.DeleteFunc(found.Instances, func(i model.Instance) bool { return !strings.HasPrefix(i.Name, model.BakePrefix) })
+		disks := slices.DeleteFunc(found.Disks, func(d model.Disk) bool { return !strings.HasPrefix(d.Name, model.BakePrefix) })
+		todo := model.Removal(model.Observed{Instances: machines, Disks: unused(machines, disks)}, model.Temporary)
+		if todo.Empty() {
 			return nil
 		}
-		var failed problems
-		for _, t := range todo.parallel {
-			for _, stage := range t.stages {
+		var failed model.Problems
+		for _, t := range todo.Parallel {
+			for _, stage := range t.Stages {
 				for _, a := range stage {
-					progress(strings.TrimSpace(a.line("")))
-					err := b.retryConflicts(ctx, func() error { return b.client.act(ctx, Config{}, a) })
-					if err != nil && !stale(err) { // after a stale error, the next round observes the outcome
-						failed.add(advised(string(a.do)+" "+a.name, err))
+					progress(strings.TrimSpace(a.Line("")))
+					err := b.retryConflicts(ctx, func() error { return b.client.Act(ctx, Config{}, a) })
+					if err != nil && !model.IsStale(err) { // after a stale error, the next round observes the outcome
+						failed.Add(compute.WithAdvice(string(a.Do)+" "+a.Name, err))
 					}
 				}
 			}
 		}
-		if err := failed.join("not all temporary resources of image " + recipe + " could be removed"); err != nil {
+		if err := failed.Join("not all temporary resources of image " + recipe + " could be removed"); err != nil {
 			return err
 		}
 	}
-	return &problem.Cause{What: "not all temporary resources of image " + recipe + " could be removed", Err: ErrNotReady, Next: next[ErrNotReady]}
+	return &problem.Cause{What: "not all temporary resources of image " + recipe + " could be removed", Err: model.ErrNotReady, Next: compute.NextStep[model.ErrNotReady]}
 }
 
 // unused returns the unattached disks, but only once no machines remain.
-func unused(machines []instance, disks []disk) []disk {
-	var out []disk
+func unused(machines []model.Instance, disks []model.Disk) []model.Disk {
+	var out []model.Disk
 	for _, d := range disks {
-		if d.user == "" && len(machines) == 0 {
+		if d.User == "" && len(machines) == 0 {
 			out = append(out, d)
 		}
 	}
@@ -357,9 +356,9 @@ func unused(machines []instance, disks []disk) []disk {
 func (b *Builder) retryConflicts(ctx context.Context, try func() error) error {
 	const patience = 2 * time.Minute
 	give := time.Now().Add(patience)
-	for pause := b.client.initialBackoff; ; pause = min(pause*2, 5*time.Second) {
+	for pause := b.client.InitialBackoff; ; pause = min(pause*2, 5*time.Second) {
 		err := try()
-		if !errors.Is(err, ErrNotReady) && !errors.Is(err, ErrConflict) || time.Now().Add(pause).After(give) {
+		if !errors.Is(err, model.ErrNotReady) && !errors.Is(err, model.ErrConflict) || time.Now().Add(pause).After(give) {
 			return err
 		}
 		if err := gax.Sleep(ctx, pause); err != nil {
@@ -383,19 +382,19 @@ func (b *Builder) change(ctx context.Context, r ImageSpec, progress func(string)
 	if err != nil {
 		return i, err
 	}
-	if !i.ours(r.Name) {
+	if !i.BuiltAs(r.Name) {
 		return i, notOurs(i)
 	}
-	if want := r.labelled(i.OwnerID); !sameLabels(want, i.all) {
+	if want := r.LabelsFor(i.OwnerID); !model.SameLabels(want, i.AllLabels) {
 		progress("labelling image " + i.Name)
-		if err := b.client.labelImage(ctx, i, want); err != nil {
-			return i, advised("label image "+i.Name, err)
+		if err := b.client.LabelImage(ctx, i, want); err != nil {
+			return i, compute.WithAdvice("label image "+i.Name, err)
 		}
 	}
 	if i.Family != r.Family {
 		progress("setting the family of image " + i.Name)
-		if err := b.client.setFamily(ctx, i.Name, r.Family); err != nil {
-			return i, advised("set the family of image "+i.Name, err)
+		if err := b.client.SetImageFamily(ctx, i.Name, r.Family); err != nil {
+			return i, compute.WithAdvice("set the family of image "+i.Name, err)
 		}
 	}
 	return b.mustFind(ctx, r)
@@ -404,9 +403,9 @@ func (b *Builder) change(ctx context.Context, r ImageSpec, progress func(string)
 // Delete deletes an image if it still has the given build name and owner ID. It does nothing if the image does not
 // exist or another resource has adopted it. Disks that were created from the image are not affected.
 func (b *Builder) Delete(ctx context.Context, recipe, image, hold string, progress func(string)) error {
-	i, err := b.client.findImage(ctx, image)
+	i, err := b.client.FindImage(ctx, image)
 	if err != nil {
-		return advised("image "+image, err)
+		return compute.WithAdvice("image "+image, err)
 	}
 	if i == nil {
 		return nil
@@ -416,5 +415,5 @@ func (b *Builder) Delete(ctx context.Context, recipe, image, hold string, progre
 		return nil
 	}
 	progress("deleting image " + image)
-	return b.retryConflicts(ctx, func() error { return advised("delete image "+image, b.client.deleteImage(ctx, image)) })
+	return b.retryConflicts(ctx, func() error { return compute.WithAdvice("delete image "+image, b.client.DeleteImage(ctx, image)) })
 }

@@ -12,18 +12,21 @@ import (
 	"testing"
 	"time"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
 var (
-	testImageSpec    = ImageSpec{Name: "base", Source: debian, Family: "base", Steps: []agentapi.Step{{Name: "packages", Shell: &agentapi.ShellStep{Script: "true"}}}}
+	testImageSpec    = ImageSpec{Name: "base", Source: modeltest.Debian, Family: "base", Steps: []agentapi.Step{{Name: "packages", Shell: &agentapi.ShellStep{Script: "true"}}}}
 	testBuildMachine = BuildMachine{Zone: "us-east4-a", MachineType: "e2-medium", Network: "default", User: "ops"}
 )
 
@@ -54,12 +57,12 @@ func (c *cloud) bake() Image {
 // images describes the project's images, one per line.
 func (c *cloud) images() (lines []string) {
 	c.t.Helper()
-	for row, err := range c.google().images.List(c.t.Context(), &computepb.ListImagesRequest{Project: testProject}).All() {
+	for row, err := range c.google().images.List(c.t.Context(), &computepb.ListImagesRequest{Project: modeltest.Project}).All() {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		i := imageOf(row)
-		line := fmt.Sprintf("image %s: %s, %s", i.Name, i.status, i.Family)
+		i := compute.ImageOf(row)
+		line := fmt.Sprintf("image %s: %s, %s", i.Name, i.Status, i.Family)
 		if i.OwnerID != "" {
 			line += ", held"
 		}
@@ -90,7 +93,7 @@ func TestBake(t *testing.T) {
 	if diff := cmp.Diff(ssh.BakeInputs{Binary: "/bin/holdfast", Steps: testImageSpec.Steps, Secrets: agentapi.Secrets{"token": "t"}}, got); diff != "" {
 		t.Error(diff)
 	}
-	if at.User != "ops" || at.Address == "" || !slices.Equal(at.HostKeys, []string{hostKeyType + " " + hostKey}) {
+	if at.User != "ops" || at.Address == "" || !slices.Equal(at.HostKeys, []string{modeltest.HostKeyType + " " + modeltest.HostKey}) {
 		t.Errorf("logged in to %+v", at)
 	}
 	if at.MoreHostKeys == nil {
@@ -151,19 +154,19 @@ func TestBakeFails(t *testing.T) {
 // An image with the same name that Holdfast did not build is neither adopted nor deleted.
 func TestNotOurs(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.outOfBand("disks.insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: testProject, Zone: "us-east4-a", RequestId: id, DiskResource: &computepb.Disk{Name: new("d"), SizeGb: new(int64(10))}})
+	c.outOfBand("disks.insert", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: modeltest.Project, Zone: "us-east4-a", RequestId: id, DiskResource: &computepb.Disk{Name: new("d"), SizeGb: new(int64(10))}})
 	})
-	c.outOfBand("images.insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.images.Insert(ctx, &computepb.InsertImageRequest{Project: testProject, RequestId: id,
+	c.outOfBand("images.insert", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.images.Insert(ctx, &computepb.InsertImageRequest{Project: modeltest.Project, RequestId: id,
 			ImageResource: &computepb.Image{Name: new(testImageSpec.Image()), SourceDisk: new("zones/us-east4-a/disks/d")}})
 	})
 	before := c.images()
 	b := c.builder(baked(nil))
-	if err := b.Preflight(t.Context(), testImageSpec, testBuildMachine); !errors.Is(err, ErrTaken) {
+	if err := b.Preflight(t.Context(), testImageSpec, testBuildMachine); !errors.Is(err, model.ErrTaken) {
 		t.Error(err)
 	}
-	if _, err := b.Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {}); !errors.Is(err, ErrTaken) {
+	if _, err := b.Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {}); !errors.Is(err, model.ErrTaken) {
 		t.Error(err)
 	}
 	if err := b.Delete(t.Context(), "base", testImageSpec.Image(), "", func(string) {}); err != nil {
@@ -189,7 +192,7 @@ func TestBakePreflight(t *testing.T) {
 			*r = ImageSpec{Name: "Base", Source: "debian", Family: "-", Labels: map[string]string{"holdfast-x": "", "A": "b"}}
 			*o = BuildMachine{Network: "default", Tags: []string{"A"}}
 		}, []string{`name "Base"`, `source image "debian"`, `family "-"`, "holdfast-x", "A=b", "zone", "machine type", "user", `tag "A"`}},
-		"too long":     {func(r *ImageSpec, _ *BuildMachine) { r.Name = strings.Repeat("a", maxSpecName+1) }, []string{"up to 52"}},
+		"too long":     {func(r *ImageSpec, _ *BuildMachine) { r.Name = strings.Repeat("a", model.MaxSpecName+1) }, []string{"up to 52"}},
 		"zone":         {func(_ *ImageSpec, o *BuildMachine) { o.Zone = "us-east9-z" }, []string{"zone us-east9-z: it does not exist"}},
 		"machine type": {func(_ *ImageSpec, o *BuildMachine) { o.MachineType = "z9-mega" }, []string{"machine type z9-mega in us-east4-a"}},
 		"source":       {func(r *ImageSpec, _ *BuildMachine) { r.Source = "projects/debian-cloud/global/images/family/debian-1" }, []string{"debian-1"}},
@@ -200,7 +203,7 @@ func TestBakePreflight(t *testing.T) {
 		"network":    {func(_ *ImageSpec, o *BuildMachine) { o.Network = "none" }, []string{"network none"}},
 		"subnetwork": {func(_ *ImageSpec, o *BuildMachine) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
 		"other region": {func(_ *ImageSpec, o *BuildMachine) {
-			o.Subnetwork = "projects/" + testProject + "/regions/us-west2/subnetworks/default"
+			o.Subnetwork = "projects/" + modeltest.Project + "/regions/us-west2/subnetworks/default"
 		}, []string{errRegion.Error()}},
 		"type of disk": {func(_ *ImageSpec, o *BuildMachine) { o.DiskType = "floppy" }, []string{"floppy"}},
 		"no network":   {func(_ *ImageSpec, o *BuildMachine) { o.Network = "" }, []string{"network"}},
@@ -226,7 +229,7 @@ func TestBakePreflight(t *testing.T) {
 // An image's name changes with its content, but not with its family or labels.
 func TestImageName(t *testing.T) {
 	name := testImageSpec.Image()
-	if len(name) != len("base-")+fingerprintLength || !nameRE.MatchString(name) {
+	if len(name) != len("base-")+model.FingerprintLength || !model.NamePattern.MatchString(name) {
 		t.Error(name)
 	}
 	for what, change := range map[string]func(*ImageSpec){
@@ -254,7 +257,7 @@ func TestBakeSilent(t *testing.T) {
 	b := c.builder(baked(nil))
 	b.place.BootTimeout = 50 * time.Millisecond
 	_, err := b.Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
-	if !errors.Is(err, errSilent) || !strings.Contains(err.Error(), "login:") {
+	if !errors.Is(err, compute.ErrNoHostKeys) || !strings.Contains(err.Error(), "login:") {
 		t.Error(err)
 	}
 	if left := append(summary(c.project()), c.images()...); len(left) > 0 {

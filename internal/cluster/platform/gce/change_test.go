@@ -10,11 +10,13 @@ import (
 	"strings"
 	"testing"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
@@ -22,8 +24,8 @@ import (
 func (c *cloud) machines() map[string]string {
 	c.t.Helper()
 	out := map[string]string{}
-	for _, i := range c.project().instances {
-		out[i.node()] = i.machineType + " " + i.status + " " + i.address
+	for _, i := range c.project().Instances {
+		out[i.Node()] = i.MachineType + " " + i.Status + " " + i.Address
 	}
 	return out
 }
@@ -35,10 +37,10 @@ func TestAnotherSeries(t *testing.T) {
 	of := func(kind string) func(*Config) {
 		return func(cfg *Config) { cfg.MachineType, cfg.Stores = kind, []DiskKind{{Type: "pd-ssd"}} }
 	}
-	c.ensure(c.open(of("n2-standard-4")), testCluster())
+	c.ensure(c.open(of("n2-standard-4")), modeltest.Cluster())
 	ids, before := c.ids(), c.machines()
 	var asked []string
-	_, err := ensureAll(t.Context(), c.open(of("c3-standard-4")), testCluster(), func(s platform.Stop) error {
+	_, err := ensureAll(t.Context(), c.open(of("c3-standard-4")), modeltest.Cluster(), func(s platform.Stop) error {
 		asked = append(asked, s.Node)
 		for node, m := range c.machines() {
 			if !strings.Contains(m, " RUNNING ") {
@@ -70,25 +72,25 @@ func TestRefusedChange(t *testing.T) {
 		fault  emulator.Fault
 		want   error
 	}{
-		{"the type", larger, emulator.Fault{Method: "compute.instances.setMachineType", HTTP: no}, ErrInvalid},
+		{"the type", larger, emulator.Fault{Method: "compute.instances.setMachineType", HTTP: no}, model.ErrInvalid},
 		{"the start, for lack of capacity", larger,
-			emulator.Fault{Method: "compute.instances.start", Call: 1, Operation: emulator.ZoneExhausted(testProject, "us-east4-a", "c3-standard-8", nil)}, ErrExhausted},
-		{"the new machine", other, emulator.Fault{Method: "compute.instances.insert", Call: 1, HTTP: no}, ErrInvalid},
+			emulator.Fault{Method: "compute.instances.start", Call: 1, Operation: emulator.ZoneExhausted(modeltest.Project, "us-east4-a", "c3-standard-8", nil)}, model.ErrExhausted},
+		{"the new machine", other, emulator.Fault{Method: "compute.instances.insert", Call: 1, HTTP: no}, model.ErrInvalid},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCloud(t, emulator.Config{})
-			c.ensure(c.open(), testCluster("a"))
+			c.ensure(c.open(), modeltest.Cluster("a"))
 			ids, before := c.ids(), c.machines()
 			c.Inject(tc.fault)
-			if _, err := ensureAll(t.Context(), c.open(tc.change), testCluster("a"), nil); !errors.Is(err, tc.want) {
+			if _, err := ensureAll(t.Context(), c.open(tc.change), modeltest.Cluster("a"), nil); !errors.Is(err, tc.want) {
 				t.Errorf("%v, want %v", err, tc.want)
 			}
 			if diff := cmp.Diff(before, c.machines()) + cmp.Diff(ids, c.ids()); diff != "" {
 				t.Error(diff)
 			}
 			c.ClearFaults()
-			c.settled(c.open(), testCluster("a"))
-			c.ensure(c.open(tc.change), testCluster("a"))
+			c.settled(c.open(), modeltest.Cluster("a"))
+			c.ensure(c.open(tc.change), modeltest.Cluster("a"))
 		})
 	}
 }
@@ -96,13 +98,13 @@ func TestRefusedChange(t *testing.T) {
 // A machine that was already stopped is also started after a rejected change.
 func TestRefusedWhileStopped(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.ensure(c.open(), testCluster("a"))
+	c.ensure(c.open(), modeltest.Cluster("a"))
 	before := c.machines()
-	c.outOfBand("stop", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: testProject, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
+	c.outOfBand("stop", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: modeltest.Project, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
 	})
 	c.Inject(emulator.Fault{Method: "compute.instances.setMachineType", HTTP: &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}})
-	if _, err := c.open(func(cfg *Config) { cfg.MachineType = "c3-standard-8" }).Ensure(t.Context(), testCluster("a"), nil); !errors.Is(err, ErrInvalid) {
+	if _, err := c.open(func(cfg *Config) { cfg.MachineType = "c3-standard-8" }).Ensure(t.Context(), modeltest.Cluster("a"), nil); !errors.Is(err, model.ErrInvalid) {
 		t.Errorf("%v", err)
 	}
 	if diff := cmp.Diff(before, c.machines()); diff != "" {
@@ -119,19 +121,19 @@ func TestImpossibleChange(t *testing.T) {
 		want   error
 	}{
 		{"a type that the zone does not have", func(cfg *Config) { cfg.MachineType = "c3-standard-5" }, errMachineType},
-		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, errDiskUnsupported},
-		{"a missing image", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, ErrNotFound},
+		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, model.ErrDiskUnsupported},
+		{"a missing image", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, model.ErrNotFound},
 		{"another CPU architecture", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, errArch},
-		{"more vCPUs than the quota allows", func(cfg *Config) { cfg.MachineType = "c3-standard-88" }, ErrQuota},
+		{"more vCPUs than the quota allows", func(cfg *Config) { cfg.MachineType = "c3-standard-88" }, model.ErrQuota},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCloud(t, emulator.Config{})
-			c.ensure(c.open(), testCluster("a"))
+			c.ensure(c.open(), modeltest.Cluster("a"))
 			p := c.open(tc.change)
-			if _, err := p.Pending(t.Context(), testCluster("a")); !errors.Is(err, tc.want) {
+			if _, err := p.Pending(t.Context(), modeltest.Cluster("a")); !errors.Is(err, tc.want) {
 				t.Errorf("the plan: %v, want %v", err, tc.want)
 			}
-			if _, err := p.Stops(t.Context(), testCluster("a"), nil); !errors.Is(err, tc.want) {
+			if _, err := p.Stops(t.Context(), modeltest.Cluster("a"), nil); !errors.Is(err, tc.want) {
 				t.Errorf("the apply: %v, want %v", err, tc.want)
 			}
 			for _, call := range c.Calls() {
@@ -147,18 +149,18 @@ func TestImpossibleChange(t *testing.T) {
 // blank disks in the old zone are deleted, the move is refused.
 func TestZoneWithoutCapacity(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	cl := testCluster("a")
+	cl := modeltest.Cluster("a")
 	cl.Ownership = &platform.Ownership{OwnerID: "word", Revision: 1}
 	c.SetExhausted("us-east4-a", true)
-	if _, err := ensureAll(t.Context(), c.open(), cl, nil); !errors.Is(err, ErrExhausted) {
+	if _, err := ensureAll(t.Context(), c.open(), cl, nil); !errors.Is(err, model.ErrExhausted) {
 		t.Fatal(err)
 	}
 	other := c.open(func(cfg *Config) { cfg.Nodes = map[string]Node{"a": {Zone: "us-central1-a"}} })
 	c.ensure(other, cl)
 	c.settled(other, cl)
-	for _, d := range c.project().disks {
-		if d.zone != "us-central1-a" {
-			t.Errorf("disk %s stayed in %s", d.name, d.zone)
+	for _, d := range c.project().Disks {
+		if d.Zone != "us-central1-a" {
+			t.Errorf("disk %s stayed in %s", d.Name, d.Zone)
 		}
 	}
 }

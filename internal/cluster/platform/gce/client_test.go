@@ -10,10 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
@@ -24,23 +26,23 @@ func TestClient(t *testing.T) {
 		cfg.Nodes = maps.Clone(cfg.Nodes)
 		cfg.Nodes["d"] = Node{Zone: "us-west2-a"}
 	})
-	cluster := testCluster("a", "b", "c")
+	cluster := modeltest.Cluster("a", "b", "c")
 	cluster.Nodes = append(cluster.Nodes, platform.Node{Name: "d", Client: true})
 	made := c.ensure(p, cluster)
 	c.settled(p, cluster)
-	disks := func() []disk {
-		return slices.DeleteFunc(c.project().disks, func(d disk) bool { return d.node() != "d" || d.role() == bootRole })
+	disks := func() []model.Disk {
+		return slices.DeleteFunc(c.project().Disks, func(d model.Disk) bool { return d.Node() != "d" || d.Role() == model.BootRole })
 	}
 	if left := disks(); len(left) > 0 {
 		t.Errorf("the client has the disks %v", left)
 	}
-	c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: "us-west2-a", Instance: "orders-d", RequestId: id})
+	c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: modeltest.Project, Zone: "us-west2-a", Instance: "orders-d", RequestId: id})
 	})
 	if again := c.ensure(p, cluster); again["d"].Address != made["d"].Address || !strings.Contains(c.machines()["d"], "RUNNING") {
 		t.Errorf("d was at %s, and is at %s: %v", made["d"].Address, again["d"].Address, c.machines())
 	}
-	if err := p.Remove(t.Context(), testID, "d", nil); err != nil {
+	if err := p.Remove(t.Context(), modeltest.ClusterID, "d", nil); err != nil {
 		t.Error(err)
 	}
 	for _, line := range summary(c.project()) {

@@ -4,239 +4,36 @@
 package gce
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"net/netip"
-	"regexp"
-	"slices"
-	"strings"
-	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
-// Config is a cluster's location and the configuration of its machines.
-type Config struct {
-	Place
-	Machines
-}
-
-// Place describes where a cluster is and how to reach it, which is enough to observe and destroy it. Only Project and
-// Cluster may be stored in the Terraform state.
-type Place struct {
-	Project string
-	Cluster string // the cluster's name, which identifies it within the project
-
-	API API
-	// Access configures SSH logins. If Access.KnownHosts is set, host keys come from there instead of from the guest
-	// attributes.
-	Access ssh.Access
-	// BootTimeout is how long a new machine may take to publish its host keys. The default is 5 minutes.
-	BootTimeout time.Duration
-	// Connect returns the platform that does the work on running machines. The default is ssh.New.
-	Connect func(ssh.Config) (Connected, error)
-}
-
-// Connected is a platform for machines that are running and reachable.
-type Connected interface {
-	platform.Platform
-	io.Closer
-}
-
-// These types describe a cluster's machines, and are shared with package spec.
+// Callers configure the platform and receive its results with these types of package model.
 type (
-	Machines = machines.Cluster
-	Node     = machines.Node
-	DiskKind = machines.Disk
+	Config    = model.Config
+	Place     = model.Place
+	API       = model.API
+	Connected = model.Connected
+	Machines  = model.Machines
+	Node      = model.Node
+	DiskKind  = model.DiskKind
+	Found     = model.Found
+	ImageSpec = model.ImageSpec
+	Image     = model.Image
 )
 
-// API configures access to the Compute Engine API. None of it may be stored in the Terraform state.
-type API struct {
-	// Credentials is JSON as written by gcloud or the console, such as a service account key. If it is empty,
-	// Application Default Credentials are used.
-	Credentials []byte
-	// Endpoint overrides Google's endpoint. Without Credentials, requests to it are unauthenticated.
-	Endpoint string
-	// RetryFor is how long a call is retried after temporary errors. The default is 3 minutes.
-	RetryFor time.Duration
-	// SkipPermissionCheck starts changes without testing whether the credentials can complete them.
-	SkipPermissionCheck bool
-}
-
+// Callers distinguish these error classes of package model.
 var (
-	errNoNodes   = errors.New("it is not set")
-	errName      = errors.New("not a valid name: up to 63 lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen")
-	errNode      = errors.New("not a valid name: up to 63 lower-case letters, digits and hyphens, not starting or ending with a hyphen")
-	errZone      = errors.New("not a zone name, such as us-east4-a")
-	errEmpty     = errors.New("it is empty")
-	errPath      = errors.New("not a path: [projects/P/]global/images/NAME, or …/images/family/NAME")
-	errRange     = errors.New("not an address range, such as 203.0.113.0/24")
-	errLabel     = errors.New("a label has up to 63 lower-case letters, digits, - and _, and its key starts with a letter")
-	errReserved  = errors.New("labels that start with holdfast- are reserved")
-	errSameName  = errors.New("two disks would have the same name")
-	errNoAccount = errors.New("the machines have no service account")
-	errKey       = errors.New("not a line of authorized_keys")
-	errFamilies  = errors.New("a firewall rule cannot combine IPv4 and IPv6 ranges, and the machines have only IPv4 addresses")
-	errAddress   = errors.New("not an IPv4 address")
+	ErrTaken     = model.ErrTaken
+	ErrTemporary = model.ErrTemporary
 )
 
-var (
-	nameRE  = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	nodeRE  = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	zoneRE  = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]+-[a-z]$`)
-	imageRE = regexp.MustCompile(`^(https://(www|compute)\.googleapis\.com/compute/v1/)?(projects/[a-z0-9.:-]+/)?global/images/(family/)?[a-z0-9-]+$`)
-	keyRE   = regexp.MustCompile(`^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]{0,62}$`)
-	valueRE = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{N}_-]{0,63}$`)
-)
+// NetworkTag returns the network tag of all machines of a cluster.
+func NetworkTag(cluster string) string { return model.NetworkTag(cluster) }
 
-const defaultScope = "https://www.googleapis.com/auth/cloud-platform"
-
-func (c Config) withDefaults() Config {
-	c.BootTimeout = cmp.Or(c.BootTimeout, 5*time.Minute)
-	if c.Connect == nil {
-		c.Connect = func(c ssh.Config) (Connected, error) { return ssh.New(c) }
-	}
-	c.API.RetryFor = cmp.Or(c.API.RetryFor, 3*time.Minute)
-	if len(c.Scopes) == 0 {
-		c.Scopes = []string{defaultScope}
-	}
-	nodes := map[string]Node{}
-	for name, n := range c.Nodes {
-		n.MachineType = cmp.Or(n.MachineType, c.MachineType)
-		n.Image = cmp.Or(n.Image, c.Image)
-		nodes[name] = n
-	}
-	c.Nodes = nodes
-	return c
-}
-
-// validate checks the configuration without calling the API, and returns all problems together.
-func (c Config) validate() error {
-	var all problems
-	wrong := func(field, value string, err error, next string) {
-		all.add(&problem.Cause{What: strings.TrimSpace(fmt.Sprintf("%s %q cannot be used", field, value)), Err: err, Next: next})
-	}
-	check := func(field, value string, ok bool, err error, next string) {
-		switch {
-		case value == "":
-			wrong(field, value, errEmpty, next)
-		case !ok:
-			wrong(field, value, err, next)
-		}
-	}
-	all.add(c.Place.validate())
-	check("user", c.User, !strings.ContainsAny(c.User, ": \t\r\n"), errName, "Specify the user to log in as.")
-	if c.PublicKey != "" {
-		check("the public key", c.PublicKey, len(strings.Fields(c.PublicKey)) >= 2 && !strings.ContainsAny(c.PublicKey, "\r\n"), errKey, "Specify the public key.")
-	}
-	check("side_disk.type", c.SideDisk.Type, true, nil, "Specify the type.")
-	if len(c.Stores) == 0 {
-		wrong("stores", "", errEmpty, "Specify the type of the data disks.")
-	}
-	for i, s := range c.Stores {
-		check(fmt.Sprintf("stores[%d].type", i), s.Type, true, nil, "Specify the type.")
-	}
-	if len(c.Nodes) == 0 {
-		wrong("nodes", "", errNoNodes, "Specify the nodes.")
-	}
-	c.checkZones(check)
-	c.checkNodes(check)
-	c.checkSources(check)
-	c.checkGroups(check)
-	var four, six []string
-	for _, r := range c.SSHRanges {
-		p, err := netip.ParsePrefix(r)
-		check("the range for SSH", r, err == nil && p == p.Masked(), errRange, "Write the first address of the range and its length.")
-		if p.Addr().Is4() {
-			four = append(four, r)
-		} else if p.Addr().Is6() {
-			six = append(six, r)
-		}
-	}
-	if len(four) > 0 && len(six) > 0 {
-		wrong("the range for SSH", six[0], errFamilies, "Omit it.")
-	}
-	for _, k := range slices.Sorted(maps.Keys(c.Labels)) {
-		if strings.HasPrefix(k, "holdfast-") {
-			wrong("label", k, errReserved, "Use another key.")
-		} else if !keyRE.MatchString(k) || !valueRE.MatchString(c.Labels[k]) {
-			wrong("label", k+"="+c.Labels[k], errLabel, "Use another one.")
-		}
-	}
-	for _, t := range c.Tags {
-		check("tag", t, nameRE.MatchString(t), errName, "Use another one.")
-	}
-	if c.ByServiceAccount && c.ServiceAccount == "" {
-		wrong("firewall by service account", "", errNoAccount, "Assign a service account to the machines, or use network tags for the rules.")
-	}
-	return all.join("the cluster cannot be created on Compute Engine as configured")
-}
-
-// validate checks the project and the cluster's name.
-func (p Place) validate() error {
-	switch {
-	case p.Project == "":
-		return &problem.Cause{What: "project \"\" cannot be used", Err: errEmpty, Next: "Specify the project."}
-	case !nameRE.MatchString(p.Cluster):
-		return &problem.Cause{What: fmt.Sprintf("the cluster's name %q cannot be used", p.Cluster), Err: errName, Next: "Compute Engine requires this format: use another name."}
-	}
-	return nil
-}
-
-func (c Config) checkNodes(check func(field, value string, ok bool, err error, next string)) {
-	disks := map[string]string{}
-	for _, name := range c.names() {
-		n, at := c.Nodes[name], "node "+name+": "
-		check("the node's name", name, nodeRE.MatchString(name), errNode, "Compute Engine requires this format: use another name.")
-		if n.Zone != "" || len(c.Zones) == 0 {
-			check(at+"zone", n.Zone, zoneRE.MatchString(n.Zone), errZone, "Specify the zone.")
-		}
-		check(at+"machine type", n.MachineType, nameRE.MatchString(n.MachineType), errName, "Specify the machine type, such as c3-standard-4.")
-		check(at+"image", n.Image, imageRE.MatchString(n.Image), errPath, "Specify the image by its path.")
-		if n.DataDisk != "" {
-			check(at+"data disk", n.DataDisk, n.Local(), errData, "Use local-ssd, or omit it.")
-		}
-		if _, takes := ssdsToRequest(n.MachineType, len(c.Stores)); n.Local() && n.MachineType != "" {
-			check(at+"machine type", n.MachineType, takes, errNoSSD, "Use one that does, such as n2-standard-4 or c3-standard-4-lssd, or keep the node on a persistent disk.")
-		}
-		if n.Subnetwork == "" {
-			check(at+"network", c.Network, true, nil, "Specify the network or the node's subnetwork.")
-		}
-		if n.Address != "" {
-			a, err := netip.ParseAddr(n.Address)
-			check(at+"address", n.Address, err == nil && a.Is4(), errAddress, "Specify an address in the subnetwork, or omit it.")
-		}
-		// A boot disk is named after its instance, so node "a-side" would collide with the side disk of node "a".
-		for _, d := range []string{instanceName(c.Cluster, name), diskName(c.Cluster, name, sideRole), diskName(c.Cluster, name, dataRole(0)), diskName(c.Cluster, name, dataRole(1)), diskName(c.Cluster, name, dataRole(2))} {
-			if other, taken := disks[n.Zone+"/"+d]; taken && n.Zone != "" {
-				check(at+"name", name, false, fmt.Errorf("%w: %s, with node %s", errSameName, d, other), "Use another name for one of them.")
-			}
-			disks[n.Zone+"/"+d] = name
-		}
-	}
-}
-
-// names returns the sorted node names.
-func (c Config) names() []string { return slices.Sorted(maps.Keys(c.Nodes)) }
-
-// store returns the kind of the i-th data disk.
-func (c Config) store(i int) DiskKind { return c.Stores[min(i, len(c.Stores)-1)] }
-
-// boot returns the boot disk type for a machine type.
-func (c Config) boot(machineType string) string {
-	return cmp.Or(c.BootDisk, bootDisk(machineType))
-}
-
-// regionOf returns the region of a zone, such as us-east4 for us-east4-a.
-func regionOf(zone string) string {
-	if i := strings.LastIndexByte(zone, '-'); i >= 0 {
-		return zone[:i]
-	}
-	return zone
+// InstanceLink returns the name and the self link of a node's machine.
+func InstanceLink(project, zone, cluster, node string) (name, link string) {
+	name = model.InstanceName(cluster, node)
+	return name, fmt.Sprintf("https://www.googleapis.com/compute/v1/projects/%s/zones/%s/instances/%s", project, zone, name)
 }

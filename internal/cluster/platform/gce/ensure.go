@@ -16,6 +16,8 @@ import (
 	"github.com/googleapis/gax-go/v2"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -27,55 +29,55 @@ const rounds = 5
 const busyTimeout = 10 * time.Minute
 
 // ensure makes all changes that stop no running machine. It returns the resulting resources and the remaining tasks.
-func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have observed, left []task, err error) {
+func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have model.Observed, left []model.Task, err error) {
 	run := func() {
-		err = p.plan(ctx, c, func(todo plan) plan {
-			left = todo.serial
-			return plan{parallel: todo.parallel}
+		err = p.plan(ctx, c, func(todo model.Plan) model.Plan {
+			left = todo.Serial
+			return model.Plan{Parallel: todo.Parallel}
 		}, &have)
 	}
-	if run(); errors.Is(err, errDestroys) {
+	if run(); errors.Is(err, model.ErrPartlyDestroyed) {
 		if err := p.finishDestroy(ctx); err != nil {
 			return have, nil, err
 		}
 		run()
 	}
 	if err == nil {
-		err = unseen(have.hidden(p.cfg.want(c, "")))
+		err = model.HiddenError(have.Hidden(p.cfg.Want(c, "")))
 	}
 	return have, left, err
 }
 
 // plan repeatedly executes the part of the plan that choose selects, until that part is empty. It stores the last
 // observation in have.
-func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(plan) plan, have *observed) error {
+func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(model.Plan) model.Plan, have *model.Observed) error {
 	network, err := p.network(ctx, c)
 	if err != nil {
-		return advised("the network is not known", err)
+		return compute.WithAdvice("the network is not known", err)
 	}
-	want := p.cfg.want(c, network)
-	var before *observed // state before the first change, for a rollback
-	*have, err = p.converge(ctx, c.ID, func(have observed) (plan, error) {
-		all, err := planFor(want, have)
+	want := p.cfg.Want(c, network)
+	var before *model.Observed // state before the first change, for a rollback
+	*have, err = p.converge(ctx, c.ID, func(have model.Observed) (model.Plan, error) {
+		all, err := model.PlanFor(want, have)
 		todo := choose(all)
-		if before == nil && err == nil && !todo.empty() {
-			if err := cmp.Or(p.permitted(ctx, all.actions()), p.proxyWorks(ctx, c, have.of(c.ID), all.actions())); err != nil {
-				return plan{}, err
+		if before == nil && err == nil && !todo.Empty() {
+			if err := cmp.Or(p.permitted(ctx, all.Actions()), p.proxyWorks(ctx, c, have.Of(c.ID), all.Actions())); err != nil {
+				return model.Plan{}, err
 			}
-			before = new(have.of(c.ID))
+			before = new(have.Of(c.ID))
 		}
-		if err == nil && slices.ContainsFunc(todo.actions(), action.needsSuccessor) {
-			if err := p.checkFeasible(ctx, c, plan{serial: todo.parallel}, have); err != nil {
-				return plan{}, err
+		if err == nil && slices.ContainsFunc(todo.Actions(), model.Action.NeedsSuccessor) {
+			if err := p.checkFeasible(ctx, c, model.Plan{Serial: todo.Parallel}, have); err != nil {
+				return model.Plan{}, err
 			}
-			if err := p.permitted(ctx, todo.actions()); err != nil {
-				return plan{}, err
+			if err := p.permitted(ctx, todo.Actions()); err != nil {
+				return model.Plan{}, err
 			}
-			todo.confirmRecreatable()
+			todo.ConfirmRecreatable()
 		}
 		return todo, err
 	})
-	if err == nil || before == nil || ctx.Err() != nil || errors.Is(err, ErrTemporary) {
+	if err == nil || before == nil || ctx.Err() != nil || errors.Is(err, model.ErrTemporary) {
 		return err
 	}
 	if left := p.rollBack(ctx, want, *before); left != nil {
@@ -85,35 +87,35 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(pla
 }
 
 // onMachines connects to the machines of c's nodes and sets them up.
-func (p *Platform) onMachines(ctx context.Context, c platform.Cluster, have observed, progress func(string)) (map[string]platform.Machine, error) {
+func (p *Platform) onMachines(ctx context.Context, c platform.Cluster, have model.Observed, progress func(string)) (map[string]platform.Machine, error) {
 	if len(c.Nodes) == 0 {
 		return map[string]platform.Machine{}, nil
 	}
-	have.instances = slices.DeleteFunc(slices.Clone(have.instances), func(i instance) bool { return !named(c, i.node()) })
-	keys, err := p.hostKeys(ctx, have.instances, true)
+	have.Instances = slices.DeleteFunc(slices.Clone(have.Instances), func(i model.Instance) bool { return !named(c, i.Node()) })
+	keys, err := p.hostKeys(ctx, have.Instances, true)
 	if err != nil {
 		return nil, err
 	}
-	way, err := p.reach(have.instances, keys)
+	way, err := p.reach(have.Instances, keys)
 	if err != nil {
 		return nil, err
 	}
 	machines, err := way.Ensure(ctx, p.onGCE(c), progress)
 	if err != nil {
-		return nil, p.withSerial(ctx, err, way, have.instances)
+		return nil, p.withSerial(ctx, err, way, have.Instances)
 	}
 	return machines, nil
 }
 
 // converge observes, plans and acts until there is nothing left to do.
-func (p *Platform) converge(ctx context.Context, id string, decide func(observed) (plan, error)) (observed, error) {
+func (p *Platform) converge(ctx context.Context, id string, decide func(model.Observed) (model.Plan, error)) (model.Observed, error) {
 	give := time.Now().Add(busyTimeout)
 	before, same := "", 0
 	doubted := false // a planning error was already retried
-	for pause := p.client.initialBackoff; ; pause = min(pause*2, 15*time.Second) {
-		have, err := p.client.observe(ctx, p.cfg)
+	for pause := p.client.InitialBackoff; ; pause = min(pause*2, 15*time.Second) {
+		have, err := p.client.Observe(ctx, p.cfg)
 		if err != nil {
-			return have, advised("the project cannot be inspected", err)
+			return have, compute.WithAdvice("the project cannot be inspected", err)
 		}
 		todo, err := decide(have)
 		if err != nil && !doubted {
@@ -122,39 +124,39 @@ func (p *Platform) converge(ctx context.Context, id string, decide func(observed
 			// observations produce one.
 			doubted = true
 			if err := gax.Sleep(ctx, pause); err != nil {
-				return have.of(id), err
+				return have.Of(id), err
 			}
 			continue
 		}
-		if err != nil || todo.empty() {
-			return have.of(id), err
+		if err != nil || todo.Empty() {
+			return have.Of(id), err
 		}
 		doubted = false
 		failures := p.execute(ctx, todo)
-		var lasting, passing problems
+		var lasting, passing model.Problems
 		for _, err := range failures {
-			if stale(err) {
-				passing.add(err)
+			if model.IsStale(err) {
+				passing.Add(err)
 			} else {
-				lasting.add(err)
+				lasting.Add(err)
 			}
 		}
-		lines := strings.Join(todo.lines(), "\n")
+		lines := strings.Join(todo.Lines(), "\n")
 		if same++; lines != before {
-			before, same, pause = lines, 1, p.client.initialBackoff
+			before, same, pause = lines, 1, p.client.InitialBackoff
 		}
 		switch {
 		case ctx.Err() != nil:
-			return have.of(id), errors.Join(context.Cause(ctx), lasting.join(notAll))
+			return have.Of(id), errors.Join(context.Cause(ctx), lasting.Join(notAll))
 		case len(lasting) > 0:
-			return have.of(id), lasting.join(notAll)
+			return have.Of(id), lasting.Join(notAll)
 		case same >= rounds && len(passing) == 0:
-			return have.of(id), &problem.Cause{What: notAll, Err: fmt.Errorf("it was done %d times and is still pending: %s", same, strings.Join(todo.lines(), "; ")), Next: "Check what else modifies it, and apply again."}
-		case same >= rounds && (time.Now().After(give) || !errors.Is(errors.Join(passing...), ErrNotReady)):
-			return have.of(id), passing.join(notAll)
+			return have.Of(id), &problem.Cause{What: notAll, Err: fmt.Errorf("it was done %d times and is still pending: %s", same, strings.Join(todo.Lines(), "; ")), Next: "Check what else modifies it, and apply again."}
+		case same >= rounds && (time.Now().After(give) || !errors.Is(errors.Join(passing...), model.ErrNotReady)):
+			return have.Of(id), passing.Join(notAll)
 		case len(passing) > 0:
 			if err := gax.Sleep(ctx, pause); err != nil {
-				return have.of(id), err
+				return have.Of(id), err
 			}
 		}
 	}
@@ -163,11 +165,11 @@ func (p *Platform) converge(ctx context.Context, id string, decide func(observed
 const notAll = "not all operations succeeded"
 
 // execute runs the parallel tasks of a plan concurrently. A failing node does not hold up the others.
-func (p *Platform) execute(ctx context.Context, todo plan) problems {
+func (p *Platform) execute(ctx context.Context, todo model.Plan) model.Problems {
 	var mu sync.Mutex // guards failures
-	var failures problems
+	var failures model.Problems
 	var wg sync.WaitGroup
-	for _, t := range todo.parallel {
+	for _, t := range todo.Parallel {
 		wg.Go(func() {
 			errs := p.perform(ctx, t)
 			mu.Lock()
@@ -180,21 +182,21 @@ func (p *Platform) execute(ctx context.Context, todo plan) problems {
 }
 
 // perform runs the stages of a task in order, and stops after the first that fails.
-func (p *Platform) perform(ctx context.Context, t task) problems {
-	for _, stage := range t.stages {
+func (p *Platform) perform(ctx context.Context, t model.Task) model.Problems {
+	for _, stage := range t.Stages {
 		errs := make([]error, len(stage))
 		var wg sync.WaitGroup
 		for i, a := range stage {
 			wg.Go(func() {
-				if p.progress.step("%s", a.line(t.node)); ctx.Err() == nil {
-					errs[i] = p.client.act(ctx, p.cfg, a)
+				if p.progress.step("%s", a.Line(t.Node)); ctx.Err() == nil {
+					errs[i] = p.client.Act(ctx, p.cfg, a)
 				} else {
 					errs[i] = context.Cause(ctx)
 				}
-				if errs[i] != nil && t.node != "" {
-					errs[i] = nodeError{t.node, p.cfg.withZoneAdvice(advised(string(a.do)+" "+a.name, errs[i]))}
+				if errs[i] != nil && t.Node != "" {
+					errs[i] = model.NodeError{Node: t.Node, Err: p.cfg.WithZoneAdvice(compute.WithAdvice(string(a.Do)+" "+a.Name, errs[i]))}
 				} else {
-					errs[i] = advised(string(a.do)+" "+a.name, errs[i])
+					errs[i] = compute.WithAdvice(string(a.Do)+" "+a.Name, errs[i])
 				}
 			})
 		}
@@ -209,16 +211,16 @@ func (p *Platform) perform(ctx context.Context, t task) problems {
 
 // network returns the path of the machines' network: the configured one, or that of a node's subnetwork.
 func (p *Platform) network(ctx context.Context, c platform.Cluster) (string, error) {
-	if n := p.cfg.network(); n != "" {
+	if n := p.cfg.NetworkPath(); n != "" {
 		return n, nil
 	}
 	for _, n := range c.Nodes {
-		if s := p.cfg.subnetwork(p.cfg.Nodes[n.Name]); s != "" {
-			sub, err := p.client.getSubnetwork(ctx, s)
-			return path(sub.GetNetwork(), p.cfg.Project), err
+		if s := p.cfg.SubnetworkPath(p.cfg.Nodes[n.Name]); s != "" {
+			sub, err := p.client.GetSubnetwork(ctx, s)
+			return model.PathOf(sub.GetNetwork(), p.cfg.Project), err
 		}
 	}
-	return "", errNoNodes
+	return "", model.ErrNoNodes
 }
 
 // destroy deletes all resources of the cluster. It labels the disks as being destroyed before the first deletion.
@@ -227,21 +229,21 @@ func (p *Platform) destroy(ctx context.Context, id string) error {
 		return &problem.Cause{What: "the cluster is not destroyed", Err: errProtected, Next: "Set deletion_protection to false and apply, then destroy."}
 	}
 	begun := false
-	_, err := p.converge(ctx, id, func(have observed) (plan, error) {
-		have = have.of(id)
+	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
+		have = have.Of(id)
 		if !begun {
-			if err := have.checkComplete("not all resources can be removed"); err != nil {
-				return plan{}, err
+			if err := have.CheckComplete("not all resources can be removed"); err != nil {
+				return model.Plan{}, err
 			}
-			if err := p.permitted(ctx, everyRemoval(have, destroyed)); err != nil {
-				return plan{}, err
+			if err := p.permitted(ctx, model.EveryRemoval(have, model.Destroyed)); err != nil {
+				return model.Plan{}, err
 			}
-			if m := marks(have); !m.empty() {
+			if m := model.MarkDestroying(have); !m.Empty() {
 				return m, nil
 			}
 			begun = true
 		}
-		return removal(have, destroyed), nil
+		return model.Removal(have, model.Destroyed), nil
 	})
 	return err
 }
@@ -249,18 +251,18 @@ func (p *Platform) destroy(ctx context.Context, id string) error {
 // remove deletes one node's machine, and then its address and disks. Shared resources, such as firewall rules, remain.
 func (p *Platform) remove(ctx context.Context, id, node string) error {
 	begun := false
-	_, err := p.converge(ctx, id, func(have observed) (plan, error) {
-		have = have.of(id).node(node)
+	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
+		have = have.Of(id).Node(node)
 		if !begun {
-			if err := have.checkComplete("not all resources can be removed"); err != nil {
-				return plan{}, err
+			if err := have.CheckComplete("not all resources can be removed"); err != nil {
+				return model.Plan{}, err
 			}
-			if err := p.permitted(ctx, everyRemoval(have, removed)); err != nil {
-				return plan{}, err
+			if err := p.permitted(ctx, model.EveryRemoval(have, model.Removed)); err != nil {
+				return model.Plan{}, err
 			}
 			begun = true
 		}
-		return removal(have, removed), nil
+		return model.Removal(have, model.Removed), nil
 	})
 	return err
 }

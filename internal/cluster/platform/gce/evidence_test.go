@@ -20,6 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -50,7 +52,7 @@ func deploy(t *testing.T, project emulator.Config, released bool, servers []stri
 	agents := httptest.NewServer(agentapi.Handler(d.agent))
 	t.Cleanup(agents.Close)
 	d.on, d.api = &reached{agent: agents.Listener.Addr().String()}, d.google()
-	d.want = spec.Cluster{Name: "orders", Ports: testCluster().Ports, Stores: []spec.Store{{SizeGB: 100}}, SideDiskGB: 25, Protected: true, Cloud: &Machines{}, Nodes: map[string]spec.Node{}}
+	d.want = spec.Cluster{Name: "orders", Ports: modeltest.Cluster().Ports, Stores: []spec.Store{{SizeGB: 100}}, SideDiskGB: 25, Protected: true, Cloud: &Machines{}, Nodes: map[string]spec.Node{}}
 	for _, name := range servers {
 		d.want.Nodes[name] = spec.Node{Voter: true}
 	}
@@ -58,19 +60,19 @@ func deploy(t *testing.T, project emulator.Config, released bool, servers []stri
 		c.DeletionProtection, c.API.RetryFor = true, time.Millisecond
 		maps.DeleteFunc(c.Nodes, func(name string, _ Node) bool { return !slices.Contains(servers, name) })
 	}}, changes...)
-	p, cl := d.platform(), d.want.Platform(testID, "", nil)
+	p, cl := d.platform(), d.want.Platform(modeltest.ClusterID, "", nil)
 	cl.Ownership = &platform.Ownership{OwnerID: testWord, Protected: true, Revision: 1}
 	if released {
-		want := p.cfg.want(cl, p.cfg.network())
-		for i := range want.nodes {
-			n := &want.nodes[i]
-			n.instance.origin, n.choosesKeys = origin{}, true
-			delete(n.instance.metadata, metaBlockKeys)
-			for k := range n.disks {
-				n.disks[k].origin = origin{}
+		want := p.cfg.Want(cl, p.cfg.NetworkPath())
+		for i := range want.Nodes {
+			n := &want.Nodes[i]
+			n.Instance.Origin, n.ChoosesKeys = model.Origin{}, true
+			delete(n.Instance.Metadata, model.MetaBlockKeys)
+			for k := range n.Disks {
+				n.Disks[k].Origin = model.Origin{}
 			}
 		}
-		if _, err := p.converge(t.Context(), testID, func(have observed) (plan, error) { return planFor(want, have) }); err != nil {
+		if _, err := p.converge(t.Context(), modeltest.ClusterID, func(have model.Observed) (model.Plan, error) { return model.PlanFor(want, have) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -92,12 +94,12 @@ func (d *deployment) cluster() platform.Cluster {
 	for name := range d.want.Nodes {
 		known[name] = true
 	}
-	return d.want.Platform(testID, "", known)
+	return d.want.Platform(modeltest.ClusterID, "", known)
 }
 
 // rebuild runs the apply of a plan that has found a total loss. It ends before anything is installed on the machines.
 func (d *deployment) rebuild(p *Platform, from string) error {
-	w := &run.Apply{Platform: untilEnsure{p}, ID: testID, Want: d.want, Step: func(string, ...any) {}}
+	w := &run.Apply{Platform: untilEnsure{p}, ID: modeltest.ClusterID, Want: d.want, Step: func(string, ...any) {}}
 	w.Want.RestoreFrom = from
 	return w.Rebuild(d.t.Context(), testWord)
 }
@@ -118,10 +120,10 @@ func (p untilEnsure) Ensure(ctx context.Context, c platform.Cluster, progress fu
 func (d *deployment) apply(what string, restore bool) (planned []string, err error) {
 	ctx, p, cl := d.t.Context(), d.platform(), d.cluster()
 	defer func() { _ = p.Close() }()
-	if _, id, ok, err := p.Adopt(ctx); err == nil && (!ok || id != testID) {
+	if _, id, ok, err := p.Adopt(ctx); err == nil && (!ok || id != modeltest.ClusterID) {
 		d.t.Errorf("%s: the cluster is not found", what)
 	}
-	if loss, _ := p.Loss(ctx, testID); loss != nil {
+	if loss, _ := p.Loss(ctx, modeltest.ClusterID); loss != nil {
 		d.t.Errorf("%s: the data counts as lost, which also lifts the deletion protection", what)
 	}
 	pending, planErr := p.Pending(ctx, cl)
@@ -130,7 +132,7 @@ func (d *deployment) apply(what string, restore bool) (planned []string, err err
 			d.t.Errorf("%s: the cluster was rebuilt", what)
 		}
 	}
-	protectErr := (&run.Apply{Platform: p, ID: testID, Want: d.want}).Protect(ctx, testWord, false)
+	protectErr := (&run.Apply{Platform: p, ID: modeltest.ClusterID, Want: d.want}).Protect(ctx, testWord, false)
 	_, ensureErr := ensureAll(ctx, p, cl, nil)
 	return pending.Lines(), errors.Join(planErr, protectErr, ensureErr, p.Clean(ctx, cl, nil))
 }
@@ -138,16 +140,16 @@ func (d *deployment) apply(what string, restore bool) (planned []string, err err
 // labels returns the labels of all instances and disks, by collection/name.
 func (d *deployment) labels() map[string]map[string]string {
 	d.t.Helper()
-	l, err := d.api.list(d.t.Context(), "")
+	l, err := d.api.List(d.t.Context(), "")
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	all := map[string]map[string]string{}
-	for _, i := range l.instances {
-		all["instances/"+i.name] = i.labels
+	for _, i := range l.Instances {
+		all["instances/"+i.Name] = i.Labels
 	}
-	for _, disk := range l.disks {
-		all["disks/"+disk.name] = disk.labels
+	for _, disk := range l.Disks {
+		all["disks/"+disk.Name] = disk.Labels
 	}
 	return all
 }
@@ -155,17 +157,17 @@ func (d *deployment) labels() map[string]map[string]string {
 // relabel edits the labels of resources, as another tool does.
 func (d *deployment) relabel(edit func(map[string]string), resources ...string) {
 	d.t.Helper()
-	l, err := d.api.list(d.t.Context(), "")
-	for _, i := range l.instances {
-		if i.labels = with(i.labels); slices.Contains(resources, "instances/"+i.name) {
-			edit(i.labels)
-			err = errors.Join(err, d.api.act(d.t.Context(), Config{}, action{do: setLabels, name: i.name, instance: i}))
+	l, err := d.api.List(d.t.Context(), "")
+	for _, i := range l.Instances {
+		if i.Labels = model.With(i.Labels); slices.Contains(resources, "instances/"+i.Name) {
+			edit(i.Labels)
+			err = errors.Join(err, d.api.Act(d.t.Context(), Config{}, model.Action{Do: model.SetLabels, Name: i.Name, Instance: i}))
 		}
 	}
-	for _, disk := range l.disks {
-		if disk.labels = with(disk.labels); slices.Contains(resources, "disks/"+disk.name) {
-			edit(disk.labels)
-			err = errors.Join(err, d.api.act(d.t.Context(), Config{}, action{do: labelDisks, name: disk.name, disk: disk}))
+	for _, disk := range l.Disks {
+		if disk.Labels = model.With(disk.Labels); slices.Contains(resources, "disks/"+disk.Name) {
+			edit(disk.Labels)
+			err = errors.Join(err, d.api.Act(d.t.Context(), Config{}, model.Action{Do: model.LabelDisks, Name: disk.Name, Disk: disk}))
 		}
 	}
 	if err != nil {
@@ -239,8 +241,8 @@ func TestEvidenceSweep(t *testing.T) {
 					}
 					now := d.labels()
 					for r, labels := range now { // a hold that is recorded again starts over
-						if h := parseOwnership(labels[labelHold]); h != nil && h.OwnerID == testWord && h.Protected {
-							labels[labelHold] = intact[r][labelHold]
+						if h := model.ParseOwnership(labels[model.LabelHold]); h != nil && h.OwnerID == testWord && h.Protected {
+							labels[model.LabelHold] = intact[r][model.LabelHold]
 						}
 					}
 					if diff := cmp.Diff(intact, now); diff != "" {
@@ -251,7 +253,7 @@ func TestEvidenceSweep(t *testing.T) {
 			for _, r := range resources {
 				for _, key := range sortedKeys(intact[r]) {
 					what := r + " without " + key
-					only := key == labelHold && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the hold
+					only := key == model.LabelHold && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the hold
 					try(what, true, func() { d.relabel(func(l map[string]string) { delete(l, key) }, r) }, repaired(what, !only))
 				}
 				try(r+" relabelled", false, func() { d.relabel(replaceLabels, r) }, repaired(r+" relabelled", true))
@@ -288,9 +290,9 @@ func TestEvidenceSweep(t *testing.T) {
 // strike deletes the data disk of node a, and leaves its machine running.
 func (d *deployment) strike() {
 	d.t.Helper()
-	machine := instance{zone: "us-east4-a"}
-	err := errors.Join(d.api.act(d.t.Context(), Config{}, action{do: detachDisk, name: "orders-a", instance: machine, at: attachment{device: dataRole(0)}}),
-		d.api.removeDisk(d.t.Context(), machine.zone, "orders-a-data-1"))
+	machine := model.Instance{Zone: "us-east4-a"}
+	err := errors.Join(d.api.Act(d.t.Context(), Config{}, model.Action{Do: model.DetachDisk, Name: "orders-a", Instance: machine, Attachment: model.Attachment{Device: model.DataRole(0)}}),
+		d.api.removeDisk(d.t.Context(), machine.Zone, "orders-a-data-1"))
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -308,19 +310,19 @@ func TestRebuildChecksFirst(t *testing.T) {
 	}
 	for _, state := range []string{"", agentapi.EngineStarting, agentapi.EngineRunning} {
 		d.engineIs(state)
-		refused(errUnconfirmed)
+		refused(model.ErrUnconfirmed)
 	}
-	d.refuses(func() error { _, err := d.platform().Pending(t.Context(), d.cluster()); return err }, errUnconfirmed)
+	d.refuses(func() error { _, err := d.platform().Pending(t.Context(), d.cluster()); return err }, model.ErrUnconfirmed)
 	d.engineIs(agentapi.EngineFailed)
-	d.refuses(func() error { return d.rebuild(d.openWith(&reached{}, d.changes...), testBackup) }, errUnconfirmed)
-	refused(ErrNotFound, func(c *Config) { c.Image = debian + "0" })
+	d.refuses(func() error { return d.rebuild(d.openWith(&reached{}, d.changes...), testBackup) }, model.ErrUnconfirmed)
+	refused(model.ErrNotFound, func(c *Config) { c.Image = modeltest.Debian + "0" })
 	refused(errMachineType, func(c *Config) { c.MachineType = "c3-standard-5" })
-	refused(ErrQuota, func(c *Config) { c.MachineType = "c3-standard-8" })
-	refused(ErrNotFound, func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} })
+	refused(model.ErrQuota, func(c *Config) { c.MachineType = "c3-standard-8" })
+	refused(model.ErrNotFound, func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} })
 	refused(errUntested, func(c *Config) { c.ServiceAccount = "nobody@holdfast-test.iam.gserviceaccount.com" })
-	d.Deny(testProject, "iam.serviceAccounts.actAs")
-	refused(ErrPermission)
-	d.Deny(testProject)
+	d.Deny(modeltest.Project, "iam.serviceAccounts.actAs")
+	refused(model.ErrPermission)
+	d.Deny(modeltest.Project)
 	if err := d.rebuild(d.platform(), t.TempDir()+"/missing.snap"); err == nil || errors.Is(err, errProvided) {
 		t.Errorf("without the snapshot: %v", err)
 	}
@@ -348,7 +350,7 @@ func TestReplacementChecksFirst(t *testing.T) {
 		skip    bool
 		want    error
 	}{
-		"actAs":                     {denied: "iam.serviceAccounts.actAs", want: ErrPermission},
+		"actAs":                     {denied: "iam.serviceAccounts.actAs", want: model.ErrPermission},
 		"actAs without the IAM API": {project: emulator.Config{WithoutIAM: true}, denied: "iam.serviceAccounts.actAs", want: errUntested},
 		"granted on the project":    {project: emulator.Config{WithoutIAM: true}},
 		"untested":                  {project: emulator.Config{WithoutResourceManager: true}, want: errUntested},
@@ -356,7 +358,7 @@ func TestReplacementChecksFirst(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := deploy(t, tc.project, false, []string{"a"})
-			d.Deny(testProject, tc.denied)
+			d.Deny(modeltest.Project, tc.denied)
 			p := d.platform(func(c *Config) { c.BootDisk, c.API.SkipPermissionCheck = "pd-ssd", tc.skip })
 			replace := func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }
 			if tc.want != nil {
@@ -377,7 +379,7 @@ func TestPrivateImageIsCheckedFirst(t *testing.T) {
 	p := d.platform(func(c *Config) { c.Image = "projects/" + project + "/global/images/family/base" })
 	replace := func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }
 	d.Deny(project, use)
-	d.refuses(replace, ErrPermission, use)
+	d.refuses(replace, model.ErrPermission, use)
 	d.Deny(project, use, list)
 	d.refuses(replace, errUntested)
 	d.Deny(project, list)
@@ -390,13 +392,13 @@ func TestPrivateImageIsCheckedFirst(t *testing.T) {
 func TestUnprovenDisk(t *testing.T) {
 	d := deploy(t, emulator.Config{}, true, []string{"a"})
 	const data = "disks/orders-a-data-1"
-	if err := d.api.act(t.Context(), Config{}, action{do: detachDisk, name: "orders-a", instance: instance{zone: "us-east4-a"}, at: attachment{device: dataRole(0)}}); err != nil {
+	if err := d.api.Act(t.Context(), Config{}, model.Action{Do: model.DetachDisk, Name: "orders-a", Instance: model.Instance{Zone: "us-east4-a"}, Attachment: model.Attachment{Device: model.DataRole(0)}}); err != nil {
 		t.Fatal(err)
 	}
 	d.relabel(replaceLabels, data)
-	d.refuses(func() error { return d.rebuild(d.platform(), testBackup) }, errUnconfirmed, labelCluster+"="+testID)
-	d.refuses(func() error { _, err := d.apply("unproven", false); return err }, ErrTaken, labelCluster+"="+testID)
-	d.relabel(func(l map[string]string) { l[labelCluster] = testID }, data)
+	d.refuses(func() error { return d.rebuild(d.platform(), testBackup) }, model.ErrUnconfirmed, model.LabelCluster+"="+modeltest.ClusterID)
+	d.refuses(func() error { _, err := d.apply("unproven", false); return err }, model.ErrTaken, model.LabelCluster+"="+modeltest.ClusterID)
+	d.relabel(func(l map[string]string) { l[model.LabelCluster] = modeltest.ClusterID }, data)
 	if _, err := d.apply("claimed", true); err != nil {
 		t.Fatal(err)
 	}
@@ -404,7 +406,7 @@ func TestUnprovenDisk(t *testing.T) {
 	d.harmless("claimed")
 
 	d.relabel(replaceLabels, sortedKeys(d.labels())...)
-	if err := d.unconfigured().Destroy(t.Context(), testID, nil); err != nil || len(d.labels()) > 0 {
+	if err := d.unconfigured().Destroy(t.Context(), modeltest.ClusterID, nil); err != nil || len(d.labels()) > 0 {
 		t.Errorf("a destroy without labels left %v: %v", sortedKeys(d.labels()), err)
 	}
 }
@@ -414,10 +416,10 @@ func TestUnprotectWithoutLabels(t *testing.T) {
 	d := deploy(t, emulator.Config{}, false, []string{"a"})
 	d.relabel(replaceLabels, sortedKeys(d.labels())...)
 	p := d.unconfigured()
-	if err := (&run.Apply{Platform: p, ID: testID}).Protect(t.Context(), testWord, true); err != nil {
+	if err := (&run.Apply{Platform: p, ID: modeltest.ClusterID}).Protect(t.Context(), testWord, true); err != nil {
 		t.Fatal(err)
 	}
-	if hold, err := p.Ownership(t.Context(), testID); err != nil || hold == nil || hold.Foreign(testWord) || hold.Protected {
+	if hold, err := p.Ownership(t.Context(), modeltest.ClusterID); err != nil || hold == nil || hold.Foreign(testWord) || hold.Protected {
 		t.Errorf("the hold is %+v: %v", hold, err)
 	}
 }
@@ -425,12 +427,12 @@ func TestUnprotectWithoutLabels(t *testing.T) {
 // TestLostMetadata checks that a machine is not replaced because the record of its image is missing.
 func TestLostMetadata(t *testing.T) {
 	d := deploy(t, emulator.Config{}, true, []string{"a"}, onSSD)
-	i := d.project().instances[0]
-	delete(i.metadata, metaImage)
-	if err := d.api.act(t.Context(), Config{}, action{do: setMetadata, name: i.name, instance: i}); err != nil {
+	i := d.project().Instances[0]
+	delete(i.Metadata, model.MetaImage)
+	if err := d.api.Act(t.Context(), Config{}, model.Action{Do: model.SetMetadata, Name: i.Name, Instance: i}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.apply("metadata", false); err != nil || d.project().instances[0].metadata[metaImage] != debian {
+	if _, err := d.apply("metadata", false); err != nil || d.project().Instances[0].Metadata[model.MetaImage] != modeltest.Debian {
 		t.Errorf("the metadata is not restored: %v", err)
 	}
 	d.harmless("metadata")

@@ -8,25 +8,26 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
 // checkFeasible checks that the project can create or change the machines as planned. It rejects a plan before a machine is
 // stopped for a type that its zone lacks, or deleted for an image that cannot boot on it.
-func (p *Platform) checkFeasible(ctx context.Context, c platform.Cluster, todo plan, have observed) error {
+func (p *Platform) checkFeasible(ctx context.Context, c platform.Cluster, todo model.Plan, have model.Observed) error {
 	f := &preflightRun{p: p, ctx: ctx, c: c, have: have}
 	regions, kinds, images, nodes := map[string]bool{}, map[[2]string]bool{}, map[string]bool{}, map[string]string{}
 	zones := map[string][]string{} // nodes by zone, for zones that may be unused so far or in which a machine is replaced
-	for _, t := range slices.Concat(todo.parallel, todo.serial) {
-		for _, a := range slices.Concat(t.stages...) {
-			if a.do != createInstance && a.do != setType {
+	for _, t := range slices.Concat(todo.Parallel, todo.Serial) {
+		for _, a := range slices.Concat(t.Stages...) {
+			if a.Do != model.CreateInstance && a.Do != model.SetType {
 				continue
 			}
-			i := a.instance
-			regions[regionOf(i.zone)], kinds[[2]string{i.zone, i.machineType}], nodes[t.node] = true, true, ""
-			if a.do == createInstance { // a type change keeps the boot disk
-				images[i.image], nodes[t.node] = true, i.image
-				if slices.Contains(p.cfg.Zones, i.zone) || t.replaces() {
-					zones[i.zone] = append(zones[i.zone], t.node)
+			i := a.Instance
+			regions[model.RegionOf(i.Zone)], kinds[[2]string{i.Zone, i.MachineType}], nodes[t.Node] = true, true, ""
+			if a.Do == model.CreateInstance { // a type change keeps the boot disk
+				images[i.Image], nodes[t.Node] = true, i.Image
+				if slices.Contains(p.cfg.Zones, i.Zone) || t.Replaces() {
+					zones[i.Zone] = append(zones[i.Zone], t.Node)
 				}
 			}
 		}
@@ -50,13 +51,13 @@ func (p *Platform) checkFeasible(ctx context.Context, c platform.Cluster, todo p
 		}
 		m := p.cfg.Nodes[n.Name]
 		f.fits(n.Name, image, f.types[m.Zone+"/"+m.MachineType])
-		for _, kind := range p.cfg.kinds(c, n.Name) {
-			if err := checkDiskSupported(kind, m.MachineType); err != nil {
-				f.found.add(nodeError{n.Name, err})
+		for _, kind := range p.cfg.DiskTypes(c, n.Name) {
+			if err := model.CheckDiskSupported(kind, m.MachineType); err != nil {
+				f.found.Add(model.NodeError{Node: n.Name, Err: err})
 			}
 		}
 	}
 	f.found = append(f.found, f.quota(todo)...)
-	f.found.add(p.cfg.checkKey(plan{serial: todo.serial}))
-	return f.found.join("not all machines can be changed as requested")
+	f.found.Add(p.cfg.CheckKey(model.Plan{Serial: todo.Serial}))
+	return f.found.Join("not all machines can be changed as requested")
 }

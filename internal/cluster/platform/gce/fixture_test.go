@@ -19,24 +19,18 @@ import (
 	"testing"
 	"time"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	sshlib "golang.org/x/crypto/ssh"
 	"google.golang.org/api/option"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
-)
-
-const (
-	testProject = "holdfast-test"
-	testID      = "9b2c0000-0000-4000-8000-000000000001"
-	debian      = "projects/debian-cloud/global/images/family/debian-12"
-	// Every test machine has this host key.
-	hostKeyType, hostKey = "ssh-ed25519", "AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 )
 
 // guests emulates machines that only publish their host key, as Google's guest agent does.
@@ -49,7 +43,7 @@ func (g *guests) Start(_ context.Context, m emulator.Machine) error {
 	fmt.Fprintf(m.Guest.Serial(1), "%s login: \r\n", m.Name)
 	_, silent := g.silent.Load(m.Name)
 	if _, all := g.silent.Load("*"); !silent && !all {
-		m.Guest.SetAttribute("hostkeys", hostKeyType, hostKey)
+		m.Guest.SetAttribute("hostkeys", modeltest.HostKeyType, modeltest.HostKey)
 	}
 	return nil
 }
@@ -140,11 +134,16 @@ func (m *reached) Observe(context.Context) (map[string]platform.Machine, error) 
 }
 
 func (m *reached) Ownership(context.Context, string) (*platform.Ownership, error) { return nil, nil }
+
 func (m *reached) SetOwnership(context.Context, string, platform.Ownership) error { return nil }
-func (m *reached) Adopt(context.Context) (string, string, bool, error)            { return "", "", false, nil }
-func (m *reached) Node(string) platform.Communicator                              { return agentAt{address: m.agent} }
-func (m *reached) Destroy(context.Context, string, func(string)) error            { return nil }
-func (m *reached) Close() error                                                   { return nil }
+
+func (m *reached) Adopt(context.Context) (string, string, bool, error) { return "", "", false, nil }
+
+func (m *reached) Node(string) platform.Communicator { return agentAt{address: m.agent} }
+
+func (m *reached) Destroy(context.Context, string, func(string)) error { return nil }
+
+func (m *reached) Close() error { return nil }
 
 // open returns a platform for the project, with the changes applied to the test configuration.
 func (c *cloud) open(changes ...func(*Config)) *Platform {
@@ -154,7 +153,7 @@ func (c *cloud) open(changes ...func(*Config)) *Platform {
 
 func (c *cloud) openWith(on *reached, changes ...func(*Config)) *Platform {
 	c.t.Helper()
-	cfg := testConfig()
+	cfg := modeltest.Config()
 	cfg.API, cfg.Access.Key = API{Endpoint: c.url, RetryFor: 10 * time.Second}, sshhost.Key{PEM: privateKey()}
 	for _, change := range changes {
 		change(&cfg)
@@ -166,7 +165,7 @@ func (c *cloud) openWith(on *reached, changes ...func(*Config)) *Platform {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	p.client.initialBackoff = time.Millisecond
+	p.client.InitialBackoff = time.Millisecond
 	c.t.Cleanup(func() { _ = p.Close() })
 	return p
 }
@@ -183,31 +182,6 @@ var privateKey = sync.OnceValue(func() []byte {
 	}
 	return pem.EncodeToMemory(block)
 })
-
-func testConfig() Config {
-	return Config{
-		Place: Place{Project: testProject, Cluster: "orders", BootTimeout: 10 * time.Second},
-		Machines: Machines{
-			Network: "default", MachineType: "c3-standard-4", Image: debian,
-			Nodes:  map[string]Node{"a": {Zone: "us-east4-a"}, "b": {Zone: "us-central1-a"}, "c": {Zone: "us-west2-a"}},
-			Stores: []DiskKind{{Type: "hyperdisk-balanced", IOPS: 3000, ThroughputMiBs: 140}}, SideDisk: DiskKind{Type: "pd-ssd"},
-			ServiceAccount: "node@holdfast-test.iam.gserviceaccount.com", SSHRanges: []string{"203.0.113.0/24"},
-			Labels: map[string]string{"team": "orders"}, User: "ops", PublicKey: hostKeyType + " " + hostKey + " ops@desk",
-		},
-	}
-}
-
-func testCluster(nodes ...string) platform.Cluster {
-	if len(nodes) == 0 {
-		nodes = []string{"a", "b", "c"}
-	}
-	c := platform.Cluster{Name: "orders", ID: testID, Ports: agentapi.Ports{Server: 8300, HTTP: 8500, HTTPS: 8501},
-		Stores: []platform.Disk{{SizeBytes: 100 * gib, FileSystem: "ext4"}}, SideDisk: platform.Disk{SizeBytes: 25 * gib, FileSystem: "ext4"}}
-	for _, n := range nodes {
-		c.Nodes = append(c.Nodes, platform.Node{Name: n})
-	}
-	return c
-}
 
 func (c *cloud) ensure(p *Platform, cl platform.Cluster) map[string]platform.Machine {
 	c.t.Helper()
@@ -250,72 +224,72 @@ func (c *cloud) settled(p *Platform, cl platform.Cluster) {
 }
 
 // project returns all resources in the project, regardless of their owner.
-func (c *cloud) project() observed {
+func (c *cloud) project() model.Observed {
 	c.t.Helper()
 	p := c.open()
-	l, err := p.client.list(c.t.Context(), "")
+	l, err := p.client.List(c.t.Context(), "")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	f, err := p.client.listFirewalls(c.t.Context(), testProject, nil)
+	f, err := p.client.ListFirewalls(c.t.Context(), modeltest.Project, nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	addresses, _, err := p.client.listAddresses(c.t.Context())
+	addresses, _, err := p.client.ListAddresses(c.t.Context())
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return observed{instances: l.instances, disks: l.disks, firewalls: f, reserved: addresses}
+	return model.Observed{Instances: l.Instances, Disks: l.Disks, Firewalls: f, Reserved: addresses}
 }
 
 // summary describes the resources, one per line.
-func summary(o observed) []string {
+func summary(o model.Observed) []string {
 	var out []string
-	for _, f := range o.firewalls {
-		out = append(out, fmt.Sprintf("firewall %s: %s", f.name, traffic(f)))
+	for _, f := range o.Firewalls {
+		out = append(out, fmt.Sprintf("firewall %s: %s", f.Name, traffic(f)))
 	}
-	for _, d := range o.disks {
-		user := d.user
+	for _, d := range o.Disks {
+		user := d.User
 		if user == "" {
 			user = "nobody"
 		}
-		out = append(out, fmt.Sprintf("disk %s/%s: %s of node %s, %s, with %s", d.zone, d.name, d.role(), d.node(), kindText(d.kind, d.sizeGB), user))
+		out = append(out, fmt.Sprintf("disk %s/%s: %s of node %s, %s, with %s", d.Zone, d.Name, d.Role(), d.Node(), model.KindText(d.Kind, d.SizeGB), user))
 	}
-	for _, i := range o.instances {
+	for _, i := range o.Instances {
 		var disks []string
-		for _, a := range i.disks {
+		for _, a := range i.Disks {
 			mark := ""
-			if a.autoDelete {
+			if a.AutoDelete {
 				mark = "!"
 			}
-			disks = append(disks, a.device+mark)
+			disks = append(disks, a.Device+mark)
 		}
-		out = append(out, fmt.Sprintf("instance %s/%s: node %s, %s, %s, disks %s", i.zone, i.name, i.node(), i.machineType, i.status, strings.Join(disks, " ")))
+		out = append(out, fmt.Sprintf("instance %s/%s: node %s, %s, %s, disks %s", i.Zone, i.Name, i.Node(), i.MachineType, i.Status, strings.Join(disks, " ")))
 	}
-	for _, a := range o.reserved {
-		out = append(out, fmt.Sprintf("address %s/%s: of node %s in %s", a.region, a.name, a.node, a.zone))
+	for _, a := range o.Reserved {
+		out = append(out, fmt.Sprintf("address %s/%s: of node %s in %s", a.Region, a.Name, a.Node, a.Zone))
 	}
 	return out
 }
 
 // google makes changes outside Terraform, through the platform's client or through Google's own.
 type google struct {
-	*client
-	instances   *compute.InstancesClient
-	disks       *compute.DisksClient
-	firewalls   *compute.FirewallsClient
-	groups      *compute.InstanceGroupsClient
-	images      *compute.ImagesClient
-	subnetworks *compute.SubnetworksClient
+	*compute.Client
+	instances   *computeapi.InstancesClient
+	disks       *computeapi.DisksClient
+	firewalls   *computeapi.FirewallsClient
+	groups      *computeapi.InstanceGroupsClient
+	images      *computeapi.ImagesClient
+	subnetworks *computeapi.SubnetworksClient
 }
 
 func (c *cloud) google() *google {
 	c.t.Helper()
 	return &google{
-		client:    c.open().client,
-		instances: dial(c, compute.NewInstancesRESTClient), disks: dial(c, compute.NewDisksRESTClient),
-		firewalls: dial(c, compute.NewFirewallsRESTClient), groups: dial(c, compute.NewInstanceGroupsRESTClient),
-		images: dial(c, compute.NewImagesRESTClient), subnetworks: dial(c, compute.NewSubnetworksRESTClient),
+		Client:    c.open().client,
+		instances: dial(c, computeapi.NewInstancesRESTClient), disks: dial(c, computeapi.NewDisksRESTClient),
+		firewalls: dial(c, computeapi.NewFirewallsRESTClient), groups: dial(c, computeapi.NewInstanceGroupsRESTClient),
+		images: dial(c, computeapi.NewImagesRESTClient), subnetworks: dial(c, computeapi.NewSubnetworksRESTClient),
 	}
 }
 
@@ -331,15 +305,15 @@ func dial[C any](c *cloud, open func(context.Context, ...option.ClientOption) (C
 
 // removeDisk deletes a disk without any evidence.
 func (g *google) removeDisk(ctx context.Context, zone, name string) error {
-	return g.mutate(ctx, "disks.delete", name, func(ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: testProject, Zone: zone, Disk: name, RequestId: id})
+	return g.Mutate(ctx, "disks.delete", name, func(ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: modeltest.Project, Zone: zone, Disk: name, RequestId: id})
 	})
 }
 
-func (c *cloud) outOfBand(call string, begin func(g *google, ctx context.Context, id *string) (*compute.Operation, error)) {
+func (c *cloud) outOfBand(call string, begin func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error)) {
 	c.t.Helper()
 	g := c.google()
-	if err := g.mutate(c.t.Context(), call, "", func(ctx context.Context, id *string) (*compute.Operation, error) { return begin(g, ctx, id) }); err != nil {
+	if err := g.Mutate(c.t.Context(), call, "", func(ctx context.Context, id *string) (*computeapi.Operation, error) { return begin(g, ctx, id) }); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -374,10 +348,10 @@ func newSlow(t *testing.T, c *cloud, latency time.Duration) (endpoint string, ov
 }
 
 // traffic describes what a rule allows.
-func traffic(f firewall) string {
-	s := strings.Join(f.ports, ",")
-	if len(f.ranges) > 0 {
-		s += " from " + strings.Join(f.ranges, ",")
+func traffic(f model.Firewall) string {
+	s := strings.Join(f.Ports, ",")
+	if len(f.Ranges) > 0 {
+		s += " from " + strings.Join(f.Ranges, ",")
 	}
 	return s
 }

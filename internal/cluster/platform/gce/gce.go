@@ -16,6 +16,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -30,7 +32,7 @@ type Platform struct {
 
 // site is the state shared by all Platforms for one location.
 type site struct {
-	client *client
+	client *compute.Client
 
 	lookupMu   sync.Mutex // held during a machine lookup, so that concurrent callers share its result
 	lastLookup time.Time  // time of the last lookup; guarded by lookupMu
@@ -56,7 +58,7 @@ var (
 
 // New returns a platform for cfg. It makes no API call.
 func New(cfg Config) (*Platform, error) {
-	if err := cfg.withDefaults().validate(); err != nil {
+	if err := cfg.WithDefaults().Validate(); err != nil {
 		return nil, err
 	}
 	p, err := Open(cfg.Place)
@@ -69,11 +71,11 @@ func New(cfg Config) (*Platform, error) {
 // Open returns a platform that can observe and destroy the cluster at a location. Other operations need the machine
 // configuration; see For. It makes no API call.
 func Open(at Place) (*Platform, error) {
-	cfg := Config{Place: at}.withDefaults()
-	if err := cfg.Place.validate(); err != nil {
+	cfg := Config{Place: at}.WithDefaults()
+	if err := cfg.Place.Validate(); err != nil {
 		return nil, err
 	}
-	s := &site{client: newClient(cfg)}
+	s := &site{client: compute.New(cfg)}
 	s.mu.keys = map[uint64][]string{}
 	return &Platform{site: s, cfg: cfg, progress: &progress{}}, nil
 }
@@ -81,8 +83,8 @@ func Open(at Place) (*Platform, error) {
 // For returns a platform for the same location with the machine configuration m. Both platforms share connections and
 // cached host keys, and closing either closes both.
 func (p *Platform) For(m Machines) (*Platform, error) {
-	cfg := Config{Place: p.cfg.Place, Machines: m}.withDefaults()
-	if err := cfg.validate(); err != nil {
+	cfg := Config{Place: p.cfg.Place, Machines: m}.WithDefaults()
+	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	return &Platform{site: p.site, cfg: cfg, hasMachines: true, progress: &progress{}}, nil
@@ -97,7 +99,7 @@ func (p *Platform) Close() error {
 	}
 	p.mu.old, p.mu.way, p.mu.closed = nil, nil, true
 	p.mu.Unlock()
-	p.client.close()
+	p.client.Close()
 	var errs []error
 	for _, c := range all {
 		errs = append(errs, c.Close())
@@ -107,38 +109,15 @@ func (p *Platform) Close() error {
 
 // Adopt implements platform.Platform. A cluster's location is its project and name.
 func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err error) {
-	have, err := p.client.observe(ctx, p.cfg)
+	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
-		return "", "", false, advised("the project cannot be inspected", err)
+		return "", "", false, compute.WithAdvice("the project cannot be inspected", err)
 	}
-	id, err = clusterID(p.cfg.Cluster, have)
+	id, err = model.ClusterID(p.cfg.Cluster, have)
 	if err != nil || id == "" {
 		return "", "", false, err
 	}
-	return p.cfg.Cluster, id, !have.destroying(), nil
-}
-
-// clusterID returns the ID of the existing cluster with the given name, or the empty string.
-func clusterID(cluster string, have observed) (string, error) {
-	ids := have.ids()
-	for _, f := range have.firewalls { // an interrupted run may have left only rules
-		if id := ownerOf(f.description); id != "" && len(ids) == 0 {
-			ids = []string{id}
-		}
-	}
-	for _, a := range have.reservedFor(cluster) {
-		if len(ids) == 0 {
-			ids = []string{a.cluster}
-		}
-	}
-	switch len(ids) {
-	case 0:
-		return "", nil
-	case 1:
-		return ids[0], nil
-	}
-	return "", &problem.Cause{What: "the identity of cluster " + cluster + " is ambiguous", Err: fmt.Errorf("%w: %v", errTwice, ids),
-		Next: "Remove the labels that start with holdfast- from resources that do not belong to the cluster. Nothing was changed."}
+	return p.cfg.Cluster, id, !have.Destroying(), nil
 }
 
 // Pending implements platform.Planner. It excludes the work on the machines, which their agents report.
@@ -149,18 +128,18 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	}
 	network, err := p.network(ctx, c)
 	if err != nil {
-		return nil, advised("the network is not known", err)
+		return nil, compute.WithAdvice("the network is not known", err)
 	}
-	have, err := p.client.observe(ctx, p.cfg)
+	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
-		return nil, advised("the project cannot be inspected", err)
+		return nil, compute.WithAdvice("the project cannot be inspected", err)
 	}
-	want := p.cfg.want(c, network)
-	todo, err := planFor(want, have)
-	if errors.Is(err, errDestroys) {
-		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.destroyingIDs(), ", ") + ", and create it again", Irreversible: true}}}, nil
+	want := p.cfg.Want(c, network)
+	todo, err := model.PlanFor(want, have)
+	if errors.Is(err, model.ErrPartlyDestroyed) {
+		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.DestroyingIDs(), ", ") + ", and create it again", Irreversible: true}}}, nil
 	}
-	if errors.Is(err, errLost) && !have.of(c.ID).hasData() { // explain why restore_from does not apply
+	if errors.Is(err, model.ErrDiskLost) && !have.Of(c.ID).HasData() { // explain why restore_from does not apply
 		if _, doubt := p.Loss(ctx, c.ID); doubt != nil {
 			return nil, doubt
 		}
@@ -169,9 +148,9 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 		err = p.checkFeasible(ctx, c, todo, have)
 	}
 	if err == nil {
-		err = unseen(have.of(c.ID).hidden(want))
+		err = model.HiddenError(have.Of(c.ID).Hidden(want))
 	}
-	return todo.pending(), err
+	return todo.Pending(), err
 }
 
 // Ensure implements platform.Platform. It reconciles machines and disks, and then sets up the machines.
@@ -199,17 +178,17 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkFeasible(ctx, c, plan{serial: left}, have); err != nil {
+	if err := p.checkFeasible(ctx, c, model.Plan{Serial: left}, have); err != nil {
 		return nil, err
 	}
-	if err := p.permitted(ctx, plan{serial: left}.actions()); err != nil { // before a node is drained or its engine is stopped
+	if err := p.permitted(ctx, model.Plan{Serial: left}.Actions()); err != nil { // before a node is drained or its engine is stopped
 		return nil, err
 	}
 	var all []platform.Stop
 	for _, t := range left {
-		s := platform.Stop{Node: t.node, Changes: t.lines(), Replaces: t.replaces()}
-		if i := slices.IndexFunc(have.instances, func(i instance) bool { return i.node() == t.node }); i >= 0 {
-			s.Address = have.instances[i].address
+		s := platform.Stop{Node: t.Node, Changes: t.Lines(), Replaces: t.Replaces()}
+		if i := slices.IndexFunc(have.Instances, func(i model.Instance) bool { return i.Node() == t.Node }); i >= 0 {
+			s.Address = have.Instances[i].Address
 		}
 		all = append(all, s)
 	}
@@ -223,15 +202,15 @@ func (p *Platform) Stop(ctx context.Context, c platform.Cluster, node string, pr
 	if err != nil {
 		return err
 	}
-	of := func(tasks []task) []task {
-		return slices.DeleteFunc(slices.Clone(tasks), func(t task) bool { return t.node != node })
+	of := func(tasks []model.Task) []model.Task {
+		return slices.DeleteFunc(slices.Clone(tasks), func(t model.Task) bool { return t.Node != node })
 	}
-	var have observed
-	return p.plan(ctx, c, func(todo plan) plan {
-		if first := of(todo.parallel); len(first) > 0 {
-			return plan{parallel: first}
+	var have model.Observed
+	return p.plan(ctx, c, func(todo model.Plan) model.Plan {
+		if first := of(todo.Parallel); len(first) > 0 {
+			return model.Plan{Parallel: first}
 		}
-		return plan{parallel: of(todo.serial)}
+		return model.Plan{Parallel: of(todo.Serial)}
 	}, &have)
 }
 
@@ -242,29 +221,29 @@ func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(
 	if err != nil {
 		return err
 	}
-	needed := func(a action) bool { return a.disk.user != "" || !a.evidence.onLocalSSD } // the disk's machine has not been replaced yet
-	return p.plan(ctx, c, func(todo plan) plan {
-		var free plan
-		for _, t := range todo.late {
-			now := task{node: t.node}
-			for _, stage := range t.stages {
-				now.then(slices.DeleteFunc(slices.Clone(stage), needed)...)
+	needed := func(a model.Action) bool { return a.Disk.User != "" || !a.Evidence.OnLocalSSD } // the disk's machine has not been replaced yet
+	return p.plan(ctx, c, func(todo model.Plan) model.Plan {
+		var free model.Plan
+		for _, t := range todo.Late {
+			now := model.Task{Node: t.Node}
+			for _, stage := range t.Stages {
+				now.Then(slices.DeleteFunc(slices.Clone(stage), needed)...)
 			}
-			if len(now.stages) > 0 {
-				free.parallel = append(free.parallel, now)
+			if len(now.Stages) > 0 {
+				free.Parallel = append(free.Parallel, now)
 			}
 		}
 		return free
-	}, new(observed))
+	}, new(model.Observed))
 }
 
 // finishDestroy completes any interrupted destroy of a cluster with this name.
 func (p *Platform) finishDestroy(ctx context.Context) error {
-	have, err := p.client.observe(ctx, p.cfg)
+	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
-		return advised("the project cannot be inspected", err)
+		return compute.WithAdvice("the project cannot be inspected", err)
 	}
-	for _, id := range have.destroyingIDs() {
+	for _, id := range have.DestroyingIDs() {
 		p.progress.step("finishing the interrupted destruction of cluster %s", id)
 		if err := p.destroy(ctx, id); err != nil {
 			return err
@@ -284,20 +263,20 @@ func (p *Platform) located(ctx context.Context, c platform.Cluster) (*Platform, 
 
 // checkCluster checks that c matches the platform's configuration: it must have the same name, and a machine for every node.
 func (p *Platform) checkCluster(c platform.Cluster) error {
-	var all problems
+	var all model.Problems
 	if !p.hasMachines {
 		return &problem.Cause{What: "cluster " + c.Name + " cannot be created", Err: errNoMachineConfig, Next: "Open the platform with the cluster's machines."}
 	}
 	if c.Name != p.cfg.Cluster {
-		all.add(&problem.Cause{What: "cluster " + c.Name + " cannot be created", Err: fmt.Errorf("%w: %s", errElsewhere, p.cfg.Cluster), Next: "Use the name that the platform was opened with."})
+		all.Add(&problem.Cause{What: "cluster " + c.Name + " cannot be created", Err: fmt.Errorf("%w: %s", errElsewhere, p.cfg.Cluster), Next: "Use the name that the platform was opened with."})
 	}
 	for _, n := range c.Nodes {
 		if _, ok := p.cfg.Nodes[n.Name]; !ok {
-			all.add(nodeError{n.Name, &problem.Cause{What: "it cannot be created", Err: errNoMachine, Next: "Specify its zone."}})
+			all.Add(model.NodeError{Node: n.Name, Err: &problem.Cause{What: "it cannot be created", Err: errNoMachine, Next: "Specify its zone."}})
 		}
 	}
-	all = append(all, p.cfg.checkSSDs(c)...)
-	return all.join("not all nodes can be created")
+	all = append(all, p.cfg.CheckSSDs(c)...)
+	return all.Join("not all nodes can be created")
 }
 
 var (
@@ -321,13 +300,13 @@ func (p *Platform) onGCE(c platform.Cluster) platform.Cluster {
 	for i := range nodes {
 		nodes[i].Stores = nil
 		for s := range c.Stores {
-			d := device(dataRole(s))
+			d := device(model.DataRole(s))
 			if p.cfg.Nodes[nodes[i].Name].Local() {
 				d = platform.Device{Match: agentapi.DiskMatch{ByID: fmt.Sprintf("google-local-nvme-ssd-%d", s)}, LocalSSD: true}
 			}
 			nodes[i].Stores = append(nodes[i].Stores, d)
 		}
-		nodes[i].SideDisk = device(sideRole)
+		nodes[i].SideDisk = device(model.SideRole)
 	}
 	c.Nodes = nodes
 	return c
@@ -337,28 +316,28 @@ func (p *Platform) onGCE(c platform.Cluster) platform.Cluster {
 // listed without disks.
 func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, error) {
 	machines := map[string]platform.Machine{}
-	have, err := p.client.observe(ctx, p.cfg)
+	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
-		return machines, advised("the project cannot be inspected", err)
+		return machines, compute.WithAdvice("the project cannot be inspected", err)
 	}
-	id, err := clusterID(p.cfg.Cluster, have)
-	if err != nil || id == "" || have.destroying() {
+	id, err := model.ClusterID(p.cfg.Cluster, have)
+	if err != nil || id == "" || have.Destroying() {
 		return machines, err
 	}
-	have = have.of(id)
-	for _, a := range have.reserved {
-		if slices.Contains(have.unresponsive, a.zone) { // the machine may still be running
-			machines[a.node] = platform.Machine{Name: a.node, Address: a.ip, Zone: a.zone}
+	have = have.Of(id)
+	for _, a := range have.Reserved {
+		if slices.Contains(have.Unresponsive, a.Zone) { // the machine may still be running
+			machines[a.Node] = platform.Machine{Name: a.Node, Address: a.IP, Zone: a.Zone}
 		}
 	}
-	for _, i := range have.instances {
-		machines[i.node()] = platform.Machine{Name: i.node(), Address: i.address, Zone: i.zone}
+	for _, i := range have.Instances {
+		machines[i.Node()] = platform.Machine{Name: i.Node(), Address: i.Address, Zone: i.Zone}
 	}
-	keys, err := p.hostKeys(ctx, have.instances, false)
+	keys, err := p.hostKeys(ctx, have.Instances, false)
 	if err != nil {
 		return machines, err
 	}
-	way, err := p.reach(have.instances, keys)
+	way, err := p.reach(have.Instances, keys)
 	if err != nil || way == nil {
 		return machines, err
 	}
@@ -371,25 +350,25 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 }
 
 // reach returns a platform for the running machines whose host keys are known, or nil if no machine qualifies.
-func (p *Platform) reach(instances []instance, keys map[string][]string) (Connected, error) {
+func (p *Platform) reach(instances []model.Instance, keys map[string][]string) (Connected, error) {
 	nodes := map[string]ssh.Node{}
 	for _, i := range instances {
-		n := ssh.Node{User: p.cfg.user(i), Address: i.address, HostKeys: keys[i.node()], ClusterAddress: i.address, Instance: i.in(p.cfg.Project)}
+		n := ssh.Node{User: p.cfg.LoginUser(i), Address: i.Address, HostKeys: keys[i.Node()], ClusterAddress: i.Address, Instance: i.Identity(p.cfg.Project)}
 		if len(n.HostKeys) > 0 {
 			n.MoreHostKeys = p.moreKeys(i)
 		}
-		if i.external != "" {
-			n.Address = i.external
+		if i.External != "" {
+			n.Address = i.External
 		}
-		if i.status == "RUNNING" && (len(n.HostKeys) > 0 || len(p.cfg.Access.KnownHosts) > 0) {
-			nodes[i.node()] = n
+		if i.Status == "RUNNING" && (len(n.HostKeys) > 0 || len(p.cfg.Access.KnownHosts) > 0) {
+			nodes[i.Node()] = n
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case p.mu.closed:
-		return nil, errClosed
+		return nil, compute.ErrClosed
 	case len(nodes) == 0:
 		return nil, nil
 	case p.mu.way != nil && maps.EqualFunc(nodes, p.mu.wayConfig, sameSSHNode):
@@ -406,8 +385,6 @@ func (p *Platform) reach(instances []instance, keys map[string][]string) (Connec
 	return way, nil
 }
 
-var errClosed = errors.New("the platform is closed")
-
 func sameSSHNode(a, b ssh.Node) bool {
 	return a.User == b.User && a.Instance == b.Instance && a.Address == b.Address && a.ClusterAddress == b.ClusterAddress && slices.Equal(a.HostKeys, b.HostKeys)
 }
@@ -422,4 +399,21 @@ func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)
 func (p *Platform) Remove(ctx context.Context, id, node string, progress func(string)) error {
 	defer p.progress.to(progress)()
 	return p.remove(ctx, id, node)
+}
+
+// Find returns the cluster at the platform's location, or nil if it does not exist or is partially destroyed.
+func (p *Platform) Find(ctx context.Context) (*Found, error) {
+	have, err := p.client.Observe(ctx, p.cfg)
+	if err != nil {
+		return nil, compute.WithAdvice("the project cannot be inspected", err)
+	}
+	id, err := model.ClusterID(p.cfg.Cluster, have)
+	if err != nil || id == "" || have.Destroying() {
+		return nil, err
+	}
+	if err := have.Of(id).CheckComplete("not all resources can be read"); err != nil {
+		return nil, err
+	}
+	f := model.Reconstruct(p.cfg, id, have.Of(id))
+	return &f, nil
 }

@@ -13,12 +13,15 @@ import (
 	"testing"
 	"time"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -32,20 +35,20 @@ func TestErrorClasses(t *testing.T) {
 		want  error
 		next  string // part of the advice
 	}{
-		{emulator.Fault{HTTP: emulator.QuotaExceeded("CPUS", "us-east4", 8)}, ErrQuota, "iam-admin/quotas"},
-		{emulator.Fault{Operation: emulator.OperationQuotaExceeded("CPUS", "us-east4", 8)}, ErrQuota, "iam-admin/quotas"},
-		{emulator.Fault{HTTP: emulator.AccessNotConfigured(testProject)}, ErrDisabled, "gcloud services enable"},
-		{emulator.Fault{HTTP: emulator.Forbidden("compute.disks.create", "projects/p")}, ErrPermission, "roles/compute.instanceAdmin.v1"},
-		{emulator.Fault{Operation: emulator.ZoneExhausted(testProject, "us-east4-a", "c3-standard-4", []string{"us-east4-b"})}, ErrExhausted, "us-east4-b had capacity"},
-		{emulator.Fault{HTTP: &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}}, ErrInvalid, "Correct it"},
-		{emulator.Fault{HTTP: emulator.ConditionNotMet()}, ErrPolicy, "an organization administrator"}, // a new machine has no fingerprint
-		{emulator.Fault{HTTP: &emulator.HTTPError{Status: 401, Reason: "authError", Message: "No."}}, ErrCredentials, "gcloud auth"},
-		{emulator.Fault{HTTP: &emulator.HTTPError{Status: 403, Reason: "newReason", Message: "quotaExceeded, says the text."}}, ErrPermission, "roles/"},
+		{emulator.Fault{HTTP: emulator.QuotaExceeded("CPUS", "us-east4", 8)}, model.ErrQuota, "iam-admin/quotas"},
+		{emulator.Fault{Operation: emulator.OperationQuotaExceeded("CPUS", "us-east4", 8)}, model.ErrQuota, "iam-admin/quotas"},
+		{emulator.Fault{HTTP: emulator.AccessNotConfigured(modeltest.Project)}, model.ErrDisabled, "gcloud services enable"},
+		{emulator.Fault{HTTP: emulator.Forbidden("compute.disks.create", "projects/p")}, model.ErrPermission, "roles/compute.instanceAdmin.v1"},
+		{emulator.Fault{Operation: emulator.ZoneExhausted(modeltest.Project, "us-east4-a", "c3-standard-4", []string{"us-east4-b"})}, model.ErrExhausted, "us-east4-b had capacity"},
+		{emulator.Fault{HTTP: &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}}, model.ErrInvalid, "Correct it"},
+		{emulator.Fault{HTTP: emulator.ConditionNotMet()}, model.ErrPolicy, "an organization administrator"}, // a new machine has no fingerprint
+		{emulator.Fault{HTTP: &emulator.HTTPError{Status: 401, Reason: "authError", Message: "No."}}, model.ErrCredentials, "gcloud auth"},
+		{emulator.Fault{HTTP: &emulator.HTTPError{Status: 403, Reason: "newReason", Message: "quotaExceeded, says the text."}}, model.ErrPermission, "roles/"},
 	} {
 		c := newCloud(t, emulator.Config{})
 		tc.fault.Method = "compute.instances.insert"
 		c.Inject(tc.fault)
-		_, err := c.open().Ensure(t.Context(), testCluster("a"), nil)
+		_, err := c.open().Ensure(t.Context(), modeltest.Cluster("a"), nil)
 		e, ok := errors.AsType[*problem.Cause](err)
 		if !errors.Is(err, tc.want) || !ok || !strings.Contains(e.Next, tc.next) {
 			t.Errorf("%v: %v", tc.want, err)
@@ -59,7 +62,7 @@ func TestRetry(t *testing.T) {
 	for i := range 3 {
 		c.Inject(emulator.Fault{Method: "compute.disks.insert", Target: "orders-a-side", Call: i + 1, HTTP: emulator.BackendError(500)})
 	}
-	c.ensure(c.open(), testCluster("a"))
+	c.ensure(c.open(), modeltest.Cluster("a"))
 	ids := map[string]int{}
 	for _, call := range c.Calls() {
 		if call.Method == "compute.disks.insert" && call.Name == "orders-a-side" {
@@ -72,8 +75,8 @@ func TestRetry(t *testing.T) {
 
 	c.Inject(emulator.Fault{HTTP: emulator.RateLimited()})
 	p := c.open(func(cfg *Config) { cfg.API.RetryFor = 20 * time.Millisecond })
-	if _, err := p.Observe(t.Context()); !errors.Is(err, ErrTemporary) {
-		t.Errorf("%v, want %v", err, ErrTemporary)
+	if _, err := p.Observe(t.Context()); !errors.Is(err, model.ErrTemporary) {
+		t.Errorf("%v, want %v", err, model.ErrTemporary)
 	}
 }
 
@@ -81,22 +84,22 @@ func TestRetry(t *testing.T) {
 func TestNameTaken(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	stranger := func(name string) {
-		c.outOfBand("insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-			return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: testProject, Zone: "us-east4-a", RequestId: id,
+		c.outOfBand("insert", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+			return g.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: modeltest.Project, Zone: "us-east4-a", RequestId: id,
 				DiskResource: &computepb.Disk{Name: &name, SizeGb: new(int64(50)), Type: new("zones/us-east4-a/diskTypes/pd-ssd")}})
 		})
 	}
 	stranger("orders-a-side") // the name of a side disk
-	c.outOfBand("rule", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.firewalls.Insert(ctx, &computepb.InsertFirewallRequest{Project: testProject, RequestId: id,
+	c.outOfBand("rule", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.firewalls.Insert(ctx, &computepb.InsertFirewallRequest{Project: modeltest.Project, RequestId: id,
 			FirewallResource: &computepb.Firewall{Name: new("holdfast-orders-ssh"), Network: new("global/networks/default"), Allowed: []*computepb.Allowed{{IPProtocol: new("icmp")}}}})
 	})
-	err := c.open().Preflight(t.Context(), testCluster())
-	if !errors.Is(err, ErrTaken) || !strings.Contains(err.Error(), "disk orders-a-side in us-east4-a") || !strings.Contains(err.Error(), "firewall rule holdfast-orders-ssh") {
+	err := c.open().Preflight(t.Context(), modeltest.Cluster())
+	if !errors.Is(err, model.ErrTaken) || !strings.Contains(err.Error(), "disk orders-a-side in us-east4-a") || !strings.Contains(err.Error(), "firewall rule holdfast-orders-ssh") {
 		t.Errorf("%v", err)
 	}
-	_, err = c.open().Ensure(t.Context(), testCluster("a"), nil)
-	if !errors.Is(err, ErrTaken) || !strings.Contains(err.Error(), "It was not modified") {
+	_, err = c.open().Ensure(t.Context(), modeltest.Cluster("a"), nil)
+	if !errors.Is(err, model.ErrTaken) || !strings.Contains(err.Error(), "It was not modified") {
 		t.Errorf("%v", err)
 	}
 	inserts := 0
@@ -109,11 +112,11 @@ func TestNameTaken(t *testing.T) {
 		t.Errorf("%d inserts: it was tried although the name is taken", inserts)
 	}
 	stranger("orders-b") // the name of a boot disk
-	_, err = c.open(func(cfg *Config) { cfg.Nodes["b"] = Node{Zone: "us-east4-a"} }).Ensure(t.Context(), testCluster("b"), nil)
-	if !errors.Is(err, ErrTaken) {
+	_, err = c.open(func(cfg *Config) { cfg.Nodes["b"] = Node{Zone: "us-east4-a"} }).Ensure(t.Context(), modeltest.Cluster("b"), nil)
+	if !errors.Is(err, model.ErrTaken) {
 		t.Errorf("%v", err)
 	}
-	if err := c.open().Destroy(t.Context(), testID, nil); err != nil {
+	if err := c.open().Destroy(t.Context(), modeltest.ClusterID, nil); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"firewall holdfast-orders-ssh: all from 0.0.0.0/0", "disk us-east4-a/orders-a-side:  of node , pd-ssd, 50 GB, with nobody", "disk us-east4-a/orders-b:  of node , pd-ssd, 50 GB, with nobody"}
@@ -125,15 +128,15 @@ func TestNameTaken(t *testing.T) {
 // A cluster neither adopts nor changes a cluster with the same name and another ID.
 func TestOtherCluster(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.ensure(c.open(), testCluster("a"))
+	c.ensure(c.open(), modeltest.Cluster("a"))
 	before := summary(c.project())
-	other := testCluster("a", "b")
+	other := modeltest.Cluster("a", "b")
 	other.ID = "ffffffff-0000-4000-8000-000000000001"
 	p := c.open()
-	if _, err := p.Ensure(t.Context(), other, nil); !errors.Is(err, errOther) {
+	if _, err := p.Ensure(t.Context(), other, nil); !errors.Is(err, model.ErrOtherCluster) {
 		t.Errorf("%v", err)
 	}
-	if err := p.Preflight(t.Context(), other); !errors.Is(err, errOther) {
+	if err := p.Preflight(t.Context(), other); !errors.Is(err, model.ErrOtherCluster) {
 		t.Errorf("%v", err)
 	}
 	if err := p.Destroy(t.Context(), other.ID, nil); err != nil {
@@ -147,7 +150,7 @@ func TestOtherCluster(t *testing.T) {
 // Machines are stopped one at a time, each after the caller's approval, and none after a failure.
 func TestOneAtATime(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.ensure(c.open(func(cfg *Config) { cfg.External = true }), testCluster()) // external addresses change after a stop
+	c.ensure(c.open(func(cfg *Config) { cfg.External = true }), modeltest.Cluster()) // external addresses change after a stop
 	var asked []string
 	down := 0
 	larger := func(cfg *Config) { cfg.MachineType, cfg.External = "c3-standard-8", true }
@@ -156,8 +159,8 @@ func TestOneAtATime(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		asked = append(asked, s.Node)
-		for _, i := range c.project().instances {
-			if i.status != "RUNNING" {
+		for _, i := range c.project().Instances {
+			if i.Status != "RUNNING" {
 				down++
 			}
 		}
@@ -166,10 +169,10 @@ func TestOneAtATime(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := c.open(larger).Ensure(t.Context(), testCluster(), nil); err != nil || c.project().instances[0].machineType != "c3-standard-4" {
+	if _, err := c.open(larger).Ensure(t.Context(), modeltest.Cluster(), nil); err != nil || c.project().Instances[0].MachineType != "c3-standard-4" {
 		t.Errorf("Ensure stops machines; %v", err)
 	}
-	_, err := ensureAll(t.Context(), c.open(larger), testCluster(), may)
+	_, err := ensureAll(t.Context(), c.open(larger), modeltest.Cluster(), may)
 	if err == nil || !strings.Contains(err.Error(), "no leader") {
 		t.Errorf("%v", err)
 	}
@@ -177,8 +180,8 @@ func TestOneAtATime(t *testing.T) {
 		t.Errorf("%d machines were down; %s", down, diff)
 	}
 	types := func() (out []string) {
-		for _, i := range c.project().instances {
-			out = append(out, i.machineType)
+		for _, i := range c.project().Instances {
+			out = append(out, i.MachineType)
 		}
 		return out
 	}
@@ -188,10 +191,10 @@ func TestOneAtATime(t *testing.T) {
 	// If a non-disruptive change fails, no machine is stopped.
 	c.Inject(emulator.Fault{Method: "compute.instances.setTags", Target: "orders-a", Call: 1, HTTP: emulator.Forbidden("compute.instances.setTags", "orders-a")})
 	tagged := func(cfg *Config) { cfg.Tags = []string{"db"} }
-	if _, err := ensureAll(t.Context(), c.open(larger, tagged), testCluster(), may); !errors.Is(err, ErrPermission) || len(asked) != 2 {
+	if _, err := ensureAll(t.Context(), c.open(larger, tagged), modeltest.Cluster(), may); !errors.Is(err, model.ErrPermission) || len(asked) != 2 {
 		t.Errorf("%v, asked %v", err, asked)
 	}
-	c.ensure(c.open(larger), testCluster())
+	c.ensure(c.open(larger), modeltest.Cluster())
 	if diff := cmp.Diff([]string{"c3-standard-8", "c3-standard-8", "c3-standard-8"}, types()); diff != "" || down > 0 {
 		t.Errorf("%d machines were down; %s", down, diff)
 	}
@@ -201,15 +204,15 @@ func TestOneAtATime(t *testing.T) {
 func TestDeletionProtection(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	protected := func(cfg *Config) { cfg.DeletionProtection = true }
-	c.ensure(c.open(protected), testCluster("a"))
+	c.ensure(c.open(protected), modeltest.Cluster("a"))
 	before := summary(c.project())
-	if err := c.open(protected).Destroy(t.Context(), testID, nil); !errors.Is(err, errProtected) {
+	if err := c.open(protected).Destroy(t.Context(), modeltest.ClusterID, nil); !errors.Is(err, errProtected) {
 		t.Errorf("%v", err)
 	}
 	if diff := cmp.Diff(before, summary(c.project())); diff != "" {
 		t.Error(diff)
 	}
-	if err := c.open().Destroy(t.Context(), testID, nil); err != nil {
+	if err := c.open().Destroy(t.Context(), modeltest.ClusterID, nil); err != nil {
 		t.Error(err)
 	}
 	if left := summary(c.project()); len(left) > 0 {
@@ -220,23 +223,23 @@ func TestDeletionProtection(t *testing.T) {
 // An interrupted destroy is completed before a new cluster is created at the same location.
 func TestInterruptedDestroyIsFinished(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.ensure(c.open(), testCluster())
+	c.ensure(c.open(), modeltest.Cluster())
 	old := c.ids()
 	c.Inject(emulator.Fault{Method: "compute.disks.delete", Target: "orders-b-side", Call: 1, HTTP: emulator.Forbidden("compute.disks.delete", "orders-b-side")})
-	err := c.open().Destroy(t.Context(), testID, nil)
-	if !errors.Is(err, ErrPermission) {
+	err := c.open().Destroy(t.Context(), modeltest.ClusterID, nil)
+	if !errors.Is(err, model.ErrPermission) {
 		t.Fatalf("%v", err)
 	}
-	if _, id, ok, err := c.open().Adopt(t.Context()); id != testID || ok || err != nil {
+	if _, id, ok, err := c.open().Adopt(t.Context()); id != modeltest.ClusterID || ok || err != nil {
 		t.Errorf("adopted %s %t %v", id, ok, err)
 	}
 	if seen, err := c.open().Observe(t.Context()); len(seen) > 0 || err != nil {
 		t.Errorf("observed %v %v", seen, err)
 	}
-	if pending, err := c.open().Pending(t.Context(), testCluster()); err != nil || len(pending) != 1 || !strings.HasPrefix(strings.Join(pending.Lines(), ""), "finish destroying cluster") {
+	if pending, err := c.open().Pending(t.Context(), modeltest.Cluster()); err != nil || len(pending) != 1 || !strings.HasPrefix(strings.Join(pending.Lines(), ""), "finish destroying cluster") {
 		t.Errorf("pending %v %v", pending, err)
 	}
-	next := testCluster()
+	next := modeltest.Cluster()
 	next.ID = "ffffffff-0000-4000-8000-000000000001"
 	c.ensure(c.open(), next)
 	if diff := cmp.Diff(whole, summary(c.project())); diff != "" {
@@ -255,8 +258,8 @@ func TestSilentMachine(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.guests.silent.Store("orders-b", true)
 	p := c.open(func(cfg *Config) { cfg.BootTimeout = 50 * time.Millisecond })
-	_, err := p.Ensure(t.Context(), testCluster(), nil)
-	if !errors.Is(err, errSilent) || !strings.Contains(err.Error(), "orders-b login:") || strings.ContainsAny(err.Error(), "\r\x1b") {
+	_, err := p.Ensure(t.Context(), modeltest.Cluster(), nil)
+	if !errors.Is(err, compute.ErrNoHostKeys) || !strings.Contains(err.Error(), "orders-b login:") || strings.ContainsAny(err.Error(), "\r\x1b") {
 		t.Errorf("%v", err)
 	}
 	if diff := cmp.Diff(whole, summary(c.project())); diff != "" {
@@ -265,15 +268,15 @@ func TestSilentMachine(t *testing.T) {
 	if seen, err := p.Observe(t.Context()); err != nil || len(seen) != 3 || len(seen["b"].Stores) != 0 || len(seen["a"].Stores) != 1 {
 		t.Errorf("observed %v %v", seen, err)
 	}
-	c.Guest("us-central1-a", "orders-b").SetAttribute("hostkeys", hostKeyType, hostKey)
-	c.ensure(p, testCluster())
+	c.Guest("us-central1-a", "orders-b").SetAttribute("hostkeys", modeltest.HostKeyType, modeltest.HostKey)
+	c.ensure(p, modeltest.Cluster())
 }
 
 // A machine whose SSH server does not respond is reported with its last serial console output.
 func TestUnreachableMachine(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	p := c.openWith(&reached{failed: errors.New("no SSH server responds")})
-	_, err := p.Ensure(t.Context(), testCluster("a"), nil)
+	_, err := p.Ensure(t.Context(), modeltest.Cluster("a"), nil)
 	if err == nil || !strings.Contains(err.Error(), "no SSH server responds") || !strings.Contains(err.Error(), "orders-a login:") {
 		t.Errorf("%v", err)
 	}
@@ -289,10 +292,10 @@ func TestRefreshIsQuick(t *testing.T) {
 		for i := range nodes {
 			cfg.Nodes[fmt.Sprintf("n%02d", i)] = Node{Zone: []string{"us-east4-a", "us-west2-b", "us-central1-a"}[i%3]}
 		}
-		names = cfg.names()
+		names = cfg.NodeNames()
 	}
 	p := c.open(many)
-	c.ensure(p, testCluster(names...))
+	c.ensure(p, modeltest.Cluster(names...))
 	before := len(c.Calls())
 	slow, overlapped := newSlow(t, c, 50*time.Millisecond)
 	began := time.Now()
@@ -303,7 +306,7 @@ func TestRefreshIsQuick(t *testing.T) {
 	}
 	first := time.Since(began)
 	began = time.Now()
-	if _, err := q.Pending(t.Context(), testCluster(names...)); err != nil {
+	if _, err := q.Pending(t.Context(), modeltest.Cluster(names...)); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("refresh %s in %d calls, plan %s", first, len(c.Calls())-before, time.Since(began))
@@ -327,25 +330,25 @@ func TestPreflight(t *testing.T) {
 		says    []string
 	}{
 		{name: "good"},
-		{name: "no zone", change: func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east9-a"} }, want: []error{ErrNotFound}, says: []string{"zone us-east9-a of node a"}},
+		{name: "no zone", change: func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east9-a"} }, want: []error{model.ErrNotFound}, says: []string{"zone us-east9-a of node a"}},
 		{name: "machine type", change: func(c *Config) { c.MachineType = "c3-standard-5" }, want: []error{errMachineType}, says: []string{"c3-standard-5 in us-west2-a", "c3-standard-5 in us-east4-a"}},
-		{name: "image", change: func(c *Config) { c.Image = "projects/debian-cloud/global/images/family/debian-99" }, want: []error{ErrNotFound}, says: []string{"image projects/debian-cloud/global/images/family/debian-99"}},
+		{name: "image", change: func(c *Config) { c.Image = "projects/debian-cloud/global/images/family/debian-99" }, want: []error{model.ErrNotFound}, says: []string{"image projects/debian-cloud/global/images/family/debian-99"}},
 		{name: "architecture", change: func(c *Config) { c.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, want: []error{errArch}},
 		{name: "boot mode", change: func(c *Config) { c.Image = "projects/old/global/images/old" }, want: []error{errBoot},
 			project: emulator.Config{Images: []emulator.PublicImage{{Project: "old", Name: "old", SizeGB: 10}}}},
 		{name: "boot disk", change: func(c *Config) { c.BootSizeGB = 9 }, want: []error{errImageLarge}},
-		{name: "network", change: func(c *Config) { c.Network = "none" }, want: []error{ErrNotFound}},
+		{name: "network", change: func(c *Config) { c.Network = "none" }, want: []error{model.ErrNotFound}},
 		{name: "network of another project", change: func(c *Config) { c.Network = "projects/host/global/networks/shared" }, want: []error{errSharedNet}},
 		{name: "subnetwork of another region", change: func(c *Config) {
 			c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "regions/us-west2/subnetworks/default"}
 		}, want: []error{errRegion}},
-		{name: "subnetwork", change: func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} }, want: []error{ErrNotFound}},
-		{name: "quota", project: emulator.Config{Quota: map[string]float64{"C3_CPUS": 3, "HDB_TOTAL_GB": 50, "FIREWALLS": 1}}, want: []error{ErrQuota},
+		{name: "subnetwork", change: func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} }, want: []error{model.ErrNotFound}},
+		{name: "quota", project: emulator.Config{Quota: map[string]float64{"C3_CPUS": 3, "HDB_TOTAL_GB": 50, "FIREWALLS": 1}}, want: []error{model.ErrQuota},
 			says: []string{"C3_CPUS in region us-east4", "HDB_TOTAL_GB in region us-west2", "4 are needed, 3 of 3 are free", "FIREWALLS in the project"}},
-		{name: "limits", cluster: func(c *platform.Cluster) { c.SideDisk.SizeBytes = 20 * gib }, want: []error{errSideSmall}},
-		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{errNotProvisionable}},
-		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{errDiskUnsupported}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
-		{name: "too few vCPUs for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{errFewCPUs}, says: []string{"88 vCPUs or more"}},
+		{name: "limits", cluster: func(c *platform.Cluster) { c.SideDisk.SizeBytes = 20 * model.GiB }, want: []error{model.ErrSideSmall}},
+		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{model.ErrNotProvisionable}},
+		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{model.ErrDiskUnsupported}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
+		{name: "too few vCPUs for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{model.ErrFewCPUs}, says: []string{"88 vCPUs or more"}},
 		{name: "more disks than the machine supports", change: func(c *Config) { c.MachineType, c.SideDisk = "c4d-standard-2", DiskKind{Type: "hyperdisk-balanced"} },
 			cluster: func(c *platform.Cluster) { c.Stores = slices.Repeat(c.Stores, 3) }, want: []error{errManyDisks}, says: []string{"4, but 5 are needed"}},
 		{name: "network card", change: func(c *Config) { c.Image = "projects/old/global/images/old" }, want: []error{errNIC},
@@ -355,10 +358,10 @@ func TestPreflight(t *testing.T) {
 			c.Nodes["a"] = Node{Zone: "us-east9-a"}
 			c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n9-standard-4"}
 			c.SideDisk = DiskKind{Type: "pd-balanced", IOPS: 5}
-		}, want: []error{ErrNotFound, errMachineType, errNotProvisionable}},
-		{name: "API disabled", fault: emulator.Fault{HTTP: emulator.AccessNotConfigured(testProject)}, want: []error{ErrDisabled}, says: []string{"gcloud services enable"}},
-		{name: "no credentials", project: emulator.Config{Token: "secret"}, want: []error{ErrCredentials}, says: []string{"gcloud auth application-default login"}},
-		{name: "no project", change: func(c *Config) { c.Project = "nobodys" }, want: []error{ErrNotFound}, says: []string{"project nobodys"}},
+		}, want: []error{model.ErrNotFound, errMachineType, model.ErrNotProvisionable}},
+		{name: "API disabled", fault: emulator.Fault{HTTP: emulator.AccessNotConfigured(modeltest.Project)}, want: []error{model.ErrDisabled}, says: []string{"gcloud services enable"}},
+		{name: "no credentials", project: emulator.Config{Token: "secret"}, want: []error{model.ErrCredentials}, says: []string{"gcloud auth application-default login"}},
+		{name: "no project", change: func(c *Config) { c.Project = "nobodys" }, want: []error{model.ErrNotFound}, says: []string{"project nobodys"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCloud(t, tc.project)
@@ -369,7 +372,7 @@ func TestPreflight(t *testing.T) {
 			if change == nil {
 				change = func(*Config) {}
 			}
-			cl := testCluster()
+			cl := modeltest.Cluster()
 			if tc.cluster != nil {
 				tc.cluster(&cl)
 			}
@@ -401,22 +404,22 @@ func TestSeriesWithoutPersistentDisks(t *testing.T) {
 	for _, kind := range []string{"c4-standard-4", "c4d-standard-4"} {
 		c := newCloud(t, emulator.Config{})
 		p := c.open(func(c *Config) { c.MachineType, c.SideDisk = kind, DiskKind{Type: "hyperdisk-balanced"} })
-		c.ensure(p, testCluster("a"))
-		c.settled(p, testCluster("a"))
+		c.ensure(p, modeltest.Cluster("a"))
+		c.settled(p, modeltest.Cluster("a"))
 	}
 }
 
 // A bare metal machine can be created, although it does not support live migration.
 func TestBareMetal(t *testing.T) {
 	c := newCloud(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 200}})
-	c.ensure(c.open(func(c *Config) { c.MachineType = "c3-standard-192-metal" }), testCluster("a"))
+	c.ensure(c.open(func(c *Config) { c.MachineType = "c3-standard-192-metal" }), modeltest.Cluster("a"))
 }
 
 // Package ssh accepts the addresses and host keys that were looked up, and provides a dialer for the agents.
 func TestReachedBySSH(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	external := func(cfg *Config) { cfg.External = true }
-	c.ensure(c.open(external), testCluster("a"))
+	c.ensure(c.open(external), modeltest.Cluster("a"))
 	p := c.open(external)
 	var got ssh.Config
 	p.cfg.Connect = func(s ssh.Config) (Connected, error) {
@@ -427,7 +430,7 @@ func TestReachedBySSH(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := got.Nodes["a"]
-	if !strings.HasPrefix(n.Address, "198.18.") || !strings.HasPrefix(n.ClusterAddress, "10.") || n.User != "ops" || !slices.Equal(n.HostKeys, []string{hostKeyType + " " + hostKey}) {
+	if !strings.HasPrefix(n.Address, "198.18.") || !strings.HasPrefix(n.ClusterAddress, "10.") || n.User != "ops" || !slices.Equal(n.HostKeys, []string{modeltest.HostKeyType + " " + modeltest.HostKey}) {
 		t.Errorf("%+v", n)
 	}
 	if _, ok := p.knownCommunicator("a").(agentDialer); !ok {
@@ -435,8 +438,8 @@ func TestReachedBySSH(t *testing.T) {
 	}
 	// Keys that the guest agent publishes later are cached too.
 	later, rsa, _ := strings.Cut(sshdtest.NewRSAKey(t).Line(), " ")
-	c.Guest(c.project().instances[0].zone, "orders-a").SetAttribute("hostkeys", later, rsa)
-	want := []string{hostKeyType + " " + hostKey, later + " " + rsa}
+	c.Guest(c.project().Instances[0].Zone, "orders-a").SetAttribute("hostkeys", later, rsa)
+	want := []string{modeltest.HostKeyType + " " + modeltest.HostKey, later + " " + rsa}
 	if keys, err := n.MoreHostKeys(t.Context()); err != nil || !slices.Equal(slices.Sorted(slices.Values(keys)), want) {
 		t.Errorf("keys published later: %q, %v", keys, err)
 	}
@@ -468,14 +471,14 @@ func TestFind(t *testing.T) {
 	if f, err := c.open().Find(t.Context()); f != nil || err != nil {
 		t.Fatalf("found %+v %v", f, err)
 	}
-	cl := testCluster()
-	cl.Stores = append(cl.Stores, platform.Disk{SizeBytes: 30 * gib, FileSystem: "xfs"})
+	cl := modeltest.Cluster()
+	cl.Stores = append(cl.Stores, platform.Disk{SizeBytes: 30 * model.GiB, FileSystem: "xfs"})
 	c.ensure(c.open(func(cfg *Config) {
 		cfg.Tags, cfg.External, cfg.DeletionProtection, cfg.ByServiceAccount = []string{"db"}, true, true, true
 		cfg.Stores = append(cfg.Stores, DiskKind{Type: "pd-ssd"})
 		cfg.Nodes["b"] = Node{Zone: "us-central1-b", MachineType: "c3-standard-8"}
 	}), cl)
-	at, err := Open(Place{Project: testProject, Cluster: "orders", API: API{Endpoint: c.url}})
+	at, err := Open(Place{Project: modeltest.Project, Cluster: "orders", API: API{Endpoint: c.url}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -483,7 +486,7 @@ func TestFind(t *testing.T) {
 	if err != nil || f == nil {
 		t.Fatalf("found %+v %v", f, err)
 	}
-	if f.Cluster.ID != testID || f.Machines.Nodes["b"].Zone != "us-central1-b" || f.Cluster.Ports.HTTPS != 8501 || f.Cluster.Stores[1].SizeBytes != 30*gib {
+	if f.Cluster.ID != modeltest.ClusterID || f.Machines.Nodes["b"].Zone != "us-central1-b" || f.Cluster.Ports.HTTPS != 8501 || f.Cluster.Stores[1].SizeBytes != 30*model.GiB {
 		t.Errorf("found %+v", f)
 	}
 	p, err := at.For(f.Machines)
@@ -499,13 +502,13 @@ func TestFind(t *testing.T) {
 // Missing default credentials are reported with advice.
 func TestNoCredentials(t *testing.T) {
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", t.TempDir()+"/none.json")
-	p, err := New(testConfig())
+	p, err := New(modeltest.Config())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	err = p.Preflight(t.Context(), testCluster())
-	if !errors.Is(err, ErrCredentials) || !strings.Contains(err.Error(), "gcloud auth application-default login") {
+	err = p.Preflight(t.Context(), modeltest.Cluster())
+	if !errors.Is(err, model.ErrCredentials) || !strings.Contains(err.Error(), "gcloud auth application-default login") {
 		t.Errorf("%v", err)
 	}
 }

@@ -9,38 +9,39 @@ import (
 	"strings"
 	"testing"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
 // TestGroupsFollowReplacements checks that each replaced server is back in its group before the next one is deleted.
 func TestGroupsFollowReplacements(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	backends := group{zone: "us-east4-a", name: "backends"}
+	backends := model.Group{Zone: "us-east4-a", Name: "backends"}
 	grouped := func(c *Config) {
-		c.Nodes = map[string]Node{"a": {Zone: backends.zone}, "b": {Zone: backends.zone}, "c": {Zone: "us-west2-a"}, "app": {Zone: backends.zone}}
-		c.InstanceGroups = []string{"https://www.googleapis.com/compute/v1/projects/" + testProject + "/zones/us-east4-a/instanceGroups/backends"}
+		c.Nodes = map[string]Node{"a": {Zone: backends.Zone}, "b": {Zone: backends.Zone}, "c": {Zone: "us-west2-a"}, "app": {Zone: backends.Zone}}
+		c.InstanceGroups = []string{"https://www.googleapis.com/compute/v1/projects/" + modeltest.Project + "/zones/us-east4-a/instanceGroups/backends"}
 	}
-	p, cl := c.open(grouped), testCluster()
+	p, cl := c.open(grouped), modeltest.Cluster()
 	cl.Nodes = append(cl.Nodes, platform.Node{Name: "app", Client: true})
 	if _, err := ensureAll(t.Context(), p, cl, nil); err == nil || !strings.Contains(err.Error(), "cannot be added to instance group backends") {
 		t.Errorf("without the group: %v", err)
 	}
-	c.outOfBand("create group", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.groups.Insert(ctx, &computepb.InsertInstanceGroupRequest{Project: testProject, Zone: backends.zone, RequestId: id,
-			InstanceGroupResource: &computepb.InstanceGroup{Name: &backends.name}})
+	c.outOfBand("create group", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.groups.Insert(ctx, &computepb.InsertInstanceGroupRequest{Project: modeltest.Project, Zone: backends.Zone, RequestId: id,
+			InstanceGroupResource: &computepb.InstanceGroup{Name: &backends.Name}})
 	})
 	if pending, err := p.Pending(t.Context(), cl); !slices.Contains(pending.Lines(), "node b: join instance group backends") {
 		t.Errorf("the plan is %q, %v", pending.Lines(), err)
 	}
 	c.ensure(p, cl)
 	complete := func(platform.Stop) error {
-		members, err := p.client.listMembers(t.Context(), map[string]group{backends.zone: backends}, nil)
+		members, err := p.client.ListMembers(t.Context(), map[string]model.Group{backends.Zone: backends}, nil)
 		if diff := cmp.Diff([]string{"orders-a", "orders-b"}, members[backends]); diff != "" {
 			t.Error(diff)
 		}
@@ -53,20 +54,14 @@ func TestGroupsFollowReplacements(t *testing.T) {
 	c.settled(p, cl)
 }
 
-func withSources(c *Config) {
-	c.Clients = machines.Sources{Ranges: []string{"10.1.0.0/16"}, Tags: []string{"api", "web"}}
-	c.DNS, c.Datacenters = machines.Sources{Tags: []string{"resolver"}}, machines.Sources{Ranges: []string{"10.2.0.0/16"}}
-	c.DNSPort, c.HealthPort = 8600, 8502
-}
-
 func TestSourceRules(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	p, cl := c.open(withSources), testCluster("a")
+	p, cl := c.open(modeltest.WithSources), modeltest.Cluster("a")
 	c.ensure(p, cl)
 	c.settled(p, cl)
 	rules := func() (all []string) {
-		for _, f := range c.project().firewalls {
-			all = append(all, strings.Join(slices.Concat([]string{strings.TrimPrefix(f.name, "holdfast-orders-")}, f.protocols, []string{traffic(f)}, f.sourceTags), " "))
+		for _, f := range c.project().Firewalls {
+			all = append(all, strings.Join(slices.Concat([]string{strings.TrimPrefix(f.Name, "holdfast-orders-")}, f.Protocols, []string{traffic(f)}, f.SourceTags), " "))
 		}
 		return all
 	}
@@ -83,9 +78,9 @@ func TestSourceRules(t *testing.T) {
 		t.Errorf("an import reads %+v", m)
 	}
 
-	c.outOfBand("open up", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
+	c.outOfBand("open up", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
 		const name = "holdfast-orders-clients"
-		return g.firewalls.Patch(ctx, &computepb.PatchFirewallRequest{Project: testProject, Firewall: name, RequestId: id,
+		return g.firewalls.Patch(ctx, &computepb.PatchFirewallRequest{Project: modeltest.Project, Firewall: name, RequestId: id,
 			FirewallResource: &computepb.Firewall{Name: new(name), SourceRanges: []string{"0.0.0.0/0"}}})
 	})
 	pending, err := p.Pending(t.Context(), cl)
@@ -100,16 +95,16 @@ func TestSourceRules(t *testing.T) {
 
 func TestSourcesAndGroupsAreValidated(t *testing.T) {
 	for want, change := range map[error]func(*Config){
-		errRange4:      func(c *Config) { c.Clients.Ranges = []string{"2001:db8::/32"} },
-		errTagsAccount: func(c *Config) { c.ByServiceAccount = true },
-		errNoDNS:       func(c *Config) { c.DNSPort = 0 },
-		errGroupPath:   func(c *Config) { c.InstanceGroups = []string{"projects/other/zones/us-east4-a/instanceGroups/g"} },
-		errGroupZone: func(c *Config) {
+		model.ErrRange4:      func(c *Config) { c.Clients.Ranges = []string{"2001:db8::/32"} },
+		model.ErrTagsAccount: func(c *Config) { c.ByServiceAccount = true },
+		model.ErrNoDNS:       func(c *Config) { c.DNSPort = 0 },
+		model.ErrGroupPath:   func(c *Config) { c.InstanceGroups = []string{"projects/other/zones/us-east4-a/instanceGroups/g"} },
+		model.ErrGroupZone: func(c *Config) {
 			c.InstanceGroups = []string{"zones/us-east4-a/instanceGroups/g", "zones/us-east4-a/instanceGroups/h"}
 		},
 	} {
-		cfg := testConfig()
-		withSources(&cfg)
+		cfg := modeltest.Config()
+		modeltest.WithSources(&cfg)
 		change(&cfg)
 		if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), want.Error()) {
 			t.Errorf("got %v, want %v", err, want)

@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
@@ -43,14 +45,14 @@ func TestLife(t *testing.T) {
 	c := newCloud(t, emulator.Config{Delay: 20 * time.Millisecond})
 	var asked platform.Cluster
 	p := c.openWith(&reached{asked: func(c platform.Cluster) { asked = c }})
-	if err := p.Preflight(t.Context(), testCluster()); err != nil {
+	if err := p.Preflight(t.Context(), modeltest.Cluster()); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(c.project().disks); n != 0 {
+	if n := len(c.project().Disks); n != 0 {
 		t.Fatalf("the preflight created %d disks", n)
 	}
 	before := len(c.Calls())
-	got := c.ensure(p, testCluster())
+	got := c.ensure(p, modeltest.Cluster())
 	calls := c.Calls()[before:]
 	if diff := cmp.Diff(whole, summary(c.project())); diff != "" {
 		t.Error(diff)
@@ -85,10 +87,10 @@ func TestLife(t *testing.T) {
 	if shared > 22 { // two of them search the empty project by name
 		t.Errorf("%d calls in addition to those for nodes", shared)
 	}
-	c.settled(p, testCluster())
+	c.settled(p, modeltest.Cluster())
 
 	name, id, ok, err := c.open().Adopt(t.Context())
-	if name != "orders" || id != testID || !ok || err != nil {
+	if name != "orders" || id != modeltest.ClusterID || !ok || err != nil {
 		t.Errorf("adopted %s %s %t %v", name, id, ok, err)
 	}
 	seen, err := c.open().Observe(t.Context())
@@ -96,7 +98,7 @@ func TestLife(t *testing.T) {
 		t.Errorf("observed %v %v", seen, err)
 	}
 
-	if err := p.Destroy(t.Context(), testID, nil); err != nil {
+	if err := p.Destroy(t.Context(), modeltest.ClusterID, nil); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string(nil), summary(c.project())); diff != "" {
@@ -112,10 +114,10 @@ func TestDrift(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	// Another instance temporarily takes the first address of b's subnetwork.
 	neighbour := c.neighbour("us-central1-a")
-	made := c.ensure(c.open(), testCluster())
+	made := c.ensure(c.open(), modeltest.Cluster())
 	neighbour()
 	ids := c.ids()
-	g := func(call string, f func(g *google, ctx context.Context, id *string) (*compute.Operation, error)) {
+	g := func(call string, f func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error)) {
 		t.Helper()
 		c.outOfBand(call, f)
 	}
@@ -128,49 +130,49 @@ func TestDrift(t *testing.T) {
 		want string
 	}{
 		{"stopped", func() {
-			g("stop", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("stop", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
 				zone, name := at("a")
-				return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id})
+				return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: modeltest.Project, Zone: zone, Instance: name, RequestId: id})
 			})
 		}, "node a: start machine orders-a"},
 		{"suspended", func() {
-			g("suspend", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("suspend", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
 				zone, name := at("a")
-				return g.instances.Suspend(ctx, &computepb.SuspendInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id})
+				return g.instances.Suspend(ctx, &computepb.SuspendInstanceRequest{Project: modeltest.Project, Zone: zone, Instance: name, RequestId: id})
 			})
 		}, "node a: resume machine orders-a"},
 		{"deleted", func() {
-			g("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("delete", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
 				zone, name := at("b")
-				return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id})
+				return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: modeltest.Project, Zone: zone, Instance: name, RequestId: id})
 			})
 		}, "node b: create machine orders-b"},
 		{"detached", func() {
-			g("detach", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("detach", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
 				zone, name := at("c")
-				return g.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id, DeviceName: "data-1"})
+				return g.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: modeltest.Project, Zone: zone, Instance: name, RequestId: id, DeviceName: "data-1"})
 			})
 		}, "node c: attach disk orders-c (orders-c-data-1)"},
 		{"no longer kept", func() {
-			g("auto", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
+			g("auto", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
 				zone, name := at("c")
-				return g.instances.SetDiskAutoDelete(ctx, &computepb.SetDiskAutoDeleteInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id, DeviceName: "side", AutoDelete: true})
+				return g.instances.SetDiskAutoDelete(ctx, &computepb.SetDiskAutoDeleteInstanceRequest{Project: modeltest.Project, Zone: zone, Instance: name, RequestId: id, DeviceName: "side", AutoDelete: true})
 			})
 		}, "node c: keep disk orders-c (orders-c-side, auto-delete: true → false)"},
 		{"a rule deleted", func() {
-			g("rule", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-				return g.firewalls.Delete(ctx, &computepb.DeleteFirewallRequest{Project: testProject, Firewall: "holdfast-orders-nodes", RequestId: id})
+			g("rule", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+				return g.firewalls.Delete(ctx, &computepb.DeleteFirewallRequest{Project: modeltest.Project, Firewall: "holdfast-orders-nodes", RequestId: id})
 			})
 		}, "create firewall rule holdfast-orders-nodes"},
 	} {
 		tc.do()
-		pending, err := c.open().Pending(t.Context(), testCluster())
+		pending, err := c.open().Pending(t.Context(), modeltest.Cluster())
 		if lines := strings.Join(pending.Lines(), "\n"); err != nil || lines != tc.want {
 			t.Errorf("%s: pending %q, %v", tc.what, lines, err)
 		}
 		p := c.open()
-		now := c.ensure(p, testCluster())
-		c.settled(p, testCluster())
+		now := c.ensure(p, modeltest.Cluster())
+		c.settled(p, modeltest.Cluster())
 		if now["b"].Address != made["b"].Address {
 			t.Errorf("%s: node b moved from %s to %s", tc.what, made["b"].Address, now["b"].Address)
 		}
@@ -187,14 +189,14 @@ func TestDrift(t *testing.T) {
 func (c *cloud) neighbour(zone string) func() {
 	c.t.Helper()
 	row := &computepb.Instance{Name: new("neighbour"), MachineType: new("zones/" + zone + "/machineTypes/e2-small"),
-		Disks:             []*computepb.AttachedDisk{{Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{SourceImage: new(debian)}}},
+		Disks:             []*computepb.AttachedDisk{{Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{SourceImage: new(modeltest.Debian)}}},
 		NetworkInterfaces: []*computepb.NetworkInterface{{Network: new("global/networks/default")}}}
-	c.outOfBand("insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.instances.Insert(ctx, &computepb.InsertInstanceRequest{Project: testProject, Zone: zone, RequestId: id, InstanceResource: row})
+	c.outOfBand("insert", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.instances.Insert(ctx, &computepb.InsertInstanceRequest{Project: modeltest.Project, Zone: zone, RequestId: id, InstanceResource: row})
 	})
 	return func() {
-		c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-			return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: testProject, Zone: zone, Instance: "neighbour", RequestId: id})
+		c.outOfBand("delete", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+			return g.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: modeltest.Project, Zone: zone, Instance: "neighbour", RequestId: id})
 		})
 	}
 }
@@ -203,13 +205,13 @@ func (c *cloud) neighbour(zone string) func() {
 func (c *cloud) ids() map[string]uint64 {
 	c.t.Helper()
 	out := map[string]uint64{}
-	l, err := c.open().client.list(c.t.Context(), "")
+	l, err := c.open().client.List(c.t.Context(), "")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, d := range l.disks {
-		if d.role() != bootRole {
-			out[d.name] = d.id
+	for _, d := range l.Disks {
+		if d.Role() != model.BootRole {
+			out[d.Name] = d.ID
 		}
 	}
 	return out

@@ -12,6 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
@@ -19,12 +21,12 @@ import (
 // boot disk.
 func (c *cloud) ssdsOf(node string) (ssds int, disks []string) {
 	c.t.Helper()
-	for _, i := range c.project().instances {
-		if i.node() == node {
-			ssds = i.ssds
-			for _, a := range i.disks {
-				if !a.boot {
-					disks = append(disks, a.disk)
+	for _, i := range c.project().Instances {
+		if i.Node() == node {
+			ssds = i.SSDs
+			for _, a := range i.Disks {
+				if !a.Boot {
+					disks = append(disks, a.Disk)
 				}
 			}
 		}
@@ -64,7 +66,7 @@ func TestDataDisk(t *testing.T) {
 	change := func(data string, want error) {
 		t.Helper()
 		var stopped []string
-		_, err := ensureAll(t.Context(), c.open(on(data)), testCluster(), func(s platform.Stop) error {
+		_, err := ensureAll(t.Context(), c.open(on(data)), modeltest.Cluster(), func(s platform.Stop) error {
 			stopped = append(stopped, s.Node)
 			return nil
 		})
@@ -73,27 +75,27 @@ func TestDataDisk(t *testing.T) {
 		}
 	}
 
-	c.ensure(c.open(on("")), testCluster())
+	c.ensure(c.open(on("")), modeltest.Cluster())
 	is("made", 0, persistent, persistent)
 	c.Inject(refused)
-	change("local-ssd", ErrInvalid)
+	change("local-ssd", model.ErrInvalid)
 	is("the machine with a local SSD was refused", 0, persistent, persistent)
 	c.ClearFaults()
 	change("local-ssd", nil)
 	is("on a local SSD", 1, local, persistent)
-	if err := c.open(on("local-ssd")).Clean(t.Context(), testCluster(), nil); err != nil {
+	if err := c.open(on("local-ssd")).Clean(t.Context(), modeltest.Cluster(), nil); err != nil {
 		t.Error(err)
 	}
 	is("cleaned", 1, local, local)
-	c.settled(c.open(on("local-ssd")), testCluster())
+	c.settled(c.open(on("local-ssd")), modeltest.Cluster())
 
 	c.Inject(refused)
-	change("", ErrInvalid)
+	change("", model.ErrInvalid)
 	is("the machine without a local SSD was refused", 1, local, persistent)
 	c.ClearFaults()
 	change("", nil)
 	is("on a persistent disk again", 0, persistent, persistent)
-	c.settled(c.open(on("")), testCluster())
+	c.settled(c.open(on("")), modeltest.Cluster())
 }
 
 // TestLocalSSDsRefused checks that invalid local SSD configurations are rejected without calling the API.
@@ -104,15 +106,15 @@ func TestLocalSSDsRefused(t *testing.T) {
 		want              error
 	}{
 		{"n2-standard-4", "local-ssd", 375, nil},
-		{"e2-standard-4", "local-ssd", 100, errNoSSD},
-		{"c3-standard-4", "local-ssd", 100, errNoSSD},
-		{"n2-standard-4", "pd-ssd", 100, errData},
-		{"n2-standard-4", "local-ssd", 376, errSSDSize},
+		{"e2-standard-4", "local-ssd", 100, model.ErrNoSSD},
+		{"c3-standard-4", "local-ssd", 100, model.ErrNoSSD},
+		{"n2-standard-4", "pd-ssd", 100, model.ErrData},
+		{"n2-standard-4", "local-ssd", 376, model.ErrSSDSize},
 	} {
-		cfg := testConfig()
+		cfg := modeltest.Config()
 		cfg.MachineType, cfg.Nodes = tc.machineType, map[string]Node{"a": {Zone: "us-east4-a", DataDisk: tc.data}}
-		c := testCluster("a")
-		c.Stores[0].SizeBytes = tc.gb * gib
+		c := modeltest.Cluster("a")
+		c.Stores[0].SizeBytes = tc.gb * model.GiB
 		p, err := New(cfg)
 		if err == nil {
 			err = p.checkCluster(c)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
 // Node implements platform.Platform. The communicator looks up the machine on first use, unless it is already known.
@@ -36,16 +37,16 @@ func (c communicator) resolve(ctx context.Context) (platform.Communicator, error
 		return way, nil
 	}
 	if time.Since(c.p.lastLookup) < lookupInterval {
-		return nil, nodeError{c.name, errNotReachable}
+		return nil, model.NodeError{Node: c.name, Err: errNotReachable}
 	}
 	if err := c.p.lookUpMachines(ctx); err != nil {
-		return nil, nodeError{c.name, err}
+		return nil, model.NodeError{Node: c.name, Err: err}
 	}
 	c.p.lastLookup = time.Now()
 	if way := c.p.knownCommunicator(c.name); way != nil {
 		return way, nil
 	}
-	return nil, nodeError{c.name, errNotReachable}
+	return nil, model.NodeError{Node: c.name, Err: errNotReachable}
 }
 
 // knownCommunicator returns the communicator of a node, or nil if its machine is not known.
@@ -60,20 +61,20 @@ func (p *Platform) knownCommunicator(node string) platform.Communicator {
 
 // lookUpMachines refreshes the addresses and host keys of the cluster's machines.
 func (p *Platform) lookUpMachines(ctx context.Context) error {
-	have, err := p.client.observe(ctx, p.cfg)
+	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
 		return err
 	}
-	id, err := clusterID(p.cfg.Cluster, have)
+	id, err := model.ClusterID(p.cfg.Cluster, have)
 	if err != nil {
 		return err
 	}
-	have = have.of(id)
-	keys, err := p.hostKeys(ctx, have.instances, false)
+	have = have.Of(id)
+	keys, err := p.hostKeys(ctx, have.Instances, false)
 	if err != nil {
 		return err
 	}
-	_, err = p.reach(have.instances, keys)
+	_, err = p.reach(have.Instances, keys)
 	return err
 }
 
@@ -86,7 +87,7 @@ func (c communicator) Agent() *agentapi.Client {
 		}
 		agent, ok := way.(agentDialer)
 		if !ok {
-			return nil, nodeError{c.name, errNotReachable}
+			return nil, model.NodeError{Node: c.name, Err: errNotReachable}
 		}
 		return agent.DialAgent(ctx)
 	})

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"cloud.google.com/go/compute/apiv1/computepb"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/egress"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -43,19 +43,19 @@ func (p *Platform) Notices(ctx context.Context, c platform.Cluster, buckets []Bu
 	if err != nil {
 		return all
 	}
-	have, err := p.client.observe(ctx, p.cfg)
+	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
 		return all
 	}
-	all = append(all, p.loginNotices(ctx, have.of(c.ID))...)
-	todo, _ := planFor(p.cfg.want(c, network), have)
-	if err := p.permitted(ctx, todo.actions()); err != nil {
+	all = append(all, p.loginNotices(ctx, have.Of(c.ID))...)
+	todo, _ := model.PlanFor(p.cfg.Want(c, network), have)
+	if err := p.permitted(ctx, todo.Actions()); err != nil {
 		all = append(all, problem.From("An apply with these credentials will be refused", err, ""))
 	}
-	if p.cfg.UnmanagedFirewall && !slices.ContainsFunc(have.disks, func(d disk) bool { return d.labels[labelFirewall] == noFirewall }) {
+	if p.cfg.UnmanagedFirewall && !slices.ContainsFunc(have.Disks, func(d model.Disk) bool { return d.Labels[model.LabelFirewall] == model.NoFirewall }) {
 		var rules []string
-		for _, f := range p.cfg.rules(c.ID, c.Ports, network) {
-			rules = append(rules, f.admits())
+		for _, f := range p.cfg.FirewallRules(c.ID, c.Ports, network) {
+			rules = append(rules, f.Describe())
 		}
 		all = append(all, problem.Error{Field: "gce.manage_firewall", What: "The cluster needs firewall rules",
 			Why:  "Holdfast does not create, change or delete rules, and " + network + " must allow: " + strings.Join(rules, "; "),
@@ -76,20 +76,20 @@ func (p *Platform) bucketNotices(ctx context.Context, c platform.Cluster, b Buck
 		return all
 	}
 	var subnetworks []string
-	for _, n := range p.cfg.want(c, "").nodes {
-		if !n.client {
-			subnetworks = append(subnetworks, p.cfg.subnetworkOf(n.instance))
+	for _, n := range p.cfg.Want(c, "").Nodes {
+		if !n.Client {
+			subnetworks = append(subnetworks, p.cfg.SubnetworkOf(n.Instance))
 		}
 	}
 	slices.Sort(subnetworks)
 	for _, at := range slices.Compact(subnetworks) {
-		sub, err := p.client.getSubnetwork(ctx, at)
+		sub, err := p.client.GetSubnetwork(ctx, at)
 		if err != nil || egress.Direct(target, sub) {
 			continue
 		}
-		region := last(sub.GetRegion())
-		routers, err := p.client.listRouters(ctx, projectOf(at), region)
-		if egress.HasNAT(sub, routers) || err != nil && !errors.Is(err, ErrPermission) {
+		region := model.LastSegment(sub.GetRegion())
+		routers, err := p.client.ListRouters(ctx, model.ProjectOf(at), region)
+		if egress.HasNAT(sub, routers) || err != nil && !errors.Is(err, model.ErrPermission) {
 			continue
 		}
 		notice := problem.Error{Field: b.Field, What: what + " cannot reach the bucket",
@@ -100,15 +100,41 @@ func (p *Platform) bucketNotices(ctx context.Context, c platform.Cluster, b Buck
 		}
 		if target == egress.GoogleAPIs {
 			notice.Why += "; Private Google Access is disabled"
-			notice.Next = fmt.Sprintf("Run: gcloud compute networks subnets update %s --project %s --region %s --enable-private-ip-google-access", sub.GetName(), projectOf(at), region)
+			notice.Next = fmt.Sprintf("Run: gcloud compute networks subnets update %s --project %s --region %s --enable-private-ip-google-access", sub.GetName(), model.ProjectOf(at), region)
 		}
 		all = append(all, notice)
 	}
 	return all
 }
 
-func (c *client) listRouters(ctx context.Context, project, region string) ([]*computepb.Router, error) {
-	return all(ctx, c, "routers.list", region, func(ctx context.Context) func() (*computepb.Router, error) {
-		return c.routers.List(ctx, &computepb.ListRoutersRequest{Project: project, Region: region}, noRetry).Next
-	})
+// LoginNotices warns of an existing cluster that admits project-wide SSH keys or disables the project's OS Login, unless the
+// configuration says so.
+func (p *Platform) LoginNotices(ctx context.Context, c platform.Cluster) []problem.Error {
+	have, err := p.client.Observe(ctx, p.cfg)
+	if err != nil {
+		return nil // Pending reports it
+	}
+	return p.loginNotices(ctx, have.Of(c.ID))
+}
+
+func (p *Platform) loginNotices(ctx context.Context, have model.Observed) (all []problem.Error) {
+	if p.cfg.OSLogin || len(have.Instances) == 0 {
+		return nil
+	}
+	var open []string
+	for _, i := range have.Instances {
+		if p.cfg.BlockProjectKeys == nil && !i.Origin.BlocksKeys && !model.MetadataIsSet(i.Metadata[model.MetaBlockKeys]) {
+			open = append(open, i.Name)
+		}
+	}
+	if len(open) > 0 {
+		all = append(all, problem.Error{Field: "gce.block_project_ssh_keys", What: "Project-wide SSH keys have root access to the machines",
+			Why:  "the cluster is older than the default that blocks them, so " + strings.Join(open, ", ") + " accept every key in the project's metadata",
+			Next: "Check that nobody depends on such a key, and set gce.block_project_ssh_keys = true. This does not restart any machine. To keep the keys, set it to false."})
+	}
+	if project, err := p.client.GetProject(ctx); err == nil && p.cfg.OverridesOSLogin(compute.EnablesOSLogin(project)) {
+		all = append(all, problem.Error{Field: "gce.os_login", What: "The machines disable the project's OS Login",
+			Why: "the project enables OS Login, but gce.os_login is not set", Next: chooseOSLogin})
+	}
+	return all
 }

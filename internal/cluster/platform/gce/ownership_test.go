@@ -9,13 +9,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
 // TestHold checks that ownership is stored in a disk label, which later applies neither remove nor report as drift.
 func TestHold(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	p, cl := c.open(), testCluster()
+	p, cl := c.open(), modeltest.Cluster()
 	hold := func() *platform.Ownership {
 		t.Helper()
 		h, err := p.Ownership(t.Context(), cl.ID)

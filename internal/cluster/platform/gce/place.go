@@ -6,137 +6,29 @@ package gce
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
 )
-
-// A node without a configured zone is placed in one of Machines.Zones. The placement is not stored. A node that has
-// resources stays in their zone, and the other nodes are spread deterministically on every call. located does this at
-// the start of each platform operation, so the rest of the package can assume that every node has a zone.
-
-var (
-	errZoneTwice = errors.New("it is listed twice")
-	errRegions   = errors.New("it is in one region, but the zones are in several")
-)
-
-// placement is a node's placement. The zone is empty if the node has yet to be placed.
-type placement struct {
-	node, zone string
-	voter      bool
-}
-
-// spread places the nodes that have no zone, voters first and then by name. Each goes to the zone with the fewest
-// voters. Ties go to the zone with the fewest nodes, and then to the first one. This minimizes the number of voters per
-// zone.
-func spread(zones []string, seats []placement) map[string]string {
-	voters, nodes := map[string]int{}, map[string]int{}
-	take := func(s placement) {
-		nodes[s.zone]++
-		if s.voter {
-			voters[s.zone]++
-		}
-	}
-	var open []placement
-	for _, s := range seats {
-		if s.zone == "" {
-			open = append(open, s)
-		} else {
-			take(s)
-		}
-	}
-	slices.SortFunc(open, func(a, b placement) int {
-		if a.voter != b.voter {
-			return map[bool]int{true: -1, false: 1}[a.voter]
-		}
-		return strings.Compare(a.node, b.node)
-	})
-	out := map[string]string{}
-	for _, s := range open {
-		s.zone = slices.MinFunc(zones, func(a, b string) int {
-			return cmp.Or(cmp.Compare(voters[a], voters[b]), cmp.Compare(nodes[a], nodes[b]))
-		})
-		take(s)
-		out[s.node] = s.zone
-	}
-	return out
-}
-
-// locate returns the zones of the nodes that have none configured. unsure lists the nodes that may exist in an
-// unresponsive zone. They are assumed to be there, and are left unchanged. have must contain only this cluster's
-// resources.
-func (c Config) locate(p platform.Cluster, have observed) (zones map[string]string, unsure []string) {
-	zones = map[string]string{}
-	var seats []placement
-	for _, n := range p.Nodes {
-		s := placement{node: n.Name, zone: c.Nodes[n.Name].Zone, voter: n.Voter}
-		if s.zone == "" {
-			s.zone = have.zoneOf(n.Name)
-			if silent := have.mayHide(c.Zones, n.Known); s.zone == "" && len(silent) > 0 {
-				s.zone, unsure = silent[0], append(unsure, n.Name)
-			}
-			if s.zone != "" {
-				zones[n.Name] = s.zone
-			}
-		}
-		seats = append(seats, s)
-	}
-	for node, zone := range spread(c.Zones, seats) {
-		zones[node] = zone
-	}
-	return zones, unsure
-}
-
-// zoneOf returns the zone of a node's machine, or else of its disks or its reservation. It returns the empty string if
-// the node has no visible resources.
-func (o observed) zoneOf(node string) string {
-	there := o.node(node)
-	for _, i := range there.instances {
-		return i.zone
-	}
-	for _, d := range there.disks {
-		return d.zone
-	}
-	return o.reservedZone(node)
-}
-
-// mayHide returns the unresponsive zones that may contain a node without visible resources. An interrupted apply can
-// only have started a new node in one of the cluster's zones. But that list may have changed since, so every
-// unresponsive zone counts if the cluster has or may have resources in one.
-func (o observed) mayHide(zones []string, known bool) []string {
-	begun := len(o.instances)+len(o.disks)+len(o.firewalls)+len(o.reserved) > 0
-	if known || begun && o.checkComplete("") != nil {
-		return o.unresponsive
-	}
-	return slices.DeleteFunc(slices.Clone(o.unresponsive), func(zone string) bool { return !slices.Contains(zones, zone) })
-}
-
-// leavesOpen reports whether any node of p has no configured zone.
-func (c Config) leavesOpen(p platform.Cluster) bool {
-	return slices.ContainsFunc(p.Nodes, func(n platform.Node) bool { return c.Nodes[n.Name].Zone == "" })
-}
 
 // placed returns a platform in which every node of c has a zone, and the nodes whose zone is uncertain.
 func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform, unsure []string, err error) {
-	if !p.cfg.leavesOpen(c) {
+	if !p.cfg.LeavesOpen(c) {
 		return p, nil, nil
 	}
-	have, err := p.client.observe(ctx, p.cfg)
+	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
-		return nil, nil, advised("the project cannot be inspected", err)
+		return nil, nil, compute.WithAdvice("the project cannot be inspected", err)
 	}
-	zones, unsure := p.cfg.locate(c, have.of(c.ID))
+	zones, unsure := p.cfg.Locate(c, have.Of(c.ID))
 	at = &Platform{site: p.site, cfg: p.cfg, hasMachines: p.hasMachines, progress: p.progress}
 	at.cfg.Nodes = map[string]Node{}
 	for name, n := range p.cfg.Nodes {
 		n.Zone = cmp.Or(n.Zone, zones[name])
 		at.cfg.Nodes[name] = n
 	}
-	return at, unsure, at.cfg.validate() // disk names can collide once nodes share a zone
+	return at, unsure, at.cfg.Validate() // disk names can collide once nodes share a zone
 }
 
 // Places implements platform.Placer.
@@ -155,42 +47,4 @@ func (p *Platform) Places(ctx context.Context, c platform.Cluster) (map[string]s
 		}
 	}
 	return zones, nil
-}
-
-// checkZones validates the cluster's zones and the nodes that are to be placed in them.
-func (c Config) checkZones(check func(field, value string, ok bool, err error, next string)) {
-	regions := map[string]bool{}
-	for i, zone := range c.Zones {
-		at := fmt.Sprintf("zones[%d]", i)
-		if slices.Contains(c.Zones[:i], zone) {
-			check(at, zone, false, errZoneTwice, "Omit it.")
-			continue
-		}
-		check(at, zone, zoneRE.MatchString(zone), errZone, "Specify a zone, or omit it.")
-		regions[regionOf(zone)] = true
-	}
-	for _, name := range c.names() {
-		n, at := c.Nodes[name], "node "+name+": "
-		if n.Zone != "" || len(regions) < 2 {
-			continue
-		}
-		const next = "Specify the node's zone, or zones of one region."
-		if n.Address != "" {
-			check(at+"address", n.Address, false, errRegions, next)
-		}
-		if strings.Contains(n.Subnetwork, "/") { // a bare name can exist in every region
-			check(at+"subnetwork", n.Subnetwork, false, errRegions, next)
-		}
-	}
-}
-
-// withZoneAdvice adds advice about the cluster's zones to an error that reports a zone without capacity.
-func (c Config) withZoneAdvice(err error) error {
-	p, ok := errors.AsType[*problem.Cause](err)
-	if !ok || len(c.Zones) == 0 || !errors.Is(err, ErrExhausted) {
-		return err
-	}
-	said := *p
-	said.Next += " To create this node in another zone, set the node's zone. To create no new nodes in this zone, remove it from zones."
-	return &said
 }

@@ -11,50 +11,12 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
-
-func TestSpread(t *testing.T) {
-	for _, tc := range []struct {
-		name  string
-		zones string
-		seats string // node or node@zone; non-voters in parentheses
-		want  string
-	}{
-		{"three voters over three zones", "x y z", "a b c", "a@x b@y c@z"},
-		{"five over three", "x y z", "a b c d e", "a@x b@y c@z d@x e@y"},
-		{"three over two", "x y", "a b c", "a@x b@y c@x"},
-		{"sorted by name regardless of input order", "x y z", "c a b", "a@x b@y c@z"},
-		{"a new one goes where no voter is", "x y z", "a@x b@z c", "c@y"},
-		{"reordering the zones moves no node", "z y x", "a@x b@y c@z d", "d@z"},
-		{"two new ones do not get the same zone", "x y z", "a@x b c", "b@y c@z"},
-		{"voters come first regardless of name", "x y z", "(a) b c d", "b@x c@y d@z a@x"},
-		{"a tie goes to the zone with fewer nodes", "x y", "a@x b@y (c@x) d", "d@y"},
-		{"non-voters do not displace a voter", "x y", "(a@x) (b@x) c@y d", "d@x"},
-		{"nodes in an unlisted zone do not count", "x y", "a@w b@w c", "c@x"},
-		{"no node to place", "", "a@x", ""},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			var seats []placement
-			for _, word := range strings.Fields(tc.seats) {
-				inner := strings.Trim(word, "()")
-				node, zone, _ := strings.Cut(inner, "@")
-				seats = append(seats, placement{node: node, zone: zone, voter: inner == word})
-			}
-			want := map[string]string{}
-			for _, word := range strings.Fields(tc.want) {
-				node, zone, _ := strings.Cut(word, "@")
-				want[node] = zone
-			}
-			if diff := cmp.Diff(want, spread(strings.Fields(tc.zones), seats)); diff != "" {
-				t.Errorf("-want +got:\n%s", diff)
-			}
-		})
-	}
-}
 
 // TestZones runs scenarios for clusters with a cluster-wide list of zones. Each file has its own project. The commands
 // are:
@@ -75,8 +37,8 @@ func TestZones(t *testing.T) {
 			case "apply":
 				return c.applyZones(d)
 			case "remove":
-				if err := c.open().Remove(t.Context(), testID, word, nil); err != nil {
-					return refusal(err)
+				if err := c.open().Remove(t.Context(), modeltest.ClusterID, word, nil); err != nil {
+					return modeltest.Refusal(err)
 				}
 			case "out", "back":
 				c.SetOut(word, d.Cmd == "out")
@@ -96,11 +58,11 @@ func (c *cloud) applyZones(d *datadriven.TestData) string {
 	for _, arg := range d.CmdArgs {
 		given[arg.Key] = arg.Vals
 	}
-	cl := testCluster(given["nodes"]...)
+	cl := modeltest.Cluster(given["nodes"]...)
 	for i, n := range cl.Nodes {
 		cl.Nodes[i].Voter, cl.Nodes[i].Known = !slices.Contains(given["quiet"], n.Name), slices.Contains(given["known"], n.Name)
 	}
-	cfg := testConfig()
+	cfg := modeltest.Config()
 	cfg.Zones, cfg.Nodes = given["zones"], map[string]Node{}
 	for _, n := range cl.Nodes {
 		cfg.Nodes[n.Name] = Node{}
@@ -111,30 +73,30 @@ func (c *cloud) applyZones(d *datadriven.TestData) string {
 	for _, name := range given["address"] {
 		cfg.Nodes[name] = Node{Address: "10.150.0.9"}
 	}
-	if err := cfg.withDefaults().validate(); err != nil {
-		return refusal(err)
+	if err := cfg.WithDefaults().Validate(); err != nil {
+		return modeltest.Refusal(err)
 	}
-	if len(c.project().disks) == 0 { // only the first apply sets the ownership
+	if len(c.project().Disks) == 0 { // only the first apply sets the ownership
 		cl.Ownership = &platform.Ownership{OwnerID: "word", Revision: 1}
 	}
 	p := c.open(func(c *Config) { c.Machines = cfg.Machines })
 	planned, err := p.Places(c.t.Context(), cl)
 	if err != nil {
-		return refusal(err)
+		return modeltest.Refusal(err)
 	}
-	if _, err := p.Pending(c.t.Context(), cl); err != nil && !errors.Is(err, errZoneUnresponsive) {
-		return "plan " + refusal(err)
+	if _, err := p.Pending(c.t.Context(), cl); err != nil && !errors.Is(err, model.ErrZoneUnresponsive) {
+		return "plan " + modeltest.Refusal(err)
 	}
 	_, err = p.Ensure(c.t.Context(), cl, nil)
 	have := c.project()
 	var b strings.Builder
 	for _, n := range cl.Nodes {
 		is := map[string]bool{}
-		for _, d := range have.node(n.Name).disks {
-			is[d.zone] = true
+		for _, d := range have.Node(n.Name).Disks {
+			is[d.Zone] = true
 		}
-		for _, i := range have.node(n.Name).instances {
-			is[i.zone] = true
+		for _, i := range have.Node(n.Name).Instances {
+			is[i.Zone] = true
 		}
 		zone := planned[n.Name]
 		if zone == "" {
@@ -147,7 +109,7 @@ func (c *cloud) applyZones(d *datadriven.TestData) string {
 		fmt.Fprintln(&b)
 	}
 	if err != nil {
-		b.WriteString(refusal(err))
+		b.WriteString(modeltest.Refusal(err))
 	} else if left, err := p.Pending(c.t.Context(), cl); err != nil || len(left) > 0 {
 		fmt.Fprintf(&b, "still to do: %v; %v\n", left.Lines(), err)
 	}

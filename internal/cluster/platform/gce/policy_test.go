@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
@@ -23,22 +25,22 @@ func TestPolicies(t *testing.T) {
 	} {
 		t.Run(policy, func(t *testing.T) {
 			c := newCloud(t, emulator.Config{Policies: []string{policy}})
-			_, err := c.open(tc.bad).Ensure(t.Context(), testCluster("a"), nil)
-			if !errors.Is(err, ErrPolicy) || !strings.Contains(err.Error(), tc.next) {
+			_, err := c.open(tc.bad).Ensure(t.Context(), modeltest.Cluster("a"), nil)
+			if !errors.Is(err, model.ErrPolicy) || !strings.Contains(err.Error(), tc.next) {
 				t.Errorf("%v", err)
 			}
 			if n := c.Count(func(call emulator.Call) string { return call.Method })["compute.instances.insert"]; n != 1 {
 				t.Errorf("it was tried %d times", n)
 			}
 			p := c.open(tc.good)
-			c.ensure(p, testCluster("a"))
-			c.settled(p, testCluster("a"))
+			c.ensure(p, modeltest.Cluster("a"))
+			c.settled(p, modeltest.Cluster("a"))
 		})
 	}
 	// A policy that forbids disabling OS Login is recognized even though that call has a fingerprint.
 	c := newCloud(t, emulator.Config{Policies: []string{emulator.RequireOSLogin}})
-	c.ensure(c.open(func(c *Config) { c.OSLogin = true }), testCluster("a"))
-	if _, err := c.open().Ensure(t.Context(), testCluster("a"), nil); !errors.Is(err, ErrPolicy) {
+	c.ensure(c.open(func(c *Config) { c.OSLogin = true }), modeltest.Cluster("a"))
+	if _, err := c.open().Ensure(t.Context(), modeltest.Cluster("a"), nil); !errors.Is(err, model.ErrPolicy) {
 		t.Errorf("%v", err)
 	}
 }
@@ -49,7 +51,7 @@ func TestBakeByOSLogin(t *testing.T) {
 	b := c.open().Builder()
 	b.bake = baked(nil)
 	with := BuildInputs{Machine: testBuildMachine}
-	if _, err := b.Bake(t.Context(), testImageSpec, with, func(string) {}); !errors.Is(err, ErrPolicy) {
+	if _, err := b.Bake(t.Context(), testImageSpec, with, func(string) {}); !errors.Is(err, model.ErrPolicy) {
 		t.Errorf("%v", err)
 	}
 	with.Machine.OSLogin = true

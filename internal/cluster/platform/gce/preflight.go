@@ -15,7 +15,9 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -45,8 +47,8 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 	}
 	f := &preflightRun{p: p, ctx: ctx, c: c}
 	f.start(func() (err error) {
-		f.have, err = p.client.observe(ctx, p.cfg)
-		return advised("the project cannot be inspected", err)
+		f.have, err = p.client.Observe(ctx, p.cfg)
+		return compute.WithAdvice("the project cannot be inspected", err)
 	})
 	if _, err := f.run(); err != nil {
 		return err
@@ -55,29 +57,29 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 }
 
 // run checks that the cluster can be created from f.have, and returns the plan for that.
-func (f *preflightRun) run() (plan, error) {
+func (f *preflightRun) run() (model.Plan, error) {
 	f.lookUpLocations()
 	f.wg.Wait()
 	if f.project != nil {
-		return plan{}, f.project // the other lookups fail for the same reason
+		return model.Plan{}, f.project // the other lookups fail for the same reason
 	}
-	f.found = append(f.found, f.p.cfg.checkLimits(f.c)...)
+	f.found = append(f.found, f.p.cfg.CheckLimits(f.c)...)
 	todo := f.decide()
-	return todo, f.found.join("the cluster cannot be created on Compute Engine")
+	return todo, f.found.Join("the cluster cannot be created on Compute Engine")
 }
 
 // preflightMachines checks the machines over SSH, if all of them exist and are reachable.
-func (p *Platform) preflightMachines(ctx context.Context, c platform.Cluster, have observed) error {
-	have = have.of(c.ID)
-	have.instances = slices.DeleteFunc(have.instances, func(i instance) bool { return !named(c, i.node()) })
-	if len(have.instances) < len(c.Nodes) || slices.ContainsFunc(have.instances, func(i instance) bool { return i.status != "RUNNING" }) {
+func (p *Platform) preflightMachines(ctx context.Context, c platform.Cluster, have model.Observed) error {
+	have = have.Of(c.ID)
+	have.Instances = slices.DeleteFunc(have.Instances, func(i model.Instance) bool { return !named(c, i.Node()) })
+	if len(have.Instances) < len(c.Nodes) || slices.ContainsFunc(have.Instances, func(i model.Instance) bool { return i.Status != "RUNNING" }) {
 		return nil // Ensure creates and starts them
 	}
-	keys, err := p.hostKeys(ctx, have.instances, false)
+	keys, err := p.hostKeys(ctx, have.Instances, false)
 	if err != nil || len(keys) < len(c.Nodes) && len(p.cfg.Access.KnownHosts) == 0 {
 		return err
 	}
-	way, err := p.reach(have.instances, keys)
+	way, err := p.reach(have.Instances, keys)
 	if err != nil || way == nil {
 		return err
 	}
@@ -92,13 +94,13 @@ type preflightRun struct {
 	// baking is true if the only node stands for the build machine of an image.
 	baking bool
 	// freed are the machines and disks that are deleted first, which returns their quota.
-	freed observed
+	freed model.Observed
 
 	mu             sync.Mutex // guards the fields below until wg is done
 	wg             sync.WaitGroup
 	project        error // why the project cannot be queried
-	found          problems
-	have           observed
+	found          model.Problems
+	have           model.Observed
 	network        string                            // path
 	projectOSLogin bool                              // the project's metadata enables OS Login
 	quotas         map[string][]*computepb.Quota     // by region; "" is the project
@@ -120,7 +122,7 @@ func (f *preflightRun) start(question func() error) {
 		err := question()
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.found.add(err)
+		f.found.Add(err)
 	})
 }
 
@@ -142,10 +144,10 @@ func (f *preflightRun) lookUpLocations() {
 	for _, n := range f.c.Nodes {
 		m := cfg.Nodes[n.Name]
 		zones[m.Zone] = append(zones[m.Zone], n.Name)
-		regions[regionOf(m.Zone)] = true
+		regions[model.RegionOf(m.Zone)] = true
 		kinds[[2]string{m.Zone, m.MachineType}] = true
 		images[m.Image] = true
-		if s := cfg.subnetwork(m); s != "" {
+		if s := cfg.SubnetworkPath(m); s != "" {
 			f.start(func() error { return f.subnetwork(n.Name, m, s) })
 		}
 	}
@@ -158,7 +160,7 @@ func (f *preflightRun) lookUpLocations() {
 		f.start(func() error { return f.zone(zone, nodes) })
 	}
 	f.lookUpTypes(regions, kinds, images)
-	if host := cfg.networkProject(); host != cfg.Project {
+	if host := cfg.NetworkProject(); host != cfg.Project {
 		f.start(func() error { return f.checkShared(host) })
 	} else if cfg.Network != "" {
 		f.start(f.checkNetwork)
@@ -167,11 +169,11 @@ func (f *preflightRun) lookUpLocations() {
 
 func (f *preflightRun) lookUpProject() {
 	f.wg.Go(func() {
-		project, err := f.p.client.getProject(f.ctx)
+		project, err := f.p.client.GetProject(f.ctx)
 		keep(f, &f.quotas, "", project.GetQuotas())
-		f.projectOSLogin = enablesOSLogin(project)
+		f.projectOSLogin = compute.EnablesOSLogin(project)
 		if err != nil {
-			f.project = advised("project "+f.p.cfg.Project, fmt.Errorf("%w: %w", errProject, err))
+			f.project = compute.WithAdvice("project "+f.p.cfg.Project, fmt.Errorf("%w: %w", errProject, err))
 		}
 	})
 }
@@ -180,59 +182,59 @@ func (f *preflightRun) lookUpProject() {
 func (f *preflightRun) lookUpTypes(regions map[string]bool, kinds map[[2]string]bool, images map[string]bool) {
 	for region := range regions {
 		f.wg.Go(func() { // the zone lookup reports a missing region
-			if r, err := f.p.client.getRegion(f.ctx, region); err == nil {
+			if r, err := f.p.client.GetRegion(f.ctx, region); err == nil {
 				keep(f, &f.quotas, region, r.GetQuotas())
 			}
 		})
 	}
 	for k := range kinds {
 		f.start(func() error {
-			t, err := f.p.client.getMachineType(f.ctx, k[0], k[1])
+			t, err := f.p.client.GetMachineType(f.ctx, k[0], k[1])
 			keep(f, &f.types, k[0]+"/"+k[1], t)
 			return f.inZone("machine type "+k[1]+" in "+k[0], err, errMachineType)
 		})
 	}
 	for image := range images {
 		f.start(func() error {
-			i, err := f.p.client.getImage(f.ctx, image)
+			i, err := f.p.client.GetImage(f.ctx, image)
 			if err == nil {
 				keep(f, &f.images, image, i)
 			}
-			return advised("image "+image, err)
+			return compute.WithAdvice("image "+image, err)
 		})
 	}
 }
 
 func taken(what string) error {
-	return &problem.Cause{What: what, Err: fmt.Errorf("%w: it does not belong to the cluster", ErrTaken), Next: next[ErrTaken]}
+	return &problem.Cause{What: what, Err: fmt.Errorf("%w: it does not belong to the cluster", model.ErrTaken), Next: compute.NextStep[model.ErrTaken]}
 }
 
 // inZone converts the error from looking up a type in a zone. It ignores the error for an invalid zone, which the zone
 // lookup reports.
 func (f *preflightRun) inZone(what string, err, lacks error) error {
 	switch {
-	case errors.Is(err, ErrNotFound):
+	case errors.Is(err, model.ErrNotFound):
 		return &problem.Cause{What: what, Err: lacks, Next: "Use another one, or another zone."}
-	case errors.Is(err, ErrInvalid):
+	case errors.Is(err, model.ErrInvalid):
 		return nil
 	}
-	return advised(what, err)
+	return compute.WithAdvice(what, err)
 }
 
 // zone checks a zone, and that it offers the disk types of the given nodes.
 func (f *preflightRun) zone(zone string, nodes []string) error {
-	z, err := f.p.client.getZone(f.ctx, zone)
+	z, err := f.p.client.GetZone(f.ctx, zone)
 	switch {
-	case errors.Is(err, ErrNotFound):
-		return &problem.Cause{What: "zone " + zone + f.of(nodes...), Err: ErrNotFound, Next: "Specify a zone from gcloud compute zones list."}
+	case errors.Is(err, model.ErrNotFound):
+		return &problem.Cause{What: "zone " + zone + f.of(nodes...), Err: model.ErrNotFound, Next: "Specify a zone from gcloud compute zones list."}
 	case err != nil:
-		return advised("zone "+zone, err)
+		return compute.WithAdvice("zone "+zone, err)
 	case z.GetStatus() == "DOWN" && len(nodes) > 0:
 		return &problem.Cause{What: "zone " + zone, Err: errZoneDown, Next: "Wait, or use another zone."}
 	}
 	kinds := map[string]bool{}
 	for _, n := range nodes {
-		for _, kind := range f.p.cfg.kinds(f.c, n) {
+		for _, kind := range f.p.cfg.DiskTypes(f.c, n) {
 			kinds[kind] = kind != "" // a build machine has no side disk
 		}
 		if f.p.cfg.Nodes[n].Local() {
@@ -244,7 +246,7 @@ func (f *preflightRun) zone(zone string, nodes []string) error {
 			continue
 		}
 		f.start(func() error {
-			_, err := f.p.client.getDiskType(f.ctx, zone, kind)
+			_, err := f.p.client.GetDiskType(f.ctx, zone, kind)
 			return f.inZone("disks of type "+kind+" in "+zone, err, errDiskType)
 		})
 	}
@@ -253,10 +255,10 @@ func (f *preflightRun) zone(zone string, nodes []string) error {
 
 // checkNetwork checks that the network exists, and that it is in auto mode if a node specifies no subnetwork.
 func (f *preflightRun) checkNetwork() error {
-	what, at := "network "+f.p.cfg.Network, f.p.cfg.network()
-	n, err := f.p.client.getNetwork(f.ctx, last(at))
+	what, at := "network "+f.p.cfg.Network, f.p.cfg.NetworkPath()
+	n, err := f.p.client.GetNetwork(f.ctx, model.LastSegment(at))
 	if err != nil {
-		return advised(what, err)
+		return compute.WithAdvice(what, err)
 	}
 	for _, node := range f.c.Nodes {
 		if f.p.cfg.Nodes[node.Name].Subnetwork == "" && !n.GetAutoCreateSubnetworks() {
@@ -269,15 +271,15 @@ func (f *preflightRun) checkNetwork() error {
 // subnetwork checks that a node's subnetwork exists in the right region and network.
 func (f *preflightRun) subnetwork(node string, n Node, at string) error {
 	what := "subnetwork " + n.Subnetwork + f.of(node)
-	if !strings.Contains(at, "/regions/"+regionOf(n.Zone)+"/") {
-		return &problem.Cause{What: what, Err: fmt.Errorf("%w %s", errRegion, n.Zone), Next: "Specify one in " + regionOf(n.Zone) + "."}
+	if !strings.Contains(at, "/regions/"+model.RegionOf(n.Zone)+"/") {
+		return &problem.Cause{What: what, Err: fmt.Errorf("%w %s", errRegion, n.Zone), Next: "Specify one in " + model.RegionOf(n.Zone) + "."}
 	}
-	sub, err := f.p.client.getSubnetwork(f.ctx, at)
+	sub, err := f.p.client.GetSubnetwork(f.ctx, at)
 	if err != nil {
 		return f.sharedAdvice(what, at, err)
 	}
-	in := path(sub.GetNetwork(), f.p.cfg.Project)
-	want := f.p.cfg.network()
+	in := model.PathOf(sub.GetNetwork(), f.p.cfg.Project)
+	want := f.p.cfg.NetworkPath()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if want == "" {
@@ -287,36 +289,36 @@ func (f *preflightRun) subnetwork(node string, n Node, at string) error {
 		want = f.network
 	}
 	if in != want {
-		return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s, and not %s", errOtherNet, last(in), last(want)), Next: "Use subnetworks of one network."}
+		return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s, and not %s", errOtherNet, model.LastSegment(in), model.LastSegment(want)), Next: "Use subnetworks of one network."}
 	}
 	return nil
 }
 
 // decide runs the checks that combine the finished lookups: images against machine types, and the plan against the
 // quotas. It returns the plan.
-func (f *preflightRun) decide() plan {
+func (f *preflightRun) decide() model.Plan {
 	cfg := f.p.cfg
 	for _, n := range f.c.Nodes {
 		m := cfg.Nodes[n.Name]
 		f.fits(n.Name, m.Image, f.types[m.Zone+"/"+m.MachineType])
 	}
-	network := cfg.network()
+	network := cfg.NetworkPath()
 	if network == "" {
 		network = f.network
 	}
-	todo, err := planFor(cfg.want(f.c, network), f.have)
-	if errors.Is(err, errDestroys) {
+	todo, err := model.PlanFor(cfg.Want(f.c, network), f.have)
+	if errors.Is(err, model.ErrPartlyDestroyed) {
 		return todo // Ensure completes the destroy first
 	}
-	f.found.add(err)
-	for _, r := range f.have.firewalls {
-		if ownerOf(r.description) == "" {
-			f.found.add(taken("firewall rule " + r.name))
+	f.found.Add(err)
+	for _, r := range f.have.Firewalls {
+		if model.OwnerOf(r.Description) == "" {
+			f.found.Add(taken("firewall rule " + r.Name))
 		}
 	}
 	f.found = append(f.found, f.quota(todo)...)
-	if have := f.have.of(f.c.ID); cfg.overridesOSLogin(f.projectOSLogin) && len(have.instances)+len(have.disks)+len(have.reserved)+len(f.freed.instances)+len(f.freed.disks) == 0 {
-		f.found.add(&problem.Cause{What: "gce.os_login must be set", Err: errOSLogin, Next: chooseOSLogin})
+	if have := f.have.Of(f.c.ID); cfg.OverridesOSLogin(f.projectOSLogin) && len(have.Instances)+len(have.Disks)+len(have.Reserved)+len(f.freed.Instances)+len(f.freed.Disks) == 0 {
+		f.found.Add(&problem.Cause{What: "gce.os_login must be set", Err: errOSLogin, Next: chooseOSLogin})
 	}
 	slices.SortStableFunc(f.found, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return todo
@@ -326,21 +328,21 @@ func (f *preflightRun) decide() plan {
 func (f *preflightRun) fits(node, path string, kind *computepb.MachineType) {
 	if image := f.images[path]; image != nil {
 		if err := checkImage(image, kind, f.p.cfg.BootSizeGB); err != nil {
-			f.found.add(nodeError{node, &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
+			f.found.Add(model.NodeError{Node: node, Err: &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
 		}
 	}
-	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a small number; 2 counts the side disk and the boot disk
-	if isClient(f.c, node) {
+	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a few; with the side disk and the boot disk
+	if model.IsClient(f.c, node) {
 		disks = 1
 	}
 	if f.p.cfg.Nodes[node].Local() {
 		disks = 2
 		if has := int(kind.GetBundledLocalSsds().GetPartitionCount()); has > 0 && has < len(f.c.Stores) {
-			f.found.add(nodeError{node, &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d", errNoSSD, has), Next: "Use a larger one of the same series."}})
+			f.found.Add(model.NodeError{Node: node, Err: &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d", model.ErrNoSSD, has), Next: "Use a larger one of the same series."}})
 		}
 	}
 	if most := kind.GetMaximumPersistentDisks(); most > 0 && disks > most {
-		f.found.add(nodeError{node, &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d, but %d are needed, including the side disk and the boot disk", errManyDisks, most, disks),
+		f.found.Add(model.NodeError{Node: node, Err: &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d, but %d are needed, including the side disk and the boot disk", errManyDisks, most, disks),
 			Next: "Use one with more vCPUs, or fewer stores."}})
 	}
 }
@@ -361,7 +363,7 @@ func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int6
 		return fmt.Errorf("%w: it is %s", errOldImage, strings.ToLower(state))
 	case !has("UEFI_COMPATIBLE"):
 		return errBoot
-	case kind != nil && requiresGVNIC(kind.GetName()) && !has("GVNIC"):
+	case kind != nil && model.RequiresGVNIC(kind.GetName()) && !has("GVNIC"):
 		return fmt.Errorf("%w: %s has no other", errNIC, kind.GetName())
 	case kind != nil && arch(image.GetArchitecture()) != arch(kind.GetArchitecture()):
 		return fmt.Errorf("%w: %s, and %s is %s", errArch, arch(image.GetArchitecture()), kind.GetName(), arch(kind.GetArchitecture()))
@@ -372,20 +374,20 @@ func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int6
 }
 
 // quota returns an error for each quota that the plan would exceed.
-func (f *preflightRun) quota(todo plan) problems {
-	var out problems
-	var again task
-	for _, i := range f.freed.instances {
-		if !i.stopped() {
-			again.then(action{do: startInstance, instance: i})
+func (f *preflightRun) quota(todo model.Plan) model.Problems {
+	var out model.Problems
+	var again model.Task
+	for _, i := range f.freed.Instances {
+		if !i.Stopped() {
+			again.Then(model.Action{Do: model.StartInstance, Instance: i})
 		}
 	}
-	for _, d := range f.freed.disks {
-		again.then(action{do: createDisk, disk: d})
+	for _, d := range f.freed.Disks {
+		again.Then(model.Action{Do: model.CreateDisk, Disk: d})
 	}
-	freed := f.needs(plan{parallel: []task{again}})
-	for _, i := range f.freed.instances {
-		if region := freed[regionOf(i.zone)]; region != nil {
+	freed := f.needs(model.Plan{Parallel: []model.Task{again}})
+	for _, i := range f.freed.Instances {
+		if region := freed[model.RegionOf(i.Zone)]; region != nil {
 			region["INSTANCES"]++
 		}
 	}
@@ -399,7 +401,7 @@ func (f *preflightRun) quota(todo plan) problems {
 }
 
 // needs returns how much of each quota a plan consumes, by region. The empty region stands for the project.
-func (f *preflightRun) needs(todo plan) map[string]map[string]float64 {
+func (f *preflightRun) needs(todo model.Plan) map[string]map[string]float64 {
 	all := map[string]map[string]float64{}
 	need := func(place, metric string, n float64) {
 		if all[place] == nil {
@@ -410,62 +412,62 @@ func (f *preflightRun) needs(todo plan) map[string]map[string]float64 {
 	space := func(zone string, k DiskKind, gb int64) {
 		switch k.Type {
 		case "pd-standard":
-			need(regionOf(zone), "DISKS_TOTAL_GB", float64(gb))
+			need(model.RegionOf(zone), "DISKS_TOTAL_GB", float64(gb))
 		case "pd-balanced", "pd-ssd", "pd-extreme":
-			need(regionOf(zone), "SSD_TOTAL_GB", float64(gb))
+			need(model.RegionOf(zone), "SSD_TOTAL_GB", float64(gb))
 		case "hyperdisk-balanced":
-			need(regionOf(zone), "HDB_TOTAL_GB", float64(gb))
+			need(model.RegionOf(zone), "HDB_TOTAL_GB", float64(gb))
 		}
 	}
-	for _, t := range todo.serial { // a stopped or replaced machine releases its quota first
-		for _, a := range slices.Concat(t.stages...) {
-			k := slices.IndexFunc(f.have.instances, func(i instance) bool { return i.node() == t.node })
-			if a.do != createInstance && a.do != setType || k < 0 {
+	for _, t := range todo.Serial { // a stopped or replaced machine releases its quota first
+		for _, a := range slices.Concat(t.Stages...) {
+			k := slices.IndexFunc(f.have.Instances, func(i model.Instance) bool { return i.Node() == t.Node })
+			if a.Do != model.CreateInstance && a.Do != model.SetType || k < 0 {
 				continue
 			}
-			was, cpus := f.have.instances[k].machineType, float64(f.types[a.instance.zone+"/"+a.instance.machineType].GetGuestCpus())
-			if _, had := machine(was); cpuMetric(was) == cpuMetric(a.instance.machineType) {
+			was, cpus := f.have.Instances[k].MachineType, float64(f.types[a.Instance.Zone+"/"+a.Instance.MachineType].GetGuestCpus())
+			if _, had := model.ParseMachineType(was); cpuMetric(was) == cpuMetric(a.Instance.MachineType) {
 				if cpus -= float64(had); had == 0 { // the type's name has no vCPU count
 					cpus = 0
 				}
 			}
-			need(regionOf(a.instance.zone), cpuMetric(a.instance.machineType), max(cpus, 0))
-			need(regionOf(a.instance.zone), ssdMetric, float64(max(a.instance.ssds-f.have.instances[k].ssds, 0)*machines.LocalSSDGB))
+			need(model.RegionOf(a.Instance.Zone), cpuMetric(a.Instance.MachineType), max(cpus, 0))
+			need(model.RegionOf(a.Instance.Zone), ssdMetric, float64(max(a.Instance.SSDs-f.have.Instances[k].SSDs, 0)*machines.LocalSSDGB))
 		}
 	}
-	for _, t := range todo.parallel {
-		for _, stage := range t.stages {
+	for _, t := range todo.Parallel {
+		for _, stage := range t.Stages {
 			for _, a := range stage {
-				switch a.do {
-				case createDisk:
-					space(a.disk.zone, a.disk.kind, a.disk.sizeGB)
-					if s := speedOf(a.disk.kind, a.disk.sizeGB, ""); a.disk.kind.Type == "hyperdisk-balanced" {
-						need(regionOf(a.disk.zone), "HDB_TOTAL_IOPS", float64(s.iops))
-						need(regionOf(a.disk.zone), "HDB_TOTAL_THROUGHPUT", float64(s.throughput))
+				switch a.Do {
+				case model.CreateDisk:
+					space(a.Disk.Zone, a.Disk.Kind, a.Disk.SizeGB)
+					if s := model.SpeedOf(a.Disk.Kind, a.Disk.SizeGB, ""); a.Disk.Kind.Type == "hyperdisk-balanced" {
+						need(model.RegionOf(a.Disk.Zone), "HDB_TOTAL_IOPS", float64(s.IOPS))
+						need(model.RegionOf(a.Disk.Zone), "HDB_TOTAL_THROUGHPUT", float64(s.Throughput))
 					}
-				case growDisk, tuneDisk:
-					for _, d := range f.have.disks {
-						if d.name == a.name && d.zone == a.disk.zone {
-							space(d.zone, a.disk.kind, a.disk.sizeGB-d.sizeGB)
+				case model.GrowDisk, model.TuneDisk:
+					for _, d := range f.have.Disks {
+						if d.Name == a.Name && d.Zone == a.Disk.Zone {
+							space(d.Zone, a.Disk.Kind, a.Disk.SizeGB-d.SizeGB)
 						}
 					}
-				case createFirewall:
-					if f.p.cfg.networkProject() == f.p.cfg.Project {
+				case model.CreateFirewall:
+					if f.p.cfg.NetworkProject() == f.p.cfg.Project {
 						need("", "FIREWALLS", 1)
 					}
-				case createInstance, startInstance:
-					i := a.instance
-					region := regionOf(i.zone)
-					cpus := float64(f.types[i.zone+"/"+i.machineType].GetGuestCpus())
-					need(region, cpuMetric(i.machineType), cpus)
+				case model.CreateInstance, model.StartInstance:
+					i := a.Instance
+					region := model.RegionOf(i.Zone)
+					cpus := float64(f.types[i.Zone+"/"+i.MachineType].GetGuestCpus())
+					need(region, cpuMetric(i.MachineType), cpus)
 					need("", "CPUS_ALL_REGIONS", cpus)
-					if i.public {
+					if i.Public {
 						need(region, "IN_USE_ADDRESSES", 1)
 					}
-					if a.do == createInstance {
+					if a.Do == model.CreateInstance {
 						need(region, "INSTANCES", 1)
-						need(region, ssdMetric, float64(i.ssds*machines.LocalSSDGB))
-						space(i.zone, DiskKind{Type: f.p.cfg.boot(i.machineType)}, max(f.p.cfg.BootSizeGB, f.images[i.image].GetDiskSizeGb()))
+						need(region, ssdMetric, float64(i.SSDs*machines.LocalSSDGB))
+						space(i.Zone, DiskKind{Type: f.p.cfg.BootDiskType(i.MachineType)}, max(f.p.cfg.BootSizeGB, f.images[i.Image].GetDiskSizeGb()))
 					}
 				}
 			}
@@ -479,7 +481,7 @@ const ssdMetric = "LOCAL_SSD_TOTAL_GB"
 
 // cpuMetric returns the quota that a machine type's vCPUs count against.
 func cpuMetric(machineType string) string {
-	switch s := series(machineType); s {
+	switch s := model.SeriesOf(machineType); s {
 	case "n1", "e2", "f1", "g1":
 		return "CPUS"
 	default:
@@ -488,8 +490,8 @@ func cpuMetric(machineType string) string {
 }
 
 // exceededQuotas returns an error for each quota that is insufficient. Quotas that the API does not report are not checked.
-func exceededQuotas(place string, need map[string]float64, quotas []*computepb.Quota) problems {
-	var out problems
+func exceededQuotas(place string, need map[string]float64, quotas []*computepb.Quota) model.Problems {
+	var out model.Problems
 	for _, metric := range slices.Sorted(maps.Keys(need)) {
 		for _, q := range quotas {
 			if free := q.GetLimit() - q.GetUsage(); q.GetMetric() == metric && need[metric] > free {
@@ -497,10 +499,43 @@ func exceededQuotas(place string, need map[string]float64, quotas []*computepb.Q
 				if place == "" {
 					where = "the project"
 				}
-				out.add(&problem.Cause{What: fmt.Sprintf("%s in %s", metric, where), Err: fmt.Errorf("%w: %g are needed, %g of %g are free: %w", errNotEnough, need[metric], free, q.GetLimit(), ErrQuota),
+				out.Add(&problem.Cause{What: fmt.Sprintf("%s in %s", metric, where), Err: fmt.Errorf("%w: %g are needed, %g of %g are free: %w", errNotEnough, need[metric], free, q.GetLimit(), model.ErrQuota),
 					Next: "Request an increase at https://console.cloud.google.com/iam-admin/quotas, free some quota, or configure fewer resources."})
 			}
 		}
 	}
 	return out
+}
+
+var errOSLogin = errors.New("the project enables OS Login, and the machines would disable it")
+
+const chooseOSLogin = "Set gce.os_login = true and gce.user to the OS Login name of the key's owner, or confirm the exception with gce.os_login = false."
+
+var (
+	errNotAttached = errors.New("the project is not a Shared VPC service project of the network's project")
+	errSharedNet   = errors.New("a Shared VPC network needs explicit subnetworks")
+)
+
+// checkShared checks a network of another project. It does not read the network: users of a Shared VPC often have access to
+// single subnetworks only.
+func (f *preflightRun) checkShared(host string) error {
+	cfg := f.p.cfg
+	what := "the network of project " + host
+	if slices.ContainsFunc(cfg.NodeNames(), func(node string) bool { return cfg.Nodes[node].Subnetwork == "" }) {
+		return &problem.Cause{What: what, Err: errSharedNet, Next: "Set the subnetwork of every node."}
+	}
+	attached, err := f.p.client.GetSharedVPCHost(f.ctx)
+	if err == nil && attached.GetName() != host {
+		return &problem.Cause{What: what, Err: errNotAttached,
+			Next: fmt.Sprintf("Have a Shared VPC administrator run: gcloud compute shared-vpc associated-projects add %s --host-project %s", cfg.Project, host)}
+	}
+	return compute.WithAdvice(what, err)
+}
+
+// sharedAdvice adds the remedy to the error of reading a subnetwork.
+func (f *preflightRun) sharedAdvice(what, subnetwork string, err error) error {
+	if errors.Is(err, model.ErrPermission) && model.ProjectOf(subnetwork) != f.p.cfg.Project {
+		return &problem.Cause{What: what, Err: err, Next: "Have a Shared VPC administrator grant roles/compute.networkUser on this subnetwork."}
+	}
+	return compute.WithAdvice(what, err)
 }

@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	compute "cloud.google.com/go/compute/apiv1"
+	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/iam"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -43,9 +45,9 @@ func (c *cloud) unconfigured() *Platform {
 	return p
 }
 
-func (c *cloud) hostRules() []firewall {
+func (c *cloud) hostRules() []model.Firewall {
 	c.t.Helper()
-	rules, err := c.google().listFirewalls(c.t.Context(), hostProject, testConfig().ruleNames())
+	rules, err := c.google().ListFirewalls(c.t.Context(), hostProject, modeltest.Config().RuleNames())
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -74,7 +76,7 @@ func (c *cloud) refuses(do func() error, class error, words ...string) {
 
 func (c *cloud) applying(p *Platform) func() error {
 	return func() error {
-		_, err := ensureAll(c.t.Context(), p, testCluster(), nil)
+		_, err := ensureAll(c.t.Context(), p, modeltest.Cluster(), nil)
 		return err
 	}
 }
@@ -85,7 +87,7 @@ func TestSharedVPC(t *testing.T) {
 		"subnetwork paths": func(c *Config) {
 			c.Network = ""
 			for name, n := range c.Nodes {
-				n.Subnetwork = "projects/" + hostProject + "/regions/" + regionOf(n.Zone) + "/subnetworks/default"
+				n.Subnetwork = "projects/" + hostProject + "/regions/" + model.RegionOf(n.Zone) + "/subnetworks/default"
 				c.Nodes[name] = n
 			}
 		},
@@ -93,20 +95,20 @@ func TestSharedVPC(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCloud(t, emulator.Config{Host: hostProject})
 			c.Deny(hostProject, "compute.networks.get")
-			p, cl := c.open(change), testCluster()
+			p, cl := c.open(change), modeltest.Cluster()
 			if err := p.Preflight(t.Context(), cl); err != nil {
 				t.Fatal(err)
 			}
 			c.ensure(p, cl)
 			c.settled(p, cl)
-			if rules, reserved := c.hostRules(), c.project().reserved; len(rules) != 2 || len(reserved) != 3 {
+			if rules, reserved := c.hostRules(), c.project().Reserved; len(rules) != 2 || len(reserved) != 3 {
 				t.Errorf("rules %v, addresses %v", rules, reserved)
 			}
 			found, err := c.unconfigured().Find(t.Context())
-			if err != nil || len(found.Machines.SSHRanges) != 1 || projectOf(found.Machines.Network) != hostProject {
+			if err != nil || len(found.Machines.SSHRanges) != 1 || model.ProjectOf(found.Machines.Network) != hostProject {
 				t.Errorf("an import finds %+v, %v", found, err)
 			}
-			if err := c.unconfigured().Destroy(t.Context(), testID, nil); err != nil {
+			if err := c.unconfigured().Destroy(t.Context(), modeltest.ClusterID, nil); err != nil {
 				t.Fatal(err)
 			}
 			if rules, left := c.hostRules(), summary(c.project()); len(rules)+len(left) > 0 {
@@ -118,7 +120,7 @@ func TestSharedVPC(t *testing.T) {
 
 func TestSharedVPCRefusals(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	preflight := func() error { return c.open(shared).Preflight(t.Context(), testCluster()) }
+	preflight := func() error { return c.open(shared).Preflight(t.Context(), modeltest.Cluster()) }
 	c.refuses(func() error {
 		f := &preflightRun{p: c.open(shared), ctx: t.Context()}
 		return f.checkShared(hostProject)
@@ -126,31 +128,31 @@ func TestSharedVPCRefusals(t *testing.T) {
 
 	c = newCloud(t, emulator.Config{Host: hostProject})
 	c.Deny(hostProject, "compute.firewalls.list")
-	c.refuses(preflight, ErrPermission, "host project "+hostProject, "gce.manage_firewall = false")
+	c.refuses(preflight, model.ErrPermission, "host project "+hostProject, "gce.manage_firewall = false")
 	c.Deny(hostProject, "compute.subnetworks.get")
-	c.refuses(preflight, ErrPermission, "roles/compute.networkUser")
+	c.refuses(preflight, model.ErrPermission, "roles/compute.networkUser")
 	c.Deny(hostProject, "compute.firewalls.create", "compute.subnetworks.use")
-	c.refuses(c.applying(c.open(shared)), ErrPermission, "compute.firewalls.create on projects/"+hostProject+";",
+	c.refuses(c.applying(c.open(shared)), model.ErrPermission, "compute.firewalls.create on projects/"+hostProject+";",
 		"compute.subnetworks.use on projects/"+hostProject+"/regions/us-east4/subnetworks/default", "gce.manage_firewall = false")
 
 	// A cluster of the same name in another service project is neither adopted nor changed.
 	c.Deny(hostProject)
-	other := firewall{name: "holdfast-orders-nodes", network: "projects/" + hostProject + "/global/networks/default", direction: "INGRESS",
-		protocols: []string{"tcp"}, description: owner("another-id") + lineProject + "acme-staging"}
-	if err := c.google().act(t.Context(), Config{}, action{do: createFirewall, name: other.name, firewall: other}); err != nil {
+	other := model.Firewall{Name: "holdfast-orders-nodes", Network: "projects/" + hostProject + "/global/networks/default", Direction: "INGRESS",
+		Protocols: []string{"tcp"}, Description: model.OwnerLine("another-id") + model.LineProject + "acme-staging"}
+	if err := c.google().Act(t.Context(), Config{}, model.Action{Do: model.CreateFirewall, Name: other.Name, Firewall: other}); err != nil {
 		t.Fatal(err)
 	}
 	if _, id, _, err := c.open(shared).Adopt(t.Context()); id != "" || err != nil {
 		t.Errorf("adopted %q, %v", id, err)
 	}
-	c.refuses(preflight, ErrTaken, "firewall rule holdfast-orders-nodes")
+	c.refuses(preflight, model.ErrTaken, "firewall rule holdfast-orders-nodes")
 }
 
 func TestUnmanagedFirewall(t *testing.T) {
 	c := newCloud(t, emulator.Config{Host: hostProject})
 	c.Deny(hostProject, "compute.firewalls.list", "compute.firewalls.create", "compute.networks.get")
-	c.Deny(testProject, "compute.firewalls.list")
-	p, cl := c.open(shared, func(c *Config) { c.UnmanagedFirewall = true }), testCluster()
+	c.Deny(modeltest.Project, "compute.firewalls.list")
+	p, cl := c.open(shared, func(c *Config) { c.UnmanagedFirewall = true }), modeltest.Cluster()
 	if err := p.Preflight(t.Context(), cl); err != nil {
 		t.Fatal(err)
 	}
@@ -166,11 +168,11 @@ func TestUnmanagedFirewall(t *testing.T) {
 	if found, err := c.unconfigured().Find(t.Context()); err != nil || !found.Machines.UnmanagedFirewall {
 		t.Errorf("an import finds %+v, %v", found, err)
 	}
-	if err := c.unconfigured().Destroy(t.Context(), testID, nil); err != nil {
+	if err := c.unconfigured().Destroy(t.Context(), modeltest.ClusterID, nil); err != nil {
 		t.Fatal(err)
 	}
 	c.Deny(hostProject)
-	c.Deny(testProject)
+	c.Deny(modeltest.Project)
 	if rules, left := c.hostRules(), summary(c.project()); len(rules)+len(left) > 0 {
 		t.Errorf("left behind: %v, %v", rules, left)
 	}
@@ -179,38 +181,30 @@ func TestUnmanagedFirewall(t *testing.T) {
 // Without the checks, the creation leaves disks, the change leaves a stopped machine, and the destroy deletes the machines.
 func TestMissingPermissionChangesNothing(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	p, cl := c.open(), testCluster()
-	c.Deny(testProject, "compute.instances.create")
+	p, cl := c.open(), modeltest.Cluster()
+	c.Deny(modeltest.Project, "compute.instances.create")
 	if notices := p.Notices(t.Context(), cl, nil); len(notices) != 1 || !strings.Contains(notices[0].Why, "compute.instances.create") {
 		t.Errorf("the plan: %v", notices)
 	}
-	c.refuses(c.applying(p), ErrPermission, "compute.instances.create on projects/holdfast-test", "Grant these permissions")
+	c.refuses(c.applying(p), model.ErrPermission, "compute.instances.create on projects/holdfast-test", "Grant these permissions")
 
-	c.Deny(testProject, "compute.instances.start", "compute.disks.delete", string(iam.UseExternalIP))
+	c.Deny(modeltest.Project, "compute.instances.start", "compute.disks.delete", string(iam.UseExternalIP))
 	c.ensure(p, cl)
-	c.refuses(c.applying(c.open(func(c *Config) { c.MachineType, c.Tags = "c3-standard-8", []string{"db"} })), ErrPermission, "compute.instances.start")
-	c.refuses(func() error { return c.unconfigured().Destroy(t.Context(), testID, nil) }, ErrPermission, "compute.disks.delete")
+	c.refuses(c.applying(c.open(func(c *Config) { c.MachineType, c.Tags = "c3-standard-8", []string{"db"} })), model.ErrPermission, "compute.instances.start")
+	c.refuses(func() error { return c.unconfigured().Destroy(t.Context(), modeltest.ClusterID, nil) }, model.ErrPermission, "compute.disks.delete")
 }
 
 func TestPermissionsAreNotAlwaysTested(t *testing.T) {
 	for _, skip := range []bool{true, false} {
 		c := newCloud(t, emulator.Config{WithoutResourceManager: !skip})
-		c.Deny(testProject, "compute.disks.use") // as if it were granted with a condition
-		c.ensure(c.open(func(c *Config) { c.API.SkipPermissionCheck = skip }), testCluster("a"))
-	}
-}
-
-func TestEveryActionNeedsAPermission(t *testing.T) {
-	for do, calls := range callsOf {
-		if len(iam.Of(calls...)) == 0 {
-			t.Errorf("%s needs no permission", do)
-		}
+		c.Deny(modeltest.Project, "compute.disks.use") // as if it were granted with a condition
+		c.ensure(c.open(func(c *Config) { c.API.SkipPermissionCheck = skip }), modeltest.Cluster("a"))
 	}
 }
 
 func TestFailingProxyChangesNothing(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	cl := testCluster("a")
+	cl := modeltest.Cluster("a")
 	c.ensure(c.open(), cl)
 	cl.Nodes[0].Known = true
 	through := func(change func(*Config)) func() error {
@@ -231,8 +225,8 @@ func TestFailingProxyChangesNothing(t *testing.T) {
 
 func TestBucketNotices(t *testing.T) {
 	c := newCloud(t, emulator.Config{NAT: []string{"us-west2"}})
-	c.outOfBand("subnetworks.insert", func(g *google, ctx context.Context, id *string) (*compute.Operation, error) {
-		return g.subnetworks.Insert(ctx, &computepb.InsertSubnetworkRequest{Project: testProject, Region: "us-east4", RequestId: id, SubnetworkResource: &computepb.Subnetwork{
+	c.outOfBand("subnetworks.insert", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return g.subnetworks.Insert(ctx, &computepb.InsertSubnetworkRequest{Project: modeltest.Project, Region: "us-east4", RequestId: id, SubnetworkResource: &computepb.Subnetwork{
 			Name: new("private"), Network: new("global/networks/default"), IpCidrRange: new("10.9.0.0/24"), PrivateIpGoogleAccess: new(true)}})
 	})
 	isolated, private, nat := Node{Zone: "us-east4-a"}, Node{Zone: "us-east4-a", Subnetwork: "private"}, Node{Zone: "us-west2-a"}
@@ -258,10 +252,10 @@ func TestBucketNotices(t *testing.T) {
 		"read-only for a restore": {node: nat, bucket: Bucket{URL: "gs://b"}, scopes: readOnly},
 		"credentials file":        {node: nat, bucket: Bucket{URL: "gs://b", Write: true, OwnCredentials: true}, scopes: readOnly},
 	} {
-		c.Deny(testProject, tc.deny)
+		c.Deny(modeltest.Project, tc.deny)
 		p := c.open(func(c *Config) { c.Nodes["a"], c.External, c.Scopes = tc.node, tc.external, tc.scopes })
 		var got []string
-		for _, n := range p.Notices(t.Context(), testCluster("a"), []Bucket{tc.bucket}) {
+		for _, n := range p.Notices(t.Context(), modeltest.Cluster("a"), []Bucket{tc.bucket}) {
 			got = append(got, n.What)
 			if n.Next == "" {
 				t.Errorf("%s: no remedy in %s", name, problem.Detail(n))
@@ -277,11 +271,11 @@ func TestLocalSSDIsNotRecovered(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(func(c *Config) {
 		c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n2-standard-4", DataDisk: machines.LocalSSD}
-	}), testCluster())
-	for _, i := range c.project().instances {
-		options, ok := i.scheduling.(*computepb.Scheduling)
-		if timeout := options.GetLocalSsdRecoveryTimeout(); !ok || (timeout != nil) != i.local() || timeout.GetSeconds() != 0 {
-			t.Errorf("%s: %v", i.name, i.scheduling)
+	}), modeltest.Cluster())
+	for _, i := range c.project().Instances {
+		options, ok := i.Scheduling.(*computepb.Scheduling)
+		if timeout := options.GetLocalSsdRecoveryTimeout(); !ok || (timeout != nil) != i.Local() || timeout.GetSeconds() != 0 {
+			t.Errorf("%s: %v", i.Name, i.Scheduling)
 		}
 	}
 }

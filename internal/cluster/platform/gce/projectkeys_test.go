@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
@@ -16,11 +18,11 @@ import (
 // logins applies a configuration, and checks block-project-ssh-keys of each machine and the attributes that a plan warns of.
 func (d *deployment) logins(change func(*Config), blocked []string, warned ...string) {
 	d.t.Helper()
-	p, cl := d.platform(change), d.want.Platform(testID, "", nil)
+	p, cl := d.platform(change), d.want.Platform(modeltest.ClusterID, "", nil)
 	d.ensure(p, cl)
 	var values, fields []string
-	for _, i := range d.project().instances {
-		values = append(values, i.metadata[metaBlockKeys])
+	for _, i := range d.project().Instances {
+		values = append(values, i.Metadata[model.MetaBlockKeys])
 	}
 	for _, n := range p.LoginNotices(d.t.Context(), cl) {
 		fields = append(fields, n.Field)
@@ -55,18 +57,18 @@ func TestProjectKeysOfReleasedCluster(t *testing.T) {
 
 func TestProjectOSLogin(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.AddProjectMetadata(metaOSLogin, "true")
-	if err := c.open().Preflight(t.Context(), testCluster("a")); !errors.Is(err, errOSLogin) {
+	c.AddProjectMetadata(model.MetaOSLogin, "true")
+	if err := c.open().Preflight(t.Context(), modeltest.Cluster("a")); !errors.Is(err, errOSLogin) {
 		t.Errorf("a new cluster: %v", err)
 	}
 	for _, choice := range []func(*Config){func(c *Config) { c.OSLogin = true }, func(c *Config) { c.NoOSLogin = true }} {
-		if err := c.open(choice).Preflight(t.Context(), testCluster("a")); err != nil {
+		if err := c.open(choice).Preflight(t.Context(), modeltest.Cluster("a")); err != nil {
 			t.Error(err)
 		}
 	}
 
 	d := deploy(t, emulator.Config{}, false, []string{"a"})
-	d.AddProjectMetadata(metaOSLogin, "TRUE")
+	d.AddProjectMetadata(model.MetaOSLogin, "TRUE")
 	if err := d.platform().Preflight(t.Context(), d.cluster()); err != nil {
 		t.Errorf("an existing cluster: %v", err)
 	}

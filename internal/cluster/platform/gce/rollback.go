@@ -9,41 +9,42 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // rollbackVerbs lists the actions that may be needed to get a machine running again.
-var rollbackVerbs = []verb{waitDisk, waitInstance, deleteDisk, createInstance, setType, setAccount, startInstance, resumeInstance, joinGroup}
+var rollbackVerbs = []model.Verb{model.WaitDisk, model.WaitInstance, model.DeleteDisk, model.CreateInstance, model.SetType, model.SetAccount, model.StartInstance, model.ResumeInstance, model.JoinGroup}
 
 // rollBack restarts or recreates the machines that were stopped or deleted for a rejected change, with their previous
 // type, image and service account. Otherwise a value that Google rejects would leave a node down until an operator
 // intervenes.
-func (p *Platform) rollBack(ctx context.Context, want wanted, before observed) error {
-	want.nodes = slices.DeleteFunc(slices.Clone(want.nodes), func(n wantedNode) bool {
-		return !slices.ContainsFunc(before.instances, func(i instance) bool { return i.node() == n.name })
+func (p *Platform) rollBack(ctx context.Context, want model.Wanted, before model.Observed) error {
+	want.Nodes = slices.DeleteFunc(slices.Clone(want.Nodes), func(n model.WantedNode) bool {
+		return !slices.ContainsFunc(before.Instances, func(i model.Instance) bool { return i.Node() == n.Name })
 	})
-	for k := range want.nodes {
-		n := &want.nodes[k]
-		was := before.instances[slices.IndexFunc(before.instances, func(i instance) bool { return i.node() == n.name })]
-		n.instance.machineType, n.instance.account, n.instance.image = was.machineType, was.account, cmp.Or(was.image, n.instance.image)
-		n.instance.scopes = was.scopes
-		if i := slices.IndexFunc(before.disks, func(d disk) bool { return d.node() == n.name && d.role() == bootRole }); i >= 0 {
-			n.instance.bootType, n.instance.bootGB = before.disks[i].kind.Type, before.disks[i].sizeGB
+	for k := range want.Nodes {
+		n := &want.Nodes[k]
+		was := before.Instances[slices.IndexFunc(before.Instances, func(i model.Instance) bool { return i.Node() == n.Name })]
+		n.Instance.MachineType, n.Instance.Account, n.Instance.Image = was.MachineType, was.Account, cmp.Or(was.Image, n.Instance.Image)
+		n.Instance.Scopes = was.Scopes
+		if i := slices.IndexFunc(before.Disks, func(d model.Disk) bool { return d.Node() == n.Name && d.Role() == model.BootRole }); i >= 0 {
+			n.Instance.BootType, n.Instance.BootGB = before.Disks[i].Kind.Type, before.Disks[i].SizeGB
 		}
-		n.asWas(was, before.disks)
-		n.instance.metadata = maps.Clone(n.instance.metadata)
-		n.instance.metadata[metaImage] = n.instance.image
+		n.RestoreDataDisks(was, before.Disks)
+		n.Instance.Metadata = maps.Clone(n.Instance.Metadata)
+		n.Instance.Metadata[model.MetaImage] = n.Instance.Image
 	}
 	told := false
-	_, err := p.converge(ctx, want.id, func(have observed) (plan, error) {
-		all, err := planFor(want, have)
-		todo := plan{}
-		for _, t := range all.parallel {
-			if t = t.only(rollbackVerbs); t.node != "" && len(t.stages) > 0 {
-				todo.parallel = append(todo.parallel, t)
+	_, err := p.converge(ctx, want.ID, func(have model.Observed) (model.Plan, error) {
+		all, err := model.PlanFor(want, have)
+		todo := model.Plan{}
+		for _, t := range all.Parallel {
+			if t = t.Only(rollbackVerbs); t.Node != "" && len(t.Stages) > 0 {
+				todo.Parallel = append(todo.Parallel, t)
 			}
 		}
-		if !told && err == nil && !todo.empty() {
+		if !told && err == nil && !todo.Empty() {
 			told = true
 			p.progress.step("a change was rejected: machines that were stopped for it are running again unchanged, and the next apply provisions any new machine")
 		}
@@ -53,13 +54,4 @@ func (p *Platform) rollBack(ctx context.Context, want wanted, before observed) e
 		return &problem.Cause{What: "a machine that was stopped for a change could not be restarted", Err: err, Next: "Correct the configuration and apply again to start it."}
 	}
 	return nil
-}
-
-// only returns the task restricted to actions with the given verbs.
-func (t task) only(verbs []verb) task {
-	out := task{node: t.node}
-	for _, stage := range t.stages {
-		out.then(slices.DeleteFunc(slices.Clone(stage), func(a action) bool { return !slices.Contains(verbs, a.do) })...)
-	}
-	return out
 }

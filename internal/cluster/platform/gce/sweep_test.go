@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
@@ -50,11 +52,11 @@ type scenario struct {
 	want    []string
 }
 
-var sweepNodes = testCluster("a", "b")
+var sweepNodes = modeltest.Cluster("a", "b")
 
 func larger() platform.Cluster {
-	c := testCluster("a")
-	c.Stores = []platform.Disk{{SizeBytes: 200 * gib, FileSystem: "ext4"}}
+	c := modeltest.Cluster("a")
+	c.Stores = []platform.Disk{{SizeBytes: 200 * model.GiB, FileSystem: "ext4"}}
 	return c
 }
 
@@ -83,7 +85,7 @@ var scenarios = []scenario{
 			"address us-central1/holdfast-orders-b: of node b in us-central1-a",
 			"address us-east4/holdfast-orders-a: of node a in us-east4-a",
 		}},
-	{name: "update", prepare: func(c *cloud) { c.ensure(c.open(), testCluster("a")) }, change: other,
+	{name: "update", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) }, change: other,
 		run: func(ctx context.Context, p *Platform) error { _, err := ensureAll(ctx, p, larger(), nil); return err },
 		want: []string{
 			"firewall holdfast-orders-nodes: 8300,8501",
@@ -94,10 +96,10 @@ var scenarios = []scenario{
 			"instance us-east4-a/orders-a: node a, c3-standard-8, RUNNING, disks boot! data-1 side",
 			"address us-east4/holdfast-orders-a: of node a in us-east4-a",
 		}},
-	{name: "replace", prepare: func(c *cloud) { c.ensure(c.open(), testCluster("a")) },
+	{name: "replace", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) },
 		change: func(c *Config) { c.Image = "projects/debian-cloud/global/images/family/debian-13" },
 		run: func(ctx context.Context, p *Platform) error {
-			_, err := ensureAll(ctx, p, testCluster("a"), nil)
+			_, err := ensureAll(ctx, p, modeltest.Cluster("a"), nil)
 			return err
 		},
 		want: []string{
@@ -109,9 +111,9 @@ var scenarios = []scenario{
 			"instance us-east4-a/orders-a: node a, c3-standard-4, RUNNING, disks boot! data-1 side",
 			"address us-east4/holdfast-orders-a: of node a in us-east4-a",
 		}},
-	{name: "another store", prepare: func(c *cloud) { c.ensure(c.open(), testCluster("a")) },
+	{name: "another store", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) },
 		run: func(ctx context.Context, p *Platform) error {
-			c := testCluster("a")
+			c := modeltest.Cluster("a")
 			c.Stores = append(c.Stores, c.Stores[0])
 			_, err := ensureAll(ctx, p, c, nil)
 			return err
@@ -150,8 +152,8 @@ var scenarios = []scenario{
 			}
 			return p.Builder().Delete(ctx, testImageSpec.Name, i.Name, i.OwnerID, func(string) {})
 		}},
-	{name: "destroy", prepare: func(c *cloud) { c.ensure(c.open(), testCluster("a")) },
-		run: func(ctx context.Context, p *Platform) error { return p.Destroy(ctx, testID, nil) }},
+	{name: "destroy", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) },
+		run: func(ctx context.Context, p *Platform) error { return p.Destroy(ctx, modeltest.ClusterID, nil) }},
 }
 
 // looks is the number of repeated reads of one resource that get a fault. Reads in later rounds add no coverage.

@@ -1,0 +1,245 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package compute
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cloud.google.com/go/compute/apiv1/computepb"
+	"google.golang.org/api/googleapi"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// Error is a rejected API call or a failed operation. It is classified by Google's reason or code rather than by the
+// message, except as described at unmet.
+type Error struct {
+	Class  error    // such as model.ErrQuota
+	Call   string   // such as disks.insert
+	Name   string   // resource name
+	Reason string   // Google's reason or code, such as quotaExceeded or QUOTA_EXCEEDED
+	Text   string   // Google's message
+	Zones  []string // for ErrExhausted: other zones that have capacity
+	err    error
+}
+
+func (e *Error) Error() string {
+	s := e.Call + " " + e.Name + ": " + e.Class.Error()
+	if e.Text != "" {
+		s += ": " + strings.TrimSuffix(e.Text, ".")
+	}
+	return s
+}
+
+// Unwrap returns the class and the underlying error.
+func (e *Error) Unwrap() []error {
+	if e.err == nil {
+		return []error{e.Class}
+	}
+	return []error{e.Class, e.err}
+}
+
+// byReason maps the reasons in error responses to classes. Operation codes are the same words in another spelling; see
+// camel.
+var byReason = map[string]error{
+	"quotaExceeded": model.ErrQuota, "limitExceeded": model.ErrQuota, "resourceQuotaExceeded": model.ErrQuota,
+	"rateLimitExceeded": model.ErrTemporary, "userRateLimitExceeded": model.ErrTemporary, "concurrentOperationsQuotaExceeded": model.ErrTemporary,
+	"backendError": model.ErrTemporary, "internalError": model.ErrTemporary,
+	"accessNotConfigured": model.ErrDisabled, "SERVICE_DISABLED": model.ErrDisabled,
+	"forbidden": model.ErrPermission, "insufficientPermissions": model.ErrPermission, "IAM_PERMISSION_DENIED": model.ErrPermission,
+	"permissionsError": model.ErrPermission, "authError": model.ErrCredentials, "required_login": model.ErrCredentials,
+	"alreadyExists": model.ErrTaken, "resourceAlreadyExists": model.ErrTaken, "duplicate": model.ErrTaken,
+	"notFound": model.ErrNotFound, "resourceNotFound": model.ErrNotFound,
+	"conditionNotMet":  model.ErrConflict,
+	"resourceNotReady": model.ErrNotReady, "resourceInUseByAnotherResource": model.ErrInUse, "resourceInUse": model.ErrInUse,
+	"zoneResourcePoolExhausted": model.ErrExhausted, "zoneResourcePoolExhaustedWithDetails": model.ErrExhausted, "stockout": model.ErrExhausted, "resourcePoolExhausted": model.ErrExhausted,
+}
+
+var byStatus = map[int]error{
+	http.StatusUnauthorized: model.ErrCredentials, http.StatusForbidden: model.ErrPermission, http.StatusNotFound: model.ErrNotFound,
+	http.StatusConflict: model.ErrTaken, http.StatusPreconditionFailed: model.ErrConflict, http.StatusTooManyRequests: model.ErrTemporary,
+	http.StatusRequestTimeout: model.ErrTemporary,
+}
+
+// camel converts an operation code to the spelling of reasons: RESOURCE_NOT_READY becomes resourceNotReady.
+func camel(code string) string {
+	words := strings.Split(strings.ToLower(code), "_")
+	for i, w := range words[1:] {
+		if w != "" {
+			words[i+1] = strings.ToUpper(w[:1]) + w[1:]
+		}
+	}
+	return strings.Join(words, "")
+}
+
+// classify converts the error of a call to an *Error. A cancellation is only wrapped.
+func classify(call, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	e := &Error{Call: call, Name: name, err: err}
+	if answer, ok := errors.AsType[*googleapi.Error](err); ok {
+		reasons := detailReasons(answer)
+		for _, item := range answer.Errors {
+			reasons = append(reasons, item.Reason)
+		}
+		e.Text = answer.Message
+		e.Reason, e.Class = classOf(reasons, answer.Code)
+		e.Class = unmet(e)
+		return e
+	}
+	if own, ok := errors.AsType[*credentialsError](err); ok {
+		e.Class, e.Text = model.ErrCredentials, own.Error()
+		return e
+	}
+	e.Class, e.Text = model.ErrTemporary, err.Error()
+	if errors.Is(err, context.Canceled) {
+		return fmt.Errorf("%s %s: %w", call, name, err)
+	}
+	return e
+}
+
+// classOf returns the class of the first known reason, or else the class of the HTTP status.
+func classOf(reasons []string, status int) (reason string, class error) {
+	for _, r := range reasons {
+		if class, ok := byReason[r]; ok {
+			return r, class
+		}
+	}
+	if len(reasons) > 0 {
+		reason = reasons[0]
+	}
+	if class, ok := byStatus[status]; ok {
+		return reason, class
+	}
+	if status >= 500 {
+		return reason, model.ErrTemporary
+	}
+	return reason, model.ErrInvalid
+}
+
+// constraint matches the name of an organization policy constraint.
+var constraint = regexp.MustCompile(`constraints/[A-Za-z.]+`)
+
+// unmet refines the class of a "condition not met" error, which means either an outdated fingerprint or an organization
+// policy violation. It is a policy violation if the call has no fingerprint or the message names a constraint.
+func unmet(e *Error) error {
+	call, _, _ := strings.Cut(e.Call, " ")
+	_, verb, _ := strings.Cut(call, ".")
+	if e.Class != model.ErrConflict || slices.Contains([]string{"setLabels", "setMetadata", "setTags"}, verb) && !constraint.MatchString(e.Text) { //nolint:errorlint // it is a class itself
+		return e.Class
+	}
+	return model.ErrPolicy
+}
+
+// byConstraint holds the advice for policies that the configuration can comply with.
+var byConstraint = map[string]string{
+	"constraints/compute.requireOsLogin":       "Set os_login = true, and user to the OS Login user name of the key's owner. Apply again.",
+	"constraints/compute.vmExternalIpAccess":   "Set external_addresses = false, and reach the machines from within the network or through ssh.proxy_command or ssh.jump; or have the machines exempted from the policy. Apply again.",
+	"constraints/compute.trustedImageProjects": "Use an image of a project that the policy allows. Apply again.",
+}
+
+// detailReasons returns the reasons of the google.rpc.ErrorInfo details in an error response.
+func detailReasons(answer *googleapi.Error) []string {
+	var out []string
+	for _, detail := range answer.Details {
+		data, err := json.Marshal(detail)
+		if err != nil {
+			continue
+		}
+		var info struct {
+			Reason string `json:"reason"`
+		}
+		if json.Unmarshal(data, &info) == nil && info.Reason != "" {
+			out = append(out, info.Reason)
+		}
+	}
+	return out
+}
+
+// failed returns the error of a finished operation, or nil if it succeeded.
+func failed(call, name string, op *computepb.Operation) error {
+	failures := op.GetError().GetErrors()
+	if len(failures) == 0 {
+		if op.GetHttpErrorStatusCode() >= 400 {
+			_, class := classOf(nil, int(op.GetHttpErrorStatusCode()))
+			return &Error{Call: call, Name: name, Class: class, Text: op.GetHttpErrorMessage()}
+		}
+		return nil
+	}
+	e := &Error{Call: call, Name: name, Reason: failures[0].GetCode()}
+	var codes, texts []string
+	for _, f := range failures {
+		codes = append(codes, camel(f.GetCode()))
+		texts = append(texts, f.GetMessage())
+		for _, d := range f.GetErrorDetails() {
+			if zones := d.GetErrorInfo().GetMetadatas()["zonesAvailable"]; zones != "" {
+				e.Zones = append(e.Zones, strings.Split(zones, ",")...)
+			}
+		}
+	}
+	slices.Sort(e.Zones)
+	e.Text = strings.Join(texts, "; ")
+	_, e.Class = classOf(codes, int(op.GetHttpErrorStatusCode()))
+	e.Class = unmet(e)
+	return e
+}
+
+// NextStep holds the advice to the user for each error class.
+var NextStep = map[error]string{
+	model.ErrCredentials: "Configure credentials for the provider, or run: gcloud auth application-default login.",
+	model.ErrPermission:  "Grant the account that applies the role roles/compute.instanceAdmin.v1, for firewall rules roles/compute.securityAdmin, and for the machines' service account roles/iam.serviceAccountUser.",
+	model.ErrDisabled:    "Enable it: gcloud services enable compute.googleapis.com.",
+	model.ErrQuota:       "Request an increase at https://console.cloud.google.com/iam-admin/quotas, free some quota, or configure fewer resources, and apply again.",
+	model.ErrExhausted:   "Use another zone or machine type, or apply again later.",
+	model.ErrTaken:       "Use another name for the cluster or the node. The resource that has this name was not modified.",
+	model.ErrConflict:    "Check what else modifies it, and apply again.",
+	model.ErrNotReady:    "Check what else modifies it, and apply again.",
+	model.ErrInUse:       "Check what else modifies it, and apply again.",
+	model.ErrNotFound:    "Specify one that exists.",
+	model.ErrTemporary:   "Apply again. Check https://status.cloud.google.com for outages.",
+	model.ErrPolicy:      "Use a configuration that it allows, or have an organization administrator exempt the project, and apply again.",
+	model.ErrInvalid:     "Correct it and apply again.",
+}
+
+// advice returns what the user should do about err.
+func advice(err error) string {
+	e, ok := errors.AsType[*Error](err)
+	switch {
+	case !ok:
+		return "Apply again."
+	case len(e.Zones) > 0:
+		return "Use another zone (" + strings.Join(e.Zones, ", ") + " had capacity) or machine type, or apply again later."
+	}
+	if says, ok := byConstraint[constraint.FindString(e.Text)]; ok && errors.Is(e.Class, model.ErrPolicy) {
+		return says
+	}
+	return NextStep[e.Class]
+}
+
+// WithAdvice adds context and advice to err, unless it is nil or already has them.
+func WithAdvice(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, ok := errors.AsType[*problem.Cause](err); ok {
+		return err
+	}
+	return &problem.Cause{What: what, Err: err, Next: advice(err)}
+}
+
+// credentialsError is a failure to find or use credentials, before any call.
+type credentialsError struct{ err error }
+
+func (e *credentialsError) Error() string { return e.err.Error() }
+
+func (e *credentialsError) Unwrap() error { return e.err }

@@ -1,0 +1,191 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+)
+
+// Actions returns all actions of a plan.
+func (p Plan) Actions() (all []Action) {
+	for _, t := range slices.Concat(p.Parallel, p.Serial, p.Late) {
+		all = append(all, slices.Concat(t.Stages...)...)
+	}
+	return all
+}
+
+// Verb is what an action does.
+type Verb string
+
+// The value of a verb is its text in a plan.
+const (
+	WaitDisk       Verb = "wait for disk"
+	WaitInstance   Verb = "wait for machine"
+	CreateDisk     Verb = "create disk"
+	GrowDisk       Verb = "grow disk"
+	TuneDisk       Verb = "tune disk"
+	LabelDisks     Verb = "label disk"
+	DeleteDisk     Verb = "delete disk"
+	CreateInstance Verb = "create machine"
+	DeleteInstance Verb = "delete machine"
+	StartInstance  Verb = "start machine"
+	StopInstance   Verb = "stop machine"
+	ResumeInstance Verb = "resume machine"
+	SetType        Verb = "set machine type"
+	SetAccount     Verb = "set service account"
+	AttachDisk     Verb = "attach disk"
+	DetachDisk     Verb = "detach disk"
+	KeepDisk       Verb = "keep disk"       // disables auto-delete
+	TieDisk        Verb = "set auto-delete" // for the boot disk
+	SetRestart     Verb = "set scheduling"
+	SetLabels      Verb = "label machine"
+	SetTags        Verb = "tag machine"
+	SetMetadata    Verb = "set metadata"
+	Protect        Verb = "protect machine"
+	Unprotect      Verb = "unprotect machine"
+	ReserveAddress Verb = "reserve address"
+	ReleaseAddress Verb = "release address"
+	JoinGroup      Verb = "join instance group"
+	CreateFirewall Verb = "create firewall rule"
+	ChangeFirewall Verb = "change firewall rule"
+	DeleteFirewall Verb = "delete firewall rule"
+)
+
+// Action is one change of one resource.
+type Action struct {
+	Do   Verb
+	Name string // resource name
+	Why  string // the difference, for display; may be empty
+
+	Disk       Disk       // desired state, with the existing resource's fingerprint
+	Instance   Instance   // likewise
+	Attachment Attachment // for AttachDisk, DetachDisk, KeepDisk and TieDisk
+	Quiet      bool       // hidden in plans
+	Grows      bool       // for TuneDisk: also changes the size
+	Firewall   Firewall
+	Address    Address
+	Evidence   Evidence // for DeleteInstance and DeleteDisk
+}
+
+func (a Action) String() string {
+	s := string(a.Do) + " " + a.Name
+	if a.Why != "" {
+		s += " (" + a.Why + ")"
+	}
+	return s
+}
+
+// Line formats the action as a step of the given node.
+func (a Action) Line(node string) string {
+	if node == "" {
+		return a.String()
+	}
+	return "node " + node + ": " + a.String()
+}
+
+// Task is the work for one node or for the firewall. Stages run in order, and the actions within a stage run
+// concurrently.
+type Task struct {
+	Node   string // "" for the firewall
+	Stages [][]Action
+}
+
+// Then appends a stage, unless it has no actions.
+func (t *Task) Then(a ...Action) {
+	if len(a) > 0 {
+		t.Stages = append(t.Stages, a)
+	}
+}
+
+// Lines formats the task's actions in order.
+func (t Task) Lines() []string {
+	var out []string
+	for _, stage := range t.Stages {
+		for _, a := range stage {
+			out = append(out, a.String())
+		}
+	}
+	return out
+}
+
+// Plan holds the tasks that turn the observed state into the desired state.
+type Plan struct {
+	// Parallel tasks run concurrently, and disrupt no running machine.
+	Parallel []Task
+	// Serial tasks each stop a machine. Only Stop runs them, one at a time, after the parallel tasks.
+	Serial []Task
+	// Late tasks are run only by Clean, once all nodes are healthy.
+	Late []Task
+}
+
+// Empty reports whether the plan has no parallel or serial tasks.
+func (p Plan) Empty() bool { return len(p.Parallel) == 0 && len(p.Serial) == 0 }
+
+// Lines formats the actions of the parallel and serial tasks for display.
+func (p Plan) Lines() []string {
+	var out []string
+	for _, t := range append(slices.Clone(p.Parallel), p.Serial...) {
+		for _, stage := range t.Stages {
+			for _, a := range stage {
+				out = append(out, a.Line(t.Node))
+			}
+		}
+	}
+	return out
+}
+
+// Pending returns each node's steps in order. The empty name holds the steps that belong to no node.
+func (p Plan) Pending() platform.Pending {
+	out := platform.Pending{}
+	for i, tasks := range [][]Task{p.Parallel, p.Serial, p.Late} {
+		for _, t := range tasks {
+			if steps := t.steps(i == 1); len(steps) > 0 {
+				out[t.Node] = append(out[t.Node], steps...)
+			}
+		}
+	}
+	return out
+}
+
+// Only returns the task restricted to actions with the given verbs.
+func (t Task) Only(verbs []Verb) Task {
+	out := Task{Node: t.Node}
+	for _, stage := range t.Stages {
+		out.Then(slices.DeleteFunc(slices.Clone(stage), func(a Action) bool { return !slices.Contains(verbs, a.Do) })...)
+	}
+	return out
+}
+
+// impacts are those of actions that run while the other machines are changed too.
+var impacts = map[Verb]platform.Impact{
+	WaitDisk: platform.Waits, WaitInstance: platform.Waits,
+	StartInstance: platform.Starts, ResumeInstance: platform.Starts,
+	CreateInstance: platform.Creates,
+}
+
+// steps returns the task's actions as a plan shows them. serial is set if the task stops a machine.
+func (t Task) steps(serial bool) []platform.Step {
+	var out []platform.Step
+	for _, a := range slices.Concat(t.Stages...) {
+		if a.Quiet {
+			continue
+		}
+		s := platform.Step{Text: a.String(), Impact: impacts[a.Do], Irreversible: a.Do == DeleteDisk || a.Do == GrowDisk || a.Grows}
+		switch {
+		case serial && t.Replaces():
+			s.Impact = platform.Replaces
+		case serial:
+			s.Impact = platform.Stops
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+// Replaces reports whether the task deletes a machine.
+func (t Task) Replaces() bool {
+	return slices.ContainsFunc(slices.Concat(t.Stages...), func(a Action) bool { return a.Do == DeleteInstance })
+}

@@ -1,0 +1,99 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+)
+
+// Found is a cluster's configuration as reconstructed from the project's resources, and the starting point of an
+// import. It lacks the file systems and the plain HTTP port, which the agents report, and the settings that only affect
+// the provider.
+type Found struct {
+	Machines Machines
+	Cluster  platform.Cluster
+}
+
+// Reconstruct reconstructs a cluster's configuration from its resources. If nodes differ in a cluster-wide setting, the first
+// node's value is used, and a plan shows the others as drift.
+func Reconstruct(cfg Config, id string, have Observed) Found {
+	cfg = Config{Place: Place{Project: cfg.Project, Cluster: cfg.Cluster}, Machines: Machines{Nodes: map[string]Node{}}}
+	f := Found{Cluster: platform.Cluster{Name: cfg.Cluster, ID: id}}
+	for _, d := range have.Disks {
+		cfg.Nodes[d.Node()] = Node{Zone: d.Zone, DataDisk: d.Labels[LabelData]} // include nodes whose machine was deleted
+	}
+	slices.SortFunc(have.Instances, func(a, b Instance) int { return strings.Compare(a.Node(), b.Node()) })
+	for k, i := range have.Instances {
+		cfg.Nodes[i.Node()] = Node{Zone: i.Zone, Subnetwork: i.Subnetwork, MachineType: i.MachineType, Image: i.Image, Address: i.Address, DataDisk: i.Labels[LabelData]}
+		if k > 0 {
+			continue
+		}
+		cfg.Network, cfg.MachineType, cfg.Image = i.Network, i.MachineType, i.Image
+		cfg.ServiceAccount, cfg.External, cfg.DeletionProtection = i.Account, i.Public, i.Protected
+		if !slices.Equal(i.Scopes, []string{DefaultScope}) {
+			cfg.Scopes = i.Scopes
+		}
+		cfg.Labels = maps.Clone(i.Labels)
+		maps.DeleteFunc(cfg.Labels, func(k, _ string) bool { return strings.HasPrefix(k, "holdfast-") || IsGoogleLabel(k) })
+		cfg.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(t string) bool { return t == NetworkTag(cfg.Cluster) })
+		cfg.UnmanagedFirewall = i.Labels[LabelFirewall] == NoFirewall
+		cfg.OSLogin = strings.EqualFold(i.Metadata[MetaOSLogin], "TRUE")
+		if value, ok := i.Metadata[MetaBlockKeys]; ok && !MetadataIsSet(value) {
+			cfg.BlockProjectKeys = new(false)
+		}
+		cfg.User, cfg.PublicKey, _ = strings.Cut(i.Metadata[MetaKeys], ":")
+	}
+	cfg.readDisks(have.Disks, &f.Cluster)
+	cfg.readRules(have.Firewalls, &f.Cluster)
+	for _, name := range cfg.NodeNames() {
+		f.Cluster.Nodes = append(f.Cluster.Nodes, platform.Node{Name: name})
+	}
+	f.Machines = cfg.Machines
+	return f
+}
+
+// readDisks reads the kind and size of the largest disk of each role.
+func (c *Config) readDisks(disks []Disk, into *platform.Cluster) {
+	byRole := map[string]Disk{}
+	for _, d := range disks {
+		if was, ok := byRole[d.Role()]; !ok || d.SizeGB > was.SizeGB {
+			byRole[d.Role()] = d
+		}
+	}
+	for i := 0; ; i++ {
+		d, ok := byRole[DataRole(i)]
+		if !ok {
+			break
+		}
+		c.Stores = append(c.Stores, d.Kind)
+		into.Stores = append(into.Stores, platform.Disk{SizeBytes: d.SizeGB * GiB})
+	}
+	c.SideDisk, into.SideDisk.SizeBytes = byRole[SideRole].Kind, byRole[SideRole].SizeGB*GiB
+	if boot := byRole[BootRole].Kind.Type; boot != c.BootDiskType(c.MachineType) { // the default type was not configured
+		c.BootDisk = boot
+	}
+}
+
+func (c *Config) readRules(rules []Firewall, into *platform.Cluster) {
+	for _, f := range rules {
+		if c.readSources(f) {
+			continue
+		}
+		if f.Name != c.RuleNames()[0] {
+			c.SSHRanges = f.Ranges
+			continue
+		}
+		c.ByServiceAccount = len(f.TargetAccounts) > 0
+		for i, at := range []*int{&into.Ports.Server, &into.Ports.HTTPS} {
+			if i < len(f.Ports) {
+				*at, _ = strconv.Atoi(f.Ports[i]) // the rule contains only single port numbers
+			}
+		}
+	}
+}

@@ -1,0 +1,105 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// A machine's metadata lists who may log in, as USER:LINE, where LINE is a line of authorized_keys. Google's guest
+// agent creates the user, with sudo rights.
+//
+// If Machines.PublicKey is set, it determines the metadata. Otherwise a new machine gets the public half of Access.Key
+// and keeps it, even across a replacement, so that operators with different keys do not lock each other out.
+
+// The guest agent also gives root to every key in the project's metadata, unless block-project-ssh-keys is set or OS Login is on.
+// An instance's enable-oslogin overrides the project's. It is always set, because the keys in metadata stop working with OS Login.
+
+// MetadataFlag formats a Boolean value for metadata.
+func MetadataFlag(on bool) string {
+	if on {
+		return "TRUE"
+	}
+	return "FALSE"
+}
+
+// MetadataIsSet parses a flag as the guest agent does.
+func MetadataIsSet(value string) bool {
+	on, err := strconv.ParseBool(value)
+	return err == nil && on
+}
+
+// OverridesOSLogin reports whether the machines disable the project's OS Login although the configuration does not say so.
+func (c Config) OverridesOSLogin(inProject bool) bool { return inProject && !c.OSLogin && !c.NoOSLogin }
+
+// withKeyDefault applies the default for project-wide SSH keys. They are blocked unless the cluster is older than that default,
+// because its operators may depend on them. Then a machine keeps its setting, and so does its successor.
+func (n WantedNode) withKeyDefault(have Observed) WantedNode {
+	blocks := len(have.Instances)+len(have.Disks) == 0 ||
+		slices.ContainsFunc(have.Disks, func(d Disk) bool { return d.Origin.BlocksKeys })
+	current := ""
+	for _, i := range have.Node(n.Name).Instances {
+		blocks, current = i.Origin.BlocksKeys, i.Metadata[MetaBlockKeys]
+	}
+	if blocks {
+		return n
+	}
+	n.Instance.Origin.BlocksKeys, n.Disks = false, slices.Clone(n.Disks)
+	for i := range n.Disks {
+		n.Disks[i].Origin.BlocksKeys = false
+	}
+	if !n.ChoosesKeys {
+		metadata := With(n.Instance.Metadata)
+		delete(metadata, MetaBlockKeys)
+		n.Instance.Metadata = With(metadata, MetaBlockKeys, current)
+	}
+	return n
+}
+
+// CheckKey returns an error if the plan creates a machine for which no SSH key is available.
+func (c Config) CheckKey(todo Plan) error {
+	if !slices.ContainsFunc(todo.Actions(), func(a Action) bool { return a.Do == CreateInstance && a.Instance.Metadata[MetaKeys] == "" }) {
+		return nil
+	}
+	_, err := c.OwnKey()
+	return err
+}
+
+// keys returns the ssh-keys metadata for a user and a line of authorized_keys.
+func keys(user, line string) string { return user + ":" + strings.TrimSpace(line) }
+
+// LoginUser returns the login name for a machine. It is the configured user, unless the metadata lists only other users, as
+// on a machine that was created for another user. Then it is the first of those.
+func (c Config) LoginUser(i Instance) string {
+	first := ""
+	for line := range strings.Lines(i.Metadata[MetaKeys]) {
+		user, _, _ := strings.Cut(strings.TrimSpace(line), ":")
+		if user == c.User {
+			return user
+		}
+		first = cmp.Or(first, user)
+	}
+	return cmp.Or(first, c.User)
+}
+
+// Identity identifies the machine for a proxy command.
+func (i Instance) Identity(project string) sshhost.Instance {
+	return sshhost.Instance{Project: project, Zone: i.Zone, Name: i.Name}
+}
+
+// OwnKey returns the ssh-keys metadata for the public half of Access.Key.
+func (c Config) OwnKey() (string, error) {
+	line, err := c.Access.Key.Public()
+	if err != nil {
+		return "", &problem.Cause{What: "no SSH key is available for the machines", Err: err,
+			Next: "Configure a private key with ssh.private_key_file or an ssh-agent, or specify the public key for the machines."}
+	}
+	return keys(c.User, line), nil
+}

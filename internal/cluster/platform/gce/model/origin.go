@@ -1,0 +1,60 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import "strings"
+
+// Origin records for which node an instance or a disk was created. It is kept in the description, which survives the tools
+// that replace labels and metadata. It is zero for the resources of releases up to 0.2.
+//
+//	holdfast-cluster: ID
+//	holdfast-name: orders
+//	holdfast-node: a
+//	zone: us-east4-a
+//	image: PATH                  of instances
+//	project-ssh-keys: blocked    unless the cluster is older than that default
+type Origin struct {
+	ID, Cluster, Node, Zone string
+	Image                   string
+	BlocksKeys              bool
+}
+
+const (
+	lineName       = LabelName + ": "
+	lineImage      = "image: "
+	lineBlocksKeys = "project-ssh-keys: blocked"
+)
+
+// Description returns nil for a resource that belongs to no cluster.
+func (o Origin) Description() *string {
+	if o.ID == "" {
+		return nil
+	}
+	lines := []string{OwnerLine(o.ID), lineName + o.Cluster, LineNode + o.Node, LineZone + o.Zone}
+	if o.Image != "" {
+		lines = append(lines, lineImage+o.Image)
+	}
+	if o.BlocksKeys {
+		lines = append(lines, lineBlocksKeys)
+	}
+	return new(strings.Join(lines, "\n"))
+}
+
+// OriginOf parses the description of an instance or a disk.
+func OriginOf(description string) Origin {
+	o := Origin{ID: OwnerOf(description)}
+	if o.ID == "" {
+		return o
+	}
+	fields := map[string]*string{lineName: &o.Cluster, LineNode: &o.Node, LineZone: &o.Zone, lineImage: &o.Image}
+	for line := range strings.SplitSeq(description, "\n") {
+		for prefix, field := range fields {
+			if value, ok := strings.CutPrefix(line, prefix); ok {
+				*field = value
+			}
+		}
+		o.BlocksKeys = o.BlocksKeys || line == lineBlocksKeys
+	}
+	return o
+}

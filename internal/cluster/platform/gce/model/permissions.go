@@ -1,0 +1,72 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/iam"
+)
+
+// callsOf lists the API methods that each action, and the work that always follows it, cannot do without. Reserving an
+// address is optional.
+var callsOf = map[Verb][]string{
+	CreateDisk: {"disks.insert"}, GrowDisk: {"disks.resize"}, TuneDisk: {"disks.update"}, LabelDisks: {"disks.setLabels"}, DeleteDisk: {"disks.delete"},
+	CreateInstance: {"instances.insert"}, DeleteInstance: {"instances.delete"},
+	StartInstance: {"instances.start"}, StopInstance: {"instances.stop"}, ResumeInstance: {"instances.resume"},
+	SetType: {"instances.setMachineType"}, SetAccount: {"instances.setServiceAccount"}, SetRestart: {"instances.setScheduling"},
+	AttachDisk: {"instances.attachDisk"}, DetachDisk: {"instances.detachDisk"},
+	KeepDisk: {"instances.setDiskAutoDelete"}, TieDisk: {"instances.setDiskAutoDelete"},
+	SetLabels: {"instances.setLabels"}, SetTags: {"instances.setTags"}, SetMetadata: {"instances.setMetadata"},
+	Protect: {"instances.setDeletionProtection"}, Unprotect: {"instances.setDeletionProtection"},
+	JoinGroup:      {"instanceGroups.addInstances"},
+	CreateFirewall: {"firewalls.insert"}, ChangeFirewall: {"firewalls.patch"}, DeleteFirewall: {"firewalls.delete"},
+}
+
+// Grants returns the permissions that actions need, by the path of the project, subnetwork, service account or image that must
+// grant them. It includes an image only if a machine is deleted first.
+func (c Config) Grants(actions []Action) map[string][]iam.Permission {
+	all := map[string][]iam.Permission{}
+	deletes := slices.ContainsFunc(actions, Action.NeedsSuccessor)
+	for _, a := range actions {
+		calls := callsOf[a.Do]
+		switch {
+		case len(calls) == 0:
+		case a.Firewall.Name != "":
+			calls = append(slices.Clone(calls), "globalOperations.wait")
+		case a.Do == CreateInstance && len(c.Access.KnownHosts) == 0:
+			calls = append(slices.Clone(calls), "zoneOperations.wait", "instances.getGuestAttributes")
+		default:
+			calls = append(slices.Clone(calls), "zoneOperations.wait")
+		}
+		if (a.Do == CreateInstance || a.Do == SetAccount) && a.Instance.Account != "" {
+			all[AccountsPath+a.Instance.Account] = []iam.Permission{iam.ActAs}
+		}
+		if image := PathOf(a.Instance.Image, c.Project); deletes && a.Do == CreateInstance && !isPublicImage(image) {
+			all[image] = []iam.Permission{iam.UseImage}
+		}
+		for _, p := range iam.Of(calls...) {
+			on := "projects/" + c.Project
+			switch {
+			case p.Scope() == iam.Image, p == iam.UseExternalIP && !a.Instance.Public, p == iam.SetServiceAccount && a.Do == CreateInstance && a.Instance.Account == "":
+				continue
+			case p.Scope() == iam.NetworkProject:
+				on = "projects/" + ProjectOf(a.Firewall.Network)
+			case p.Scope() == iam.Subnetwork:
+				on = c.SubnetworkOf(a.Instance)
+			}
+			if !slices.Contains(all[on], p) {
+				all[on] = append(all[on], p)
+			}
+		}
+	}
+	return all
+}
+
+// isPublicImage reports whether the image is in a project such as debian-cloud or ubuntu-os-cloud, which everybody may use.
+func isPublicImage(image string) bool { return strings.HasSuffix(ProjectOf(image), "-cloud") }
+
+// AccountsPath precedes the email address in the resource name of a service account of any project.
+const AccountsPath = "projects/-/serviceAccounts/"

@@ -1,0 +1,83 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"slices"
+	"strings"
+)
+
+// machineSeries holds the facts about a machine series that restrict a cluster's configuration, from Google's
+// documentation. Anything not recorded here is left to the API to validate.
+type machineSeries struct {
+	generation int
+	disks      string // supported disk types; "" if not checked
+	// extremeCPUs is the minimum vCPU count for attaching a hyperdisk-extreme.
+	extremeCPUs int64
+	// unchanging is true if a machine cannot change to another series, regardless of its generation.
+	unchanging bool
+}
+
+// allSeries is keyed by the first part of a machine type. Series of the fourth generation and later need no entry,
+// because the defaults for an unknown series fit them: they boot from Hyperdisk, and change type only within the
+// series.
+var allSeries = map[string]machineSeries{
+	"f1":  {generation: 1},
+	"g1":  {generation: 1},
+	"n1":  {generation: 1, disks: "pd-standard pd-balanced pd-ssd"},
+	"m1":  {generation: 1, extremeCPUs: 80},
+	"e2":  {generation: 2, disks: "pd-standard pd-balanced pd-ssd"},
+	"n2":  {generation: 2, disks: "pd-standard pd-balanced pd-ssd pd-extreme hyperdisk-extreme hyperdisk-throughput"},
+	"n2d": {generation: 2, disks: "pd-standard pd-balanced pd-ssd hyperdisk-throughput"},
+	"t2d": {generation: 2},
+	"t2a": {generation: 2, unchanging: true},
+	"c2":  {generation: 2},
+	"c2d": {generation: 2},
+	"m2":  {generation: 2},
+	"a2":  {generation: 2, unchanging: true},
+	"g2":  {generation: 2},
+	"c3":  {generation: 3, disks: "pd-balanced pd-ssd hyperdisk-balanced hyperdisk-extreme hyperdisk-throughput", extremeCPUs: 88},
+	"c3d": {generation: 3, extremeCPUs: 60},
+	"h3":  {generation: 3},
+	"m3":  {generation: 3, extremeCPUs: 64},
+	"a3":  {generation: 3},
+	"z3":  {generation: 3},
+	"c4":  {generation: 4, disks: "hyperdisk-balanced hyperdisk-extreme hyperdisk-throughput", extremeCPUs: 96},
+	"c4a": {generation: 4, disks: "hyperdisk-balanced hyperdisk-extreme hyperdisk-throughput", extremeCPUs: 64},
+	"c4d": {generation: 4, disks: "hyperdisk-balanced hyperdisk-extreme", extremeCPUs: 64},
+	"n4":  {generation: 4, disks: "hyperdisk-balanced hyperdisk-throughput"},
+}
+
+// supportsDisk reports whether a machine type supports a disk type.
+func supportsDisk(machineType, kind string) bool {
+	s := allSeries[SeriesOf(machineType)]
+	return s.disks == "" || slices.Contains(strings.Fields(s.disks), kind)
+}
+
+// bootDisk returns the default boot disk type: pd-balanced for the first three generations, and hyperdisk-balanced for
+// later ones.
+func bootDisk(machineType string) string {
+	if s, known := allSeries[SeriesOf(machineType)]; known && s.generation < 4 {
+		return "pd-balanced"
+	}
+	return "hyperdisk-balanced"
+}
+
+// RequiresGVNIC reports whether a machine type requires gVNIC, for which older images have no driver.
+func RequiresGVNIC(machineType string) bool {
+	s, known := allSeries[SeriesOf(machineType)]
+	return !known || s.generation >= 3
+}
+
+// canChangeType reports whether a stopped machine can change to another type without being replaced. That is possible within
+// a series and between series of the first two generations, but never if the machine has or would get local SSDs.
+func canChangeType(have Instance, to string) bool {
+	from := have.MachineType
+	if have.SSDs > 0 || bundlesSSDs(to) {
+		return false
+	}
+	a, b := allSeries[SeriesOf(from)], allSeries[SeriesOf(to)]
+	early := func(s machineSeries) bool { return s.generation > 0 && s.generation <= 2 && !s.unchanging }
+	return SeriesOf(from) == SeriesOf(to) || early(a) && early(b)
+}
