@@ -20,11 +20,11 @@ const AskTimeout = 2 * time.Second
 // kernel.
 var ErrHeld = errors.New("blocked by an unresponsive disk")
 
-// An asker runs queries that block for as long as a disk hangs. Neither a signal nor closing the file interrupts such a
+// An querier runs queries that block for as long as a disk hangs. Neither a signal nor closing the file interrupts such a
 // wait, so the goroutine is abandoned and exits when the disk recovers. At most one goroutine runs per device.
-type asker[T any] struct {
-	question func(ctx context.Context, about string) (T, error)
-	timeout  time.Duration
+type querier[T any] struct {
+	fn      func(ctx context.Context, about string) (T, error)
+	timeout time.Duration
 
 	mu struct {
 		sync.Mutex
@@ -32,13 +32,13 @@ type asker[T any] struct {
 	}
 }
 
-func newAsker[T any](question func(context.Context, string) (T, error)) *asker[T] {
-	a := &asker[T]{question: question, timeout: AskTimeout}
+func newQuerier[T any](question func(context.Context, string) (T, error)) *querier[T] {
+	a := &querier[T]{fn: question, timeout: AskTimeout}
 	a.mu.held = map[string]bool{}
 	return a
 }
 
-func (a *asker[T]) ask(ctx context.Context, about string) (T, error) {
+func (a *querier[T]) query(ctx context.Context, about string) (T, error) {
 	type answer struct {
 		value T
 		err   error
@@ -51,7 +51,7 @@ func (a *asker[T]) ask(ctx context.Context, about string) (T, error) {
 	defer cancel()
 	answers := make(chan answer, 1) // receives one value from the goroutine below; never closed
 	go func() {
-		value, err := a.question(ctx, about)
+		value, err := a.fn(ctx, about)
 		a.release(about) // before the send, so that the caller can query again immediately
 		answers <- answer{value, err}
 	}()
@@ -63,7 +63,7 @@ func (a *asker[T]) ask(ctx context.Context, about string) (T, error) {
 	}
 }
 
-func (a *asker[T]) take(about string) bool {
+func (a *querier[T]) take(about string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.held[about] {
@@ -73,7 +73,7 @@ func (a *asker[T]) take(about string) bool {
 	return true
 }
 
-func (a *asker[T]) release(about string) {
+func (a *querier[T]) release(about string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.mu.held, about)

@@ -68,9 +68,9 @@ type Device struct {
 	Partitions []string // KNames
 	Holders    []string // KNames of the devices stacked on this one, excluding partitions
 
-	known bool   // udev has a record, so the device is not probed
-	short string // udev's ID_SERIAL_SHORT
-	reach string // the newest mount point that no other mount hides
+	known        bool   // udev has a record, so the device is not probed
+	short        string // udev's ID_SERIAL_SHORT
+	visibleMount string // the newest mount point that no other mount hides
 }
 
 // Usage is the space usage of a mounted file system, in bytes.

@@ -19,8 +19,8 @@ import (
 const (
 	majorRAM  = 1
 	majorLoop = 7
-	// questions is the number of devices that are queried concurrently.
-	questions = 8
+	// maxConcurrentQueries is the number of devices that are queried concurrently.
+	maxConcurrentQueries = 8
 )
 
 // Discover returns the devices that lsblk shows, in lsblk's order. It omits RAM disks, the hidden paths of multipath
@@ -37,7 +37,7 @@ func Discover(ctx context.Context, roots Roots) ([]Device, error) {
 	}
 	slices.SortStableFunc(s.devices, func(a, b Device) int { return cmp.Compare(a.number(), b.number()) })
 	s.mounts()
-	s.ask(ctx)
+	s.queryDisks(ctx)
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("listing block devices: %w", err)
 	}
@@ -221,13 +221,13 @@ func (s *scan) mounts() {
 	for i := range s.devices {
 		d := &s.devices[i]
 		for _, m := range slices.Backward(table) {
-			if !d.carries(m) {
+			if !d.isSourceOf(m) {
 				continue
 			}
 			d.MountPoints = append(d.MountPoints, m.Point)
 			d.FSType = cmp.Or(d.FSType, m.FSType)
-			if top, ok := table.Of(m.Point); ok && top.ID == m.ID && d.reach == "" {
-				d.reach = m.Point
+			if top, ok := table.Of(m.Point); ok && top.ID == m.ID && d.visibleMount == "" {
+				d.visibleMount = m.Point
 			}
 		}
 		if len(d.MountPoints) == 0 && (slices.Contains(swaps, d.Path) || slices.Contains(swaps, "/dev/"+d.KName)) {
@@ -236,9 +236,9 @@ func (s *scan) mounts() {
 	}
 }
 
-// carries reports whether m is a mount of this device. It compares device numbers, or the source path if the file
+// isSourceOf reports whether m is a mount of this device. It compares device numbers, or the source path if the file
 // system has a synthetic number (btrfs: 0:45).
-func (d *Device) carries(m mountinfo.Mount) bool {
+func (d *Device) isSourceOf(m mountinfo.Mount) bool {
 	if m.Major == d.Major && m.Minor == d.Minor {
 		return true
 	}
@@ -256,11 +256,11 @@ func parseSwaps(data []byte) []string {
 	return files
 }
 
-// ask fills in the attributes that require disk I/O, querying several devices concurrently. An unresponsive device
+// queryDisks fills in the attributes that require disk I/O, querying several devices concurrently. An unresponsive device
 // keeps the attributes from sysfs.
-func (s *scan) ask(ctx context.Context) {
+func (s *scan) queryDisks(ctx context.Context) {
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, questions) // one token per query in flight
+	slots := make(chan struct{}, maxConcurrentQueries) // one token per query in flight
 	for i := range s.devices {
 		d := &s.devices[i]
 		slots <- struct{}{}
@@ -278,8 +278,8 @@ func (s *scan) ask(ctx context.Context) {
 					d.DiskName = namespaceName(b)
 				}
 			}
-			if s.roots.Usage != nil && d.reach != "" {
-				if u, err := s.roots.Usage(ctx, d.reach); err == nil {
+			if s.roots.Usage != nil && d.visibleMount != "" {
+				if u, err := s.roots.Usage(ctx, d.visibleMount); err == nil {
 					d.Usage = &u
 				}
 			}

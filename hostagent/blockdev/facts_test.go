@@ -194,25 +194,25 @@ func TestHangingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		back := make(chan struct{}) // closed when the disk recovers
 		var questions atomic.Int32
-		a := newAsker(func(_ context.Context, about string) (string, error) {
+		a := newQuerier(func(_ context.Context, about string) (string, error) {
 			questions.Add(1)
 			if about == "/dev/hangs" {
 				<-back // uninterruptible, as in the kernel
 			}
 			return "answer", nil
 		})
-		if _, err := a.ask(t.Context(), "/dev/hangs"); !errors.Is(err, ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := a.query(t.Context(), "/dev/hangs"); !errors.Is(err, ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("first query: got %v, want ErrHeld from the timeout", err)
 		}
-		if _, err := a.ask(t.Context(), "/dev/hangs"); !errors.Is(err, ErrHeld) || questions.Load() != 1 {
+		if _, err := a.query(t.Context(), "/dev/hangs"); !errors.Is(err, ErrHeld) || questions.Load() != 1 {
 			t.Errorf("second query: got %v after %d calls, want ErrHeld after one call", err, questions.Load())
 		}
-		if got, err := a.ask(t.Context(), "/dev/well"); got != "answer" || err != nil {
+		if got, err := a.query(t.Context(), "/dev/well"); got != "answer" || err != nil {
 			t.Errorf("another disk: %q, %v", got, err)
 		}
 		close(back)
 		synctest.Wait()
-		if got, err := a.ask(t.Context(), "/dev/hangs"); got != "answer" || err != nil {
+		if got, err := a.query(t.Context(), "/dev/hangs"); got != "answer" || err != nil {
 			t.Errorf("after the disk recovered: %q, %v", got, err)
 		}
 	})
@@ -220,10 +220,10 @@ func TestHangingDisk(t *testing.T) {
 
 // A caller may query a device again as soon as it has a result. If the device is released after the result is sent,
 // this test fails within a few hundred queries.
-func TestAskedAgain(t *testing.T) {
-	a := newAsker(func(_ context.Context, about string) (string, error) { return about, nil })
+func TestImmediateRequery(t *testing.T) {
+	a := newQuerier(func(_ context.Context, about string) (string, error) { return about, nil })
 	for i := range 20000 {
-		if _, err := a.ask(t.Context(), "/dev/well"); err != nil {
+		if _, err := a.query(t.Context(), "/dev/well"); err != nil {
 			t.Fatalf("query %d: %v", i, err)
 		}
 	}

@@ -87,7 +87,7 @@ func vendorDesignator(page []byte) string {
 			return ""
 		}
 		if rest[1]&0x3f == 0 {
-			return plain(rest[4 : 4+n])
+			return sanitizeName(rest[4 : 4+n])
 		}
 		rest = rest[4+n:]
 	}
@@ -114,11 +114,11 @@ func namespaceName(b []byte) string {
 	if json.Unmarshal(text, &said) != nil {
 		return ""
 	}
-	return plain([]byte(said.DeviceName))
+	return sanitizeName([]byte(said.DeviceName))
 }
 
-// plain returns b without padding, or "" if it contains a slash, a space, a control character or non-ASCII text.
-func plain(b []byte) string {
+// sanitizeName returns b without padding, or "" if it contains a slash, a space, a control character or non-ASCII text.
+func sanitizeName(b []byte) string {
 	s := strings.TrimSpace(strings.TrimRight(string(b), "\x00"))
 	if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == '/' || r >= 0x7f }) {
 		return ""

@@ -32,8 +32,8 @@ func Host() Roots {
 		Proc:     os.DirFS("/proc"),
 		Udev:     os.DirFS("/run/udev"),
 		Dev:      os.DirFS("/dev"),
-		Probe:    newAsker(blkid).ask,
-		Identify: newAsker(identify).ask,
-		Usage:    newAsker(statfs).ask,
+		Probe:    newQuerier(blkid).query,
+		Identify: newQuerier(identify).query,
+		Usage:    newQuerier(statfs).query,
 	}
 }

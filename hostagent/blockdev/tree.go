@@ -24,15 +24,15 @@ func Tree(devices []Device) []Node {
 	var roots []Node
 	for i := range devices {
 		if len(devices[i].Parents) == 0 {
-			roots = append(roots, grow(devices, position, i, nil, nil))
+			roots = append(roots, buildNode(devices, position, i, nil, nil))
 		}
 	}
 	return roots
 }
 
-// grow builds the subtree of one device. above holds its ancestors, to break the cycles that sysfs can show while a
+// buildNode builds the subtree of one device. above holds its ancestors, to break the cycles that sysfs can show while a
 // device stack is being rebuilt.
-func grow(devices []Device, position map[string]int, at int, parent *Device, above []int) Node {
+func buildNode(devices []Device, position map[string]int, at int, parent *Device, above []int) Node {
 	d := &devices[at]
 	n := Node{Device: d, Parent: parent}
 	above = append(slices.Clone(above), at)
@@ -44,7 +44,7 @@ func grow(devices []Device, position map[string]int, at int, parent *Device, abo
 	}
 	slices.Sort(below)
 	for _, i := range slices.Compact(below) {
-		n.Children = append(n.Children, grow(devices, position, i, d, above))
+		n.Children = append(n.Children, buildNode(devices, position, i, d, above))
 	}
 	return n
 }

@@ -203,7 +203,7 @@ func Apply(w Want) (string, error) {
 		id, err = made.StoreID, store.Create(w.Path, made)
 	}
 	if err == nil && w.Owner != nil {
-		err = own(w)
+		err = ensureOwner(w)
 	}
 	return id, err
 }
@@ -220,11 +220,11 @@ func makeParents(path string) error {
 // sideName is the only directory that engines create in a side directory.
 const sideName = "side"
 
-// own changes the owner of the directory of w if the directory, or a file that the engine opens first, has a different
+// ensureOwner changes the owner of the directory of w if the directory, or a file that the engine opens first, has a different
 // owner. This also repairs an earlier run that was interrupted after creating the directory. A store is changed
 // recursively. A side directory may contain other users' files, so only the directory itself and the engines'
 // subdirectory are changed.
-func own(w Want) error {
+func ensureOwner(w Want) error {
 	root, err := os.OpenRoot(w.Path) // prevents symbolic links from escaping the directory
 	if err != nil {
 		return err

@@ -125,7 +125,7 @@ func (k *Keyring) heldLocked(now time.Time) (Held, error) {
 	if h.CAs, err = k.trustedLocked(rec, now); err != nil || len(h.CAs) == 0 {
 		return h, err
 	}
-	h.CAKey = k.signs(now)
+	h.CAKey = k.canSign(now)
 	h.Exposed = slices.ContainsFunc(h.CAs, func(c *x509.Certificate) bool { return Fingerprint(c) == rec.ExposedCA })
 	if !Exists(k.dir.Node().Cert) {
 		return h, nil
@@ -137,8 +137,8 @@ func (k *Keyring) heldLocked(now time.Time) (Held, error) {
 	return h, nil
 }
 
-// signs reports whether the newest CA's key is present and usable.
-func (k *Keyring) signs(now time.Time) bool {
+// canSign reports whether the newest CA's key is present and usable.
+func (k *Keyring) canSign(now time.Time) bool {
 	_, err := OpenCA(k.dir.CA(), k.dir.CAKey(), k.dir.HostKey(), now)
 	return err == nil
 }
@@ -195,7 +195,7 @@ func (k *Keyring) MakeCA(o Owner, rotation string, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return k.placeLocked(rec, o, ca, append([]*x509.Certificate{ca.Cert}, trusted...), host, rotation)
+	return k.installLocked(rec, o, ca, append([]*x509.Certificate{ca.Cert}, trusted...), host, rotation)
 }
 
 // Exported is a CA in transit to other nodes.
@@ -267,7 +267,7 @@ func (k *Keyring) Import(o Owner, in Exported, now time.Time) error {
 			}
 		}
 	}
-	return k.placeLocked(rec, o, ca, cas, host, in.Rotation)
+	return k.installLocked(rec, o, ca, cas, host, in.Rotation)
 }
 
 // Issue generates a new key for the node and signs its certificate with the newest CA.
@@ -365,8 +365,8 @@ func (k *Keyring) trustedLocked(rec keyringRecord, now time.Time) ([]*x509.Certi
 	return cas, err
 }
 
-// placeLocked installs cas and the key of ca, which is the first of them.
-func (k *Keyring) placeLocked(rec keyringRecord, o Owner, ca *CA, cas []*x509.Certificate, host *HostKey, rotation string) error {
+// installLocked installs cas and the key of ca, which is the first of them.
+func (k *Keyring) installLocked(rec keyringRecord, o Owner, ca *CA, cas []*x509.Certificate, host *HostKey, rotation string) error {
 	sealed, err := ca.Export(host.Public())
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func writeFile(s *Step, key Key) (*Disk, error) {
 	if err := atomicfile.Write(f.Path, content, atomicfile.Owner{UID: uid, GID: gid, Mode: f.mode()}); err != nil {
 		return nil, err
 	}
-	return lookAt(f.Path, s.Name, key)
+	return inspectFile(f.Path, s.Name, key)
 }
 
 // makeDirs durably creates a directory and its missing parents.
@@ -90,9 +90,9 @@ func (f *File) ids() (uid, gid int, err error) {
 	return uid, gid, nil
 }
 
-// lookAt returns the state of a step's file, or nil if it does not exist. Anything that is not a regular file, or is
+// inspectFile returns the state of a step's file, or nil if it does not exist. Anything that is not a regular file, or is
 // larger than a step can write, has an empty sum and therefore counts as changed.
-func lookAt(path, step string, key Key) (*Disk, error) {
+func inspectFile(path, step string, key Key) (*Disk, error) {
 	// Do not follow a symbolic link, and do not block on a FIFO.
 	fd, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {

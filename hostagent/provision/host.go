@@ -25,11 +25,11 @@ import (
 type Host struct {
 	dir, node string
 	// attempt runs a step once. For a file step, it returns the state of the written file.
-	attempt func(ctx context.Context, s *Step, g given) (*Disk, error)
+	attempt func(ctx context.Context, s *Step, g runInputs) (*Disk, error)
 }
 
-// given holds the inputs that all steps of a run share.
-type given struct {
+// runInputs holds the inputs that all steps of a run share.
+type runInputs struct {
 	key Key
 	// secrets holds the secrets of all steps, because a command may print what an earlier step wrote. unknown names the
 	// secrets whose values are unavailable. If there are any, output cannot be redacted and is not shown.
@@ -122,7 +122,7 @@ func (h *Host) plan(steps []Step, key Key, look bool) (Plan, Record, error) {
 			break
 		}
 		if was := record.Steps[steps[i].Name].Disk; was != nil {
-			if disk[steps[i].Name], err = lookAt(was.Path, steps[i].Name, key); err != nil {
+			if disk[steps[i].Name], err = inspectFile(was.Path, steps[i].Name, key); err != nil {
 				return nil, record, err
 			}
 		}
@@ -165,7 +165,7 @@ func (h *Host) run(ctx context.Context, steps []Step, report func(Event), resume
 	if report == nil {
 		report = func(Event) {}
 	}
-	r := &run{host: h, record: record, given: given{key: key, lock: lock}, report: report}
+	r := &run{host: h, record: record, given: runInputs{key: key, lock: lock}, report: report}
 	byName := map[string]*Step{}
 	for i := range steps {
 		byName[steps[i].Name] = &steps[i]
@@ -234,7 +234,7 @@ func unlock(lock *os.File, held bool) {
 type run struct {
 	host   *Host
 	record Record
-	given  given
+	given  runInputs
 	report func(Event)
 }
 
@@ -313,7 +313,7 @@ func (r *run) attempts(ctx context.Context, s *Step, d Decision) (*Disk, int, er
 	}
 }
 
-func (h *Host) do(ctx context.Context, s *Step, g given) (*Disk, error) {
+func (h *Host) do(ctx context.Context, s *Step, g runInputs) (*Disk, error) {
 	if s.File != nil {
 		return writeFile(s, g.key)
 	}

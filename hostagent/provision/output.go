@@ -27,7 +27,7 @@ type output struct {
 	}
 }
 
-func newOutput(g given) *output {
+func newOutput(g runInputs) *output {
 	o := &output{unknown: g.unknown, secrets: parts(g.secrets)}
 	for _, s := range o.secrets {
 		o.extra = max(o.extra, len(s))

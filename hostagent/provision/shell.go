@@ -36,7 +36,7 @@ const (
 // runShell runs the commands once. It returns after the shell has exited and the rest of its process group has been
 // killed, or with ErrHeld if the shell is still blocked in the kernel after SIGKILL. Secrets are redacted from the
 // error.
-func runShell(ctx context.Context, node string, s *Step, g given) error {
+func runShell(ctx context.Context, node string, s *Step, g runInputs) error {
 	sh := s.Shell
 	script, err := memfd(sh.text())
 	if err != nil {

@@ -42,7 +42,7 @@ func TestShell(t *testing.T) {
 		{"no such user", &Step{Name: "s", Shell: &Shell{User: "no-such-user", Script: "true"}}, "unknown user"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			err := runShell(t.Context(), "n1", tc.step, given{})
+			err := runShell(t.Context(), "n1", tc.step, runInputs{})
 			if tc.says == "" && err != nil || tc.says != "" && (err == nil || !strings.Contains(err.Error(), tc.says)) {
 				t.Errorf("got %v, want %q", err, tc.says)
 			}
@@ -53,7 +53,7 @@ func TestShell(t *testing.T) {
 // The agent's own environment does not reach a command.
 func TestEnvironmentIsClean(t *testing.T) {
 	t.Setenv("HOLDFAST_PROVISION_TEST", "leaked")
-	if err := runShell(t.Context(), "n1", shell(`test -z "${HOLDFAST_PROVISION_TEST-}"`), given{}); err != nil {
+	if err := runShell(t.Context(), "n1", shell(`test -z "${HOLDFAST_PROVISION_TEST-}"`), runInputs{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -63,7 +63,7 @@ func TestUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("requires root to switch users")
 	}
-	err := runShell(t.Context(), "n1", &Step{Name: "s", Shell: &Shell{User: "nobody", Script: `test "$(id -un) $USER $(id -G)" = "nobody nobody $(id -g)"`}}, given{})
+	err := runShell(t.Context(), "n1", &Step{Name: "s", Shell: &Shell{User: "nobody", Script: `test "$(id -un) $USER $(id -G)" = "nobody nobody $(id -g)"`}}, runInputs{})
 	if err != nil {
 		t.Error(err)
 	}
@@ -105,7 +105,7 @@ func TestTimeoutEndsTheGroup(t *testing.T) {
 				child = pidFile(t, path)
 				cancel(fmt.Errorf("%w: more than 1s", ErrTimeout))
 			}()
-			err := runShell(ctx, "n1", s, given{})
+			err := runShell(ctx, "n1", s, runInputs{})
 			if !errors.Is(err, ErrTimeout) {
 				t.Errorf("got %v, want ErrTimeout", err)
 			}
@@ -146,7 +146,7 @@ func end(t *testing.T, pid int) {
 func TestNothingIsLeft(t *testing.T) {
 	dir := t.TempDir()
 	s := &Step{Name: "s", Shell: &Shell{Dir: dir, Script: "sleep 1000 & echo $! > child"}}
-	if err := runShell(t.Context(), "n1", s, given{}); err != nil {
+	if err := runShell(t.Context(), "n1", s, runInputs{}); err != nil {
 		t.Fatal(err)
 	}
 	if child := pidFile(t, filepath.Join(dir, "child")); !eventually(t, func() bool { return gone(child) }) {
@@ -157,7 +157,7 @@ func TestNothingIsLeft(t *testing.T) {
 
 // Only the tail of a long output is kept.
 func TestOutputIsBounded(t *testing.T) {
-	err := runShell(t.Context(), "n1", shell("i=0; while [ $i -lt 20000 ]; do i=$((i+1)); echo line $i; done; exit 1"), given{})
+	err := runShell(t.Context(), "n1", shell("i=0; while [ $i -lt 20000 ]; do i=$((i+1)); echo line $i; done; exit 1"), runInputs{})
 	if err == nil || len(err.Error()) > tailBytes+200 || !strings.HasSuffix(err.Error(), "line 20000") || !strings.Contains(err.Error(), "output:\n… ") {
 		t.Errorf("%d bytes: %.200v", len(fmt.Sprint(err)), err)
 	}
@@ -250,7 +250,7 @@ func TestSecretAtTheCut(t *testing.T) {
 	}
 	secret := b.String()
 	for n := range 2 * len(secret) {
-		o := newOutput(given{secrets: []string{secret}})
+		o := newOutput(runInputs{secrets: []string{secret}})
 		// Use a single write, so that the retained tail starts one byte later in each iteration.
 		_, _ = o.Write([]byte(strings.Repeat(secret, 200) + strings.Repeat(".", n)))
 		if got := strings.ReplaceAll(o.String(), hidden, ""); strings.Trim(got, "… .") != "" {
@@ -267,7 +267,7 @@ func FuzzOutput(f *testing.F) {
 			return
 		}
 		text := strings.Repeat(before+secret+after, int(n)%2000+1)
-		o := newOutput(given{secrets: []string{secret}})
+		o := newOutput(runInputs{secrets: []string{secret}})
 		for len(text) > 0 {
 			k := min(int(step)+1, len(text))
 			_, _ = o.Write([]byte(text[:k]))
@@ -281,7 +281,7 @@ func FuzzOutput(f *testing.F) {
 }
 
 // The shell must exist. Skipping instead would hide all the tests above.
-func TestShellIsThere(t *testing.T) {
+func TestShellExists(t *testing.T) {
 	if _, err := exec.LookPath(shellPath); err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func show(root, s string) string {
 // tell runs the steps and returns a log of the events.
 func tell(host *Host, do func(context.Context, []Step, func(Event)) (Result, error), steps []Step, fail, crash string) (text string) {
 	type end struct{}
-	host.attempt = func(_ context.Context, s *Step, g given) (*Disk, error) {
+	host.attempt = func(_ context.Context, s *Step, g runInputs) (*Disk, error) {
 		switch {
 		case s.Name == crash:
 			panic(end{})

@@ -80,7 +80,7 @@ func (n *modelNode) call(ctx context.Context, do func() error) error {
 	if m.calls == m.cut {
 		if m.lost {
 			_ = do() // the response is lost
-			m.look(n.name)
+			m.checkTrust(n.name)
 		}
 		m.end()
 		return ctx.Err()
@@ -89,12 +89,12 @@ func (n *modelNode) call(ctx context.Context, do func() error) error {
 		return fmt.Errorf("%w: no route", agentapi.ErrUnreachable)
 	}
 	err := do()
-	m.look(n.name)
+	m.checkTrust(n.name)
 	return err
 }
 
-// look checks the invariant that every engine trusts every other engine.
-func (m *model) look(at string) {
+// checkTrust checks the invariant that every engine trusts every other engine.
+func (m *model) checkTrust(at string) {
 	for _, a := range m.nodes {
 		for _, b := range m.nodes {
 			if a.cert != nil && b.cert != nil && !slices.ContainsFunc(b.cas, func(c agentapi.Certificate) bool { return c.Fingerprint == a.cert.Issuer }) {
@@ -221,7 +221,7 @@ func (m *model) specs() {
 			n.use()
 		}
 	}
-	m.look("specs")
+	m.checkTrust("specs")
 }
 
 func (m *model) String() string {

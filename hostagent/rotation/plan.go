@@ -145,7 +145,7 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 		if i := slices.IndexFunc(servers, func(n string) bool { return nodes[n].CACopy == agentapi.CACopyUnread }); i >= 0 {
 			return nil, fmt.Errorf("%w: %s. Fix the problems that its agent reports, and try again", ErrUnread, servers[i])
 		}
-		return alone(want, &Step{Do: Make, Node: servers[0], Rotation: want.CARotation})
+		return ifAllResponsive(want, &Step{Do: Make, Node: servers[0], Rotation: want.CARotation})
 	}
 	isNewest := func(p agentapi.PKI) bool { return len(p.CAs) > 0 && p.CAs[0].Fingerprint == newest }
 	at := slices.IndexFunc(servers, func(n string) bool { return isNewest(nodes[n]) && nodes[n].CAKey })
@@ -167,7 +167,7 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 		}
 	}
 	// Each remaining step requires all nodes to be responsive and up to date.
-	s := rely(names, nodes, want, newest, source)
+	s := nextAfterTrust(names, nodes, want, newest, source)
 	if s == nil || want.Hold && s.Do != Make {
 		return nil, nil
 	}
@@ -176,11 +176,11 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 			return &Step{Do: Await, Node: n}, nil
 		}
 	}
-	return alone(want, s)
+	return ifAllResponsive(want, s)
 }
 
-// rely returns the next step once every node trusts the newest CA.
-func rely(names []string, nodes map[string]agentapi.PKI, want Want, newest, source string) *Step {
+// nextAfterTrust returns the next step once every node trusts the newest CA.
+func nextAfterTrust(names []string, nodes map[string]agentapi.PKI, want Want, newest, source string) *Step {
 	for _, n := range names {
 		if c := nodes[n].Certificate; c != nil && (c.Issuer != newest || slices.Contains(want.Replace, c.Fingerprint)) {
 			if !nodes[n].CAKey {
@@ -200,8 +200,8 @@ func rely(names []string, nodes map[string]agentapi.PKI, want Want, newest, sour
 	return nil
 }
 
-// alone returns s if every node is responsive, and ErrSilent otherwise.
-func alone(want Want, s *Step) (*Step, error) {
+// ifAllResponsive returns s if every node is responsive, and ErrSilent otherwise.
+func ifAllResponsive(want Want, s *Step) (*Step, error) {
 	if len(want.Silent) == 0 {
 		return s, nil
 	}

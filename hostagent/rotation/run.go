@@ -29,12 +29,12 @@ type Agent interface {
 }
 
 // awaitBound is how long to wait for an engine to load new files. The engine is notified immediately, and also polls
-// every ten seconds. The interval between queries doubles from awaitFirst to awaitMost, because a query may be a
+// every ten seconds. The interval between queries doubles from awaitFirst to awaitMaxInterval, because a query may be a
 // command on a remote machine.
 const (
-	awaitBound = 40 * time.Second
-	awaitFirst = 200 * time.Millisecond
-	awaitMost  = 2 * time.Second
+	awaitBound       = 40 * time.Second
+	awaitFirst       = 200 * time.Millisecond
+	awaitMaxInterval = 2 * time.Second
 )
 
 // Run brings the nodes to want, one step at a time. nodes must contain all nodes of the cluster. If tell is not nil, it
@@ -58,7 +58,7 @@ func Run(ctx context.Context, nodes map[string]Agent, want Want, tell func(forma
 			return nil, fmt.Errorf("%v: the agent completed the step, but its status does not show it", s)
 		}
 		return &step.Step{Text: s.String(), Do: func(ctx context.Context) error {
-			if err := take(ctx, nodes, said, want, s); err != nil {
+			if err := runStep(ctx, nodes, said, want, s); err != nil {
 				return err
 			}
 			if tell != nil {
@@ -113,7 +113,7 @@ func Ask(ctx context.Context, nodes map[string]Agent) (said map[string]agentapi.
 	return said, silent, err
 }
 
-func take(ctx context.Context, nodes map[string]Agent, said map[string]agentapi.PKI, want Want, s Step) error {
+func runStep(ctx context.Context, nodes map[string]Agent, said map[string]agentapi.PKI, want Want, s Step) error {
 	n := nodes[s.Node]
 	var err error
 	switch s.Do {
@@ -164,7 +164,7 @@ func await(ctx context.Context, n Agent) error {
 		}
 		select {
 		case <-time.After(next):
-			next = min(2*next, awaitMost)
+			next = min(2*next, awaitMaxInterval)
 		case <-bounded.Done():
 			if ctx.Err() != nil {
 				return ctx.Err()

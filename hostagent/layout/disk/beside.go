@@ -22,15 +22,15 @@ import (
 // CADir is the directory at the root of a data disk in which the agent keeps a copy of the cluster's CA.
 const CADir = "holdfast-ca"
 
-// beside returns the topmost of the entries that were created neither by the spec nor by mkfs. entries are relative to
+// unexpectedEntries returns the topmost of the entries that were created neither by the spec nor by mkfs. entries are relative to
 // the file system's root, with parents before their children. If hasStore is true, everything in the store's directory
 // is expected.
-func (w Disk) beside(entries []string, hasStore bool) []string {
+func (w Disk) unexpectedEntries(entries []string, hasStore bool) []string {
 	var strange []string
 	for _, e := range entries {
 		below := func(dir string) bool { return e == dir || strings.HasPrefix(e, dir+"/") }
 		switch {
-		case below("lost+found") || below(CADir) || w.leads(e):
+		case below("lost+found") || below(CADir) || w.isOnDirectoryPath(e):
 		case hasStore && below(w.StoreDir):
 		case path.Dir(e) == w.StoreDir && slices.Contains([]string{"lost+found", store.LockName, store.FileName + ".tmp"}, path.Base(e)): // left by an interrupted creation
 		case slices.ContainsFunc(strange, below):
@@ -41,8 +41,8 @@ func (w Disk) beside(entries []string, hasStore bool) []string {
 	return strange
 }
 
-// leads reports whether e is one of the spec's directories or an ancestor of one.
-func (w Disk) leads(e string) bool {
+// isOnDirectoryPath reports whether e is one of the spec's directories or an ancestor of one.
+func (w Disk) isOnDirectoryPath(e string) bool {
 	return slices.ContainsFunc(w.Directories, func(d Directory) bool { return d.Path == e || strings.HasPrefix(d.Path, e+"/") })
 }
 
@@ -61,7 +61,7 @@ func (w Disk) entries(hasStore bool) ([]string, error) {
 		for _, e := range in {
 			name := path.Join(dir, e.Name())
 			all = append(all, name)
-			if e.IsDir() && w.leads(name) && (!hasStore || name != w.StoreDir) {
+			if e.IsDir() && w.isOnDirectoryPath(name) && (!hasStore || name != w.StoreDir) {
 				if err := list(name); err != nil {
 					return err
 				}
@@ -73,19 +73,19 @@ func (w Disk) entries(hasStore bool) ([]string, error) {
 	return all, err
 }
 
-// inside reads the store's identity and the unexpected files from the mounted file system of w.
-func (c *Content) inside(w Disk) {
+// readMounted reads the store's identity and the unexpected files from the mounted file system of w.
+func (c *Content) readMounted(w Disk) {
 	c.setStore(store.Read(filepath.Join(w.Mount, w.StoreDir)))
 	entries, err := w.entries(c.Store != nil)
 	if err != nil {
 		c.StoreErr = err.Error()
 		return
 	}
-	c.Beside = w.beside(entries, c.Store != nil)
+	c.Beside = w.unexpectedEntries(entries, c.Store != nil)
 }
 
-// few formats the first few names for an error message.
-func few(names []string) string {
+// summarizeNames formats the first few names for an error message.
+func summarizeNames(names []string) string {
 	const shown = 3
 	s := strings.Join(names[:min(len(names), shown)], ", ")
 	if len(names) > shown {

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
-func TestBeside(t *testing.T) {
+func TestUnexpectedEntries(t *testing.T) {
 	d := Disk{StoreDir: "a/store", Directories: []Directory{{Path: "a/store"}}}
 	for _, tc := range []struct {
 		name     string
@@ -34,7 +34,7 @@ func TestBeside(t *testing.T) {
 		{"a log without an identity", "a a/store a/store/raft", false, []string{"a/store/raft"}},
 		{"a name with the same prefix", "a a/store2", true, []string{"a/store2"}},
 	} {
-		if diff := cmp.Diff(tc.want, d.beside(strings.Fields(tc.entries), tc.hasStore)); diff != "" {
+		if diff := cmp.Diff(tc.want, d.unexpectedEntries(strings.Fields(tc.entries), tc.hasStore)); diff != "" {
 			t.Errorf("%s: %s", tc.name, diff)
 		}
 	}
@@ -106,7 +106,7 @@ func TestPartialListingProvesNothing(t *testing.T) {
 		"./store\n./lost+found/#12":     {unlisted},
 		"./store\n./lost+found/#1end\n": {unlisted},
 	} {
-		if diff := cmp.Diff(want, d.beside(parseListing(listing), true)); diff != "" {
+		if diff := cmp.Diff(want, d.unexpectedEntries(parseListing(listing), true)); diff != "" {
 			t.Errorf("%q: %s", listing, diff)
 		}
 	}

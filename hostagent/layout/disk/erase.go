@@ -72,7 +72,7 @@ func owned(d Disk, m Machine) (*blockdev.Device, Content) {
 // Reason explains why a file system that is not Proven is kept.
 func (o *Owned) Reason() string {
 	if len(o.Beside) > 0 {
-		return "it contains more than a store of the node: " + few(o.Beside)
+		return "it contains more than a store of the node: " + summarizeNames(o.Beside)
 	}
 	return "it contains no store, so its owner cannot be determined"
 }

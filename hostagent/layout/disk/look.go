@@ -72,7 +72,7 @@ func probe(ctx context.Context, roots blockdev.Roots, d *blockdev.Device) Conten
 	if roots.Probe == nil {
 		return Content{Err: "the device could not be inspected"}
 	}
-	p, err := ask(ctx, roots, d.Path)
+	p, err := probeWithRetry(ctx, roots, d.Path)
 	if err != nil {
 		return Content{Err: err.Error()}
 	}
@@ -81,15 +81,15 @@ func probe(ctx context.Context, roots blockdev.Roots, d *blockdev.Device) Conten
 	return c
 }
 
-// A probe is retried every askAgain for up to askFor. On a busy machine, blkid may not even start within
+// A probe is retried every probeInterval for up to probeTimeout. On a busy machine, blkid may not even start within
 // blockdev.AskTimeout, and that must not be mistaken for a hung disk.
 const (
-	askFor   = 10 * time.Second
-	askAgain = 500 * time.Millisecond
+	probeTimeout  = 10 * time.Second
+	probeInterval = 500 * time.Millisecond
 )
 
-func ask(ctx context.Context, roots blockdev.Roots, path string) (blockdev.Properties, error) {
-	late := time.NewTimer(askFor)
+func probeWithRetry(ctx context.Context, roots blockdev.Roots, path string) (blockdev.Properties, error) {
+	late := time.NewTimer(probeTimeout)
 	defer late.Stop()
 	for {
 		p, err := roots.Probe(ctx, path)
@@ -97,7 +97,7 @@ func ask(ctx context.Context, roots blockdev.Roots, path string) (blockdev.Prope
 			return p, err
 		}
 		select {
-		case <-time.After(askAgain):
+		case <-time.After(probeInterval):
 		case <-late.C:
 			return p, err
 		case <-ctx.Done():
@@ -124,12 +124,12 @@ func inspect(ctx context.Context, w Disk, d *blockdev.Device, c Content, mounted
 	}
 	switch {
 	case mounted:
-		c.inside(w)
+		c.readMounted(w)
 	case len(d.MountPoints) > 0: // mounted elsewhere, which is refused
 	default:
 		id, entries, err := peek(ctx, w, d.Path)
 		c.setStore(id, err)
-		c.Beside = w.beside(entries, c.Store != nil)
+		c.Beside = w.unexpectedEntries(entries, c.Store != nil)
 	}
 	return c
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 )
 
-// A probe that times out is retried. If the disk stays unresponsive for askFor, the refusal is marked Unsure.
-func TestAskAgain(t *testing.T) {
+// A probe that times out is retried. If the disk stays unresponsive for probeTimeout, the refusal is marked Unsure.
+func TestProbeRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &blockdev.Device{Path: "/dev/sdb", Size: 1}
 		asked := 0
@@ -30,7 +30,7 @@ func TestAskAgain(t *testing.T) {
 		roots.Probe = func(context.Context, string) (blockdev.Properties, error) { return nil, blockdev.ErrHeld }
 		began := time.Now()
 		c := probe(t.Context(), roots, d)
-		if took := time.Since(began); c.Err == "" || took < askFor || took > askFor+askAgain {
+		if took := time.Since(began); c.Err == "" || took < probeTimeout || took > probeTimeout+probeInterval {
 			t.Errorf("%+v after %v", c, took)
 		}
 		if r := untouchable(d, c); r == nil || !r.Unsure {

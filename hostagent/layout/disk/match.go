@@ -125,7 +125,7 @@ func (w Disk) choose(m Machine, taken map[string]string) (*blockdev.Device, *Ref
 	case 1:
 		return fit[0], nil
 	case 0:
-		return nil, &Refusal{Field: w.Field + ".match", Want: w.Match.String(), Found: seen(m), Next: "Attach the disk, or correct the spec. `holdfast devices -json` lists all devices."}
+		return nil, &Refusal{Field: w.Field + ".match", Want: w.Match.String(), Found: describeDisks(m), Next: "Attach the disk, or correct the spec. `holdfast devices -json` lists all devices."}
 	}
 	return nil, &Refusal{Field: w.Field + ".match", Want: w.Match.String(), Found: fmt.Sprintf("%d of them: %s", len(fit), list(fit)), Next: "Select one by its serial number or its link in /dev/disk/by-id."}
 }
@@ -160,8 +160,8 @@ func (w Disk) blank(m Machine, fit []*blockdev.Device) ([]*blockdev.Device, *Ref
 	return blank, unknown
 }
 
-// seen lists the machine's disks for the message that no device matches.
-func seen(m Machine) string {
+// describeDisks lists the machine's disks for the message that no device matches.
+func describeDisks(m Machine) string {
 	var disks []*blockdev.Device
 	for i := range m.Devices {
 		if d := &m.Devices[i]; d.Type == blockdev.TypeDisk {

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// peekMost is the maximum size of a file listing, in bytes. An acceptable file system has a much shorter listing.
-const peekMost = 64 << 10
+// maxListingBytes is the maximum size of a file listing, in bytes. An acceptable file system has a much shorter listing.
+const maxListingBytes = 64 << 10
 
 // listEnd is the last line of a complete listing. unlisted is the placeholder for the entries that an incomplete
 // listing lacks.
@@ -60,7 +60,7 @@ func peek(ctx context.Context, w Disk, device string) (id store.Identity, entrie
 	// The script prints the identity, a NUL byte, and the file names relative to the file system's root.
 	const script = `mount -t "$1" -o "$2" "$3" "$4" && cd "$4" && if [ -e "$5" ]; then cat "./$5"; fi && printf '\000' && { find . -mindepth 1 -maxdepth "$6" && echo ` + listEnd + `; } | head -c "$7"`
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, "peek", w.FSType, options, device, dir,
-		filepath.Join(w.StoreDir, store.FileName), strconv.Itoa(w.depth()), strconv.Itoa(peekMost))
+		filepath.Join(w.StoreDir, store.FileName), strconv.Itoa(w.depth()), strconv.Itoa(maxListingBytes))
 	cmd.Env = toolEnv
 	cmd.WaitDelay = time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}

@@ -256,7 +256,7 @@ func sameStore(w Disk, device string, c Content) error {
 			return refuse("store.store_id", want.StoreID, "no store in "+w.StoreDir, w.otherwise())
 		}
 		if len(c.Beside) > 0 {
-			return refuse("match", "a file system with a store of this node in "+w.StoreDir+", or an empty one", few(c.Beside),
+			return refuse("match", "a file system with a store of this node in "+w.StoreDir+", or an empty one", summarizeNames(c.Beside),
 				"Specify another device: all clusters use the same label. Empty the file system manually if its contents are not needed.")
 		}
 		return nil

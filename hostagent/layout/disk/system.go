@@ -62,15 +62,15 @@ func (s *system) run(ctx context.Context, name string, args ...string) error {
 func (s *system) do(ctx context.Context, step Step) error {
 	switch step.Do {
 	case Wipe:
-		return s.alone(ctx, step, *step.Signature, "wipefs", "--all", "--types", step.Signature.Type, step.Device)
+		return s.runExclusive(ctx, step, *step.Signature, "wipefs", "--all", "--types", step.Signature.Type, step.Device)
 	case MakeFS:
-		return s.alone(ctx, step, Signature{}, mkfs[step.FSType], append(mkfsOptions(step), step.Device)...)
+		return s.runExclusive(ctx, step, Signature{}, mkfs[step.FSType], append(mkfsOptions(step), step.Device)...)
 	case Label:
 		half := Signature{Type: step.FSType, Label: HalfMade, UUID: step.UUID}
 		if step.FSType == XFS {
-			return s.alone(ctx, step, half, "xfs_admin", "-L", step.Label, step.Device)
+			return s.runExclusive(ctx, step, half, "xfs_admin", "-L", step.Label, step.Device)
 		}
-		return s.alone(ctx, step, half, "e2label", step.Device, step.Label)
+		return s.runExclusive(ctx, step, half, "e2label", step.Device, step.Label)
 	case MountPoint:
 		return mountPoint(step.Path)
 	case MountFS:
@@ -106,9 +106,9 @@ func mkfsOptions(s Step) []string {
 	return []string{"-q", "-b", "4096", "-m", "0", "-i", "1048576", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-L", HalfMade, "-U", s.UUID}
 }
 
-// alone runs a tool that writes to a device, and then syncs the device. It first verifies that the device is unused and
+// runExclusive runs a tool that writes to a device, and then syncs the device. It first verifies that the device is unused and
 // still has the signature that the plan expects.
-func (s *system) alone(ctx context.Context, step Step, expect Signature, name string, args ...string) (err error) {
+func (s *system) runExclusive(ctx context.Context, step Step, expect Signature, name string, args ...string) (err error) {
 	f, err := os.OpenFile(step.Device, os.O_RDONLY|unix.O_EXCL, 0)
 	if err != nil { // the kernel refuses a device that is mounted or has a holder
 		return fmt.Errorf("the device is in use: %w", err)
@@ -146,7 +146,7 @@ func (s *system) mount(ctx context.Context, step Step) error {
 	err := s.mounted(step.Mount.Where, step.Number)
 	if w := step.want; err == nil && w.Store != nil {
 		var c Content
-		c.inside(w)
+		c.readMounted(w)
 		err = sameStore(w, step.Device, c)
 	}
 	if err != nil {

@@ -29,9 +29,9 @@ const (
 )
 
 const (
-	smallWrite = 4 << 10
-	largeWrite = 1 << 20
-	roomShare  = 8 // the file uses at most an eighth of the free space
+	smallWrite       = 4 << 10
+	largeWrite       = 1 << 20
+	freeSpaceDivisor = 8 // the file uses at most an eighth of the free space
 )
 
 // Options bound a measurement.
@@ -63,7 +63,7 @@ func Measure(ctx context.Context, dir string, o Options) (r Rate, err error) {
 		return fail(err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := room(f, o.Bytes)
+	size, err := allocate(f, o.Bytes)
 	if err != nil {
 		return fail(err)
 	}
@@ -105,14 +105,14 @@ func open(dir string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), dir), nil
 }
 
-// room allocates up to want bytes for the file and returns the size, a multiple of largeWrite.
-func room(f *os.File, want int64) (int64, error) {
+// allocate allocates up to want bytes for the file and returns the size, a multiple of largeWrite.
+func allocate(f *os.File, want int64) (int64, error) {
 	var fs unix.Statfs_t
 	if err := unix.Fstatfs(int(f.Fd()), &fs); err != nil {
 		return 0, fmt.Errorf("statfs: %w", err)
 	}
 	free := int64(fs.Bavail) * fs.Frsize
-	size := min(want, free/roomShare) / largeWrite * largeWrite
+	size := min(want, free/freeSpaceDivisor) / largeWrite * largeWrite
 	if size == 0 {
 		return 0, fmt.Errorf("%w: %d bytes are free", ErrNoRoom, free)
 	}
@@ -122,31 +122,31 @@ func room(f *os.File, want int64) (int64, error) {
 	return size, nil
 }
 
-// taken is a number of writes and the time that they took.
-type taken struct {
+// writeStats is a number of writes and the time that they took.
+type writeStats struct {
 	n    int
 	past time.Duration
 }
 
-func (t taken) perSecond() float64 { return float64(t.n) / t.past.Seconds() }
+func (t writeStats) perSecond() float64 { return float64(t.n) / t.past.Seconds() }
 
 // writes writes and syncs b sequentially within the first size bytes of f, for the duration long and at least once. At
 // the end of the range it wraps around, or returns if once is true.
-func writes(ctx context.Context, f *os.File, b []byte, size int64, long time.Duration, once bool) (taken, error) {
+func writes(ctx context.Context, f *os.File, b []byte, size int64, long time.Duration, once bool) (writeStats, error) {
 	n, begun := 0, time.Now()
 	for {
 		if err := ctx.Err(); err != nil {
-			return taken{}, err
+			return writeStats{}, err
 		}
 		if _, err := f.WriteAt(b, int64(n)*int64(len(b))%size); err != nil {
-			return taken{}, err
+			return writeStats{}, err
 		}
 		if err := unix.Fdatasync(int(f.Fd())); err != nil {
-			return taken{}, err
+			return writeStats{}, err
 		}
 		n++
 		if past := time.Since(begun); past >= long || once && int64(n*len(b)) >= size {
-			return taken{n, past}, nil
+			return writeStats{n, past}, nil
 		}
 	}
 }

@@ -45,7 +45,7 @@ func TestSlowDisk(t *testing.T) {
 		t.Skip("the temporary directory does not support O_TMPFILE: ", err)
 	}
 	defer func() { _ = f.Close() }() // an unnamed temporary file
-	size, err := room(f, 64<<20)
+	size, err := allocate(f, 64<<20)
 	if errors.Is(err, ErrNoRoom) {
 		t.Skip(err)
 	}
