@@ -15,8 +15,12 @@ import (
 )
 
 // Rebuild creates a cluster that has lost all of its data again, under the same ID, and restores it. word identifies
-// the state that holds the cluster. Nothing is deleted before the snapshot is checked. It resumes a rebuild that was interrupted at any point.
+// the state that holds the cluster. Nothing is deleted before the binary and the snapshot are checked.
+// It resumes a rebuild that was interrupted at any point.
 func (w *Apply) Rebuild(ctx context.Context, word string) error {
+	if p := checkNewBinary(w.Want, w.Binary); p != nil {
+		return p
+	}
 	if p := CheckSnapshot(w.Want); p != nil { // it may have changed since the plan
 		return p
 	}

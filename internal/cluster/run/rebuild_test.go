@@ -1,0 +1,27 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+)
+
+// TestRebuildRefusesAnOldBinary has no platform, because the refusal must precede every use of it.
+func TestRebuildRefusesAnOldBinary(t *testing.T) {
+	w := &Apply{Binary: filepath.Join(t.TempDir(), "holdfast")}
+	w.Want.Ports.DNS = 8600
+	if err := os.WriteFile(w.Binary, fmt.Appendf(nil, "holdfast-supports: level=1 revision=%d;", build.RevisionClients), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Rebuild(t.Context(), "owner"); !errors.Is(err, plan.ErrBinaryTooOld) {
+		t.Errorf("got %v, want %v", err, plan.ErrBinaryTooOld)
+	}
+}
