@@ -30,7 +30,8 @@ func (h *handler) admitDuringMigration(ctx context.Context, traits trait.Set) er
 	return h.migrator.Migration().Confirmed(ctx)
 }
 
-// reader is identity for a read of keys or sessions. While it waits, a node that has just started may learn of a migration.
+// reader is like identity, for a read of keys or sessions. It also checks for a migration, which a node that has just
+// started may learn of while it waits.
 func (g *guard) reader(ctx context.Context, c Consistency) (*acl.Identity, error) {
 	id, err := g.identity(ctx, c)
 	if err == nil && g.migrator != nil {

@@ -266,7 +266,7 @@ func Traits(path string) trait.Set {
 	return traits
 }
 
-// A Route is a path that is served. Below one that ends in a slash is one name, or a key.
+// A Route is a path that is served. A path that ends in a slash is followed by a name or a key.
 type Route struct {
 	Path    string
 	Methods []string

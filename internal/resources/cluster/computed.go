@@ -66,7 +66,7 @@ func planPartly(ctx context.Context, m, was *model.Cluster, ds *diag.Diagnostics
 		for name, n := range effectiveOf(ctx, was, ds) {
 			converged := n.created(old.Nodes[name].Client) && reflect.DeepEqual(n, planned(old, name, n, nil))
 			if converged && sameOfNode(m, was, name, "server", "raft_logstore") {
-				n.AgentVersion = types.StringUnknown() // the binary or the image may be what is unknown
+				n.AgentVersion = types.StringUnknown() // the unknown part may be the binary or the image
 				known[name] = n
 			}
 		}

@@ -41,7 +41,8 @@ func setInstances(m *model.Cluster, observed map[string]attr.Value) {
 	setCloud(m, types.MapValueMust(instanceType, observed))
 }
 
-// planInstances keeps the instance of each node that has one. The others are unknown, and all are if was is nil.
+// planInstances keeps the instance of each node that has one, and marks the others as unknown. If was is nil, all are
+// unknown.
 func planInstances(m, was *model.Cluster) {
 	if was == nil || m.Nodes.IsUnknown() {
 		setCloud(m, types.MapUnknown(instanceType))

@@ -331,7 +331,7 @@ func (f *preflightRun) fits(node, path string, kind *computepb.MachineType) {
 			f.found.Add(model.NodeError{Node: node, Err: &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
 		}
 	}
-	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a few; with the side disk and the boot disk
+	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a small number; 2 counts the side disk and the boot disk
 	if model.IsClient(f.c, node) {
 		disks = 1
 	}

@@ -135,7 +135,7 @@ var constraint = regexp.MustCompile(`constraints/[A-Za-z.]+`)
 func unmet(e *Error) error {
 	call, _, _ := strings.Cut(e.Call, " ")
 	_, verb, _ := strings.Cut(call, ".")
-	if e.Class != model.ErrConflict || slices.Contains([]string{"setLabels", "setMetadata", "setTags"}, verb) && !constraint.MatchString(e.Text) { //nolint:errorlint // it is a class itself
+	if e.Class != model.ErrConflict || slices.Contains([]string{"setLabels", "setMetadata", "setTags"}, verb) && !constraint.MatchString(e.Text) { //nolint:errorlint // Class is a sentinel, never wrapped
 		return e.Class
 	}
 	return model.ErrPolicy

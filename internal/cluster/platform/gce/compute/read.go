@@ -243,7 +243,8 @@ func firewallOf(f *computepb.Firewall) model.Firewall {
 	return out
 }
 
-// observeFirewalls lists the rules with the cluster's names: where they are configured, or else where have says they are.
+// observeFirewalls lists the firewall rules with the cluster's names. It searches the configured project or, if cfg has
+// no nodes, the project recorded in the labels of the observed resources.
 func (c *Client) observeFirewalls(ctx context.Context, cfg model.Config, have model.Observed) ([]model.Firewall, error) {
 	label, certain := cfg.FirewallLabel(), true
 	if len(cfg.Nodes) == 0 {

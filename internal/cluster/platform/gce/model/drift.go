@@ -69,7 +69,7 @@ type Safeguards struct {
 	NoSecureBoot, NoVTPM, NoIntegrityChecks bool
 }
 
-// fixedDrift lists what differs in the settings that only a new machine gets.
+// fixedDrift lists the differences in settings that can be changed only by recreating the machine.
 func fixedDrift(want, have Instance) string {
 	var d differences
 	d.compare("can_ip_forward", have.Forwards, want.Forwards)
@@ -107,7 +107,7 @@ func planBootDisk(want Instance, have Disk) []Action {
 	return nil
 }
 
-// restoreLabels stores the labels that identify has completed.
+// restoreLabels returns the action that writes a disk's labels back after Identify has filled in the missing ones.
 func restoreLabels(d Disk) Action {
 	return Action{Do: LabelDisks, Name: d.Name, Why: differing(d.Labels, d.actual()), Disk: d}
 }

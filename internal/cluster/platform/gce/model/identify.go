@@ -217,8 +217,8 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 	return labels, With(c.labels)
 }
 
-// OnLocalSSD reports whether a machine without LabelData may have its stores on local SSDs. Some machine types have SSDs that
-// nobody requested. Then the boot disk decides, because its labels change only with the machine's.
+// OnLocalSSD reports whether a machine without LabelData may have its stores on local SSDs. Some machine types always
+// include SSDs. In that case the boot disk decides, because its labels change only with the machine's.
 func onLocalSSD(i Instance, siblings []*candidate) bool {
 	if i.SSDs == 0 || slices.ContainsFunc(i.Disks, func(a Attachment) bool { return storeNumber(a.Device) > 0 }) {
 		return false

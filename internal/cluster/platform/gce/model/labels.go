@@ -30,7 +30,7 @@ const (
 	// LabelState is "destroying" on disks once a destroy has started. On the first disk of a new node it is "unstarted"
 	// until the node has a machine. Nothing is installed on the machine before that label is removed.
 	LabelState = "holdfast-state"
-	// LabelHold records the cluster's ownership on disks; see holdLabel.
+	// LabelHold records the cluster's ownership on disks; see OwnershipLabel.
 	LabelHold = "holdfast-hold"
 
 	Destroying = "destroying"

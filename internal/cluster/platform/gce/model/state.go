@@ -24,7 +24,7 @@ type Disk struct {
 
 	// The remaining fields are set only for an observed disk.
 	ID           uint64
-	StoredLabels map[string]string // its real labels, if identify has completed them
+	StoredLabels map[string]string // its real labels, if Identify has completed them
 	Fingerprint  string            // of the labels
 	Status       string            // READY, CREATING, DELETING …
 	User         string            // the attached instance, or ""
@@ -73,7 +73,7 @@ type Instance struct {
 	BootGB      int64        // if desired, 0 unless configured
 
 	// The remaining fields are set only for an observed instance.
-	StoredLabels                                          map[string]string // its real labels, if identify has completed them
+	StoredLabels                                          map[string]string // its real labels, if Identify has completed them
 	Scheduling                                            scheduling
 	ID                                                    uint64
 	Status                                                string            // RUNNING, TERMINATED, PROVISIONING …
