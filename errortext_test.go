@@ -28,7 +28,7 @@ var textBoundaries = map[string]string{
 	"migrate.complete":    "Consul's API has no error codes",
 	"failover.readStable": "raft.StableStore defines a missing key by its text",
 	"membership.optional": "raft.StableStore defines a missing key by its text",
-	"command.suggested":   "package flag has no typed errors",
+	"command.flagError":   "package flag has no typed errors",
 	"logs.Parse":          "the YAML parser has no typed errors",
 	"textfile.syntax":     "json.SyntaxError has only a message",
 	"problem.Detail":      "it checks punctuation only",
