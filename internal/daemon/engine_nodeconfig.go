@@ -33,7 +33,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
 	n.Restrictions, n.ConfigProblems = restrictionsOf(c), unenforcedKeys(c)
 	n.TTLChecksOnly = c.Limits.ServerChecks == "ttl"
-	n.LeaderPlacement = c.LeaderPlacement
+	n.LeaderPlacement, n.Options = c.LeaderPlacement, c.Options
 	n.LoadBalancer = node.LoadBalancer{Address: c.LoadBalancer.Address, HealthPort: c.LoadBalancer.HealthPort}
 	n.DisableHTTPFastPath = c.DisableHTTPFastPath
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
