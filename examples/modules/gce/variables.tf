@@ -161,9 +161,9 @@ variable "settings" {
 }
 
 variable "limits" {
-  description = "The limits of holdfast_cluster. By default, servers accept only TTL checks: an HTTP or TCP check lets a client send requests from a server."
+  description = "The limits of holdfast_cluster. If applications register with client nodes, set server_checks to \"ttl\": an HTTP or TCP check lets a client send requests from a server."
   type = object({
-    server_checks             = optional(string, "ttl")
+    server_checks             = optional(string)
     memory                    = optional(string)
     data_quota                = optional(string)
     filter_max_cost           = optional(number)
@@ -178,8 +178,7 @@ variable "limits" {
       client_write_rate = optional(number)
     }))
   })
-  default  = {}
-  nullable = false
+  default = null
 }
 
 variable "labels" {

@@ -70,8 +70,8 @@ run "defaults" {
     error_message = "ACLs must deny by default."
   }
   assert {
-    condition     = holdfast_cluster.this.settings["acl.restrict_bootstrap"] == "true" && holdfast_cluster.this.limits.server_checks == "ttl"
-    error_message = "Applications must not bootstrap ACLs, or send requests from a server."
+    condition     = holdfast_cluster.this.settings["acl.restrict_bootstrap"] == "true"
+    error_message = "Applications must not bootstrap ACLs."
   }
   assert {
     condition     = holdfast_cluster.this.wal_failover.mode == "side-disk" && holdfast_cluster.this.deletion_protection
@@ -115,14 +115,14 @@ run "limits_and_logins" {
   command = plan
 
   variables {
-    limits                 = { request_limits = { mode = "enforcing", client_write_rate = 100 } }
+    limits                 = { server_checks = "ttl", request_limits = { mode = "enforcing", client_write_rate = 100 } }
     os_login               = false
     block_project_ssh_keys = false
   }
 
   assert {
     condition     = holdfast_cluster.this.limits.request_limits.client_write_rate == 100 && holdfast_cluster.this.limits.server_checks == "ttl"
-    error_message = "Other limits must not allow network checks."
+    error_message = "The limits must reach the cluster."
   }
   assert {
     condition     = !holdfast_cluster.this.gce.os_login && !holdfast_cluster.this.gce.block_project_ssh_keys
