@@ -82,14 +82,16 @@ func changedDirs(dir string) []string {
 	return all
 }
 
-// syncDir makes the entries of a directory durable. It does nothing where directories cannot be synced: on Windows, and
-// on some network file systems.
+// syncDir makes the entries of a directory durable. It does nothing where directories cannot be synced: on Windows, on
+// some network file systems, and without read permission.
 func syncDir(dir string) error {
 	if runtime.GOOS == "windows" {
 		return nil
 	}
 	d, err := os.Open(dir)
-	if err != nil {
+	if errors.Is(err, os.ErrPermission) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if err = d.Sync(); errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) {
