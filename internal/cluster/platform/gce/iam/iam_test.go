@@ -50,8 +50,8 @@ func read(t *testing.T, file string) string {
 }
 
 func TestEveryCallIsListed(t *testing.T) {
-	if diff := cmp.Diff(calls(t, "..", false), slices.Sorted(maps.Keys(methods))); diff != "" {
-		t.Errorf("(-called by package gce +listed in iam.go):\n%s", diff)
+	if diff := cmp.Diff(calls(t, "../compute", false), slices.Sorted(maps.Keys(methods))); diff != "" {
+		t.Errorf("(-called by package compute +listed in iam.go):\n%s", diff)
 	}
 }
 
