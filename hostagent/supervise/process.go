@@ -95,6 +95,10 @@ func Open(id Identity) (*Pidfd, error) {
 		return nil, fmt.Errorf("pid %d: %w", id.PID, ErrGone)
 	}
 	if err != nil {
+		// The call also fails if a thread has reused the PID, with an error that depends on the kernel's version.
+		if now, why := Identify(id.PID); errors.Is(why, ErrGone) || why == nil && now != id {
+			return nil, fmt.Errorf("pid %d now belongs to another process: %w", id.PID, ErrGone)
+		}
 		return nil, fmt.Errorf("pidfd_open %d: %w", id.PID, err)
 	}
 	p := &Pidfd{id: id, file: os.NewFile(uintptr(fd), fmt.Sprintf("pidfd %d", id.PID))}
