@@ -47,6 +47,10 @@ func TestRollingRestarts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// Connect before the first stop, which resets connections that the kernel has accepted and the server has not.
+		if _, _, err := client.Get(t.Context(), "mark", api.Read{}); !errors.Is(err, api.ErrNotFound) {
+			t.Fatalf("the first read: got %v, want %v", err, api.ErrNotFound)
+		}
 		wg.Go(func() {
 			defer client.Close()
 			h.clientOf(func(in register) (out int, err error) {
