@@ -66,9 +66,10 @@ func (r *Replica) Operate(ctx context.Context, o Operation, id string) error {
 }
 
 // AwaitSuccessor waits briefly until this server knows a leader other than that of a view, so that its next response names it.
+// If it is the new leader itself, it also waits until it is ready, because it refuses operations before that.
 func (r *Replica) AwaitSuccessor(ctx context.Context, before *View) {
 	poll(ctx, func() bool {
 		now := r.View()
-		return now.Addr != "" && now.ID != before.ID
+		return now.Addr != "" && now.ID != before.ID && (now.Ready || !now.Self)
 	})
 }
