@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // A log entry is a batch: a header followed by commands, oldest first. Each command is length-prefixed, so that it can
@@ -238,4 +239,60 @@ func (r *reader) settings() map[string]*string {
 		}
 	}
 	return m
+}
+
+// CheckCommand returns an error unless b is exactly one encoded command. The leader calls it before it appends bytes
+// from the network to the log, where a malformed command would stop every replica. It does not copy b.
+func CheckCommand(b []byte) error {
+	var f frame
+	rest, err := f.decode(b)
+	if err == nil && len(rest) != 0 {
+		err = fmt.Errorf("%w: %d bytes follow the command", ErrCorrupt, len(rest))
+	}
+	return err
+}
+
+// PartsOf returns the operation, key and value of an encoded command. They alias b. op is 0 if b is malformed.
+func PartsOf(b []byte) (op Op, key, value []byte) {
+	var f frame
+	if _, err := f.decode(b); err != nil {
+		return 0, nil, nil
+	}
+	return f.op, f.key, f.value
+}
+
+// OpOf returns the operation of an encoded command, or 0 if b is empty or truncated.
+func OpOf(b []byte) Op {
+	r := reader{b: b}
+	r.b = r.bytes()
+	return Op(r.byte())
+}
+
+// Effect is what a log entry may do when it is applied.
+type Effect struct {
+	ChangesSettings bool
+	ChangesACLs     bool // tokens, policies, roles or ACL settings
+	EnablesACLs     bool
+}
+
+// EffectOf inspects a log entry. One that does not decode is never applied, and has no effect.
+func EffectOf(entry []byte) Effect {
+	b, err := batchBody(entry)
+	if err != nil {
+		return Effect{}
+	}
+	var e Effect
+	var f frame
+	for len(b) > 0 {
+		if b, err = f.decode(b); err != nil {
+			return Effect{}
+		}
+		e.ChangesACLs = e.ChangesACLs || f.op == OpObjects || f.op == OpSwitch
+		for name, value := range f.settings {
+			e.ChangesSettings = true
+			e.ChangesACLs = e.ChangesACLs || strings.HasPrefix(name, SettingsOfACL)
+			e.EnablesACLs = e.EnablesACLs || name == SettingACL && value != nil && *value == "true"
+		}
+	}
+	return e
 }
