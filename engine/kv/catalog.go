@@ -24,7 +24,8 @@ import (
 //	news      1 query kind, name  empty; its ModifyIndex is when that query's result last changed
 //
 // Applying a command never parses the JSON. It is stored as the registering node encoded it, so that servers of
-// different versions have the same bytes. The fields that replicas base decisions on precede the JSON.
+// different versions have the same bytes. The fields that replicas base decisions on precede the JSON. Only the
+// index for readers (catalog_index.go) looks inside it.
 
 // maxCatalogBytes limits the JSON of a node, service or check.
 const maxCatalogBytes = 64 << 10

@@ -96,20 +96,20 @@ func (t *txn) setRow(table tableID, o *txnOp, old *row) string {
 		t.setNode(o, &was, &next)
 	case tableServices:
 		if old != nil && !bytes.Equal(was.ref, next.ref) {
-			t.links.delete(linkName(linkService, was.ref, node, id), t.catalogAt)
+			t.links.delete(linkName(linkService, was.ref, node, id))
 			t.markServiceChanged(was.ref)
 		}
 		t.putRow(table, o)
-		t.linkServiceRow(o.key, &next, t.catalogAt)
+		t.linkServiceRow(o.key, &next)
 		t.markChanged(QueryNode, node)
 		t.markServiceChanged(next.ref)
 	case tableChecks:
 		if old != nil && !bytes.Equal(was.ref, next.ref) {
-			t.links.delete(linkName(linkCheck, node, was.ref, id), t.catalogAt)
+			t.links.delete(linkName(linkCheck, node, was.ref, id))
 			t.markCheckChanged(node, was.ref)
 		}
 		t.putRow(table, o)
-		t.linkCheckRow(o.key, &next, t.catalogAt)
+		t.linkCheckRow(o.key, &next)
 		t.markCheckChanged(node, next.ref)
 		if next.status == statusCritical {
 			t.endSessionsOf(node, id)
@@ -120,20 +120,34 @@ func (t *txn) setRow(table tableID, o *txnOp, old *row) string {
 
 func (t *txn) putRow(table tableID, o *txnOp) {
 	t.tables[table].put(o.key, o.value, t.catalogAt)
+	t.touch(table, o.key)
+}
+
+// removeRow deletes only the row itself.
+func (t *txn) removeRow(table tableID, key []byte) {
+	t.tables[table].delete(key, t.catalogAt)
+	t.touch(table, key)
+}
+
+// touch records the change of a row for blocking queries and for the catalog's index.
+func (t *txn) touch(table tableID, key []byte) {
 	t.changes.tables[table] = true
+	if table == tableNodes || table == tableServices || table == tableChecks {
+		t.touched = append(t.touched, rowRef{table, key})
+	}
 }
 
 // setNode writes a node. IDs are unique: if a node with another name has the same ID, it was renamed, and its old row
 // is deleted.
 func (t *txn) setNode(o *txnOp, was, next *catalogRow) {
 	if len(was.ref) > 0 && !bytes.Equal(was.ref, next.ref) {
-		t.links.delete(append([]byte{linkNodeID}, was.ref...), t.catalogAt)
+		t.links.delete(append([]byte{linkNodeID}, was.ref...))
 	}
 	if other := t.nodeOfID(next.ref); other != nil && !bytes.Equal(other, o.key) {
 		t.deleteRow(tableNodes, other)
 	}
 	t.putRow(tableNodes, o)
-	t.linkNode(o.key, next, t.catalogAt)
+	t.linkNode(o.key, next)
 	t.markChanged(QueryNode, o.key)
 	t.markServicesOfChanged(o.key)
 }
@@ -143,10 +157,7 @@ func (v *view) nodeOfID(id []byte) []byte {
 	if len(id) == 0 {
 		return nil
 	}
-	if r := v.links.get(append([]byte{linkNodeID}, id...)); r != nil {
-		return r.value
-	}
-	return nil
+	return v.links.get(append([]byte{linkNodeID}, id...))
 }
 
 // deleteRow deletes a row and everything that depends on it. A missing row is ignored.
@@ -160,8 +171,7 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 	switch table {
 	case tableACL, tableQueries:
 		t.unlinkObject(table, key, &was)
-		t.tables[table].delete(key, t.catalogAt)
-		t.changes.tables[table] = true
+		t.removeRow(table, key)
 		t.markChanged(tableDefs[table].query, nil)
 		if t.hasOwners(table) {
 			t.deleteObjectsOf(key)
@@ -174,12 +184,11 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 		for _, check := range t.linked(linkName(linkCheck, node, id, "")) {
 			t.deleteRow(tableChecks, []byte(catalogName(string(node), string(check))))
 		}
-		t.links.delete(linkName(linkService, was.ref, node, id), t.catalogAt)
+		t.links.delete(linkName(linkService, was.ref, node, id))
 	case tableChecks:
-		t.links.delete(linkName(linkCheck, node, was.ref, id), t.catalogAt)
+		t.links.delete(linkName(linkCheck, node, was.ref, id))
 	}
-	t.tables[table].delete(key, t.catalogAt)
-	t.changes.tables[table] = true
+	t.removeRow(table, key)
 	if table == tableServices {
 		t.markChanged(QueryNode, node)
 		t.markServiceChanged(was.ref)
@@ -202,10 +211,9 @@ func (t *txn) deleteNode(name []byte, was *catalogRow) {
 	}
 	t.endSessionsOf(name, nil)
 	if len(was.ref) > 0 {
-		t.links.delete(append([]byte{linkNodeID}, was.ref...), t.catalogAt)
+		t.links.delete(append([]byte{linkNodeID}, was.ref...))
 	}
-	t.tables[tableNodes].delete(name, t.catalogAt)
-	t.changes.tables[tableNodes] = true
+	t.removeRow(tableNodes, name)
 	t.markRemoved(QueryNode, name)
 	t.markRemoved(QueryNodeChecks, name)
 }
@@ -260,12 +268,10 @@ func (t *txn) queueWakeup(kind QueryKind, name []byte) {
 }
 
 func (t *txn) markServiceChanged(name []byte) {
-	prefix, gone := linkName(linkService, name, "", ""), true
-	t.links.walk(prefix[:len(prefix)-1], func([]byte, *row) bool { gone = false; return true })
-	if gone {
-		t.markRemoved(QueryService, name)
-	} else {
+	if prefix := linkName(linkService, name, "", ""); t.links.any(prefix[:len(prefix)-1]) {
 		t.markChanged(QueryService, name)
+	} else {
+		t.markRemoved(QueryService, name)
 	}
 }
 

@@ -3,6 +3,8 @@
 
 package kv
 
+import "bytes"
+
 // view.links is a secondary index that avoids scanning a whole table for a few rows. It is rebuilt from the tables and
 // never stored.
 //
@@ -21,8 +23,51 @@ const (
 	linkObject  = 'o'
 )
 
+// links is a set of names, some with a value. It is immutable in a published view.
+type links struct {
+	tree tree
+	// bytes counts each link as a row, which is more than it takes. The rest pays for catalogIndex.
+	bytes int64
+}
+
+// get returns the value of a link, or nil.
+func (l *links) get(name []byte) []byte {
+	it, _ := l.tree.get(name)
+	return it.value
+}
+
+// put writes a link. It copies name and value.
+func (l *links) put(name, value []byte) {
+	if old, existed := l.tree.get(name); existed {
+		if bytes.Equal(old.value, value) {
+			return
+		}
+		l.bytes -= rowBytes(name, old.value)
+	}
+	l.tree.put(item{key: name, value: value})
+	l.bytes += rowBytes(name, value)
+}
+
+func (l *links) delete(name []byte) {
+	if old, existed := l.tree.get(name); existed {
+		l.tree.delete(name)
+		l.bytes -= rowBytes(name, old.value)
+	}
+}
+
+// any reports whether a link has the prefix.
+func (l *links) any(prefix []byte) bool {
+	for range l.tree.under(prefix) {
+		return true
+	}
+	return false
+}
+
 func linkName[A, B, C string | []byte](kind byte, a A, b B, c C) []byte {
-	name := make([]byte, 0, len(a)+len(b)+len(c)+3)
+	return appendLinkName(make([]byte, 0, len(a)+len(b)+len(c)+3), kind, a, b, c)
+}
+
+func appendLinkName[A, B, C string | []byte](name []byte, kind byte, a A, b B, c C) []byte {
 	name = append(append(name, kind), a...)
 	name = append(append(name, 0), b...)
 	return append(append(name, 0), c...)
@@ -32,43 +77,42 @@ func linkName[A, B, C string | []byte](kind byte, a A, b B, c C) []byte {
 // memory.
 func (v *view) linked(prefix []byte) [][]byte {
 	var all [][]byte
-	v.links.walk(prefix, func(name []byte, _ *row) bool {
-		all = append(all, name[len(prefix):])
-		return false
-	})
+	for it := range v.links.tree.under(prefix) {
+		all = append(all, it.key[len(prefix):])
+	}
 	return all
 }
 
-func (v *view) linkNode(name []byte, n *catalogRow, index uint64) {
+func (v *view) linkNode(name []byte, n *catalogRow) {
 	if len(n.ref) > 0 {
-		v.links.put(append([]byte{linkNodeID}, n.ref...), name, index)
+		v.links.put(append([]byte{linkNodeID}, n.ref...), name)
 	}
 }
 
-func (v *view) linkServiceRow(key []byte, s *catalogRow, index uint64) {
+func (v *view) linkServiceRow(key []byte, s *catalogRow) {
 	node, id := splitName(key)
-	v.links.put(linkName(linkService, s.ref, node, id), nil, index)
+	v.links.put(linkName(linkService, s.ref, node, id), nil)
 }
 
-func (v *view) linkCheckRow(key []byte, c *catalogRow, index uint64) {
+func (v *view) linkCheckRow(key []byte, c *catalogRow) {
 	node, id := splitName(key)
-	v.links.put(linkName(linkCheck, node, c.ref, id), nil, index)
+	v.links.put(linkName(linkCheck, node, c.ref, id), nil)
 }
 
 // linkSession links a session to its node and checks, whose failure or removal invalidates it.
-func (v *view) linkSession(id, value []byte, index uint64) {
+func (v *view) linkSession(id, value []byte) {
 	s, err := decodeSession(id, value)
 	if err != nil { // unreachable: validated before it was stored
 		return
 	}
 	for _, check := range s.linkedTo() {
-		v.links.put(linkName(linkSession, lower(s.Node), lower(check), id), nil, index)
+		v.links.put(linkName(linkSession, lower(s.Node), lower(check), id), nil)
 	}
 }
 
-func (v *view) unlinkSession(s *Session, index uint64) {
+func (v *view) unlinkSession(s *Session) {
 	for _, check := range s.linkedTo() {
-		v.links.delete(linkName(linkSession, lower(s.Node), lower(check), s.ID), index)
+		v.links.delete(linkName(linkSession, lower(s.Node), lower(check), s.ID))
 	}
 }
 
@@ -79,24 +123,24 @@ func (s *Session) linkedTo() []string {
 
 // linkAll rebuilds the links from the tables.
 func (v *view) linkAll() {
-	v.links = table{}
+	v.links = links{}
 	v.tables[tableSessions].walk(nil, func(id []byte, r *row) bool {
-		v.linkSession(id, r.value, r.modify)
+		v.linkSession(id, r.value)
 		return false
 	})
-	for t, link := range map[tableID]func([]byte, *catalogRow, uint64){tableNodes: v.linkNode, tableServices: v.linkServiceRow, tableChecks: v.linkCheckRow} {
+	for t, link := range map[tableID]func([]byte, *catalogRow){tableNodes: v.linkNode, tableServices: v.linkServiceRow, tableChecks: v.linkCheckRow} {
 		v.tables[t].walk(nil, func(name []byte, r *row) bool {
 			one := rowOf(t, r)
-			link(name, &one, r.modify)
+			link(name, &one)
 			return false
 		})
 	}
 	for _, t := range []tableID{tableACL, tableQueries} {
 		v.tables[t].walk(nil, func(name []byte, r *row) bool {
 			one := rowOf(t, r)
-			v.linkObject(t, name, &one, r.modify)
+			v.linkObject(t, name, &one)
 			return false
 		})
 	}
-	v.links.commit()
+	v.links.tree.freeze()
 }

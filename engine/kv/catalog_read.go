@@ -4,7 +4,6 @@
 package kv
 
 import (
-	"bytes"
 	"encoding/json"
 	"slices"
 
@@ -45,33 +44,9 @@ func decode[T any](t tableID, r *row) T {
 	return v
 }
 
-func (c Catalog) node(r *row) api.Node {
-	n := decode[api.Node](tableNodes, r)
-	n.CreateIndex, n.ModifyIndex = c.v.tables[tableNodes].of(r.create), c.v.tables[tableNodes].of(r.modify)
-	return n
-}
+func (c Catalog) node(r *row) api.Node { return c.wrap(tableNodes, r).Node() }
 
-func (c Catalog) service(r *row) api.NodeService {
-	s := decode[api.NodeService](tableServices, r)
-	s.CreateIndex, s.ModifyIndex = c.v.tables[tableServices].of(r.create), c.v.tables[tableServices].of(r.modify)
-	return s
-}
-
-// check decodes a check and fills in the current name and tags of its service. If of is nil, it looks the service up.
-func (c Catalog) check(r *row, of *api.NodeService) api.HealthCheck {
-	h := decode[api.HealthCheck](tableChecks, r)
-	h.CreateIndex, h.ModifyIndex = c.v.tables[tableChecks].of(r.create), c.v.tables[tableChecks].of(r.modify)
-	if h.ServiceID != "" && of == nil {
-		if r := c.v.tables[tableServices].get([]byte(catalogName(h.Node, h.ServiceID))); r != nil {
-			s := c.service(r)
-			of = &s
-		}
-	}
-	if h.ServiceID != "" && of != nil {
-		h.ServiceName, h.ServiceTags = of.Service, of.Tags
-	}
-	return h
-}
+func (c Catalog) service(r *row) api.NodeService { return c.wrap(tableServices, r).Service() }
 
 // Nodes returns all nodes, sorted by name.
 func (c Catalog) Nodes() []api.Node {
@@ -115,8 +90,9 @@ func (c Catalog) ServiceOf(node, id string) (api.NodeService, bool) {
 
 // CheckOf returns one check of a node, by its ID.
 func (c Catalog) CheckOf(node, id string) (api.HealthCheck, bool) {
-	if r := c.v.tables[tableChecks].get([]byte(catalogName(node, id))); r != nil {
-		return c.check(r, nil), true
+	name := []byte(catalogName(node, id))
+	if r := c.v.tables[tableChecks].get(name); r != nil {
+		return c.checkRow(name, r).HealthCheck(), true
 	}
 	return api.HealthCheck{}, false
 }
@@ -151,8 +127,8 @@ func (c Catalog) Checks() []api.HealthCheck { return c.checks(nil) }
 
 func (c Catalog) checks(prefix []byte) []api.HealthCheck {
 	var all []api.HealthCheck
-	c.v.tables[tableChecks].walk(prefix, func(_ []byte, r *row) bool {
-		all = append(all, c.check(r, nil))
+	c.v.tables[tableChecks].walk(prefix, func(name []byte, r *row) bool {
+		all = append(all, c.checkRow(name, r).HealthCheck())
 		return false
 	})
 	return all
@@ -160,33 +136,10 @@ func (c Catalog) checks(prefix []byte) []api.HealthCheck {
 
 // Service returns the instances of a service, each with its node, the node's checks and then its own checks.
 func (c Catalog) Service(name string) []api.ServiceEntry {
-	var all []api.ServiceEntry
-	var node api.Node
-	var own []api.HealthCheck // the node's own checks
-	last := []byte(nil)
-	prefix := linkName(linkService, lower(name), "", "")
-	c.v.links.walk(prefix[:len(prefix)-1], func(link []byte, _ *row) bool {
-		key := link[len(prefix)-1:]
-		on, id := splitName(key)
-		if last == nil || !bytes.Equal(on, last) {
-			n := c.v.tables[tableNodes].get(on)
-			if n == nil { // unreachable: deleting a node deletes its services
-				return false
-			}
-			node, last = c.node(n), on
-			own = c.linkedChecks(on, nil, nil)
-		}
-		s := c.service(c.v.tables[tableServices].get(key))
-		all = append(all, api.ServiceEntry{Node: node, Service: s, Checks: slices.Concat(own, c.linkedChecks(on, id, &s))})
-		return false
-	})
-	return all
-}
-
-func (c Catalog) linkedChecks(node, service []byte, of *api.NodeService) []api.HealthCheck {
-	var all []api.HealthCheck
-	for _, id := range c.v.linked(linkName(linkCheck, node, service, "")) {
-		all = append(all, c.check(c.v.tables[tableChecks].get([]byte(catalogName(string(node), string(id)))), of))
+	instances := c.Instances(name, nil, nil)
+	all := slices.Grow([]api.ServiceEntry(nil), len(instances))
+	for i := range instances {
+		all = append(all, instances[i].Entry())
 	}
 	return all
 }
@@ -206,7 +159,7 @@ func CatalogEntry(e *Entry) any {
 		return c.service(r)
 	case tableChecks:
 		r.value = append([]byte{0, 0}, e.Value...)
-		return c.check(r, nil)
+		return CheckRow{Check: c.wrap(tableChecks, r)}.HealthCheck()
 	}
 	return nil
 }

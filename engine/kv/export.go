@@ -74,7 +74,7 @@ func (m *StateMachine) Export() *Export {
 func (e *Export) addTable(id tableID, t *table) {
 	rows, before := int64(0), len(e.rows)
 	t.walk(nil, func(name []byte, r *row) bool {
-		e.rows = appendString(e.rows, item{value: appendRow(nil, id, name, &row{r.value, t.of(r.create), t.of(r.modify)})}.append(nil))
+		e.rows = appendString(e.rows, item{value: appendRow(nil, id, name, &row{value: r.value, create: t.of(r.create), modify: t.of(r.modify)})}.append(nil))
 		rows++
 		return false
 	})

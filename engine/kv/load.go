@@ -14,7 +14,7 @@ import (
 // so a server that was down or has just joined replays it like any other change.
 //
 // Indexes never decrease: restored keys get the index of the switch, whatever their index was in the source cluster.
-// Settings and the results of earlier commands are kept. For locks see load_locks.go, and for ACLs load_acl.go.
+// Settings and the results of earlier commands are kept. For locks see load_locks.go, and for ACLs KeepACLs.
 
 // loadIdle is the number of indexes after which a load without new chunks is discarded as abandoned.
 const loadIdle = 100_000
@@ -194,7 +194,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		t.keepLockIndexes(&old)
 		t.keepBootstrap(&old, catalogAt)
 	}
-	t.changes.all = true
+	t.changes.all, t.switched = true, true
 	t.loaded, t.changed = t.index, t.index
 	// Any key may have been removed, so raise the index of every list.
 	t.stone = newTombstones(t.index)

@@ -27,7 +27,9 @@ type view struct {
 	// tables holds all state other than keys, by tableID. held is derived from the lock table (lock.go).
 	tables [tables]table
 	held   table
-	links  table // derived from sessions and the catalog (catalog_links.go)
+	links  links // derived from sessions and the catalog (catalog_links.go)
+	// catalog is derived from the catalog's tables. In a txn it is outdated until commit.
+	catalog catalogIndex
 	// bytes estimates the memory of the current keys, and replaced that of all keys overwritten or deleted since the
 	// process started.
 	bytes, replaced int64
@@ -152,10 +154,14 @@ type txn struct {
 
 	catalogAt      uint64 // the catalog index that the current command's changes get
 	indexUnchanged bool   // the command has not advanced the partition's index
+
+	base     *view    // the state at begin
+	touched  []rowRef // the rows of the catalog that were written or deleted; the names alias the entry or the tables
+	switched bool     // a restore has replaced the catalog
 }
 
 func begin(v *view) *txn {
-	return &txn{view: *v}
+	return &txn{view: *v, base: v}
 }
 
 func (t *txn) commit() *view {
@@ -166,7 +172,12 @@ func (t *txn) commit() *view {
 		v.tables[i].commit()
 	}
 	v.held.commit()
-	v.links.commit()
+	v.links.tree.freeze()
+	if t.switched {
+		v.catalog = newCatalogIndex(&v)
+	} else if len(t.touched) > 0 {
+		v.catalog.update(t.base, &v, t.touched)
+	}
 	if t.loading {
 		v.load.commit()
 	}

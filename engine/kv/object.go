@@ -105,11 +105,11 @@ func (c Catalog) Object(of ObjectTable, name string) (Object, bool) {
 
 // Aliased returns the object with the given alias.
 func (c Catalog) Aliased(of ObjectTable, alias string) (Object, bool) {
-	r := c.v.links.get(aliasName(of.id(), alias))
-	if alias == "" || r == nil {
+	name := c.v.links.get(aliasName(of.id(), alias))
+	if alias == "" || name == nil {
 		return Object{}, false
 	}
-	return c.Object(of, string(r.value))
+	return c.Object(of, string(name))
 }
 
 // Objects returns the objects whose names start with prefix, in order.
@@ -128,7 +128,7 @@ func aliasName[S string | []byte](t tableID, alias S) []byte {
 
 // setObject writes an object. It returns an error text, or "" on success.
 func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
-	if taken := t.links.get(aliasName(table, next.ref)); len(next.ref) > 0 && taken != nil && !bytes.Equal(taken.value, o.key) {
+	if taken := t.links.get(aliasName(table, next.ref)); len(next.ref) > 0 && taken != nil && !bytes.Equal(taken, o.key) {
 		return AliasTaken
 	}
 	owners := tableSessions
@@ -140,26 +140,26 @@ func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
 	}
 	t.unlinkObject(table, o.key, was)
 	t.putRow(table, o)
-	t.linkObject(table, o.key, next, t.catalogAt)
+	t.linkObject(table, o.key, next)
 	t.markChanged(tableDefs[table].query, nil)
 	return ""
 }
 
-func (v *view) linkObject(table tableID, name []byte, o *catalogRow, index uint64) {
+func (v *view) linkObject(table tableID, name []byte, o *catalogRow) {
 	if len(o.ref) > 0 {
-		v.links.put(aliasName(table, o.ref), name, index)
+		v.links.put(aliasName(table, o.ref), name)
 	}
 	if len(o.session) > 0 {
-		v.links.put(linkName(linkObject, o.session, []byte{byte(table)}, name), nil, index)
+		v.links.put(linkName(linkObject, o.session, []byte{byte(table)}, name), nil)
 	}
 }
 
 func (t *txn) unlinkObject(table tableID, name []byte, o *catalogRow) {
 	if len(o.ref) > 0 {
-		t.links.delete(aliasName(table, o.ref), t.catalogAt)
+		t.links.delete(aliasName(table, o.ref))
 	}
 	if len(o.session) > 0 {
-		t.links.delete(linkName(linkObject, o.session, []byte{byte(table)}, name), t.catalogAt)
+		t.links.delete(linkName(linkObject, o.session, []byte{byte(table)}, name))
 	}
 }
 

@@ -31,6 +31,7 @@ func (m *StateMachine) Restore(r io.Reader) error {
 		rs.view.tables[i].commit()
 	}
 	rs.view.rebuildIndexes()
+	rs.view.catalog = newCatalogIndex(&rs.view)
 	rs.view.settings.Set = rs.settings
 	if rs.view.load != nil {
 		rs.view.load.commit()

@@ -103,7 +103,7 @@ func (t *txn) newSession(f *frame, res *Result) {
 		return
 	}
 	t.tables[tableSessions].put(f.key, f.value, t.index)
-	t.linkSession(f.key, f.value, t.index)
+	t.linkSession(f.key, f.value)
 	t.changes.tables[tableSessions] = true
 }
 
@@ -122,7 +122,7 @@ func (t *txn) endSession(id []byte) {
 		t.index++
 	}
 	t.tables[tableSessions].delete(id, t.index)
-	t.unlinkSession(&s, t.index)
+	t.unlinkSession(&s)
 	if t.tables[tableIdle].get(id) != nil {
 		t.tables[tableIdle].delete(id, t.index)
 	}

@@ -88,6 +88,7 @@ var tableOfQuery = func() (all [256]tableID) {
 type row struct {
 	value          []byte
 	create, modify uint64
+	summary        *summary // of a node or service; set before a reader of the catalog can see the row (catalog_index.go)
 }
 
 // table is a tree of rows. Immutable in a published view, where txn is nil.
@@ -208,7 +209,7 @@ func (t *table) restore(name []byte, r *row) {
 // write writes a snapshot record for each row. b is a scratch buffer, which it returns for reuse.
 func (t *table) write(sw *snapshotWriter, kind recordKind, id tableID, b []byte) []byte {
 	t.walk(nil, func(name []byte, r *row) bool {
-		b = appendRow(b[:0], id, name, &row{r.value, t.of(r.create), t.of(r.modify)})
+		b = appendRow(b[:0], id, name, &row{value: r.value, create: t.of(r.create), modify: t.of(r.modify)})
 		sw.record(kind, b)
 		return sw.err != nil
 	})

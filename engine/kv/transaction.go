@@ -246,12 +246,12 @@ func (t *txn) attempt(ops []byte, refuses func(key []byte) string) (TxnResult, b
 // copy returns a transaction that continues from t without affecting it.
 func (t *txn) copy() *txn {
 	t.tree.freeze()
+	t.links.tree.freeze()
 	next := *t
 	for i := range next.tables {
 		next.tables[i].fork()
 	}
 	next.held.fork()
-	next.links.fork()
 	next.catalogAt = t.nextCatalogIndex()
 	return &next
 }

@@ -54,13 +54,38 @@ func (w *walk) next() (item, bool) {
 	return it, true
 }
 
-// under returns the items with a prefix, in order.
+// under returns the items with a prefix, in order. Unlike a walk, it allocates nothing.
 func (t *tree) under(prefix []byte) iter.Seq[item] {
 	return func(yield func(item) bool) {
-		for w := t.walk(prefix); ; {
-			if it, ok := w.next(); !ok || !yield(it) {
-				return
-			}
+		if t.root != nil {
+			t.root.visit(prefix, prefix, yield)
 		}
 	}
+}
+
+// visit yields the items of a subtree from the key from on. It returns false at the first one without the prefix, or
+// when yield does.
+func (n *node) visit(from, prefix []byte, yield func(item) bool) bool {
+	first := 0
+	if n.leaf() {
+		if from != nil {
+			first, _ = n.find(from)
+		}
+		for _, p := range n.items[first:] {
+			if it := p.item(); !bytes.HasPrefix(it.key, prefix) || !yield(it) {
+				return false
+			}
+		}
+		return true
+	}
+	if from != nil {
+		first = n.child(from)
+	}
+	for _, child := range n.children[first:] {
+		if !child.visit(from, prefix, yield) {
+			return false
+		}
+		from = nil
+	}
+	return true
 }
