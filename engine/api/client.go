@@ -19,8 +19,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/direct"
 )
 
 // Config specifies which nodes a client connects to, and how.
@@ -92,11 +90,7 @@ func New(cfg Config) (*Client, error) {
 		c.bases = append(c.bases, base)
 	}
 	if c.http == nil {
-		t := transport(cfg.DialContext, cfg.TLS)
-		c.http = &http.Client{Transport: t}
-		if cfg.DialContext == nil { // a custom connection may not be a socket, which is needed to detect that it was closed
-			c.http.Transport = direct.New(t)
-		}
+		c.http = &http.Client{Transport: transport(cfg.DialContext, cfg.TLS)}
 	}
 	return c, nil
 }
