@@ -9,9 +9,7 @@ package clusterstatus
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 )
 
 const (
@@ -63,18 +62,27 @@ func (s *Surveyor) dial(ctx context.Context, _, address string) (net.Conn, error
 	return nil, fmt.Errorf("no server has the address %s", address)
 }
 
-// Get requests a path, with its query, from the named server. The request has no token.
-func (s *Surveyor) Get(ctx context.Context, name, path string) (*http.Response, error) {
+// url returns the URL of a path, with its query, on the named server.
+func (s *Surveyor) url(name, path string) (string, error) {
 	for _, server := range s.cfg.Servers() {
 		if server.Name == name {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.Address+path, http.NoBody)
-			if err != nil {
-				return nil, err
-			}
-			return s.transport.RoundTrip(req)
+			return "http://" + server.Address + path, nil
 		}
 	}
-	return nil, fmt.Errorf("the cluster has no server named %q", name)
+	return "", fmt.Errorf("the cluster has no server named %q", name)
+}
+
+// Get requests a path, with its query, from the named server. The request has no token.
+func (s *Surveyor) Get(ctx context.Context, name, path string) (*http.Response, error) {
+	url, err := s.url(name, path)
+	if err != nil {
+		return nil, err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	return s.transport.RoundTrip(req)
 }
 
 // Cluster returns the current status. Concurrent calls share one survey. The result must not be modified.
@@ -110,20 +118,16 @@ func (s *Surveyor) survey(ctx context.Context) *Cluster {
 }
 
 func (s *Surveyor) report(ctx context.Context, name string) (*api.NodeStores, error) {
-	resp, err := s.Get(ctx, name, "/_status/stores")
+	url, err := s.url(name, "/_status/stores")
 	if err != nil {
+		return nil, err
+	}
+	report := new(api.NodeStores)
+	if err := (jsonclient.Client{Transport: s.transport, MaxBytes: maxReport}).Read(ctx, url, report); err != nil {
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no response within %v", timeout)
 		}
 		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("its status request returned %s", resp.Status)
-	}
-	report := new(api.NodeStores)
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxReport)).Decode(report); err != nil {
-		return nil, fmt.Errorf("reading its status: %w", err)
 	}
 	return report, nil
 }

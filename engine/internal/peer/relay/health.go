@@ -6,14 +6,13 @@ package relay
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 )
 
 // health is the result of a probe. Greater is better.
@@ -192,63 +191,39 @@ func (r *Relay) refresh(server string, p *probe) {
 
 // check probes a server. Older versions have no readiness endpoint, and count as ready while they have a leader.
 func (r *Relay) check(ctx context.Context, server string) health {
-	var status statusError
+	var refused *jsonclient.StatusError
 	switch err := r.get(ctx, server, "/_status/ready", nil); {
 	case err == nil:
 		return ready
-	case !errors.As(err, &status):
+	case !errors.As(err, &refused):
 		return down
 	}
 	var leader string
 	switch err := r.get(ctx, server, "/v1/status/leader", &leader); {
-	case err != nil && !errors.As(err, new(statusError)):
+	case err != nil && !errors.As(err, new(*jsonclient.StatusError)):
 		return down
 	case leader == "":
 		return leaderless
-	case status == http.StatusNotFound:
+	case refused.Status == http.StatusNotFound:
 		return ready
 	}
 	return notReady
 }
 
-// statusError is a response other than 200.
-type statusError int
-
-// Error implements error.
-func (s statusError) Error() string { return fmt.Sprintf("status %d", int(s)) }
-
-func (r *Relay) newProbe(ctx context.Context, server, path string) (*http.Request, error) {
-	return http.NewRequestWithContext(ctx, http.MethodGet, cmp.Or(r.Scheme, "http")+"://"+server+path, http.NoBody)
+func (r *Relay) probeURL(server, path string) string {
+	return cmp.Or(r.Scheme, "http") + "://" + server + path
 }
 
 // get sends a request without a token to one server, and decodes the response into out unless that is nil.
 func (r *Relay) get(ctx context.Context, server, path string, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	req, err := r.newProbe(ctx, server, path)
+	resp, err := jsonclient.Client{Transport: cmp.Or(r.Probes, r.Transport), MaxBytes: maxKept}.Get(ctx, r.probeURL(server, path))
 	if err != nil {
 		return err
 	}
-	transport := r.Probes
-	if transport == nil {
-		transport = r.Transport
-	}
-	resp, err := transport.RoundTrip(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
 	if r.Observe != nil && slices.Contains(r.Servers(), server) {
 		r.Observe(resp.Header)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxKept))
-	switch {
-	case err != nil:
-		return err
-	case resp.StatusCode != http.StatusOK:
-		return statusError(resp.StatusCode)
-	case out == nil:
-		return nil
-	}
-	return json.Unmarshal(body, out)
+	return resp.Decode(out)
 }

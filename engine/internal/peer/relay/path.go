@@ -7,8 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
+	"net/http"
 	"net/http/httptrace"
 	"slices"
 	"strings"
@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	verdict "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -37,16 +38,10 @@ func (r *Relay) testPath(server string, previous error) error {
 	defer cancel()
 	var connected atomic.Bool
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	req, err := r.newProbe(traced, server, "/_status/ready")
-	if err != nil {
-		return err
-	}
-	req.Header.Set(paddingHeader, strings.Repeat("x", paddingBytes))
-	resp, err := r.Transport.RoundTrip(req)
+	padded := jsonclient.Client{Transport: r.Transport, Header: http.Header{paddingHeader: {strings.Repeat("x", paddingBytes)}}, MaxBytes: maxKept}
+	_, err := padded.Get(traced, r.probeURL(server, "/_status/ready"))
 	switch {
 	case err == nil:
-		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxKept)) // so that the connection is reused
-		_ = resp.Body.Close()
 		return nil
 	case ctx.Err() != nil && (connected.Load() || errors.Is(previous, errLargePackets)): // a TLS handshake is large too
 		return errLargePackets

@@ -5,10 +5,8 @@ package clientnode
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -22,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -243,18 +242,6 @@ func (c *Client) clusterAt(address string) (string, error) {
 func (c *Client) query(ctx context.Context, address, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, http.NoBody)
-	if err != nil {
-		return err
-	}
-	req.Header.Set(frontend.OwnHeader, "1")
-	resp, err := c.relay.Transport.RoundTrip(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("it returned %s", resp.Status)
-	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxMembers)).Decode(into)
+	own := jsonclient.Client{Transport: c.relay.Transport, Header: http.Header{frontend.OwnHeader: {"1"}}, MaxBytes: maxMembers}
+	return own.Read(ctx, "http://"+address+path, into)
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 )
 
 // targetPolicy learns from the servers where health checks may connect.
@@ -28,18 +29,13 @@ func (p *targetPolicy) refusesLinkLocal(ctx context.Context) (bool, error) {
 }
 
 func (p *targetPolicy) update(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://cluster/_status/ready", http.NoBody)
+	resp, err := jsonclient.Client{Transport: p.servers, MaxBytes: maxResponse}.Get(ctx, "http://cluster/_status/ready")
 	if err != nil {
 		return err
 	}
-	resp, err := p.servers.RoundTrip(req)
-	if err != nil {
-		return err
-	}
-	_ = resp.Body.Close() // the header is the response
 	// A server without this route, or without the header, is older than the setting.
-	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNotFound {
-		return fmt.Errorf("no server is ready: %s", resp.Status)
+	if err := resp.Decode(nil); err != nil && resp.Status != http.StatusNotFound {
+		return fmt.Errorf("no server is ready: %w", err)
 	}
 	p.last.Store(new(resp.Header.Get(httpapi.RefuseLinkLocalHeader) != ""))
 	return nil

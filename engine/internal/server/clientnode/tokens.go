@@ -5,10 +5,8 @@ package clientnode
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
@@ -236,31 +235,23 @@ func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confir
 
 // resolveToken asks a server for a token's identity, which is nil if ACLs are off.
 func resolveToken(ctx context.Context, via http.RoundTripper, server, secret string) (*acl.Identity, aclMode, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server+"/v1/acl/token/self?expanded", http.NoBody)
+	client := jsonclient.Client{Transport: via, Header: http.Header{"X-Consul-Token": {secret}}, MaxBytes: maxResponse}
+	resp, err := client.Get(ctx, "http://"+server+"/v1/acl/token/self?expanded")
 	if err != nil {
 		return nil, aclDeny, err
 	}
-	req.Header.Set("X-Consul-Token", secret)
-	resp, err := via.RoundTrip(req)
-	if err != nil {
-		return nil, aclDeny, err
-	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
 	if resp.Header.Get(api.SetupHeader) != "" {
 		return nil, aclDeny, contract.ErrSetupPending
 	}
-	switch resp.StatusCode {
-	case http.StatusOK:
+	switch resp.Status {
 	case http.StatusUnauthorized, http.StatusNotFound: // off, or a version without ACLs
 		return nil, aclOff, nil
 	case http.StatusForbidden:
 		return nil, aclDeny, acl.ErrUnknown
-	default:
-		return nil, aclDeny, fmt.Errorf("resolving the token: %s", resp.Status)
 	}
 	var t acl.ExpandedToken
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&t); err != nil {
-		return nil, aclDeny, err
+	if err := resp.Decode(&t); err != nil {
+		return nil, aclDeny, fmt.Errorf("resolving the token: %w", err)
 	}
 	return t.Identity(), aclModeOf(t.AgentACLDefaultPolicy), nil
 }

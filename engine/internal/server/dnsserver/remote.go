@@ -5,10 +5,8 @@ package dnsserver
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/netip"
@@ -19,6 +17,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 )
 
 // maxResponse bounds the JSON that is read for one query.
@@ -104,28 +103,24 @@ func (c remoteCatalog) get(ctx context.Context, path string, query url.Values, i
 		query.Set("dc", c.datacenter)
 	}
 	u := url.URL{Scheme: "http", Host: "cluster:8500", Path: path, RawQuery: query.Encode()}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
-	if err != nil {
-		return err
-	}
+	client := jsonclient.Client{Transport: c.Transport, MaxBytes: maxResponse}
 	if c.Token != "" {
-		req.Header.Set("X-Consul-Token", c.Token)
+		client.Header = http.Header{"X-Consul-Token": {c.Token}}
 	}
-	resp, err := c.Transport.RoundTrip(req)
+	resp, err := client.Get(ctx, u.String())
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
 	lastContact, _ := time.ParseDuration(resp.Header.Get("X-Consul-LastContact") + "ms") // 0 without the header
 	switch {
 	case !c.freshness.Leader && c.freshness.Exceeded(lastContact):
 		c.freshness.Leader = true
 		return c.get(ctx, path, query, into)
-	case resp.StatusCode == http.StatusNotFound:
+	case resp.Status == http.StatusNotFound:
 		return errNotFound
-	case resp.StatusCode != http.StatusOK:
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 256)) // the status is enough if this fails
-		return fmt.Errorf("%s: %s: %s", path, resp.Status, reason)
 	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(into)
+	if err := resp.Decode(into); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
 }

@@ -6,9 +6,7 @@ package prepared
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"net/http"
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 )
 
 const (
@@ -178,18 +177,8 @@ func (o *Others) instances(ctx context.Context, name, service string, a *Request
 
 func (o *Others) get(ctx context.Context, name, path, query string, h http.Header, into any) error {
 	u := url.URL{Scheme: "http", Host: "cluster", Path: path, RawQuery: query} // the transport chooses the address
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
-	if err != nil {
-		return err
+	if err := (jsonclient.Client{Transport: o.transports[name], Header: h, MaxBytes: maxResponseBytes}).Read(ctx, u.String(), into); err != nil {
+		return fmt.Errorf("datacenter %s: %w", name, err)
 	}
-	maps.Copy(r.Header, h)
-	resp, err := o.transports[name].RoundTrip(r)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("the datacenter %s returned %s", name, resp.Status)
-	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes)).Decode(into)
+	return nil
 }
