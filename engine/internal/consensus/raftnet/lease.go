@@ -4,7 +4,6 @@
 package raftnet
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -39,8 +38,7 @@ type lease struct {
 // Ack is the latest acknowledgement from one server.
 type Ack struct {
 	Sent time.Time
-	Last uint64        // the last log index that the server has
-	rtt  time.Duration // moving average, for heartbeats
+	Last uint64 // the last log index that the server has
 }
 
 func newLease(self raft.ServerID) *lease {
@@ -66,48 +64,6 @@ func (l *lease) acked(id raft.ServerID, term uint64, sent time.Time, last uint64
 	}
 	a.Last = max(a.Last, last)
 	l.mu.acks[id] = a
-}
-
-// recordRTT records the round-trip time of a request that involves no disk.
-func (l *lease) recordRTT(id raft.ServerID, rtt time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	a := l.mu.acks[id]
-	if a.rtt == 0 {
-		a.rtt = rtt
-	}
-	a.rtt += (rtt - a.rtt) / 8
-	l.mu.acks[id] = a
-}
-
-// markSlow records that a server did not respond.
-func (l *lease) markSlow(id raft.ServerID) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	a := l.mu.acks[id]
-	a.rtt = time.Minute
-	l.mu.acks[id] = a
-}
-
-// nearest returns the fastest voters that form a majority with this server.
-func (l *lease) nearest() []raft.ServerID {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	others := make([]raft.ServerID, 0, len(l.mu.voters))
-	for _, id := range l.mu.voters {
-		if id != l.self {
-			others = append(others, id)
-		}
-	}
-	need := len(l.mu.voters) / 2
-	if len(others) == len(l.mu.voters) { // this server is not a voter
-		need++
-	}
-	rtt := func(id raft.ServerID) time.Duration {
-		return cmp.Or(l.mu.acks[id].rtt, time.Hour) // not measured yet
-	}
-	slices.SortFunc(others, func(a, b raft.ServerID) int { return cmp.Compare(rtt(a), rtt(b)) })
-	return others[:min(need, len(others))]
 }
 
 func (l *lease) setVoters(voters []raft.ServerID) {

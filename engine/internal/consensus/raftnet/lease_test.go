@@ -4,7 +4,6 @@
 package raftnet
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -37,35 +36,6 @@ func TestLease(t *testing.T) {
 	l.setVoters([]raft.ServerID{"a", "b", "c", "d", "e"})
 	if !l.since(4, now).IsZero() {
 		t.Error("two of five are a majority")
-	}
-}
-
-// nearest returns the fastest voters, and only as many as a majority needs.
-func TestNearest(t *testing.T) {
-	for name, test := range map[string]struct {
-		voters []raft.ServerID
-		want   []raft.ServerID
-	}{
-		"alone":            {[]raft.ServerID{"a"}, nil},
-		"two":              {[]raft.ServerID{"a", "b"}, []raft.ServerID{"b"}},
-		"three":            {[]raft.ServerID{"a", "b", "c"}, []raft.ServerID{"c"}},
-		"four":             {[]raft.ServerID{"a", "b", "c", "d"}, []raft.ServerID{"c", "b"}},
-		"one is new":       {[]raft.ServerID{"a", "b", "new"}, []raft.ServerID{"b"}},
-		"one is gone":      {[]raft.ServerID{"a", "b", "gone"}, []raft.ServerID{"b"}},
-		"a is not a voter": {[]raft.ServerID{"b", "c", "d"}, []raft.ServerID{"c", "b"}},
-	} {
-		l := newLease("a")
-		for range 20 {
-			l.recordRTT("b", 2*time.Millisecond)
-			l.recordRTT("c", time.Millisecond)
-			l.recordRTT("d", 9*time.Millisecond)
-			l.recordRTT("gone", time.Microsecond)
-		}
-		l.markSlow("gone")
-		l.setVoters(test.voters)
-		if got := l.nearest(); !slices.Equal(got, test.want) {
-			t.Errorf("%s: %v, want %v", name, got, test.want)
-		}
 	}
 }
 

@@ -58,7 +58,7 @@ func (t *Transport) confirmed(term uint64, since time.Time) bool {
 // pingNearest sends a heartbeat to the nearest followers, and reports whether all responded in time. One that did not is
 // ranked last until it has responded to raft's heartbeats for a while.
 func (t *Transport) pingNearest(term uint64) bool {
-	near := t.lease.nearest()
+	near := t.trips.nearest(t.lease.self, t.lease.voters())
 	responses := make(chan raft.ServerID, len(near)) // buffered: the receiver may have left
 	for _, id := range near {
 		at := t.raft.addressOf(id)
@@ -78,7 +78,7 @@ func (t *Transport) pingNearest(term uint64) bool {
 			near = slices.DeleteFunc(near, func(n raft.ServerID) bool { return n == id })
 		case <-late.C:
 			for _, id := range near {
-				t.lease.markSlow(id)
+				t.trips.markSlow(id)
 			}
 			return false
 		}

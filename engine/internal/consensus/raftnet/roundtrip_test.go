@@ -4,6 +4,7 @@
 package raftnet
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,4 +40,32 @@ func TestQuorumRoundTrip(t *testing.T) {
 			}
 		}
 	})
+}
+
+// nearest returns the fastest voters, and only as many as a majority needs.
+func TestNearest(t *testing.T) {
+	for name, test := range map[string]struct {
+		voters []raft.ServerID
+		want   []raft.ServerID
+	}{
+		"alone":            {[]raft.ServerID{"a"}, nil},
+		"two":              {[]raft.ServerID{"a", "b"}, []raft.ServerID{"b"}},
+		"three":            {[]raft.ServerID{"a", "b", "c"}, []raft.ServerID{"c"}},
+		"four":             {[]raft.ServerID{"a", "b", "c", "d"}, []raft.ServerID{"c", "b"}},
+		"one is new":       {[]raft.ServerID{"a", "b", "new"}, []raft.ServerID{"b"}},
+		"one is gone":      {[]raft.ServerID{"a", "b", "gone"}, []raft.ServerID{"b"}},
+		"a is not a voter": {[]raft.ServerID{"b", "c", "d"}, []raft.ServerID{"c", "b"}},
+	} {
+		var r roundTrips
+		for range 20 {
+			r.record("b", 2*time.Millisecond, "a", test.voters, time.Second)
+			r.record("c", time.Millisecond, "a", test.voters, time.Second)
+			r.record("d", 9*time.Millisecond, "a", test.voters, time.Second)
+			r.record("gone", time.Microsecond, "a", test.voters, time.Second)
+		}
+		r.markSlow("gone")
+		if got := r.nearest("a", test.voters); !slices.Equal(got, test.want) {
+			t.Errorf("%s: %v, want %v", name, got, test.want)
+		}
+	}
 }

@@ -307,9 +307,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	}
 	err := t.accepted(id, args, sent)
 	if isHeartbeat(args) {
-		trip := time.Since(sent)
-		t.lease.recordRTT(id, trip)
-		t.trips.record(id, trip, t.lease.self, t.lease.voters(), t.leaseTime)
+		t.trips.record(id, time.Since(sent), t.lease.self, t.lease.voters(), t.leaseTime)
 	}
 	return err
 }
