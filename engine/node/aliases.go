@@ -7,10 +7,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
@@ -70,3 +72,32 @@ func SaveServers(store string, k KnownServers) error { return bootstrap.SaveServ
 
 // SavedServers reads the ServersFile of a store. It returns no servers if the file does not exist.
 func SavedServers(store string) (k KnownServers, err error) { return bootstrap.SavedServers(store) }
+
+// DNSOptions are Consul's dns_config, recursors and alt_domain. The zero value has Consul's defaults.
+type DNSOptions = dnsserver.Options
+
+var (
+	// ErrBusy is returned by Apply and Read if a queue is full. The request had no effect.
+	ErrBusy = contract.ErrBusy
+	// ErrQuota is returned by Apply for a command that would add data beyond Limits.DataQuota. It had no effect.
+	ErrQuota = admission.ErrQuota
+	// ErrStopping is returned for requests that a shutdown interrupts.
+	ErrStopping = contract.ErrStopping
+	// ErrLogDamaged is returned by Start if an entry of the log cannot be read, or a file of a partition is corrupt and was
+	// not repaired. In that case the error also wraps a *vfs.CorruptError.
+	ErrLogDamaged = contract.ErrLogDamaged
+	// ErrRepairPending is returned by Start if a file is corrupt, and the other servers do not permit the repair yet.
+	// The caller should try again later.
+	ErrRepairPending = membership.ErrRejoinLater
+	// ErrLogLost is returned by Start if the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
+	ErrLogLost = membership.ErrLogLost
+	// ErrOrder is returned by Start if a store holds the log of a partition that does not match its position in
+	// Config.Stores.
+	ErrOrder = stores.ErrOrder
+	// ErrPeers is returned by Start if peers.json cannot be used. Nothing was changed.
+	ErrPeers = membership.ErrPeers
+	// ErrStays is returned by Leave if the cluster needs the server's vote.
+	ErrStays = membership.ErrStays
+	// ErrFailed wraps the background failure that stopped a node. Wait returns it.
+	ErrFailed = frontend.ErrFailed
+)

@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/enrollment"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // Gather finds the cluster of a server that has none. expect is the number of servers that bootstrap one, or 0 to only
@@ -97,4 +100,68 @@ func (n *Node) updateServers(time.Time) {
 	} else {
 		n.log.Info("the list of servers changed", "servers", len(found))
 	}
+}
+
+// ListedClusterID asks cfg.Servers for their cluster's ID, for a new server whose cfg.ClusterID was derived from that list. Only
+// servers with the same cluster name and the same list count; without one, it returns cfg.ClusterID. If wait is not empty, it is
+// why the ID cannot be determined yet. The call opens no listener and takes a few seconds at most.
+func ListedClusterID(ctx context.Context, cfg Config) (id, wait string) {
+	cfg.setDefaults()
+	front := frontend.New(cfg.frontend())
+	defer front.Close()
+	return bootstrap.ListedID(ctx, front.Mux(), cfg.discovery(), cfg.Servers, cfg.ClusterID)
+}
+
+// SetLeaderPlacement changes the leader placement policy of a running node.
+func (n *Node) SetLeaderPlacement(policy options.LeaderPlacement) error {
+	if err := validatePlacement(policy); err != nil {
+		return err
+	}
+	for _, p := range n.partitions {
+		p.placer.SetPolicy(policy)
+	}
+	return nil
+}
+
+func validatePlacement(policy options.LeaderPlacement) error {
+	if refused := policy.Validate(); refused != nil {
+		return fmt.Errorf("%w: %w", ErrConfig, refused)
+	}
+	return nil
+}
+
+// unfitToLead returns why leadership of a partition should not move to this node, or the empty string.
+func (n *Node) unfitToLead(p *partition) string {
+	switch {
+	case !n.up.Load():
+		return "it is starting"
+	case n.front.Draining().Err() != nil:
+		return "it is stopping"
+	case n.leaving.Load(), !p.members.Votes():
+		return "it is being demoted to a non-voter"
+	case n.services.InMaintenance():
+		return "it is in maintenance mode"
+	}
+	return ""
+}
+
+// Issuer signs the certificates of client nodes that enroll with a token.
+type Issuer = enrollment.Issuer
+
+// allowEnrollment makes the server port accept certificate requests, if that is configured.
+func (n *Node) allowEnrollment() {
+	if n.cfg.Issuer == nil {
+		return
+	}
+	first := n.partitions[0]
+	n.front.Mux().SetEnrollment(enrollment.New(enrollment.Options{
+		Issuer: n.cfg.Issuer, Who: n.access.Who, Logger: n.log.Named("enroll"),
+		Cluster: func(ctx context.Context) (enrollment.Cluster, error) {
+			if err := n.closed(); err != nil {
+				return enrollment.Cluster{}, err
+			}
+			catalog, _, err := first.Catalog(ctx, contract.Default)
+			return enrollment.Cluster{Servers: slices.Concat(n.cfg.Servers, first.members.Servers()), Members: n.front.GossipMembers(), Catalog: catalog}, err
+		},
+	}))
 }

@@ -5,6 +5,7 @@ package node
 
 import (
 	"net"
+	"net/netip"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
@@ -43,6 +44,22 @@ func (c *Config) validatePlain() error {
 		if err := requireLoopback(l.field, host); err != nil && !c.Listeners.Plaintext {
 			return err
 		}
+	}
+	return nil
+}
+
+func (c *Config) validateLoadBalancer() error {
+	lb := c.LoadBalancer
+	ip, err := netip.ParseAddr(lb.Address)
+	switch {
+	case lb == LoadBalancer{}:
+	case lb.HealthPort < 1 || lb.HealthPort > 65535:
+		return refuse("LoadBalancer.HealthPort", lb.HealthPort, "use a port from 1 to 65535")
+	case lb.Address == "":
+	case err != nil || ip.IsUnspecified():
+		return refuse("LoadBalancer.Address", lb.Address, "use the IP address of the load balancer")
+	case c.Security == nil:
+		return refuse("LoadBalancer.Address", lb.Address, "only HTTPS listens there, which requires Security")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/setup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -263,3 +265,28 @@ func (n *Node) shutdown(ctx context.Context) error {
 	}
 	return n.stores.Unlock(ctx)
 }
+
+// StartClient starts a client node. It uses the node's identity, its addresses, Gossip and Security from cfg, and ignores
+// stores, servers and logs. Gossip must name a server, or set AwaitJoin. Cluster and ClusterID may be empty: any server reports
+// them. The node keeps its services and the members that it knows in dir, unless that is empty.
+//
+// It returns when its listeners are open, whether or not a server has responded.
+func StartClient(cfg Config, dir string) (*Client, error) {
+	cfg.setDefaults()
+	if cfg.Node == "" {
+		return nil, refuse("Node", "", "set the node name")
+	}
+	if cfg.Gossip == nil || len(cfg.Gossip.Join) == 0 && cfg.Gossip.Lookup == nil && !cfg.Gossip.AwaitJoin {
+		return nil, refuse("Gossip.Join", "", "specify a server of the cluster")
+	}
+	if err := cmp.Or(cfg.validateListeners(), cfg.validateGossip(), cfg.validateDefinitions()); err != nil {
+		return nil, err
+	}
+	return clientnode.Start(clientnode.Options{
+		Options: cfg.frontend(), Cluster: cfg.Cluster, ConfigHash: cfg.ConfigHash, Dir: dir, OwnerToken: cfg.OwnerToken,
+		RunningConfig: cfg.RunningConfig, Definitions: cfg.Definitions, Scripts: cfg.ScriptChecks,
+	})
+}
+
+// ReloadTokens replaces the node's agent tokens with those of a reloaded acl block.
+func (n *Node) ReloadTokens(c httpapi.ACLConfig) { n.cfg.Restrictions.ACL.ReloadTokens(&c) }

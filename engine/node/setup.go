@@ -4,6 +4,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/setup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -64,3 +66,14 @@ func (n *Node) restoreDuringSetup(ctx context.Context, archive io.Reader, o http
 	}
 	return nil
 }
+
+// newMigration returns the migration gate for the replica of the default partition.
+func (n *Node) newMigration(r feature.Replica) *importer.Gate {
+	return importer.New(r, importer.Options{ClusterID: n.cfg.ClusterID, Datacenter: n.cfg.datacenter(), OtherPartitions: n.partitionNames()[1:], Usage: n.quota.Usage})
+}
+
+// Migration serves holdfast migrate through the HTTP API. The type is internal, so other modules cannot use it.
+func (n *Node) Migration() *importer.Gate { return n.migration }
+
+// closed returns an error while a setup or a migration keeps the cluster closed to clients.
+func (n *Node) closed() error { return cmp.Or(n.gate.Err(), n.migration.Err()) }

@@ -1,6 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package forward carries reads and writes from any server to the leader of a partition.
+//
+// A Call is one encoded request. A Link multiplexes the calls for one leader on one connection, and Serve passes them to
+// a Handler at the other end. Every attempt gets exactly one Reply, whose Outcome tells the caller whether a retry is
+// safe. Window numbers writes, so that the state machine can recognize retries. Lists travel in pages. A probe tests a link.
+//
+// The package does not know who leads, and does not retry: package replica does.
 package forward
 
 import (
@@ -121,4 +128,94 @@ func (s *Sink) Send(r *Reply) {
 		return
 	}
 	s.conn.reply(s.id, s.kind, r)
+}
+
+// Outcome is the result of one attempt at a call. The values are part of the wire format.
+type Outcome byte
+
+const (
+	// OK means that the reply has a result or an answer.
+	OK Outcome = 1
+	// NotLeader means that the call was never sent, or that the receiver is not a ready leader. It had no effect.
+	NotLeader Outcome = 2
+	// Unknown means that the command may be in a log. A retry with the same ID resolves that.
+	Unknown Outcome = 3
+	// Busy means that a queue was full. The call had no effect.
+	Busy Outcome = 4
+	// Refused means that the leader rejected the call. Reply.Text has the reason.
+	Refused Outcome = 5
+)
+
+// A Reply is the response to one attempt. It has a Result for a write, and an Answer for a read.
+type Reply struct {
+	Outcome Outcome
+	Result  kv.Result
+	Answer  kv.Answer
+	Text    string // the reason, if Outcome is Refused
+
+	// The leader opens a list, and the caller iterates over it with Pages.
+	Scan *kv.Scan    // replaces Answer if this node leads
+	more bool        // Answer is a page, and more follow
+	rest *listCursor // the following pages, if another node leads
+}
+
+// long reports whether the reply is so large that other replies should not queue behind it.
+func (r *Reply) long() bool {
+	n := len(r.Text)
+	for i := 0; i < len(r.Answer.Entries) && n < longReply; i++ {
+		n += len(r.Answer.Entries[i].Key) + len(r.Answer.Entries[i].Value)
+	}
+	for i := 0; i < len(r.Answer.Keys) && n < longReply; i++ {
+		n += len(r.Answer.Keys[i])
+	}
+	return n >= longReply
+}
+
+// A Window numbers this node's writes to one partition. It tracks the floor: the lowest number that may still be retried.
+// The state machine may forget the results below it.
+type Window struct {
+	mu struct {
+		sync.Mutex
+		// floor ≤ every number in flight < next.
+		floor, next uint64
+		// done has one bit per number, modulo contract.MaxOutstanding. It is set if the write has completed while an
+		// older one is in flight. Bits outside floor … next are 0.
+		done [contract.MaxOutstanding / 64]uint64
+	}
+}
+
+// NewWindow returns a window that starts at 1.
+func NewWindow() *Window {
+	w := &Window{}
+	w.mu.floor, w.mu.next = 1, 1
+	return w
+}
+
+// Begin returns a new number and the floor. ok is false if too many writes were started since the oldest one in flight.
+func (w *Window) Begin() (seq, floor uint64, ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.mu.next-w.mu.floor >= contract.MaxOutstanding {
+		return 0, 0, false
+	}
+	seq = w.mu.next
+	w.mu.next++
+	return seq, w.mu.floor, true
+}
+
+// End records that seq will not be sent again.
+func (w *Window) End(seq uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if seq != w.mu.floor {
+		w.mu.done[seq%contract.MaxOutstanding/64] |= 1 << (seq % 64)
+		return
+	}
+	for w.mu.floor++; w.mu.floor < w.mu.next; w.mu.floor++ {
+		word, bit := &w.mu.done[w.mu.floor%contract.MaxOutstanding/64], uint64(1)<<(w.mu.floor%64)
+		if *word&bit == 0 {
+			return
+		}
+		*word &^= bit
+	}
 }

@@ -192,3 +192,18 @@ func (m *Manager) Problem() *api.Problem { return m.lineage.problem.Load() }
 func (m *Manager) PlacementProblem() *api.Problem {
 	return localityProblem(m.health.state.Load().Servers)
 }
+
+// others are the other servers that the cluster is meant to have. They receive this server's hellos; only the raft
+// configuration determines who votes.
+type others struct {
+	list atomic.Pointer[[]contract.Server]
+}
+
+func (o *others) set(servers []contract.Server) { o.list.Store(&servers) }
+
+func (o *others) all() []contract.Server {
+	if l := o.list.Load(); l != nil {
+		return *l
+	}
+	return nil
+}

@@ -6,8 +6,11 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -120,5 +123,67 @@ func (r *Replica) acceptAppends(conn net.Conn, from string) {
 		}
 	}) {
 		_ = conn.Close() // the replica is shutting down
+	}
+}
+
+// newRaft calls raft.NewRaft, and converts its panic over an unreadable entry into an error.
+func newRaft(c *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore, trans raft.Transport) (rf *raft.Raft, err error) {
+	defer func() {
+		switch broken := recover().(type) {
+		case nil:
+		case error:
+			err = fmt.Errorf("%w: %w. Its disk lost synced data: check the disk, and give this server an empty store; it replicates the data from the other servers",
+				contract.ErrLogDamaged, broken)
+		default:
+			panic(broken)
+		}
+	}()
+	return raft.NewRaft(c, state, logs, stable, snaps, trans)
+}
+
+func raftConfig(t *contract.Timing, id string, log hclog.Logger) *raft.Config {
+	rc := raft.DefaultConfig()
+	rc.LocalID = raft.ServerID(id)
+	rc.Logger = log.Named("raft")
+	rc.HeartbeatTimeout = t.HeartbeatTimeout
+	rc.ElectionTimeout = t.ElectionTimeout
+	rc.LeaderLeaseTimeout = t.LeaderLeaseTimeout
+	rc.CommitTimeout = t.CommitTimeout
+	rc.SnapshotInterval = t.SnapshotInterval
+	rc.SnapshotThreshold = t.SnapshotThreshold
+	rc.TrailingLogs = t.TrailingLogs
+	rc.MaxAppendEntries = raftnet.BatchEntries // also the depth of the apply queue
+	rc.BatchApplyCh = true                     // so that submitting an entry never blocks
+	rc.ShutdownOnRemove = false
+	rc.NoLegacyTelemetry = true
+	return rc
+}
+
+// prepareElection connects to the voters that may succeed a silent leader. The election, the first append and the first
+// forwarded write would otherwise each wait three round trips for a handshake.
+func (r *Replica) prepareElection() {
+	_, leader := r.running.Following()
+	for _, s := range r.running.Servers() {
+		if s.Suffrage != raft.Voter || s.ID == leader || string(s.ID) == r.id {
+			continue
+		}
+		to := peernet.Peer{ID: string(s.ID), Addr: string(s.Address)}
+		for _, kind := range []peernet.Kind{peernet.KindRaft, peernet.KindAppend, peernet.KindForward} {
+			r.Spawn(func() { r.opts.Endpoint.Prepare(r.ctx, to, kind) })
+		}
+	}
+}
+
+// electSoleVoter starts an election if there is no other server whose heartbeat raft could be waiting for. Call it before
+// WatchLeader, which changes the same timeout.
+func (r *Replica) electSoleVoter() {
+	t := &r.opts.Timing
+	if servers := r.running.Servers(); !t.ElectSoleVoter || len(servers) != 1 || string(servers[0].ID) != r.id {
+		return
+	}
+	for _, timeout := range []time.Duration{t.LeaderLeaseTimeout, t.HeartbeatTimeout} { // a lower timeout makes raft check immediately
+		if err := r.running.Reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout = timeout }); err != nil {
+			r.log.Debug("the election waits for the heartbeat timeout", "error", err)
+		}
 	}
 }

@@ -9,11 +9,15 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 	"syscall"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
 )
 
 // UnixScheme is the prefix of an address that is the path of a Unix socket.
@@ -140,4 +144,66 @@ func listenUnix(path string, p SocketPermissions) (net.Listener, error) {
 		return nil, errors.Join(fmt.Errorf("setting the permissions of the socket: %w", err), ln.Close())
 	}
 	return ln, nil
+}
+
+func listenError(what, addr, field string, err error) error {
+	return fmt.Errorf("listening for %s on %s: %w: is another engine running? Stop it, or choose another %s", what, addr, err, field)
+}
+
+// portChecker returns a function that checks whether listen could open an address. A nil listen is TCP.
+func portChecker(listen func(string) (net.Listener, error)) func(string) error {
+	if listen == nil {
+		return socket.CheckBind
+	}
+	return func(address string) error {
+		ln, err := listen(address)
+		if err != nil {
+			return err
+		}
+		return ln.Close()
+	}
+}
+
+// CheckPorts reports a port that is in use, without accepting connections on it.
+func (f *Frontend) CheckPorts() error {
+	cfg := &f.opts
+	checkHTTP := portChecker(cfg.ListenHTTP)
+	checkServer := socket.CheckBind
+	if _, tcp := cfg.Network.(peernet.TCP); !tcp {
+		checkServer = portChecker(cfg.Network.Listen)
+	}
+	if err := checkServer(cfg.ServerAddress); err != nil {
+		return listenError("server RPC", cfg.ServerAddress, "ServerPort", err)
+	}
+	for _, a := range cfg.apiAddresses() {
+		if strings.HasPrefix(a.address, UnixScheme) {
+			continue
+		}
+		if err := checkHTTP(a.address); err != nil {
+			return a.error(err)
+		}
+	}
+	return nil
+}
+
+// Unauthenticated reports whether other machines can use the server port without a certificate.
+func (f *Frontend) Unauthenticated() bool {
+	if f.opts.Security != nil || !f.opts.Listeners.Plaintext {
+		return false
+	}
+	host, _, _ := net.SplitHostPort(f.opts.ServerAddress) // validated
+	ip, err := netip.ParseAddr(host)
+	return err == nil && !ip.IsLoopback() // the only name that is allowed is localhost
+}
+
+// ACLProblem reports ACLs that the server port lets anyone bypass, or returns nil.
+func (f *Frontend) ACLProblem(enabled bool) *api.Problem {
+	if !enabled || !f.Unauthenticated() {
+		return nil
+	}
+	return &api.Problem{
+		What: "ACLs are not enforced on the server port",
+		Why:  f.opts.ServerAddress + " has no TLS, so anyone who can reach it can join the cluster, and read and write all data without a token",
+		Next: "Give every node certificates with certs_dir, or ca_file, cert_file and key_file. Until then, restrict the port with a firewall",
+	}
 }
