@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -331,7 +332,7 @@ func dialTLS(dial func(context.Context, string, string) (net.Conn, error), base 
 			_ = raw.Close() // report the handshake's error instead
 			return nil, &dialError{err}
 		}
-		return &tlsConn{Conn: conn}, nil
+		return &tlsConn{Conn: conn, firstRead: make(chan struct{})}, nil
 	}
 }
 
@@ -339,17 +340,30 @@ func dialTLS(dial func(context.Context, string, string) (net.Conn, error), base 
 // first read, when the request has been sent but not served.
 type tlsConn struct {
 	*tls.Conn
-	answered atomic.Bool // the node has sent data, so it accepted the certificate
+	once      sync.Once
+	firstRead chan struct{} // closed when the first Read has returned
+	rejected  error         // set before that, if it received an alert
 }
 
 // Read implements net.Conn.
 func (c *tlsConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 {
-		c.answered.Store(true)
-	}
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" && !c.answered.Load() {
-		err = &dialError{err}
+	c.once.Do(func() {
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" && n == 0 {
+			c.rejected = &dialError{err}
+		}
+		close(c.firstRead)
+	})
+	return n, cmp.Or(c.rejected, err)
+}
+
+// Write implements net.Conn. A rejection can break the connection while the request is being written, so a failed write
+// waits for the reason. The transport is always reading, and its read returns as soon as the connection is broken.
+func (c *tlsConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if err != nil {
+		<-c.firstRead
+		err = cmp.Or(c.rejected, err)
 	}
 	return n, err
 }
