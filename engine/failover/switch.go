@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // offLocked reports whether failover is disabled, by a threshold above MaxSync.
@@ -257,9 +259,7 @@ func (l *Log) runOutlast() {
 			l.fatal(err)
 			return
 		}
-		select {
-		case <-time.After(outlastEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, outlastEvery) {
 			return
 		}
 	}

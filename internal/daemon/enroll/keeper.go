@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Options configure a Keeper. All but TLS are required.
@@ -91,7 +92,7 @@ func Start(ctx context.Context, o Options) (*Keeper, error) {
 			return nil, &agentapi.Error{What: "the node cannot obtain a certificate", Why: failure.Why, Next: failure.Next}
 		}
 		o.Logger.Warn("waiting for a certificate", "why", failure.Why, "next", failure.Next)
-		if !sleep(ctx, jitter(delay), nil) {
+		if !retry.Sleep(ctx, jitter(delay)) {
 			return nil, ctx.Err()
 		}
 	}
@@ -154,7 +155,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		} else {
 			delay, idle = min(2*delay, checkInterval), 0
 		}
-		if !sleep(ctx, jitter(delay), nil) || !sleep(ctx, idle, k.wake) {
+		if !retry.Sleep(ctx, jitter(delay)) || !retry.SleepOrWake(ctx, idle, k.wake) {
 			return
 		}
 	}
@@ -218,13 +219,3 @@ func (k *Keeper) servers(ctx context.Context) func(yield func(string) bool) {
 
 // jitter spreads the requests of machines that started together.
 func jitter(d time.Duration) time.Duration { return d - rand.N(d/4) }
-
-// sleep waits for d or a value from wake, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Types are Consul's types of watches, with their parameters.
@@ -76,7 +77,7 @@ func (q *Query) Follow(ctx context.Context, c *api.Client, changes chan<- Change
 				failed(err)
 			}
 			reported, index = true, 0
-			pause(ctx, retryAfter)
+			retry.Sleep(ctx, retryAfter)
 			continue
 		}
 		if reported = false; now.Index < index {
@@ -92,13 +93,6 @@ func (q *Query) Follow(ctx context.Context, c *api.Client, changes chan<- Change
 			last = now.JSON
 		case <-ctx.Done():
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // A Dialer connects to the HTTP API of the node, whatever the address.
@@ -113,6 +114,6 @@ func (s *Set) follow(ctx context.Context, w *Watch, changes chan<- Change, log h
 			logged = err.Error()
 			failed(err)
 		}
-		pause(ctx, delay)
+		retry.Sleep(ctx, delay)
 	}
 }

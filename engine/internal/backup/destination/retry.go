@@ -11,6 +11,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // attempts is the maximum number of times that a request is sent.
@@ -42,12 +44,7 @@ func withRetries(ctx context.Context, f func() error) error {
 
 // backOff waits after the nth failure: 1, 2, 4 … seconds, and up to one more at random. It returns false if ctx is canceled.
 func backOff(ctx context.Context, n int) bool {
-	select {
-	case <-time.After(time.Second<<(n-1) + rand.N(time.Second)):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return retry.Sleep(ctx, time.Second<<(n-1)+rand.N(time.Second))
 }
 
 // readObject is Store.Read for a bucket. open starts a download at an offset, with its own retries. A download that breaks

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // ErrLogLost means that the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
@@ -123,12 +124,10 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			return m.run(id)
 		}
 		m.reportBootstrapWait(state, unresponsive)
-		select {
-		case <-time.After(delay):
-			delay = min(2*delay, maxRetry)
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, delay) {
 			return nil
 		}
+		delay = min(2*delay, maxRetry)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
@@ -142,9 +143,7 @@ func (l *lineageTracker) run(ctx context.Context) {
 		if err = l.step(ctx); err != nil {
 			break
 		}
-		select {
-		case <-time.After(lineagePoll):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, lineagePoll) {
 			return
 		}
 	}

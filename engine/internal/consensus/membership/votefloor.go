@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // droppedTailGrace is the length of the grace period after a dropped batch, in heartbeat timeouts.
@@ -72,9 +73,7 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 		if (!inGrace || !missing) && slices.ContainsFunc(memberships, func(voters []string) bool { return isMajority(responded, voters) }) {
 			if !graceEnd.IsZero() && last.Before(longest) && acked.Before(longest) {
 				m.r.VoteFloor().Set(longest, term)
-				select {
-				case <-time.After(grace):
-				case <-ctx.Done():
+				if !retry.Sleep(ctx, grace) {
 					return
 				}
 			}
@@ -84,9 +83,7 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 			}
 			return
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, delay) {
 			return
 		}
 	}
@@ -95,9 +92,7 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 // forgetDroppedTail deletes the record of a dropped batch once the server has caught up with a leader.
 func (m *Manager) forgetDroppedTail(ctx context.Context) {
 	for !m.r.Status().CaughtUp {
-		select {
-		case <-time.After(maxRetry):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, maxRetry) {
 			return
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Followers notice a silent leader at almost the same time (silence.go), and raft repeats a failed campaign only after one
@@ -98,9 +100,7 @@ func (t *Transport) awaitLeaderLoss() (round time.Time, lost bool) {
 		if _, leader := t.following(); leader == "" {
 			return round, true
 		}
-		select {
-		case <-time.After(t.leaseTime / 100):
-		case <-t.ctx.Done():
+		if !retry.Sleep(t.ctx, t.leaseTime/100) {
 			return round, false
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // A candidate that times out before the votes are stored starts another term, whose votes take as long. So the election
@@ -61,10 +63,7 @@ func (t *Transport) awaitCandidate() bool {
 	if wait <= 0 {
 		return true
 	}
-	select {
-	case <-time.After(wait):
-	case <-t.ctx.Done():
-	}
+	retry.Sleep(t.ctx, wait)
 	_, leader := t.following()
 	return leader == ""
 }

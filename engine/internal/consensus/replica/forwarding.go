@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Heartbeats arrive on a connection that the leader has dialed, so they say nothing about the one that carries this server's
@@ -95,9 +96,6 @@ func (r *Replica) probeLeader(ctx context.Context, v *View, link *forward.Link) 
 		}
 		c.Release()
 		observe()
-		select {
-		case <-time.After(probeInterval):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, probeInterval)
 	}
 }

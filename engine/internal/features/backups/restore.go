@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
@@ -297,9 +298,7 @@ func (l *load) send(ctx context.Context, cmd kv.Command) error {
 		case !errors.Is(err, contract.ErrBusy):
 			return err
 		}
-		select {
-		case <-time.After(loadPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, loadPause) {
 			return ctx.Err()
 		}
 		l.keepAlive(ctx)

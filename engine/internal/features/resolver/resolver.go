@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // ResetFile, in a store's directory, holds the reset index that allows ACLs to be bootstrapped again.
@@ -150,9 +151,7 @@ func (a *Resolver) askLeader(ctx context.Context) {
 			a.reported.Store(&accessMode{policy != "", policy != "deny"})
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pause) {
 			return
 		}
 	}

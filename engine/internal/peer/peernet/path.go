@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Every server pings every other, and regularly tests the link with large packets and with a new connection (probe.go). If
@@ -120,16 +121,6 @@ func (m *Mux) othersThan(node string) (others []Peer) {
 	return others
 }
 
-// sleep reports whether d has passed before the path was stopped.
-func (p *path) sleep(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-p.ctx.Done():
-		return false
-	}
-}
-
 // newLink returns a link for the connections of partitions and for pings.
 func (p *path) newLink(via Peer) *link {
 	l := p.mux.newLink(p.ctx, p.to, via)
@@ -139,7 +130,7 @@ func (p *path) newLink(via Peer) *link {
 
 // watch tests the current link, replaces it if it fails, and returns to the direct one.
 func (p *path) watch() {
-	for p.sleep(pathCheckInterval) {
+	for retry.Sleep(p.ctx, pathCheckInterval) {
 		l, d, silent := p.link.Load(), p.diagnosis.Load(), p.silent()
 		switch since := time.Since(p.checked); {
 		case l.direct() && p.unsupported.Load():

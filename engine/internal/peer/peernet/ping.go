@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // On a connection of KindPing the caller sends one byte at a time:
@@ -98,7 +100,7 @@ func exchangeLarge(conn net.Conn) error {
 
 // ping keeps small packets arriving over the current link, for as long as that works.
 func (p *path) ping() {
-	for pause := time.Duration(0); p.sleep(pause); {
+	for pause := time.Duration(0); retry.Sleep(p.ctx, pause); {
 		conn, err := p.mux.dial(p.ctx, p.link.Load().connect, p.to, Route{Kind: KindPing})
 		p.unsupported.Store(errors.Is(err, ErrRejected))
 		if pause = pingInterval; p.unsupported.Load() {
@@ -124,7 +126,7 @@ func (p *pong) recent() bool { return p != nil && time.Since(p.at) < suspectAfte
 func (p *path) echo(conn net.Conn) {
 	defer func() { _ = conn.Close() }() // it has failed
 	defer p.pong.Store(nil)
-	for pause := time.Duration(0); p.sleep(pause) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; pause = pingInterval {
+	for pause := time.Duration(0); retry.Sleep(p.ctx, pause) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; pause = pingInterval {
 		sent := time.Now()
 		b, err := exchange(conn, []byte{askReport})
 		if err != nil {

@@ -18,6 +18,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const window = 7 * time.Second
@@ -61,7 +63,7 @@ func hangs(r *http.Request) (*http.Response, error) {
 
 func after(d time.Duration, next behavior) behavior {
 	return func(r *http.Request) (*http.Response, error) {
-		if sleep(r.Context(), d); r.Context().Err() != nil {
+		if retry.Sleep(r.Context(), d); r.Context().Err() != nil {
 			return nil, r.Context().Err()
 		}
 		return next(r)

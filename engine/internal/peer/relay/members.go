@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
@@ -60,14 +62,14 @@ func (m *Members) Run(ctx context.Context) {
 				read = time.Now()
 			}
 			backoff = pause
-			sleep(ctx, membersTick)
+			retry.Sleep(ctx, membersTick)
 			continue
 		}
 		if time.Since(searched) >= backoff {
 			m.search(ctx)
 			searched, backoff = time.Now(), min(backoff*3/2, membersInterval)
 		}
-		sleep(ctx, min(backoff, membersTick))
+		retry.Sleep(ctx, min(backoff, membersTick))
 	}
 }
 
@@ -126,7 +128,7 @@ func (m *Members) peers(ctx context.Context, server string) (peers []string) {
 
 // Leader returns the address of a server that has applied every write acknowledged before the call. It retries until ctx is canceled.
 func (r *Relay) Leader(ctx context.Context) (string, error) {
-	for ; ctx.Err() == nil; sleep(ctx, pause) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, pause) {
 		var leader string
 		if server, h := r.choose(ctx, nil); h == down || r.get(ctx, server, "/v1/status/leader", &leader) != nil || leader == "" {
 			continue

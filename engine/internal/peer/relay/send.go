@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
@@ -59,7 +60,7 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 		}
 		if h == down {
 			tried = nil
-			sleep(ctx, pause)
+			retry.Sleep(ctx, pause)
 			continue
 		}
 		a := &attempt{relay: r, req: req, server: server, declined: declined}
@@ -166,7 +167,7 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 // watch returns why the attempt is to be abandoned, or nil when it is complete.
 func (a *attempt) watch(ctx context.Context) error {
 	r, req, sent := a.relay, a.req, time.Now()
-	for ; ctx.Err() == nil; sleep(ctx, watchInterval) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, watchInterval) {
 		h := r.probed(ctx, a.server).health
 		waiting := !a.streaming.Load()
 		// Without a leader, a server rejects other requests in time, but older versions never end a blocking query.
@@ -190,11 +191,4 @@ func (a *attempt) watch(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // openServices starts DNS, and the health checks of the services that are registered with this node.
@@ -91,9 +92,7 @@ func paced(ctx context.Context, send func() error) error {
 		if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != http.StatusTooManyRequests {
 			return err
 		}
-		select {
-		case <-time.After(rateLimitPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, rateLimitPause) {
 			return err
 		}
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Limits of the connections to servers.
@@ -198,10 +199,7 @@ func (c *Client) run() {
 			logged = digits.ReplaceAllString(why, "")
 			c.log.Warn("no server of the cluster has responded yet", "error", err)
 		}
-		select {
-		case <-time.After(wait):
-		case <-c.retry:
-		case <-c.ctx.Done():
+		if !retry.SleepOrWake(c.ctx, wait, c.retry) {
 			return
 		}
 	}

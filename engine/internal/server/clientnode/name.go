@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Two nodes with one name share their entries in the catalog, and each would remove the other's services. Their IDs do
@@ -39,9 +40,7 @@ func (c *Client) joinGossip(seed string) {
 		if !logged {
 			c.log.Error("cannot join the cluster", "error", c.taken.Load())
 		}
-		select {
-		case <-time.After(claimEvery):
-		case <-c.ctx.Done():
+		if !retry.Sleep(c.ctx, claimEvery) {
 			return
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // tokenCache implements httpapi.Access for a client node: the servers resolve tokens. Their responses are cached, and stay in use
@@ -116,9 +117,7 @@ func (a *tokenCache) learn(ctx context.Context) {
 		if err == nil || errors.Is(err, acl.ErrUnknown) {
 			return
 		}
-		select {
-		case <-time.After(peernet.HandshakeTimeout):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, peernet.HandshakeTimeout) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // aliasEvery is how often an alias check reads another node's health from the catalog.
@@ -40,7 +41,7 @@ func (a *Agent) follow(ctx context.Context, c *check) {
 
 // followCatalog keeps the last status while no server responds: a cluster outage does not mean that the target is down.
 func (a *Agent) followCatalog(ctx context.Context, c *check) {
-	for wait := time.Duration(0); sleep(ctx, wait); wait = aliasEvery {
+	for wait := time.Duration(0); retry.Sleep(ctx, wait); wait = aliasEvery {
 		target, err := a.cfg.Lookup(ctx, c.def.AliasNode)
 		a.mu.Lock()
 		if err == nil && ctx.Err() == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // reapEvery is how often the agent looks for services that have been critical for too long.
@@ -81,7 +82,7 @@ func (a *Agent) expire(ctx context.Context, c *check) {
 			left = time.Duration(c.def.TTL) // a renewal from now on cannot expire sooner
 		}
 		a.mu.Unlock()
-		if !sleep(ctx, left) {
+		if !retry.Sleep(ctx, left) {
 			return
 		}
 	}
@@ -92,7 +93,7 @@ func (a *Agent) repeat(ctx context.Context, c *check) {
 	a.mu.Lock() // Open may still remove the check, which then must not run
 	every := time.Duration(c.def.Interval)
 	a.mu.Unlock()
-	for wait := rand.N(every); sleep(ctx, wait); wait = every {
+	for wait := rand.N(every); retry.Sleep(ctx, wait); wait = every {
 		status, output, ok := a.probe(ctx, c)
 		a.mu.Lock()
 		if ok && ctx.Err() == nil {
@@ -124,17 +125,6 @@ func (c *check) applyThresholds(status string) string {
 		return api.HealthWarning
 	}
 	return c.status
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // reap deregisters the services that have been critical for longer than a check's DeregisterCriticalServiceAfter.

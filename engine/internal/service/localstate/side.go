@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // The side file is a JSON array of the files that the data disk lacks. It exists only until that disk has caught up. At a
@@ -74,7 +75,7 @@ func (a *Agent) readSideAtStart() sideRead {
 // readSideLate keeps reading a side file that the start could not read, and applies it. It abandons the file only if the
 // data disk hangs, because new changes then need its place. It returns false when the agent is closed.
 func (a *Agent) readSideLate() bool {
-	for sleep(a.ctx, retryAfter) {
+	for retry.Sleep(a.ctx, retryAfter) {
 		r := a.readSide()
 		a.mu.Lock()
 		serials, done := a.mu.beforeSide, r.err == nil || a.diskHangsLocked()
@@ -161,7 +162,7 @@ func (a *Agent) saveToSide(atStart sideRead) {
 		var err error
 		if exists, err = a.writeSide(); err != nil {
 			a.cfg.Logger.Debug("cannot write services to the side disk", "error", err)
-			if !sleep(a.ctx, retryAfter) {
+			if !retry.Sleep(a.ctx, retryAfter) {
 				return
 			}
 		} else if exists && !a.awaitSideWake() {
@@ -185,7 +186,7 @@ func (a *Agent) awaitLateDisk() bool {
 		a.mu.Lock()
 		before := a.mu.clock
 		a.mu.Unlock()
-		if !sleep(a.ctx, sideAfter) {
+		if !retry.Sleep(a.ctx, sideAfter) {
 			break
 		}
 		a.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
@@ -67,7 +68,7 @@ func (a *Agent) run() {
 // watch triggers a full comparison whenever the node's catalog entry is replaced.
 func (a *Agent) watch() {
 	var last uint64
-	for wait := time.Duration(0); sleep(a.ctx, wait); wait = watchEvery {
+	for wait := time.Duration(0); retry.Sleep(a.ctx, wait); wait = watchEvery {
 		if generation, err := a.cfg.Generation(a.ctx); err == nil && generation != last { // run reports an unavailable catalog
 			last = generation
 			notify(a.replaced)

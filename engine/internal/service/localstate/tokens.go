@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // ACLs are the cluster's access control, as a node sees it.
@@ -96,7 +97,7 @@ func (a *Agent) retryLocked(k key) {
 // audit finds the entries whose tokens do not permit their next change, until the agent is closed. The servers check a token
 // only when an entry is written, which for a healthy service may be months after the token has expired.
 func (a *Agent) audit() {
-	for wait := patience; sleep(a.ctx, wait); {
+	for wait := patience; retry.Sleep(a.ctx, wait); {
 		found, err := a.findUnpermitted()
 		if wait = compareEvery; err != nil || len(found) > 0 && a.cfg.ACLs.Enforcement() == acl.Enforced {
 			wait = retryRejectedAfter

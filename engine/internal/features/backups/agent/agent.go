@@ -33,6 +33,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Config configures an Agent. All fields are required.
@@ -126,13 +127,7 @@ func (a *Agent) Run(ctx context.Context) {
 			a.failed(err)
 			a.cfg.Logger.Error("the backup failed", "destination", a.cfg.Options.Destination, "error", err, "again_in", rest)
 		}
-		timer := time.NewTimer(rest)
-		select {
-		case <-timer.C:
-		case <-changed:
-		case <-ctx.Done():
-		}
-		timer.Stop()
+		retry.SleepOrWake(ctx, rest, changed)
 	}
 }
 
