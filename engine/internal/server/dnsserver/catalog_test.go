@@ -40,7 +40,7 @@ func (c catalog) Node(_ context.Context, name string) (api.Node, bool, error) {
 	return api.Node{}, false, nil
 }
 
-func (c catalog) Nodes(context.Context) (all []api.Node, _ error) {
+func (c catalog) NodesAt(context.Context, netip.Addr) (all []api.Node, _ error) {
 	for _, e := range c {
 		if !slices.ContainsFunc(all, func(n api.Node) bool { return n.Node == e.Node.Node }) {
 			all = append(all, e.Node)
@@ -49,8 +49,16 @@ func (c catalog) Nodes(context.Context) (all []api.Node, _ error) {
 	return all, nil
 }
 
-func (c catalog) Service(_ context.Context, name string) ([]api.ServiceEntry, error) {
-	return slices.DeleteFunc(slices.Clone(c), func(e api.ServiceEntry) bool { return e.Service.Service != name }), nil
+func (c catalog) HasNodeBelow(_ context.Context, domain string) (bool, error) {
+	return slices.ContainsFunc(c, func(e api.ServiceEntry) bool { return strings.HasSuffix(e.Node.Node, "."+domain) }), nil
+}
+
+func (c catalog) entries(service string) []api.ServiceEntry {
+	return slices.DeleteFunc(slices.Clone(c), func(e api.ServiceEntry) bool { return e.Service.Service != service })
+}
+
+func (c catalog) Service(_ context.Context, name string) (*Service, error) {
+	return NewService(c.entries(name)), nil
 }
 
 func (c catalog) ServicesAt(_ context.Context, address netip.Addr) (all []string, _ error) {
@@ -63,9 +71,8 @@ func (c catalog) ServicesAt(_ context.Context, address netip.Addr) (all []string
 }
 
 // Query knows one prepared query, near.est, which returns the instances of the service "many" in order.
-func (c catalog) Query(ctx context.Context, name string) (api.QueryResult, bool, error) {
-	many, err := c.Service(ctx, "many")
-	return api.QueryResult{Nodes: many, DNS: api.QueryDNS{TTL: "1m30s"}}, name == "near.est", err
+func (c catalog) Query(_ context.Context, name string) (api.QueryResult, bool, error) {
+	return api.QueryResult{Nodes: c.entries("many"), DNS: api.QueryDNS{TTL: "1m30s"}}, name == "near.est", nil
 }
 
 func entry(node, address string, service api.NodeService, statuses ...string) api.ServiceEntry {

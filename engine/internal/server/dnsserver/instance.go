@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"math"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -44,40 +43,65 @@ func nodeHost(n *api.Node) (host, bool) {
 	return hostOf(n.Address, func(tag string) string { return n.TaggedAddresses[tag] })
 }
 
-var hostNameRE = regexp.MustCompile(`^([A-Za-z0-9_-]{1,63}\.)+$`)
-
 // isHostName reports whether a fully qualified name can be put into a record as it is.
-func isHostName(name string) bool { return len(name) <= 254 && hostNameRE.MatchString(name) }
-
-// An instance is a healthy instance of a service.
-type instance struct {
-	host
-
-	node *api.Node
-	// own is the service's address, or the zero Addr if it uses its node's or a host name.
-	own          netip.Addr
-	port, weight uint16
+func isHostName(name string) bool {
+	label := 0 // the length of the current label
+	for _, c := range []byte(name) {
+		switch {
+		case c == '.' && label > 0:
+			label = 0
+		case label < 63 && ('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' || c == '-'):
+			label++
+		default:
+			return false
+		}
+	}
+	return label == 0 && name != "" && len(name) <= 254
 }
 
-// instancesOf converts catalog entries, and omits those with an invalid address.
-func instancesOf(entries []api.ServiceEntry) []instance {
-	all := make([]instance, 0, len(entries))
-	for i := range entries {
-		e := &entries[i]
-		h, ok := nodeHost(&e.Node)
-		if e.Service.Address != "" {
-			h, ok = hostOf(e.Service.Address, func(tag string) string { return e.Service.TaggedAddresses[tag].Address })
-		}
-		if !ok {
-			continue
-		}
-		weights := cmp.Or(e.Service.Weights, api.Weights{Passing: 1, Warning: 1})
-		weight := weights.Passing
-		if hasStatus(e, api.HealthWarning) {
-			weight = weights.Warning
-		}
+// An Instance holds what DNS needs of an instance of a service. It is immutable.
+type Instance struct {
+	host
+
+	node string
+	meta map[string]string // of the node
+	tags []string          // distinct, in lower case
+	// own is the service's address, or the zero Addr if it uses its node's or a host name.
+	own               netip.Addr
+	port, weight      uint16
+	valid             bool // its address is an IP address or a host name
+	warning, critical bool // it has a check with that status
+}
+
+// NewInstance converts a catalog entry. It retains the node's metadata, which must not change afterwards.
+func NewInstance(e *api.ServiceEntry) *Instance {
+	i := &Instance{
+		node: e.Node.Node, meta: e.Node.Meta, port: clamp(e.Service.Port),
+		warning: hasStatus(e, api.HealthWarning), critical: hasStatus(e, api.HealthCritical),
+	}
+	if e.Service.Address == "" {
+		i.host, i.valid = nodeHost(&e.Node)
+	} else {
+		i.host, i.valid = hostOf(e.Service.Address, func(tag string) string { return e.Service.TaggedAddresses[tag].Address })
 		own, _ := netip.ParseAddr(e.Service.Address) // the zero Addr if it is not an IP address
-		all = append(all, instance{host: h, node: &e.Node, own: own.Unmap(), port: clamp(e.Service.Port), weight: clamp(weight)})
+		i.own = own.Unmap()
+	}
+	weights := cmp.Or(e.Service.Weights, api.Weights{Passing: 1, Warning: 1})
+	if i.weight = clamp(weights.Passing); i.warning {
+		i.weight = clamp(weights.Warning)
+	}
+	for _, tag := range e.Service.Tags {
+		i.tags = append(i.tags, strings.ToLower(tag))
+	}
+	slices.Sort(i.tags)
+	i.tags = slices.Compact(i.tags)
+	return i
+}
+
+func instancesOf(entries []api.ServiceEntry) []*Instance {
+	all := make([]*Instance, len(entries))
+	for i := range entries {
+		all[i] = NewInstance(&entries[i])
 	}
 	return all
 }
@@ -86,15 +110,4 @@ func clamp(n int) uint16 { return uint16(min(max(n, 0), math.MaxUint16)) }
 
 func hasStatus(e *api.ServiceEntry, status string) bool {
 	return slices.ContainsFunc(e.Checks, func(c api.HealthCheck) bool { return c.Status == status })
-}
-
-// healthy returns the entries that DNS serves.
-func healthy(entries []api.ServiceEntry, onlyPassing bool) []api.ServiceEntry {
-	return slices.DeleteFunc(slices.Clone(entries), func(e api.ServiceEntry) bool {
-		return hasStatus(&e, api.HealthCritical) || onlyPassing && hasStatus(&e, api.HealthWarning)
-	})
-}
-
-func hasTag(e *api.ServiceEntry, match func(lowercase string) bool) bool {
-	return slices.ContainsFunc(e.Service.Tags, func(tag string) bool { return match(strings.ToLower(tag)) })
 }

@@ -7,9 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +21,9 @@ const (
 	maxAnswers = 4096
 	// maxAliases bounds the host names that one query resolves, and so the length of a chain of CNAME records.
 	maxAliases = 8
+	// minAddressSize and minLocationSize are the sizes of an A record, and of an SRV record without its target, if
+	// their names are compressed.
+	minAddressSize, minLocationSize = 16, 18
 )
 
 // A result holds the records of a name before they are fitted into a message.
@@ -40,7 +41,18 @@ type result struct {
 type lookup struct {
 	*Server
 
+	size    int // of the largest response that the client accepts
+	udp     bool
 	aliases int
+}
+
+// enough returns the number of answers beyond which more would not change the response. It is one more than the
+// response can hold, so that fit notices the truncation. Each answer takes at least size bytes.
+func (l *lookup) enough(size int) int {
+	if l.udp && l.size == dns.MinMsgSize && l.aliases == 0 { // the limit does not apply to the target of an alias
+		return min(l.cfg.UDPAnswerLimit, l.size/size) + 1
+	}
+	return min(max(l.size, dns.MinMsgSize)/size+1, maxAnswers)
 }
 
 // resolve returns the records of a name in one of the served domains.
@@ -85,8 +97,8 @@ func (l *lookup) node(ctx context.Context, c Catalog, q dns.Question, s subject)
 		return result{}, err
 	}
 	if !ok { // example.node.consul exists if a node is named a.example
-		all, err := c.Nodes(ctx)
-		return result{exists: slices.ContainsFunc(all, func(n api.Node) bool { return strings.HasSuffix(strings.ToLower(n.Node), "."+s.name) })}, err
+		exists, err := c.HasNodeBelow(ctx, s.name)
+		return result{exists: exists}, err
 	}
 	r := result{exists: true}
 	h, valid := nodeHost(&n)
@@ -97,7 +109,7 @@ func (l *lookup) node(ctx context.Context, c Catalog, q dns.Question, s subject)
 	default:
 		r.answer = addressRecords(q.Name, h, q.Qtype, l.cfg.NodeTTL)
 	}
-	if meta := metaRecords(q.Name, &n, l.cfg.NodeTTL); q.Qtype == dns.TypeTXT || q.Qtype == dns.TypeANY && h.name == "" {
+	if meta := metaRecords(q.Name, n.Meta, l.cfg.NodeTTL); q.Qtype == dns.TypeTXT || q.Qtype == dns.TypeANY && h.name == "" {
 		r.answer = append(r.answer, meta...)
 	} else if !l.cfg.OmitNodeMeta {
 		r.notes = map[string][]dns.RR{q.Name: meta}
@@ -106,21 +118,17 @@ func (l *lookup) node(ctx context.Context, c Catalog, q dns.Question, s subject)
 }
 
 func (l *lookup) service(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
-	entries, err := c.Service(ctx, s.name)
+	service, err := c.Service(ctx, s.name)
 	if err != nil {
 		return result{}, err
 	}
-	entries = healthy(entries, l.cfg.OnlyPassing)
+	served := service.served(l.cfg.OnlyPassing)
 	// b.web.service.consul exists if a tag is a.b, and _tcp.service.consul because _web._tcp.service.consul may.
-	branch := s.tag == "" && underscored(s.name)
+	g, branch := served.all, underscored(s.name)
 	if s.tag != "" {
-		entries = slices.DeleteFunc(entries, func(e api.ServiceEntry) bool {
-			branch = branch || hasTag(&e, func(tag string) bool { return strings.HasSuffix(tag, "."+s.tag) })
-			return !hasTag(&e, func(tag string) bool { return tag == s.tag })
-		})
+		g, branch = served.byTag[s.tag], served.branches[s.tag]
 	}
-	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
-	r := l.instances(ctx, q, l.zone(s.datacenter, s.domain), entries, l.cfg.serviceTTL(s.name))
+	r := l.instances(ctx, q, l.zone(s.datacenter, s.domain), g, l.cfg.serviceTTL(s.name))
 	r.exists = r.exists || branch
 	return r, nil
 }
@@ -135,7 +143,7 @@ func (l *lookup) query(ctx context.Context, c Catalog, q dns.Question, s subject
 	if err != nil { // the TTL is empty: invalid values are refused when a query is written
 		ttl = l.cfg.serviceTTL(strings.ToLower(found.Service))
 	}
-	return l.instances(ctx, q, l.zone(strings.ToLower(found.Datacenter), s.domain), found.Nodes, ttl), nil
+	return l.instances(ctx, q, l.zone(strings.ToLower(found.Datacenter), s.domain), orderedGroup(found.Nodes), ttl), nil
 }
 
 // zone returns the suffix of the names in a datacenter.
@@ -143,38 +151,58 @@ func (s *Server) zone(datacenter, domain string) string {
 	return cmp.Or(datacenter, s.cfg.Datacenter) + "." + domain
 }
 
-// instances returns the records of the instances of a service.
-func (l *lookup) instances(ctx context.Context, q dns.Question, zone string, entries []api.ServiceEntry, ttl time.Duration) result {
-	all := instancesOf(entries)
+// instances returns the records of as many instances of a service as the response needs.
+func (l *lookup) instances(ctx context.Context, q dns.Question, zone string, g group, ttl time.Duration) result {
 	if q.Qtype == dns.TypeSRV {
-		return l.locations(ctx, q, zone, all, ttl)
+		return l.locations(ctx, q, zone, g, ttl)
 	}
-	r, seen := result{exists: len(entries) > 0, interchangeable: true}, recordSet{}
-	limit := min(cmp.Or(l.cfg.ARecordLimit, maxAnswers), maxAnswers)
-	for i := 0; i < len(all) && len(r.answer) < limit; i++ {
-		r.answer = seen.add(r.answer, addressRecords(q.Name, all[i].host, q.Qtype, ttl)...)
-	}
+	r := result{exists: g.exists, interchangeable: true}
 	// A name with a CNAME record has no others (RFC 1034, section 3.6.2), so addresses take precedence over host names.
-	if len(all) > 0 && !slices.ContainsFunc(all, func(i instance) bool { return i.name == "" }) {
-		r.answer, r.interchangeable = l.alias(ctx, q, all[0].name, ttl), false
+	if !g.v4 && !g.v6 {
+		for first := range g.sample() {
+			return result{exists: true, answer: l.alias(ctx, q, first.name, ttl)}
+		}
+	}
+	if q.Qtype != dns.TypeANY && (q.Qtype != dns.TypeA || !g.v4) && (q.Qtype != dns.TypeAAAA || !g.v6) {
+		return r
+	}
+	limit := min(cmp.Or(l.cfg.ARecordLimit, maxAnswers), l.enough(minAddressSize))
+	seen := map[netip.Addr]bool{}
+	unseen := func(ip netip.Addr) netip.Addr {
+		if ip = ip.WithZone(""); seen[ip] {
+			return netip.Addr{}
+		}
+		seen[ip] = true
+		return ip
+	}
+	for i := range g.sample() {
+		if len(r.answer) >= limit {
+			break
+		}
+		r.answer = append(r.answer, addressRecords(q.Name, host{v4: unseen(i.v4), v6: unseen(i.v6)}, q.Qtype, ttl)...)
 	}
 	return r
 }
 
 // locations returns SRV records, with the addresses of their targets.
-func (l *lookup) locations(ctx context.Context, q dns.Question, zone string, all []instance, ttl time.Duration) result {
-	r := result{exists: len(all) > 0, interchangeable: true, additional: map[string][]dns.RR{}, notes: map[string][]dns.RR{}}
+func (l *lookup) locations(ctx context.Context, q dns.Question, zone string, g group, ttl time.Duration) result {
+	r := result{exists: len(g.instances) > 0, interchangeable: true, additional: map[string][]dns.RR{}, notes: map[string][]dns.RR{}}
 	seen := map[dns.SRV]bool{}
-	for i := 0; i < len(all) && len(r.answer) < maxAnswers; i++ {
-		target, h := all[i].target(zone)
-		endpoint := dns.SRV{Target: target, Port: all[i].port}
+	limit, size := l.enough(minLocationSize), 0
+	for i := range g.sample() {
+		if len(r.answer) >= limit || size > max(l.size, dns.MinMsgSize) {
+			break
+		}
+		target, h := i.target(zone)
+		endpoint := dns.SRV{Target: target, Port: i.port}
 		if seen[endpoint] {
 			continue
 		}
 		seen[endpoint] = true
-		r.answer = append(r.answer, &dns.SRV{Hdr: header(q.Name, dns.TypeSRV, ttl), Priority: 1, Weight: all[i].weight, Port: all[i].port, Target: target})
-		if node := all[i].node.Node + ".node." + zone; !l.cfg.OmitNodeMeta && isHostName(node) {
-			r.notes[target] = append(r.notes[target], metaRecords(node, all[i].node, ttl)...)
+		size += minLocationSize + len(target) // a target is never compressed (RFC 2782)
+		r.answer = append(r.answer, &dns.SRV{Hdr: header(q.Name, dns.TypeSRV, ttl), Priority: 1, Weight: i.weight, Port: i.port, Target: target})
+		if node := i.node + ".node." + zone; !l.cfg.OmitNodeMeta && len(i.meta) > 0 && isHostName(node) {
+			r.notes[target] = append(r.notes[target], metaRecords(node, i.meta, ttl)...)
 		}
 		if _, done := r.additional[target]; done {
 			continue
@@ -225,9 +253,12 @@ type Source interface {
 type Catalog interface {
 	// Node returns a node; ok is false if there is none.
 	Node(ctx context.Context, name string) (node api.Node, ok bool, err error)
-	Nodes(ctx context.Context) ([]api.Node, error)
-	// Service returns all instances of a service, with their checks and those of their nodes.
-	Service(ctx context.Context, name string) ([]api.ServiceEntry, error)
+	// NodesAt returns the nodes that have an address, also as a tagged one. It may return others too.
+	NodesAt(ctx context.Context, address netip.Addr) ([]api.Node, error)
+	// HasNodeBelow reports whether the name of a node ends in a dot and domain, which is in lower case.
+	HasNodeBelow(ctx context.Context, domain string) (bool, error)
+	// Service returns the instances of a service. An unknown service has none.
+	Service(ctx context.Context, name string) (*Service, error)
 	// ServicesAt returns the names of the services that have an instance with this address of its own.
 	ServicesAt(ctx context.Context, address netip.Addr) ([]string, error)
 	// Query executes a prepared query for this node; ok is false if none matches the name.

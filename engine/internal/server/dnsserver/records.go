@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 func header(name string, rrtype uint16, ttl time.Duration) dns.RR_Header {
@@ -40,8 +38,8 @@ func addressHost(ip netip.Addr) host {
 
 // target returns the name by which SRV and NS records refer to an instance, and the host that the name resolves to.
 // zone is the datacenter and the domain.
-func (i *instance) target(zone string) (string, host) {
-	node := i.node.Node + ".node." + zone
+func (i *Instance) target(zone string) (string, host) {
+	node := i.node + ".node." + zone
 	ip := i.own
 	switch {
 	case i.name != "":
@@ -59,9 +57,9 @@ func (i *instance) target(zone string) (string, host) {
 
 // metaRecords returns a node's metadata as TXT records: key=value as in RFC 1464, or only the value if the key starts
 // with "rfc1035-".
-func metaRecords(name string, n *api.Node, ttl time.Duration) (all []dns.RR) {
-	for _, key := range slices.Sorted(maps.Keys(n.Meta)) {
-		text := n.Meta[key]
+func metaRecords(name string, meta map[string]string, ttl time.Duration) (all []dns.RR) {
+	for _, key := range slices.Sorted(maps.Keys(meta)) {
+		text := meta[key]
 		if !strings.HasPrefix(strings.ToLower(key), "rfc1035-") {
 			text = key + "=" + quoteValue(text)
 		}

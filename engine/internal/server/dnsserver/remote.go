@@ -66,16 +66,26 @@ func (c remoteCatalog) Node(ctx context.Context, name string) (api.Node, bool, e
 	return *found.Node, true, nil
 }
 
-// Nodes implements Catalog.
-func (c remoteCatalog) Nodes(ctx context.Context) (all []api.Node, err error) {
+// NodesAt implements Catalog.
+func (c remoteCatalog) NodesAt(ctx context.Context, _ netip.Addr) (all []api.Node, err error) {
 	err = c.get(ctx, "/v1/catalog/nodes", url.Values{}, &all)
 	return all, err
 }
 
+// HasNodeBelow implements Catalog.
+func (c remoteCatalog) HasNodeBelow(ctx context.Context, domain string) (bool, error) {
+	var all []struct{ Node string }
+	err := c.get(ctx, "/v1/catalog/nodes", url.Values{}, &all)
+	return slices.ContainsFunc(all, func(n struct{ Node string }) bool { return strings.HasSuffix(strings.ToLower(n.Node), "."+domain) }), err
+}
+
 // Service implements Catalog.
-func (c remoteCatalog) Service(ctx context.Context, name string) (all []api.ServiceEntry, err error) {
-	err = c.get(ctx, "/v1/health/service/"+name, url.Values{}, &all)
-	return all, err
+func (c remoteCatalog) Service(ctx context.Context, name string) (*Service, error) {
+	var all []api.ServiceEntry
+	if err := c.get(ctx, "/v1/health/service/"+name, url.Values{}, &all); err != nil {
+		return nil, err
+	}
+	return NewService(all), nil
 }
 
 // ServicesAt implements Catalog.

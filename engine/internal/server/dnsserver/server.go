@@ -120,7 +120,9 @@ func (s *Server) respond(ctx context.Context, query *dns.Msg, network string) *d
 	}
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	r, err := (&lookup{Server: s}).resolve(bounded, q, subject)
+	udp := network == "udp"
+	size := capacity(query, udp)
+	r, err := (&lookup{Server: s, size: size, udp: udp}).resolve(bounded, q, subject)
 	switch {
 	case subject.kind == kindReverse && !r.exists && (err == nil || m.RecursionAvailable): // most addresses are not the catalog's
 		return s.forward(ctx, query, m, network)
@@ -135,7 +137,7 @@ func (s *Server) respond(ctx context.Context, query *dns.Msg, network string) *d
 		r.authority = []dns.RR{s.soa(subject.domain)}
 	}
 	m.Authoritative = true
-	s.cfg.fit(m, r, capacity(query, network == "udp"), network == "udp")
+	s.cfg.fit(m, r, size, udp)
 	return m
 }
 

@@ -5,7 +5,6 @@ package dnsserver
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -33,13 +32,14 @@ func (l *lookup) apex(ctx context.Context, c Catalog, q dns.Question, s subject)
 	if q.Qtype != dns.TypeSOA && q.Qtype != dns.TypeNS {
 		return r, nil
 	}
-	entries, err := c.Service(ctx, serversService)
+	servers, err := c.Service(ctx, serversService)
 	if err != nil {
 		return result{}, err
 	}
-	servers := instancesOf(healthy(entries, false))
-	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
-	for _, server := range servers[:min(len(servers), maxNameServers)] {
+	for server := range servers.served(false).all.sample() {
+		if len(r.answer) == maxNameServers {
+			break
+		}
 		target, h := server.target(l.zone("", s.domain))
 		r.answer = append(r.answer, &dns.NS{Hdr: header(s.domain, dns.TypeNS, l.cfg.NodeTTL), Ns: target})
 		r.additional[target] = addressRecords(target, h, dns.TypeANY, l.cfg.NodeTTL)
@@ -52,7 +52,7 @@ func (l *lookup) apex(ctx context.Context, c Catalog, q dns.Question, s subject)
 
 // reverse returns the PTR records of the nodes that have an address, or else of the first service that has it.
 func (l *lookup) reverse(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
-	nodes, err := c.Nodes(ctx)
+	nodes, err := c.NodesAt(ctx, s.address)
 	if err != nil {
 		return result{}, err
 	}

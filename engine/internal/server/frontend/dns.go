@@ -86,19 +86,39 @@ func (c localCatalog) Node(_ context.Context, name string) (api.Node, bool, erro
 	return node, ok, nil
 }
 
-func (c localCatalog) Nodes(context.Context) ([]api.Node, error) { return c.view.Nodes(), nil }
-
-func (c localCatalog) Service(_ context.Context, name string) ([]api.ServiceEntry, error) {
-	return c.view.Service(name), nil
+func (c localCatalog) seesNode(node kv.Row) bool {
+	return c.view.ID.May(acl.Node, node.Name(), acl.Read)
 }
 
-func (c localCatalog) ServicesAt(_ context.Context, address netip.Addr) (found []string, _ error) {
-	text := address.String()
-	c.view.Services(func(_ string, s *api.NodeService) {
-		if s.Address == text {
-			found = append(found, s.Service)
+func (c localCatalog) NodesAt(_ context.Context, address netip.Addr) (found []api.Node, _ error) {
+	for node := range c.view.All.NodesAt(address) {
+		if c.seesNode(node) {
+			found = append(found, node.Node())
 		}
-	})
+	}
+	return found, nil
+}
+
+func (c localCatalog) HasNodeBelow(_ context.Context, domain string) (bool, error) {
+	for node := range c.view.All.NodesBelow(domain) {
+		if c.seesNode(node) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (c localCatalog) Service(_ context.Context, name string) (*dnsserver.Service, error) {
+	return dnsserver.NewService(c.view.Service(name)), nil
+}
+
+// ServicesAt hides the same instances as acl.View.Services.
+func (c localCatalog) ServicesAt(_ context.Context, address netip.Addr) (found []string, _ error) {
+	for node, service := range c.view.All.ServicesAt(address) {
+		if c.view.ID.May(acl.Service, service.Name(), acl.Read) && (!c.view.ID.Mode().Exact || c.seesNode(node)) {
+			found = append(found, service.Name())
+		}
+	}
 	return found, nil
 }
 

@@ -1,0 +1,112 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package dnsserver
+
+import (
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// A Service holds the instances of one version of a service, from which queries take random samples. It is immutable
+// and safe for concurrent use, so a Catalog should keep it until the service changes.
+type Service struct {
+	healthy, passing func() *tagIndex // built on first use
+}
+
+// NewService returns the Service that consists of catalog entries. It does not retain the slice.
+func NewService(entries []api.ServiceEntry) *Service { return ServiceOf(instancesOf(entries)) }
+
+// ServiceOf returns the Service that consists of instances, which other versions may share. It retains the slice.
+func ServiceOf(all []*Instance) *Service {
+	return &Service{
+		healthy: sync.OnceValue(func() *tagIndex { return newTagIndex(all, false) }),
+		passing: sync.OnceValue(func() *tagIndex { return newTagIndex(all, true) }),
+	}
+}
+
+// served returns the instances that DNS serves.
+func (s *Service) served(onlyPassing bool) *tagIndex {
+	if onlyPassing {
+		return s.passing()
+	}
+	return s.healthy()
+}
+
+// A tagIndex groups the instances of a service by their tags, in lower case.
+type tagIndex struct {
+	all      group
+	byTag    map[string]group
+	branches map[string]bool // the parts of tags that follow a dot
+}
+
+func newTagIndex(all []*Instance, onlyPassing bool) *tagIndex {
+	x := &tagIndex{byTag: map[string]group{}, branches: map[string]bool{}}
+	for _, i := range all {
+		if i.critical || onlyPassing && i.warning {
+			continue
+		}
+		x.all = x.all.with(i)
+		for _, tag := range i.tags {
+			x.byTag[tag] = x.byTag[tag].with(i)
+			for _, rest, ok := strings.Cut(tag, "."); ok; _, rest, ok = strings.Cut(rest, ".") {
+				x.branches[rest] = true
+			}
+		}
+	}
+	return x
+}
+
+// A group is the instances that one name refers to.
+type group struct {
+	instances []*Instance // those with a valid address
+	exists    bool        // it has an instance, valid or not
+	v4, v6    bool        // an instance has an address of that family
+	ordered   bool        // the order of the instances must be kept
+}
+
+func (g group) with(i *Instance) group {
+	g.exists = true
+	if i.valid {
+		g.instances, g.v4, g.v6 = append(g.instances, i), g.v4 || i.v4.IsValid(), g.v6 || i.v6.IsValid()
+	}
+	return g
+}
+
+// orderedGroup returns a group of all entries, whatever their health.
+func orderedGroup(entries []api.ServiceEntry) group {
+	g := group{ordered: true}
+	for _, i := range instancesOf(entries) {
+		g = g.with(i)
+	}
+	return g
+}
+
+// sample yields each instance once, in a uniformly random order unless the group is ordered. Its cost depends only on
+// how many the caller takes.
+func (g group) sample() iter.Seq[*Instance] {
+	if g.ordered {
+		return slices.Values(g.instances)
+	}
+	return func(yield func(*Instance) bool) {
+		moved := map[int]*Instance{} // a Fisher-Yates shuffle that records its swaps instead of making them
+		at := func(n int) *Instance {
+			if i, ok := moved[n]; ok {
+				return i
+			}
+			return g.instances[n]
+		}
+		for left := len(g.instances); left > 0; left-- {
+			n := rand.IntN(left)
+			if !yield(at(n)) {
+				return
+			}
+			moved[n] = at(left - 1)
+		}
+	}
+}
