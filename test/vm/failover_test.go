@@ -60,6 +60,7 @@ func TestFailover(t *testing.T) {
 	e.set(t, "storage.wal_failover.unhealthy_op_threshold", "1s")
 	until(t, "it writes to the data disk", func() bool { f := e.failover(t); return f.Active == "primary" && f.Off == "" })
 	t.Run("short", func(t *testing.T) { testShortStall(t, e) })
+	t.Run("outlasted", func(t *testing.T) { testOutlastedStall(t, e) })
 	t.Run("long", func(t *testing.T) { testLongStall(t, e) })
 }
 
@@ -145,11 +146,34 @@ func testShortStall(t *testing.T, e *engine) {
 	}
 }
 
-// testLongStall stalls the disk for longer than max_sync_duration. The engine must exit, and restart automatically with
-// all acknowledged writes once the disk recovers. With the default of 40s, the test fails because the engine keeps
-// running.
+// testOutlastedStall stalls the disk for twice max_sync_duration. No other server could take over, so the engine must
+// keep committing on its side disk.
+func testOutlastedStall(t *testing.T, e *engine) {
+	const limit = 6 * time.Second
+	e.set(t, "storage.max_sync_duration", limit.String())
+	before := e.failover(t).SecondaryDurationNS
+	l := writes(t, e.Client, "outlasted/")
+	until(t, "writes arrive", func() bool { return l.arrived.Load() > 3 })
+	stall(t, e.machine, engineName, e.majMin, true)
+	until(t, "it stays on the side disk beyond the limit", func() bool { return time.Duration(e.failover(t).SecondaryDurationNS-before) > 2*limit })
+	during := l.arrived.Load()
+	until(t, "writes still arrive", func() bool { return l.arrived.Load() > during+10 })
+	stall(t, e.machine, engineName, e.majMin, false)
+	until(t, "it writes to the data disk again", func() bool { return e.failover(t).Active == "primary" })
+	if l.stop(); l.err != nil {
+		t.Error(l.err)
+	}
+	e.all(t, l)
+	if n := restarts(t, e.machine); n != "0" {
+		t.Errorf("the engine was restarted %s times", n)
+	}
+}
+
+// testLongStall stalls the disk for longer than max_sync_duration, with the unconditional exit enabled. The engine must
+// exit, and restart automatically with all acknowledged writes once the disk recovers.
 func testLongStall(t *testing.T, e *engine) {
 	e.set(t, "storage.max_sync_duration", "6s")
+	e.set(t, "storage.max_sync_exit", "always")
 	l := writes(t, e.Client, "long/")
 	until(t, "writes arrive", func() bool { return l.arrived.Load() > 3 })
 	stall(t, e.machine, engineName, e.majMin, true)
