@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -31,10 +33,22 @@ type hastyCluster struct {
 	ports    []int
 	nodes    [4]*node.Node
 	lookups  atomic.Int64
+	log      *os.File // of all servers
 }
 
 func startHasty(t *testing.T, hcl string) *hastyCluster {
 	c := &hastyCluster{T: t, hcl: hcl, dir: t.TempDir(), ports: freeport.GetN(t, 2)}
+	log, err := os.Create(filepath.Join(c.dir, "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.log = log
+	t.Cleanup(func() {
+		_ = log.Close()
+		if text, err := os.ReadFile(log.Name()); err == nil && t.Failed() {
+			t.Logf("the servers' log:\n%s", text)
+		}
+	})
 	for i := range c.nodes {
 		c.hcl += fmt.Sprintf("\n"+`servers { name = "s%d" address = "127.86.0.%d:%d" }`, i, i+1, c.ports[0])
 	}
@@ -52,7 +66,7 @@ func (c *hastyCluster) start(i int) {
 		c.Fatal(err)
 	}
 	read, err := complete(source.File)
-	log := hclog.NewNullLogger()
+	log := hclog.New(&hclog.LoggerOptions{Name: fmt.Sprint("s", i), Output: c.log})
 	if err != nil || initStores(read, log) != nil {
 		c.Fatalf("creating server %d: %v", i, err)
 	}
