@@ -42,7 +42,7 @@ func TestEverythingIsOnAPage(t *testing.T) {
 		{"formats.md", "format", literals(t, magic, program...)},
 		{"performance.md", "figure of README.md", regexp.MustCompile(`\b[\d.]+ m?s\b`).FindAllString(read(t, "../../README.md"), -1)},
 		{"node-spec.md", "field", fields(reflect.TypeFor[agentapi.Spec]())},
-		{"http-api.md", "path", literals(t, route, "../../engine/httpapi/server.go", "../../engine/httpapi/kv.go", "../../hostagent/agentapi/handler.go")},
+		{"http-api.md", "path", literals(t, route, "../../engine/internal/endpoint/routes/router.go", "../../engine/internal/endpoint/routes/table.go", "../../hostagent/agentapi/handler.go")},
 	} {
 		text := read(t, tc.page)
 		if len(tc.all) == 0 {

@@ -5,8 +5,20 @@ package httpapi
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -28,51 +40,122 @@ type Backend interface {
 	Stores() api.NodeStores
 }
 
-// Remover is a Backend that can remove servers from the cluster.
-type Remover interface {
-	// RemoveServer removes a server, by ID, from a partition. The leader performs the removal, and returns ErrRefused
-	// unless the remaining servers form a majority. An unknown ID is not an error.
-	RemoveServer(ctx context.Context, partition, id string) error
+// Gossiper is a Backend that gossips. The pool's type is internal, so implementations in other modules are not supported.
+type Gossiper interface {
+	// Gossip returns the gossip pool of the node's datacenter, or nil if gossip is disabled.
+	Gossip() *gossip.Pool
 }
 
-// Transferrer is a Backend that can hand leadership to another server.
-type Transferrer interface {
-	// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the most up-to-date
-	// server if id is empty. It returns ErrRefused unless the target is a responsive voter that has all acknowledged
-	// writes.
-	TransferLeader(ctx context.Context, partition, id string) error
+// The other interfaces that a Backend may implement. Each is documented in the package that calls it. Without one, its
+// routes respond with 501, except that lists are then read whole, queries do not block, and the node is always ready.
+type (
+	Archiver          = operatorhttp.Archiver          // saves snapshots
+	Cataloger         = authz.Cataloger                // has a catalog of nodes, services and checks
+	Hoster            = agenthttp.Hoster               // describes its machine
+	Joiner            = agenthttp.Joiner               // does not gossip until it has reached a server
+	Leaver            = agenthttp.Leaver               // leaves its cluster
+	Leveler           = operatorhttp.Leveler           // has format levels
+	Lister            = authz.Lister                   // returns lists in pieces
+	MemberLister      = blocking.MemberLister          // knows the servers of the cluster
+	ReadinessReporter = operatorhttp.ReadinessReporter // reports whether it can serve
+	Remover           = operatorhttp.Remover           // removes servers
+	Replica           = authz.Replica                  // has a state that can be outdated
+	RestoreChecker    = operatorhttp.RestoreChecker    // supports dry runs of a restore
+	Restorer          = operatorhttp.Restorer          // restores snapshots
+	Sessioner         = authz.Sessioner                // renews sessions
+	SetupGate         = authz.SetupGate                // is closed to clients until its setup is complete
+	Transferrer       = operatorhttp.Transferrer       // transfers leadership
+	Waiter            = blocking.Waiter                // supports blocking queries
+)
+
+// The types that Config, Backend and the functions of this package use.
+type (
+	ACLConfig    = acl.Config               // the acl block of a node's configuration
+	Access       = authz.Access             // resolves tokens to identities
+	Addresses    = agenthttp.Addresses      // where a node is reached
+	Archive      = operatorhttp.Archive     // a snapshot that can be written once
+	Autopilot    = operatorhttp.Autopilot   // how the cluster manages its servers
+	CPU          = agenthttp.CPU            // one CPU of a Host
+	Drainer      = agenthttp.Drainer        // takes a node out of a load balancer
+	Elsewhere    = request.RemoteDatacenter // forwards requests to another datacenter
+	Host         = agenthttp.Host           // describes a machine
+	Origin       = request.Origin           // identifies the node that forwarded a request
+	Restrictions = authz.Restrictions       // the security settings of a node
+	Route        = routes.Route             // a path that is served, with its methods
+	Times        = request.Times            // limits the durations that clients may request
+)
+
+const (
+	// NotReadyHeader is "true" in the response for ErrNotReady. Other responses with status 503 do not have it.
+	NotReadyHeader = api.NotReadyHeader
+	// RefuseLinkLocalHeader reports the setting checks.refuse_link_local in a ready server's response to /_status/ready.
+	RefuseLinkLocalHeader = operatorhttp.RefuseLinkLocalHeader
+)
+
+// Errors that a Backend returns, wrapped, and the status code of each.
+var (
+	// ErrNoLeader: no leader was found within the retry window. 500, with Consul's text "No cluster leader".
+	ErrNoLeader = contract.ErrNoLeader
+	// ErrNoPartition: the cluster has no such partition. 404.
+	ErrNoPartition = contract.ErrNoPartition
+	// ErrOutcomeUnknown: a leader received the write and did not respond in time; it may or may not be applied. 500.
+	ErrOutcomeUnknown = contract.ErrOutcomeUnknown
+	// ErrStopping: the node shut down during the request; a write may or may not be applied. 503.
+	ErrStopping = contract.ErrStopping
+	// ErrNotReady: the node is starting, catching up or out of service; the request had no effect. 503, with NotReadyHeader.
+	ErrNotReady = contract.ErrNotReady
+	// ErrRefused: the cluster's current state does not allow the request. 409.
+	ErrRefused = contract.ErrRefused
+	// ErrBadArchive: the snapshot is corrupt or has an unsupported version. 400.
+	ErrBadArchive = contract.ErrBadArchive
+	// ErrCutOff: the rest of a list is unavailable. The list is restarted if the client has received nothing;
+	// otherwise the connection is closed.
+	ErrCutOff = contract.ErrCutOff
+	// ErrNoSession: the session does not exist or has been invalidated.
+	ErrNoSession = contract.ErrNoSession
+)
+
+type (
+	// Consistency is the consistency mode of a read.
+	Consistency = contract.Consistency
+	// Meta holds the values of the X-Consul headers of a read.
+	Meta = contract.Meta
+	// Members are the servers of a partition, as its leader sees them.
+	Members = contract.Members
+	// Member is one server of Members.
+	Member = contract.Member
+	// RestoreOptions select what to restore.
+	RestoreOptions = contract.RestoreOptions
+)
+
+const (
+	// Default reads are served by the leader under its lease.
+	Default = contract.Default
+	// Consistent reads are served by the leader after a majority has confirmed it.
+	Consistent = contract.Consistent
+	// Stale reads are served from the local state of any server.
+	Stale = contract.Stale
+)
+
+const (
+	// SerfHealth is the ID of the health check that reports whether a node is alive.
+	SerfHealth = contract.SerfHealth
+	// ServersName is the name and the ID of the service that the cluster's servers provide.
+	ServersName = contract.ServersName
+)
+
+// SettingsOf converts the state machine's settings to their API form.
+func SettingsOf(s kv.Settings, defaults map[string]string) api.Settings {
+	return api.Settings{
+		Settings: s.Effective(defaults),
+		Set:      append([]string{}, slices.Sorted(maps.Keys(s.Set))...),
+		Index:    s.Index,
+	}
 }
 
-// Sessioner is a Backend that expires sessions that are not renewed.
-type Sessioner interface {
-	// RenewSession resets a session's TTL. It returns ErrNoSession if the session does not exist.
-	RenewSession(ctx context.Context, partition, id string) (kv.Session, error)
-}
-
-// Waiter is a Backend that supports blocking queries.
-type Waiter interface {
-	// Changed blocks until the result of q may have an index greater than after. It returns the index up to which the
-	// backend has checked; a caller that finds no change resumes waiting from that index. The error is ctx.Err(), or
-	// context.Canceled if the node stops.
-	Changed(ctx context.Context, partition string, q kv.Query, after uint64) (seen uint64, err error)
-}
-
-// Leveler is a Backend whose partitions have a format level. A format that older versions cannot read is written only
-// once all servers support it.
-type Leveler interface {
-	// Level returns the partition's level and the highest level that each server supports.
-	Level(ctx context.Context, partition string) (api.Level, error)
-	// RaiseLevel raises a partition to the highest level that all its servers support. It returns ErrRefused if a
-	// server does not respond.
-	RaiseLevel(ctx context.Context, partition string) error
-}
-
-// Lister is a Backend that returns lists in pieces, so that a long list is never held in memory. Other backends return
-// whole lists from Read.
-type Lister interface {
-	// List executes a kv.QueryList or kv.QueryKeys query. It calls piece for each part of the result in order, at least
-	// once, and returns after the last call. All parts come from one state and carry the Index and Found of the whole
-	// result. An error from piece stops the list and is returned unchanged. Any other error after the first part is
-	// ErrCutOff.
-	List(ctx context.Context, partition string, q kv.Query, c Consistency, piece func(kv.Answer, Meta) error) error
+// ClientRegistration returns the catalog entry of a client node.
+//
+// Deprecated: its parameter has an internal type, so other modules cannot use it.
+func ClientRegistration(m *gossip.Member, datacenter string) api.CatalogRegistration {
+	return catalog.ClientRegistration(m, datacenter)
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -22,38 +23,42 @@ import (
 func FuzzEntryJSON(f *testing.F) {
 	f.Add("a/key", []byte("value"), uint64(1), uint64(2), uint64(3), uint64(4))
 	f.Add("\"<\\\x00\x7f\xff\u2028é", []byte{}, uint64(1<<63), uint64(0), uint64(0), uint64(0))
+	b := &noBackend{}
+	h := NewHandler(Config{Backend: b})
 	f.Fuzz(func(t *testing.T, key string, value []byte, flags, lock, create, modify uint64) {
 		if len(value) == 0 {
 			value = nil
 		}
-		want, err := json.Marshal(api.KVPair{Key: key, Value: value, Flags: flags, LockIndex: lock, CreateIndex: create, ModifyIndex: modify})
+		want, err := json.Marshal([]api.KVPair{{Key: key, Value: value, Flags: flags, LockIndex: lock, CreateIndex: create, ModifyIndex: modify}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := appendEntry(nil, &kv.Entry{Key: key, Value: value, Flags: flags, LockIndex: lock, CreateIndex: create, ModifyIndex: modify})
-		if !bytes.Equal(got, want) {
+		b.answer.Entries = []kv.Entry{{Key: key, Value: value, Flags: flags, LockIndex: lock, CreateIndex: create, ModifyIndex: modify}}
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/v1/kv/k", nil))
+		if got := w.Body.Bytes(); !bytes.Equal(got, want) {
 			t.Fatalf("\n%s\n%s", got, want)
 		}
 	})
 }
 
-// FuzzParseParams checks that parseParams agrees with net/url on each parameter.
+// FuzzParseParams checks that ParseParams agrees with net/url on each parameter.
 func FuzzParseParams(f *testing.F) {
 	for _, q := range []string{"raw", "cas=1&flags=2&cas=3", "separator=%2F&keys", "a=b&&=&recurse=", "partition=p+2", "raw=%zz", "stale;x", "flags=&index=0"} {
 		f.Add(q)
 	}
 	f.Fuzz(func(t *testing.T, query string) {
 		want, wantErr := url.ParseQuery(query)
-		p, err := parseParams(query)
+		p, err := request.ParseParams(query)
 		if err != nil {
 			return // rejecting a query is always acceptable
 		}
 		if wantErr != nil {
 			t.Fatalf("%q is accepted; net/url says %v", query, wantErr)
 		}
-		if p.hasCAS != want.Has("cas") || p.cas != want.Get("cas") || p.hasFlags != want.Has("flags") || p.flags != want.Get("flags") ||
-			p.raw != want.Has("raw") || p.keys != want.Has("keys") || p.recurse != want.Has("recurse") || p.pretty != want.Has("pretty") ||
-			p.consistent != want.Has("consistent") {
+		if p.HasCAS != want.Has("cas") || p.CAS != want.Get("cas") || p.HasFlags != want.Has("flags") || p.Flags != want.Get("flags") ||
+			p.Raw != want.Has("raw") || p.Keys != want.Has("keys") || p.Recurse != want.Has("recurse") || p.Pretty != want.Has("pretty") ||
+			p.Consistent != want.Has("consistent") {
 			t.Fatalf("%q: %+v, net/url has %v", query, p, want)
 		}
 	})

@@ -18,8 +18,8 @@
 //
 // # Access control
 //
-// The table in routes.go names the ACL permission and the other attributes of each endpoint, and guard.go checks access
-// to data. While ACLs are disabled, every client may read and write.
+// Each route requires an ACL permission, and every access to data is checked. While ACLs are disabled, every client may
+// read and write.
 //
 // Cross-site requests from browsers are blocked. A page of another site cannot write, because key writes use PUT and
 // DELETE, which need a CORS preflight that no handler grants, and because [http.CrossOriginProtection] rejects
@@ -40,7 +40,9 @@
 // Archives (/v1/snapshot) are streamed in the same way, two at a time, and have no time limit while their client keeps
 // reading.
 //
-// # Out of scope
+// # Implementation
 //
-// The package writes nothing to disk and runs no background goroutines. Forwarding to the leader is the Backend's job.
+// This package has the exported names, and connects the packages under engine/internal/endpoint, which serve the requests.
+// They write nothing to disk, and no goroutine outlives the requests that it serves. Forwarding to the leader is the
+// Backend's job.
 package httpapi

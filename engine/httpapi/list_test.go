@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
+
+// The size from which a list counts as long, and the number of long lists that a node sends concurrently.
+const flushBytes, maxLists = 64 << 10, 256
 
 // pieces is a backend that returns scripted lists.
 type pieces struct {
@@ -145,36 +149,30 @@ func (s *stuck) Write(b []byte) (int, error) {
 // delay short lists.
 func TestTooManyLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		answer := func(n int) *pieces {
-			return &pieces{lists: []listScript{{pieces: []kv.Answer{{Found: true, Index: 9, Entries: []kv.Entry{{Key: "a", Value: make([]byte, n)}}}}}}}
+		answer := func(n int) listScript {
+			return listScript{pieces: []kv.Answer{{Found: true, Index: 9, Entries: []kv.Entry{{Key: "a", Value: make([]byte, n)}}}}}
 		}
-		h := &handler{data: &guard{lister: answer(flushBytes), access: allowAll{}}, lists: newGate(2)}
-		serve := func(h *handler, w http.ResponseWriter) error {
-			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/kv/a?recurse", nil)
-			return h.list(w, r, kv.Query{Kind: kv.QueryList, Key: "a"}, &params{})
+		long := answer(flushBytes)
+		h := NewHandler(Config{Backend: &pieces{lists: append(slices.Repeat([]listScript{long}, maxLists+1), answer(10), long)}})
+		serve := func(w http.ResponseWriter) {
+			h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/v1/kv/a?recurse", nil))
 		}
-		read := make(chan struct{})
-		done := make(chan error, 2)
-		for range 2 {
-			go func() { done <- serve(h, &stuck{discard{http.Header{}}, read}) }()
-		}
-		synctest.Wait()
-		w := httptest.NewRecorder()
-		if err := serve(h, w); err != errTooManyLists || w.Body.Len() > 0 { //nolint:errorlint // the error is not wrapped
-			t.Errorf("the third long list: %v", err)
-		}
-		w = httptest.NewRecorder()
-		if err := serve(&handler{data: &guard{lister: answer(10), access: allowAll{}}, lists: h.lists}, w); err != nil || w.Code != http.StatusOK {
-			t.Errorf("a concurrent short list: %v, %d", err, w.Code)
-		}
-		close(read)
-		for range 2 {
-			if err := <-done; err != nil {
-				t.Error(err)
+		expect := func(what string, status int) {
+			t.Helper()
+			w := httptest.NewRecorder()
+			if serve(w); w.Code != status || json.Valid(w.Body.Bytes()) != (status == http.StatusOK) {
+				t.Errorf("%s: got %d %.100s, want %d", what, w.Code, w.Body, status)
 			}
 		}
-		if err := serve(h, httptest.NewRecorder()); err != nil {
-			t.Errorf("a long list after the others finished: %v", err)
+		read := make(chan struct{})
+		for range maxLists {
+			go serve(&stuck{discard{http.Header{}}, read})
 		}
+		synctest.Wait()
+		expect("one more long list", http.StatusTooManyRequests)
+		expect("a concurrent short list", http.StatusOK)
+		close(read)
+		synctest.Wait()
+		expect("a long list after the others finished", http.StatusOK)
 	})
 }

@@ -4,27 +4,36 @@
 package httpapi
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
-	"fmt"
+	"io"
 	"net/http"
 	"net/netip"
-	"runtime/debug"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/login"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/revocation"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/aclhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/cataloghttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/kvhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // Config configures the HTTP API.
@@ -78,21 +87,9 @@ type Config struct {
 	Admission *admission.Controller
 }
 
-// Times limits the durations that clients may request. A zero field selects Consul's default.
-type Times struct {
-	SessionTTLMin time.Duration // minimum session TTL; 10 s by default
-	Wait, MaxWait time.Duration // default and maximum wait of a blocking query; 5 and 10 min by default
-}
-
-func (t Times) withDefaults() Times {
-	t.SessionTTLMin, t.Wait, t.MaxWait = cmp.Or(t.SessionTTLMin, minSessionTTL), cmp.Or(t.Wait, defaultWaitTime), cmp.Or(t.MaxWait, maxWaitTime)
-	return t
-}
-
-// Connection limits. writeTimeout covers a whole response, which bounds a slow reader of a large list.
+// Connection limits.
 const (
 	readHeaderTimeout = 10 * time.Second
-	writeTimeout      = 5 * time.Minute
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 64 << 10
 )
@@ -110,7 +107,7 @@ func NewServer(cfg Config) *http.Server {
 		Handler:           NewHandler(cfg),
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       bodyTimeout, // covers only the request body, so it does not affect blocking queries
-		WriteTimeout:      writeTimeout,
+		WriteTimeout:      request.WriteTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
@@ -118,262 +115,76 @@ func NewServer(cfg Config) *http.Server {
 }
 
 // NewHandler returns the whole API as one handler.
-func NewHandler(cfg Config) http.Handler { return newHandler(cfg).limited(cfg.Admission) }
-
-func newHandler(cfg Config) *handler {
-	if cfg.Logger == nil {
-		cfg.Logger = hclog.NewNullLogger()
+func NewHandler(cfg Config) http.Handler {
+	node := &request.Node{
+		Status: cfg.Backend, Log: cfg.Logger, Datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), Datacenters: cfg.Datacenters,
+		Relays: cfg.Relay != nil, Times: cfg.Times.WithDefaults(), Stopping: cfg.Stopping, Pool: func() *gossip.Pool { return nil },
 	}
-	access := cfg.Access
-	if access == nil {
-		access = allowAll{}
+	if node.Log == nil {
+		node.Log = hclog.NewNullLogger()
 	}
-	starting, _ := access.(startingAccess)
-	cfg.Restrictions.ACL.Start()
-	return &handler{
-		backend: cfg.Backend, optional: optionalOf(cfg.Backend), access: access, starting: starting, data: newGuard(cfg.Backend, access),
-		audit: &audit{log: cfg.Logger.Named("audit")}, lists: newGate(maxLists), archives: make(chan struct{}, maxArchives), restoring: make(chan struct{}, 1), log: cfg.Logger,
-		metrics: cfg.Metrics, prometheus: cfg.Prometheus, console: cfg.Console, surveyor: cfg.Surveyor,
-		times: cfg.Times.withDefaults(), hosts: slices.Clone(cfg.Hosts), anyHost: slices.Contains(cfg.Hosts, "*"),
-		services: cfg.Services, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), autopilot: cfg.Autopilot, reload: cfg.Reload, stop: cfg.Stop, datacenters: cfg.Datacenters, relay: cfg.Relay, localPrefixes: slices.Clone(cfg.Local), clientNode: cfg.ClientNode,
-		monitors: make(chan struct{}, maxMonitors), stopping: cfg.Stopping, drainer: cfg.Drainer,
-		restrictions: cfg.Restrictions, authorities: authoritiesOf(cfg.Datacenters),
-		others: prepared.NewOthers(cfg.Datacenters), byNodeID: cfg.ServersByNodeID, addresses: cfg.Addresses,
+	var joiner Joiner
+	if gossiper, ok := cfg.Backend.(Gossiper); ok {
+		node.Pool = gossiper.Gossip
+		joiner, _ = gossiper.(Joiner)
 	}
+	guard := authz.New(node, authz.Config{
+		Backend: cfg.Backend, Access: cfg.Access, Restrictions: cfg.Restrictions, Services: cfg.Services, Admission: cfg.Admission, Joiner: joiner,
+	})
+	reader, others := blocking.NewReader(node, guard, cfg.Backend), prepared.NewOthers(cfg.Datacenters)
+	endpoints := routes.Endpoints{
+		KV:      kvhttp.New(node, guard, reader, cfg.Backend),
+		Catalog: cataloghttp.New(node, guard, reader, others),
+		ACL:     aclhttp.New(node, guard, reader),
+		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
+			Backend: cfg.Backend, Joiner: joiner, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
+			Addresses: cfg.Addresses, Drainer: cfg.Drainer, Reload: cfg.Reload, Stop: cfg.Stop,
+		}),
+		Operator: operatorhttp.New(node, guard, reader, operatorhttp.Config{
+			Backend: cfg.Backend, Surveyor: cfg.Surveyor, Autopilot: cfg.Autopilot, ServersByNodeID: cfg.ServersByNodeID, Drainer: cfg.Drainer,
+		}),
+	}
+	return guard.Limited(routes.New(node, guard, routes.Config{
+		Endpoints: endpoints, Hosts: slices.Clone(cfg.Hosts), Console: cfg.Console, Relay: cfg.Relay, Local: slices.Clone(cfg.Local), ClientNode: cfg.ClientNode,
+	}), routes.Traits)
 }
 
-// handler serves the API. It does its own routing, because http.ServeMux cleans paths and a key may contain "//" and
-// "..".
-type handler struct {
-	optional
-	backend             statusBackend
-	access              Access
-	starting            startingAccess // access, if it implements that
-	restrictions        Restrictions
-	revocations         revocation.Watcher[watchKey]
-	authorities         map[string]*acl.Authority // by remote datacenter
-	audit               *audit
-	data                *guard // the only access to keys, sessions, services and other client data
-	lists               *gate
-	archives            chan struct{} // one per archive that is sent; depth maxArchives; never closed
-	restoring           chan struct{} // one per restore; depth 1; never closed
-	monitors            chan struct{} // one per client that reads the log; depth maxMonitors; never closed
-	log                 hclog.Logger
-	metrics, prometheus http.Handler
-	console             http.Handler
-	surveyor            *clusterstatus.Surveyor
-	times               Times
-	hosts               []string
-	anyHost             bool
-	services            *localstate.Agent
-	datacenter          string
-	autopilot           Autopilot
-	reload              func(context.Context) error
-	stop                func()
-	datacenters         map[string]Elsewhere
-	relay               http.Handler
-	localPrefixes       []string // path prefixes that are not relayed
-	clientNode          bool
-	stopping            <-chan struct{}
-	drainer             Drainer
-	crossOrigin         http.CrossOriginProtection
-	others              *prepared.Others // remote datacenters
-	authMethods         login.Cache
-	byNodeID            bool
-	addresses           Addresses
-}
+// Routes returns every endpoint except the console.
+func Routes() []Route { return routes.All() }
 
-// statusBackend is the part of Backend that handlers may call without an ACL check. It reports the status of the node and its
-// cluster.
-type statusBackend interface {
-	LeaderAddress(partition string) (string, error)
-	RaftConfiguration(partition string) (api.RaftConfiguration, error)
-	Settings() api.Settings
-	Stores() api.NodeStores
-}
+// Traits returns the attributes of the requests for a path. The type is internal, so calling it from another module is
+// not supported.
+func Traits(path string) trait.Set { return routes.Traits(path) }
 
-// optional holds the optional interfaces of a Backend. A field is nil if the backend does not implement it. The
-// interfaces that read or write client data are in guard.
-type optional struct {
-	archiver     Archiver
-	gossiper     Gossiper
-	hoster       Hoster
-	leaver       Leaver
-	leveler      Leveler
-	memberLister MemberLister
-	migrator     migrator
-	readiness    ReadinessReporter
-	remover      Remover
-	restorer     Restorer
-	setup        SetupGate
-	transferrer  Transferrer
-	waiter       Waiter
-}
+// Brief reports whether a request may take the fast path: its response is short, and it is not a blocking query.
+func Brief(r *http.Request) bool { return routes.Brief(r) }
 
-func optionalOf(b Backend) (o optional) {
-	o.archiver, _ = b.(Archiver)
-	o.gossiper, _ = b.(Gossiper)
-	o.hoster, _ = b.(Hoster)
-	o.leaver, _ = b.(Leaver)
-	o.leveler, _ = b.(Leveler)
-	o.memberLister, _ = b.(MemberLister)
-	o.migrator, _ = b.(migrator)
-	o.readiness, _ = b.(ReadinessReporter)
-	o.remover, _ = b.(Remover)
-	o.restorer, _ = b.(Restorer)
-	o.setup, _ = b.(SetupGate)
-	o.transferrer, _ = b.(Transferrer)
-	o.waiter, _ = b.(Waiter)
-	return o
-}
+// From returns r marked as forwarded by o.
+func From(r *http.Request, o *Origin) *http.Request { return request.From(r, o) }
 
-const (
-	kvPath      = "/v1/kv/"
-	consolePath = "/ui"
-)
+// WriteNumber returns the ID that the forwarding node assigned to the request's write. Only the first call returns it.
+func WriteNumber(ctx context.Context) (kv.ID, bool) { return request.WriteNumber(ctx) }
 
-// ServeHTTP implements http.Handler.
-func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	defer h.recover(w, r)
-	if !h.hostAllowed(r.Host) {
-		fail(w, http.StatusForbidden, fmt.Sprintf("this server does not accept the host name %q: "+
-			"use its IP address or localhost, or allow the name with http_hosts in the engine's configuration or --http-host of holdfast start", hostname(r.Host)))
-		return
-	}
-	if err := h.crossOrigin.Check(r); err != nil {
-		fail(w, http.StatusForbidden, "cross-origin writes are not allowed: "+err.Error())
-		return
-	}
-	r, err := h.restrict(r)
+// LoopbackNames returns the names that /etc/hosts maps to loopback addresses, or nil if the file is unreadable. A web
+// page cannot rebind these names, so they are safe to accept in the Host header.
+func LoopbackNames() []string {
+	b, err := os.ReadFile("/etc/hosts")
 	if err != nil {
-		h.refuse(w, r, err)
-		return
+		return nil
 	}
-	if compresses(r) {
-		compressed := &compress.Writer{ResponseWriter: w}
-		defer compressed.Close()
-		w = compressed
-	}
-	path := r.URL.Path
-	if there := h.remoteDatacenter(r.URL.RawQuery); there != nil {
-		if err := h.forward(w, r, there); err != nil {
-			h.refuse(w, r, err)
-		}
-		return
-	}
-	if h.relay != nil && h.relayed(r) {
-		h.relay.ServeHTTP(w, r)
-		return
-	}
-	pending := h.setup != nil && h.setup.SetupPending() // before identify, which must see the ACL settings that open the cluster
-	r = h.identify(w, r)
-	if h.console != nil && (path == consolePath || strings.HasPrefix(path, consolePath+"/")) {
-		h.console.ServeHTTP(w, r)
-		return
-	}
-	route := findRoute(path)
-	if route == nil {
-		h.notFound(w, path)
-		return
-	}
-	if !route.methods.allow(w, r) {
-		return
-	}
-	if pending {
-		if err := h.admitDuringSetup(r, route.traits); err != nil {
-			h.failErr(w, err)
-			return
-		}
-	}
-	if err := h.admitDuringMigration(r.Context(), route.traits); err != nil {
-		h.failErr(w, err)
-		return
-	}
-	if route.path == kvPath {
-		h.kv(w, r, path[len(kvPath):])
-		return
-	}
-	p, err := h.params(r.URL.RawQuery)
-	if err != nil {
-		h.failErr(w, err)
-		return
-	}
-	p.traits = route.traits
-	h.bindFilter(r, &p)
-	if strings.HasSuffix(route.path, "/") {
-		p.rest = path[len(route.path):]
-	}
-	if err = h.admit(r, route, &p); err == nil {
-		err = h.serveAudited(route, w, r, &p)
-	}
-	if err != nil {
-		h.refuse(w, r, err)
-	}
+	return loopbackNames(bytes.NewReader(b))
 }
 
-// consulPrefixes lists the prefixes of Consul's API under which an unknown path is reported as unsupported.
-var consulPrefixes = []string{"/v1/catalog/", "/v1/health/", "/v1/acl/",
-	"/v1/operator/", "/v1/agent/", "/v1/coordinate/"}
-
-func (h *handler) notFound(w http.ResponseWriter, path string) {
-	if path == "/" {
-		w.Header()["Content-Type"] = textType
-		text := "Holdfast engine\n"
-		if h.console != nil {
-			text = "Holdfast engine; its console is at " + consolePath + "\n"
+func loopbackNames(hosts io.Reader) (names []string) {
+	for lines := bufio.NewScanner(hosts); lines.Scan(); {
+		line, _, _ := strings.Cut(lines.Text(), "#")
+		words := strings.Fields(line)
+		if len(words) < 2 {
+			continue
 		}
-		_, _ = w.Write([]byte(text)) // fails only if the client disconnected
-		return
-	}
-	if short := strings.TrimSuffix(path, "/"); findRoute(short) != nil {
-		fail(w, http.StatusNotFound, fmt.Sprintf("no endpoint at %s: remove the trailing slash", path))
-		return
-	}
-	for _, p := range consulPrefixes {
-		if strings.HasPrefix(path, p) {
-			fail(w, http.StatusNotFound, fmt.Sprintf("%s is not supported by Holdfast", path))
-			return
+		if ip, err := netip.ParseAddr(words[0]); err == nil && ip.IsLoopback() {
+			names = append(names, words[1:]...)
 		}
 	}
-	fail(w, http.StatusNotFound, fmt.Sprintf("no endpoint at %s; keys are under %s", path, kvPath))
-}
-
-// hostAllowed reports whether the Host header names this server. The check defends against DNS rebinding.
-func (h *handler) hostAllowed(host string) bool {
-	if h.anyHost || host == "" { // browsers always send a Host header
-		return true
-	}
-	if _, err := netip.ParseAddrPort(host); err == nil {
-		return true
-	}
-	name := hostname(host)
-	if _, err := netip.ParseAddr(name); err == nil {
-		return true
-	}
-	name = strings.TrimSuffix(name, ".")
-	if strings.EqualFold(name, "localhost") {
-		return true
-	}
-	return slices.ContainsFunc(h.hosts, func(s string) bool { return strings.EqualFold(s, name) })
-}
-
-// hostname strips the port and brackets from a Host header.
-func hostname(host string) string {
-	if i := strings.LastIndexByte(host, ':'); i >= 0 && strings.IndexByte(host[i:], ']') < 0 &&
-		(strings.IndexByte(host, ':') == i || strings.HasPrefix(host, "[")) {
-		host = host[:i]
-	}
-	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
-}
-
-func (h *handler) recover(w http.ResponseWriter, r *http.Request) {
-	v := recover()
-	if v == nil {
-		return
-	}
-	if v == http.ErrAbortHandler { //nolint:errorlint // panic value, compared as net/http does
-		panic(v)
-	}
-	h.log.Error("a handler panicked", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
-	fail(w, http.StatusInternalServerError, "internal error: see the engine's log for details")
+	return names
 }

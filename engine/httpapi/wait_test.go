@@ -32,7 +32,7 @@ func (f aheadOfLeader) Changed(ctx context.Context, partition string, q kv.Query
 func (aheadOfLeader) AfterLeaderLoss(string, func()) func() bool { return func() bool { return true } }
 func (aheadOfLeader) Readable(context.Context) error             { return nil }
 
-// Without blockingQuery.recheck, the query returns only when its wait time has passed.
+// Without the rechecks of blocking.Query, the query returns only when its wait time has passed.
 func TestBlockingQueryOnFollowerAheadOfLeader(t *testing.T) {
 	for _, query := range []string{"raw", "raw&consistent", "recurse"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Errors of requests. They are returned wrapped; package httpapi maps each to a status code.
+// Errors of requests. They are returned wrapped; request.Node.WriteError maps each to a status code.
 var (
 	// ErrNoLeader means that no leader was found within the retry window. The request had no effect.
 	ErrNoLeader = errors.New("No cluster leader") //nolint:staticcheck // Consul's text

@@ -40,9 +40,9 @@ func TestRequestsAreTimedByKind(t *testing.T) {
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-// TestRouteLatencyKinds records the kind of each request of httpapi.TestRouteDecisions.
+// TestRouteLatencyKinds records the kind of each request of routes.TestRouteDecisions.
 func TestRouteLatencyKinds(t *testing.T) {
-	requests, err := os.ReadFile("../../../httpapi/testdata/routes.golden")
+	requests, err := os.ReadFile("../../endpoint/routes/testdata/routes.golden")
 	if err != nil {
 		t.Fatal(err)
 	}

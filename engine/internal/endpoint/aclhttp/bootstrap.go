@@ -1,0 +1,119 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package aclhttp
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+var errBootstrapRestricted = fmt.Errorf("%w: ACL bootstrap requires a server's owner token, because %s is true: "+
+	"run holdfast acl bootstrap as root on a server, or add a holdfast_acl_token with the policy global-management", acl.ErrDenied, kv.SettingRestrictBootstrap)
+
+// Bootstrap is bootstrap for the clients that the cluster's settings allow to create the first management token.
+func (e *Endpoints) Bootstrap(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	if on, _ := e.guard.Access.On(); !on { // first, because the settings that enable ACLs may also restrict the bootstrap
+		return authz.ErrACLsOff
+	}
+	if e.guard.Setup != nil && !e.guard.Setup.IsOwner(request.SecretOf(r)) {
+		s, err := e.guard.Setup.Setup(r.Context())
+		if err != nil {
+			return err
+		}
+		if s.ACLBootstrapRestricted {
+			return errBootstrapRestricted
+		}
+	}
+	return e.bootstrap(w, r, p)
+}
+
+// bootstrap creates the first management token. To bootstrap again, an operator must write the reset index from the
+// error message to a file on the node.
+func (e *Endpoints) bootstrap(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	ctx := authz.WithIdentity(r.Context(), acl.Manager("bootstrap"))
+	c, err := e.state(ctx)
+	if err != nil {
+		return err
+	}
+	var req struct{ BootstrapSecret string }
+	if err := request.ReadOptional(w, r, &req); err != nil {
+		return err
+	}
+	was, _ := c.Object(kv.ACL, acl.BootstrapName)
+	reset, done := acl.BootstrapResetIndex(c)
+	if !done && e.guard.Restrictions.ACL.InitialManagementToken != "" { // the server is about to create it
+		return fmt.Errorf("%w: ACL bootstrap no longer allowed: acl.tokens.initial_management is configured", acl.ErrDenied)
+	}
+	again, forget := e.guard.Access.Again()
+	_, _, repeated := tokenAt(c, request.NewID(ctx)) // an earlier attempt of this request created it
+	if done && !repeated && again != reset {
+		return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", acl.ErrDenied, reset)
+	}
+	t := api.ACLToken{
+		AccessorID: request.NewID(r.Context()), SecretID: relay.Secret(ctx), Description: "Bootstrap Token (Global Management)",
+		Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}, CreateTime: time.Now().UTC(),
+	}
+	if req.BootstrapSecret != "" {
+		if t.SecretID, err = parseUUID("BootstrapSecret", req.BootstrapSecret); err != nil {
+			return err
+		}
+	}
+	authz.AuditDetail(ctx, "accessor", t.AccessorID)
+	marker, err := object("", acl.BootstrapName, "", map[string]any{"Time": t.CreateTime}, was.ModifyIndex)
+	if err != nil {
+		return err
+	}
+	token, err := tokenOp(&t, acl.HashSecret(t.SecretID), 0)
+	if err == nil && !repeated {
+		err = e.changeACL(ctx, "the secret is in use by another token", marker, token)
+	}
+	if err == nil && request.OriginOf(ctx) != nil {
+		err = firstToken(ctx, &t, e.written(ctx, acl.TokenPrefix+t.AccessorID))
+	}
+	if err != nil {
+		return err
+	}
+	forget()
+	return request.WriteJSON(w, struct {
+		ID string
+		api.ACLToken
+	}{t.SecretID, t}, p.Pretty)
+}
+
+// closeBootstrap returns the operation that writes the bootstrap record, if that is missing and managed reports true.
+//
+// A write that creates, changes or deletes a management token also writes that record, so that ACL bootstrap stays closed
+// when the token is deleted or expires. The record is an ordinary operation of the same command, which servers of all
+// versions apply alike.
+func closeBootstrap(c kv.Catalog, managed func() bool) []kv.TxnOp {
+	if _, closed := c.Object(kv.ACL, acl.BootstrapName); closed || !managed() {
+		return nil
+	}
+	return []kv.TxnOp{kv.ACL.Set(&kv.Object{Name: acl.BootstrapName, JSON: []byte("{}")})}
+}
+
+// closeBootstrapForToken is closeBootstrap for the versions of a token before and after a write.
+func closeBootstrapForToken(c kv.Catalog, versions ...*api.ACLToken) []kv.TxnOp {
+	return closeBootstrap(c, func() bool {
+		return slices.ContainsFunc(versions, func(t *api.ACLToken) bool { return acl.Manages(c, t) })
+	})
+}
+
+// closeBootstrapForRole is closeBootstrap for a role with the policies that it has before or after a write.
+func closeBootstrapForRole(c kv.Catalog, id string, policies []api.ACLLink) []kv.TxnOp {
+	return closeBootstrap(c, func() bool {
+		return acl.HasManagement(policies) && slices.ContainsFunc(c.Objects(kv.ACL, acl.TokenPrefix), func(o kv.Object) bool {
+			return hasLink(acl.Decode[api.ACLToken](&o).Roles, id)
+		})
+	})
+}

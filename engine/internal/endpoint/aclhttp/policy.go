@@ -1,0 +1,128 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package aclhttp
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+)
+
+func (e *Endpoints) Policies(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	all := acl.Builtin()
+	for _, o := range c.Objects(kv.ACL, acl.PolicyPrefix) {
+		one, _ := acl.Policy(c, strings.TrimPrefix(o.Name, acl.PolicyPrefix))
+		all = append(all, one)
+	}
+	for i := range all {
+		all[i].Rules = ""
+	}
+	return request.WriteFiltered(w, p, all)
+}
+
+// findPolicy looks up a policy by ID, or by name if id is empty.
+func findPolicy(c kv.Catalog, id, name string) (api.ACLPolicy, bool) {
+	if id == "" {
+		builtin := acl.Builtin()
+		if i := slices.IndexFunc(builtin, func(p api.ACLPolicy) bool { return p.Name == name }); i >= 0 {
+			return builtin[i], true
+		}
+		o, ok := c.Aliased(kv.ACL, acl.PolicyAlias(name))
+		if !ok {
+			return api.ACLPolicy{}, false
+		}
+		id = strings.TrimPrefix(o.Name, acl.PolicyPrefix)
+	}
+	return acl.Policy(c, id)
+}
+
+func (e *Endpoints) PolicyByName(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	policy, ok := findPolicy(c, "", p.Rest)
+	if !ok {
+		return notFound("policy")
+	}
+	return request.WriteJSON(w, policy, p.Pretty)
+}
+
+// Policy creates, reads, updates or deletes a policy.
+func (e *Endpoints) Policy(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	p.Rest = strings.ToLower(p.Rest)
+	was, there := acl.Policy(c, p.Rest)
+	switch {
+	case p.Rest != "" && !there && r.Method != http.MethodDelete:
+		return notFound("policy")
+	case r.Method == http.MethodGet:
+		return request.WriteJSON(w, was, p.Pretty)
+	case p.Rest == acl.ManagementID, p.Rest == acl.ReadOnlyID:
+		return request.Failed("Delete or change operation not permitted on the builtin " + was.Name + " policy")
+	case r.Method == http.MethodDelete:
+		authz.AuditDetail(r.Context(), "name", was.Name)
+		return e.deleteByID(w, r, p, c, "policy", acl.PolicyPrefix)
+	}
+	var req struct {
+		api.ACLPolicy
+		clusterWide
+	}
+	if err := request.ReadJSON(w, r, &req); err != nil {
+		return err
+	}
+	policy := req.ACLPolicy
+	if policy.ID != "" && !strings.EqualFold(policy.ID, p.Rest) {
+		return request.BadRequest("Invalid Policy: omit its ID, or use the ID in the path")
+	}
+	if err := checkName("Policy", policy.Name); err != nil {
+		return err
+	}
+	if err := aclrules.Validate(policy.Rules); err != nil {
+		return request.BadRequest("%v", err)
+	}
+	if err := requireLevel7(c); err != nil && aclrules.Mentions(policy.Rules, aclrules.Enroll) {
+		return err // an older server would deny everything to the policy's tokens
+	}
+	if err := requireLevel7(c); err != nil && aclrules.Repeats(policy.Rules) {
+		return fmt.Errorf("the policy has two rules for one name: %w", err)
+	}
+	if policy.ID = p.Rest; policy.ID == "" {
+		policy.ID = request.NewID(r.Context())
+	}
+	policy.Hash, policy.CreateIndex, policy.ModifyIndex = "", 0, 0
+	policy.Hash = hashOf(policy)
+	authz.AuditDetail(r.Context(), "policy", policy.ID)
+	authz.AuditDetail(r.Context(), "name", policy.Name)
+	taken := fmt.Sprintf("Invalid Policy: A Policy with Name %q already exists", policy.Name)
+	if policy.Name == acl.ManagementName {
+		return request.Failed(taken)
+	}
+	op, err := object(acl.PolicyPrefix, policy.ID, acl.PolicyAlias(policy.Name), policy, was.ModifyIndex)
+	if err == nil {
+		err = e.changeACL(r.Context(), taken, op)
+	}
+	if err != nil {
+		return err
+	}
+	acl.LogWarnings(e.node.Log, &policy)
+	o := e.written(r.Context(), acl.PolicyPrefix+policy.ID)
+	policy.CreateIndex, policy.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return request.WriteJSON(w, policy, p.Pretty)
+}

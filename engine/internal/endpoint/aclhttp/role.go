@@ -1,0 +1,190 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package aclhttp
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+func (e *Endpoints) Roles(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	all := []api.ACLRole{}
+	for _, o := range c.Objects(kv.ACL, acl.RolePrefix) {
+		role, _ := acl.Role(c, strings.TrimPrefix(o.Name, acl.RolePrefix))
+		if want := r.URL.Query().Get("policy"); want == "" || hasLink(role.Policies, want) {
+			role.Policies = currentLinks(c, role.Policies, policyOf)
+			all = append(all, role)
+		}
+	}
+	return request.WriteFiltered(w, p, all)
+}
+
+// findRole looks up a role by ID, or by name if id is empty.
+func findRole(c kv.Catalog, id, name string) (api.ACLRole, bool) {
+	if id == "" {
+		o, ok := c.Aliased(kv.ACL, acl.RoleAlias(name))
+		if !ok {
+			return api.ACLRole{}, false
+		}
+		id = strings.TrimPrefix(o.Name, acl.RolePrefix)
+	}
+	return acl.Role(c, id)
+}
+
+func (e *Endpoints) RoleByName(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	role, ok := findRole(c, "", p.Rest)
+	if !ok {
+		return notFound("role")
+	}
+	role.Policies = currentLinks(c, role.Policies, policyOf)
+	return request.WriteJSON(w, role, p.Pretty)
+}
+
+// Role creates, reads, updates or deletes a role.
+func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	p.Rest = strings.ToLower(p.Rest)
+	was, there := acl.Role(c, p.Rest)
+	switch {
+	case p.Rest != "" && !there && r.Method != http.MethodDelete:
+		return notFound("role")
+	case r.Method == http.MethodGet:
+		was.Policies = currentLinks(c, was.Policies, policyOf)
+		return request.WriteJSON(w, was, p.Pretty)
+	case r.Method == http.MethodDelete:
+		authz.AuditDetail(r.Context(), "name", was.Name)
+		return e.deleteByID(w, r, p, c, "role", acl.RolePrefix, closeBootstrapForRole(c, p.Rest, was.Policies)...)
+	}
+	var req struct {
+		api.ACLRole
+		templated
+		clusterWide
+	}
+	if err := request.ReadJSON(w, r, &req); err != nil {
+		return err
+	}
+	if err := req.refuse(); err != nil {
+		return err
+	}
+	role := req.ACLRole
+	if role.ID != "" && !strings.EqualFold(role.ID, p.Rest) {
+		return request.BadRequest("Invalid Role: omit its ID, or use the ID in the path")
+	}
+	if err := checkName("Role", role.Name); err != nil {
+		return err
+	}
+	if role.Policies, err = resolveLinks(c, "policy", role.Policies, policyOf); err != nil {
+		return err
+	}
+	if err := checkIdentities(role.ServiceIdentities, role.NodeIdentities); err != nil {
+		return err
+	}
+	if role.ID = p.Rest; role.ID == "" {
+		role.ID = request.NewID(r.Context())
+	}
+	role.Hash, role.CreateIndex, role.ModifyIndex = "", 0, 0
+	role.Hash = hashOf(role)
+	authz.AuditDetail(r.Context(), "role", role.ID)
+	authz.AuditDetail(r.Context(), "name", role.Name)
+	auditLinks(r.Context(), "policies", role.Policies)
+	op, err := object(acl.RolePrefix, role.ID, acl.RoleAlias(role.Name), role, was.ModifyIndex)
+	if err == nil {
+		ops := append(closeBootstrapForRole(c, role.ID, slices.Concat(was.Policies, role.Policies)), op)
+		err = e.changeACL(r.Context(), fmt.Sprintf("Invalid Role: A Role with Name %q already exists", role.Name), ops...)
+	}
+	if err != nil {
+		return err
+	}
+	o := e.written(r.Context(), acl.RolePrefix+role.ID)
+	role.CreateIndex, role.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return request.WriteJSON(w, role, p.Pretty)
+}
+
+// A finder resolves an ID or a name to a link.
+type finder func(c kv.Catalog, id, name string) (api.ACLLink, bool)
+
+func policyOf(c kv.Catalog, id, name string) (api.ACLLink, bool) {
+	p, ok := findPolicy(c, id, name)
+	return api.ACLLink{ID: p.ID, Name: p.Name}, ok
+}
+
+func roleOf(c kv.Catalog, id, name string) (api.ACLLink, bool) {
+	r, ok := findRole(c, id, name)
+	return api.ACLLink{ID: r.ID, Name: r.Name}, ok
+}
+
+// resolveLinks resolves links to their stored form and removes duplicates. A link to a missing object is an error.
+func resolveLinks(c kv.Catalog, kind string, links []api.ACLLink, find finder) ([]api.ACLLink, error) {
+	var all []api.ACLLink
+	for _, l := range links {
+		is, ok := find(c, l.ID, l.Name)
+		if !ok {
+			return nil, request.BadRequest("No such ACL %s: %q", kind, cmp.Or(l.ID, l.Name))
+		}
+		if !hasLink(all, is.ID) {
+			all = append(all, is)
+		}
+	}
+	return all, nil
+}
+
+func hasLink(links []api.ACLLink, id string) bool {
+	return slices.ContainsFunc(links, func(l api.ACLLink) bool { return l.ID == id })
+}
+
+// currentLinks returns the links with their current names, omitting links to deleted objects.
+func currentLinks(c kv.Catalog, links []api.ACLLink, find finder) []api.ACLLink {
+	var all []api.ACLLink
+	for _, l := range links {
+		if is, ok := find(c, l.ID, ""); ok {
+			all = append(all, api.ACLLink{ID: l.ID, Name: is.Name})
+		}
+	}
+	return all
+}
+
+// templated holds Consul's templated policies of a token or role. They are rejected, because ignoring them would grant
+// fewer permissions than requested.
+type templated struct{ TemplatedPolicies []any }
+
+func (t templated) refuse() error {
+	if len(t.TemplatedPolicies) > 0 {
+		return request.Unsupported("templated policies", "use a policy, a service identity or a node identity")
+	}
+	return nil
+}
+
+func checkIdentities(services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) error {
+	for _, s := range services {
+		if s.ServiceName == "" {
+			return request.BadRequest("Service identity is missing the service name field")
+		}
+	}
+	for _, n := range nodes {
+		if n.NodeName == "" {
+			return request.BadRequest("Node identity is missing the node name field")
+		}
+	}
+	return nil
+}

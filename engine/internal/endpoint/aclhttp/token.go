@@ -1,0 +1,303 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package aclhttp
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/login"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// tokenOp returns the operation that writes a token. Only the hash of the secret is stored, and the token is indexed by
+// it.
+func tokenOp(t *api.ACLToken, hash string, index uint64) (kv.TxnOp, error) {
+	kept := *t
+	kept.SecretID, kept.Hash, kept.CreateIndex, kept.ModifyIndex = "", "", 0, 0
+	kept.Hash = hashOf(kept)
+	t.Hash = kept.Hash
+	return objectOf(t.AuthMethod, acl.TokenPrefix+t.AccessorID, hash, kept, index)
+}
+
+// tokenAt returns the token with an accessor ID and the hash of its secret. ok is false if the token is missing or has
+// expired.
+func tokenAt(c kv.Catalog, accessor string) (t api.ACLToken, hash string, ok bool) {
+	o, ok := c.Object(kv.ACL, acl.TokenPrefix+strings.ToLower(accessor))
+	if !ok {
+		if accessor == acl.AnonymousID {
+			t, ok = acl.TokenOf(c, "")
+		}
+		return t, "", ok
+	}
+	t = acl.Decode[api.ACLToken](&o)
+	t.CreateIndex, t.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return t, o.Alias, t.ExpirationTime == nil || time.Now().Before(*t.ExpirationTime)
+}
+
+// expired returns operations that delete any expired token with the given accessor ID or secret hash, so that a new
+// token can reuse them.
+func expired(c kv.Catalog, accessor, hash string) (ops []kv.TxnOp) {
+	named, _ := c.Object(kv.ACL, acl.TokenPrefix+accessor)
+	secret, _ := c.Aliased(kv.ACL, hash)
+	for _, o := range []kv.Object{named, secret} {
+		if t := acl.Decode[api.ACLToken](&o); t.ExpirationTime != nil && !time.Now().Before(*t.ExpirationTime) {
+			ops = append(ops, kv.ACL.DeleteIf(o.Name, o.ModifyIndex))
+		}
+	}
+	return ops
+}
+
+// tokenForResponse prepares a token for a response: it has the current names of its policies and roles.
+func tokenForResponse(c kv.Catalog, t api.ACLToken) api.ACLToken {
+	t.Policies, t.Roles = currentLinks(c, t.Policies, policyOf), currentLinks(c, t.Roles, roleOf)
+	if t.SecretID == "" {
+		t.SecretID = authz.HiddenSecret
+	}
+	if t.AccessorID == acl.AnonymousID {
+		t.SecretID = acl.AnonymousSecret
+	}
+	return t
+}
+
+func (e *Endpoints) Tokens(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	q := r.URL.Query()
+	method := q.Get("authmethod")
+	if method != "" && q.Get("policy")+q.Get("role")+q.Get("servicename") != "" {
+		return request.BadRequest("can only filter by one of policy, role, servicename or authmethod at a time")
+	}
+	anonymous, _, _ := tokenAt(c, acl.AnonymousID)
+	all := []api.ACLToken{}
+	add := func(t api.ACLToken) {
+		if (method == "" || t.AuthMethod == method) && (q.Get("policy") == "" || hasLink(t.Policies, q.Get("policy"))) && (q.Get("role") == "" || hasLink(t.Roles, q.Get("role"))) &&
+			(q.Get("servicename") == "" || slices.ContainsFunc(t.ServiceIdentities, func(s api.ACLServiceIdentity) bool { return s.ServiceName == q.Get("servicename") })) {
+			all = append(all, tokenForResponse(c, t))
+		}
+	}
+	add(anonymous)
+	for _, o := range c.Objects(kv.ACL, acl.TokenPrefix) {
+		if t, _, ok := tokenAt(c, strings.TrimPrefix(o.Name, acl.TokenPrefix)); ok && t.AccessorID != acl.AnonymousID {
+			add(t)
+		}
+	}
+	return request.WriteFiltered(w, p, all)
+}
+
+// Self responds with the request's own token. It requires no permission.
+func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	if on, _ := e.guard.Access.On(); !on {
+		return authz.ErrACLsOff
+	}
+	if id, err := e.guard.Identity(r.Context()); err != nil {
+		return err
+	} else if id != nil && id.Accessor == acl.RecoveryName {
+		return acl.ErrUnknown // it is not a token of the cluster
+	}
+	c, err := e.state(authz.WithIdentity(r.Context(), acl.Manager("self")))
+	if err != nil {
+		return err
+	}
+	request.WriteMeta(w.Header(), c.Index(kv.Query{Kind: kv.QueryACL}), contract.Meta{KnownLeader: true}, contract.Default)
+	secret := request.SecretOf(r)
+	t, ok := acl.TokenOf(c, acl.AliasOf(secret))
+	if !ok { // the node's owner token, which is not stored in the cluster
+		return request.WriteJSON(w, api.ACLToken{AccessorID: acl.OwnerName, Description: "Grants all permissions on this node", Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}, SecretID: secret}, p.Pretty)
+	}
+	t, _, _ = tokenAt(c, t.AccessorID) // with its indexes
+	t.SecretID = secret
+	out := tokenForResponse(c, t)
+	if !r.URL.Query().Has("expanded") {
+		return request.WriteJSON(w, out, p.Pretty)
+	}
+	_, allows := e.guard.Access.On()
+	return request.WriteJSON(w, acl.Expand(c, &out, e.node.Datacenter, e.node.Name(), allows), p.Pretty)
+}
+
+// deleteToken deletes the token that the path names. was is empty if the token does not exist.
+func (e *Endpoints) deleteToken(w http.ResponseWriter, r *http.Request, p *request.Params, c kv.Catalog, was *api.ACLToken) error {
+	id, err := e.guard.Identity(r.Context())
+	switch {
+	case err != nil:
+		return err
+	case p.Rest == acl.AnonymousID:
+		return request.Failed("Delete operation not permitted on the anonymous token")
+	case id != nil && id.Accessor == p.Rest && (c.Settings().Enabled(kv.SettingExactRules) || acl.ManagesAlone(c, was)):
+		// Consul responds with 500. After a 403, the provider repeats the request with the owner token.
+		return fmt.Errorf(`%w: Deletion of the request's authorization token is not permitted: use another token with acl = "write"`, acl.ErrDenied)
+	}
+	return e.deleteByID(w, r, p, c, "token", acl.TokenPrefix, closeBootstrapForToken(c, was)...)
+}
+
+// Token creates, reads, updates, clones or deletes a token.
+func (e *Endpoints) Token(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, err := e.stateFor(w, r, p)
+	if err != nil {
+		return err
+	}
+	p.Rest = strings.ToLower(p.Rest)
+	accessor, clone := strings.CutSuffix(p.Rest, "/clone")
+	was, hash, there := tokenAt(c, accessor)
+	switch {
+	case accessor != "" && !there && r.Method != http.MethodDelete:
+		return notFound("token")
+	case r.Method == http.MethodGet:
+		return request.WriteJSON(w, tokenForResponse(c, was), p.Pretty)
+	case r.Method == http.MethodDelete:
+		return e.deleteToken(w, r, p, c, &was)
+	}
+	var req tokenRequest
+	if err := request.ReadOptional(w, r, &req); err != nil {
+		return err
+	}
+	t, isNew := req.ACLToken, clone || accessor == ""
+	switch {
+	case t.AuthMethod != "" && t.AuthMethod != was.AuthMethod:
+		err = request.BadRequest("AuthMethod field is disallowed outside of a login")
+	case clone:
+		err, t = req.checkClone(c, &was), was
+		t.AccessorID, t.SecretID, t.Description = "", "", cmp.Or(req.Description, was.Description)
+	case isNew:
+		t.Local = req.Local != nil && *req.Local
+	default:
+		err = req.checkUpdate(c, &was, hash)
+	}
+	if err == nil {
+		err = completeToken(r.Context(), c, &t, &was, isNew, req.ExpirationTTL)
+	}
+	if err != nil {
+		return err
+	}
+	if isNew {
+		return e.writeToken(w, r, p, c, &t, 0, acl.HashSecret(t.SecretID))
+	}
+	return e.writeToken(w, r, p, c, &t, was.ModifyIndex, hash)
+}
+
+// completeToken validates the token fields that a client sent and fills in the rest.
+func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNew bool, ttl any) (err error) {
+	if isNew {
+		for _, id := range []struct {
+			field string
+			text  *string
+		}{{"AccessorID", &t.AccessorID}, {"SecretID", &t.SecretID}} {
+			if *id.text == "" {
+				continue
+			}
+			if *id.text, err = parseUUID(id.field, *id.text); err != nil {
+				return err
+			}
+			if strings.HasPrefix(*id.text, "00000000-0000-0000-0000-0000000000") {
+				return request.BadRequest("Invalid %s: this ID is reserved for built-in tokens", id.field)
+			}
+		}
+		if t.AccessorID == "" {
+			t.AccessorID = request.NewID(ctx)
+		}
+		if t.SecretID == "" {
+			t.SecretID = relay.Secret(ctx)
+		}
+		t.CreateTime = time.Now().UTC()
+	} else {
+		t.SecretID, t.AuthMethod = "", was.AuthMethod
+		t.AccessorID, t.CreateTime, t.ExpirationTime, t.Local = was.AccessorID, was.CreateTime, was.ExpirationTime, was.Local
+	}
+	if t.Policies, err = resolveLinks(c, "policy", t.Policies, policyOf); err != nil {
+		return err
+	}
+	if t.Roles, err = resolveLinks(c, "role", t.Roles, roleOf); err != nil {
+		return err
+	}
+	if err := checkIdentities(t.ServiceIdentities, t.NodeIdentities); err != nil {
+		return err
+	}
+	t.ExpirationTTL = ""
+	if isNew {
+		return expire(t, ttl)
+	}
+	return nil
+}
+
+// expire sets the expiration time of a new token.
+func expire(t *api.ACLToken, ttl any) error {
+	var d time.Duration
+	switch ttl := ttl.(type) {
+	case nil:
+	case float64:
+		d = time.Duration(ttl)
+	case string:
+		var err error
+		if d, err = time.ParseDuration(ttl); err != nil && ttl != "" {
+			return request.BadRequest("Invalid ExpirationTTL: %v", err)
+		}
+	default:
+		return request.BadRequest("Invalid ExpirationTTL: use a duration, such as \"1h\"")
+	}
+	switch {
+	case d != 0 && t.ExpirationTime != nil:
+		return request.BadRequest("Token Expiration TTL and Expiration Time cannot both be set")
+	case d != 0:
+		at := t.CreateTime.Add(d)
+		t.ExpirationTime = &at
+	case t.ExpirationTime == nil:
+		return nil
+	}
+	if left := t.ExpirationTime.Sub(t.CreateTime); left < login.MinTokenTTL || left > login.MaxTokenTTL {
+		return request.BadRequest("ExpirationTime is %v from now, but must be between %v and %v", left.Round(time.Second), login.MinTokenTTL, login.MaxTokenTTL)
+	}
+	return nil
+}
+
+// writeToken stores a token and responds with it. The response includes the secret only for a new token.
+func (e *Endpoints) writeToken(w http.ResponseWriter, r *http.Request, p *request.Params, c kv.Catalog, t *api.ACLToken, index uint64, hash string) error {
+	authz.AuditDetail(r.Context(), "accessor", t.AccessorID)
+	auditLinks(r.Context(), "policies", t.Policies)
+	auditLinks(r.Context(), "roles", t.Roles)
+	op, err := tokenOp(t, hash, index)
+	if err == nil {
+		was, _, _ := tokenAt(c, t.AccessorID)
+		ops := slices.Concat(expired(c, t.AccessorID, hash), []kv.TxnOp{op}, closeBootstrapForToken(c, &was, t))
+		err = e.changeACL(r.Context(), "Invalid SecretID: it is in use by another token", ops...)
+	}
+	if err != nil {
+		return err
+	}
+	o := e.written(r.Context(), acl.TokenPrefix+t.AccessorID)
+	if t.SecretID == "" {
+		t.SecretID = authz.HiddenSecret
+	} else if request.OriginOf(r.Context()) != nil {
+		if err := firstToken(r.Context(), t, o); err != nil {
+			return err
+		}
+	}
+	t.CreateIndex, t.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return request.WriteJSON(w, t, p.Pretty)
+}
+
+// firstToken replaces a new token by the stored one, which an earlier attempt of a forwarded request may have created. If an older
+// version took part in that attempt, the stored token has another secret, which cannot be recovered.
+func firstToken(ctx context.Context, t *api.ACLToken, stored *kv.Object) error {
+	secret := t.SecretID
+	if stored.Alias != acl.HashSecret(secret) {
+		return fmt.Errorf("%w: the secret of token %s could not be confirmed: delete that token and create another", contract.ErrOutcomeUnknown, t.AccessorID)
+	}
+	*t = acl.Decode[api.ACLToken](stored)
+	t.SecretID = secret
+	relay.SetFinal(ctx, true)
+	return nil
+}

@@ -1,0 +1,160 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package agenthttp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/serf/coordinate"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+func coordinateOf(node string, c *coordinate.Coordinate) api.NodeCoordinate {
+	return api.NodeCoordinate{Node: node, Coord: api.Coordinate{Vec: c.Vec, Error: c.Error, Adjustment: c.Adjustment, Height: c.Height}}
+}
+
+// unchanging is a Waiter for data without an index. A blocking query on it waits for its full duration.
+type unchanging struct{}
+
+// Changed implements Waiter.
+func (unchanging) Changed(ctx context.Context, _ string, _ kv.Query, after uint64) (uint64, error) {
+	<-ctx.Done()
+	return after, ctx.Err()
+}
+
+// coordinates returns the coordinates of all nodes, sorted by name.
+func (e *Endpoints) coordinates(w http.ResponseWriter, r *http.Request, p *request.Params) ([]api.NodeCoordinate, error) {
+	if e.node.Pool() == nil {
+		return nil, request.ErrNoGossip
+	}
+	wait, err := e.reader.QueryOn(w, p, unchanging{}, kv.Query{})
+	if err == nil && !wait.Ready(1) {
+		err = wait.Wait(r.Context())
+	}
+	if err != nil {
+		return nil, err
+	}
+	id, err := e.guard.Identity(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	where := e.node.Coordinates()
+	all := []api.NodeCoordinate{}
+	for _, node := range slices.Sorted(maps.Keys(where)) {
+		all = append(all, coordinateOf(node, where[node]))
+	}
+	all = authz.FilterReadable(r.Context(), all, func(c *api.NodeCoordinate) bool { return id.May(acl.Node, c.Node, acl.Read) })
+	request.WriteMeta(w.Header(), 1, contract.Meta{KnownLeader: true}, contract.Stale)
+	return all, nil
+}
+
+func (e *Endpoints) CoordinateNodes(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	all, err := e.coordinates(w, r, p)
+	if err != nil {
+		return err
+	}
+	return request.WriteFiltered(w, p, all)
+}
+
+func (e *Endpoints) CoordinateNode(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	all, err := e.coordinates(w, r, p)
+	if err != nil {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(c api.NodeCoordinate) bool { return !strings.EqualFold(c.Node, p.Rest) })
+	if len(all) == 0 {
+		return request.Error(http.StatusNotFound, "")
+	}
+	return request.WriteJSON(w, all, p.Pretty)
+}
+
+// CoordinateUpdate sets the coordinate of a node of the catalog that does not gossip.
+func (e *Endpoints) CoordinateUpdate(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	var req struct {
+		Node  string
+		Coord *coordinate.Coordinate
+
+		Datacenter, Segment string
+		request.Scope
+		request.IgnoredTokens
+	}
+	if err := request.ReadJSON(w, r, &req); err != nil {
+		return err
+	}
+	if err := p.SelectPartition(req.Partition); err != nil {
+		return err
+	}
+	switch {
+	case !e.node.IsHere(req.Datacenter):
+		return request.ErrNoDatacenter
+	case req.Segment != "":
+		return request.Unsupported("network segments", "omit Segment")
+	}
+	if err := e.guard.Check(r.Context(), acl.Node, req.Node, acl.Write); err != nil {
+		return err
+	}
+	pool := e.node.Pool()
+	if pool == nil {
+		return request.ErrNoGossip
+	}
+	c, _, err := e.guard.Catalog(r.Context(), p.Partition, contract.Default)
+	if err != nil {
+		return err
+	}
+	node, ok := c.All.Node(req.Node)
+	switch {
+	case !ok || !strings.EqualFold(node.Node, req.Node): // the permission was checked for a name, not an ID
+		return request.Error(http.StatusNotFound, fmt.Sprintf("Unknown node %q: register it in the catalog first", req.Node))
+	case slices.ContainsFunc(pool.Members(), func(m gossip.Member) bool { return m.Name == node.Node }):
+		return request.Error(http.StatusConflict, fmt.Sprintf("node %q is a member, so its coordinate is measured", node.Node))
+	}
+	if err = pool.SetCoordinate(node.Node, req.Coord); errors.Is(err, gossip.ErrBadCoordinate) {
+		return request.BadRequest("%v", err)
+	}
+	return err
+}
+
+// CoordinateDatacenters places all servers of a datacenter at one point, because only the distance from this node to
+// each datacenter is measured. The distance between two remote datacenters is the sum of their distances from here.
+func (e *Endpoints) CoordinateDatacenters(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	here, err := e.reader.Members(w, r, p)
+	if err != nil {
+		return err
+	}
+	var members []agentMember
+	for i := range here.Servers {
+		members = append(members, e.memberOf(&here.Servers[i]))
+	}
+	far := e.cfg.Others.Distances(r.Context())
+	all := []api.DatacenterCoordinates{{Datacenter: e.node.Datacenter, AreaID: "wan", Coordinates: []api.NodeCoordinate{}}}
+	for _, name := range slices.Sorted(maps.Keys(far)) {
+		if far[name] != prepared.Unknown {
+			all = append(all, api.DatacenterCoordinates{Datacenter: name, AreaID: "wan", Coordinates: []api.NodeCoordinate{}})
+		}
+	}
+	for _, m := range e.allServers(r.Context(), members) {
+		for i := range all {
+			if strings.HasSuffix(m.Name, "."+all[i].Datacenter) {
+				at := coordinate.NewCoordinate(coordinate.DefaultConfig())
+				at.Height = far[all[i].Datacenter].Seconds()
+				all[i].Coordinates = append(all[i].Coordinates, coordinateOf(m.Name, at))
+			}
+		}
+	}
+	return request.WriteJSON(w, all, p.Pretty)
+}

@@ -1,0 +1,211 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package authz
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"reflect"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Cataloger is a Backend that has a catalog of nodes, services and checks.
+type Cataloger interface {
+	// Catalog returns a partition's catalog, including every write that was acknowledged before the call. With Stale it
+	// returns this node's current state.
+	Catalog(ctx context.Context, partition string, c contract.Consistency) (kv.Catalog, contract.Meta, error)
+}
+
+var errNoCatalog = request.Error(http.StatusNotImplemented, "this node has no catalog")
+
+// Catalog returns the caller's view of the catalog.
+func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consistency) (acl.View, contract.Meta, error) {
+	if g.cataloger == nil {
+		return acl.View{}, contract.Meta{}, errNoCatalog
+	}
+	id, err := g.SettledIdentity(ctx, c)
+	if err != nil {
+		return acl.View{}, contract.Meta{}, err
+	}
+	all, m, err := g.cataloger.Catalog(ctx, partition, c)
+	return acl.View{All: all, ID: id, Hidden: func() { MarkFiltered(ctx) }}, m, err
+}
+
+// SessionNode reports whether the node of a new session is registered, and returns its checks. As in Consul, that needs no
+// permission on the node, so the checks must not be sent to the client.
+func (g *Guard) SessionNode(ctx context.Context, partition, node string) (registered bool, checks []api.HealthCheck, err error) {
+	if g.cataloger == nil {
+		return false, nil, nil
+	}
+	all, err := g.newest(ctx, partition)
+	if err != nil {
+		return false, nil, err
+	}
+	_, registered = all.Node(node)
+	return registered, all.ChecksOf(node), nil
+}
+
+// maxCatalogAttempts limits how often a write is authorized again because others have changed the same entries.
+const maxCatalogAttempts = 100
+
+// changeCatalog applies a catalog transaction. The required permissions depend on who owns the entries that it
+// replaces, so it is applied only if those entries are unchanged since the check. Otherwise it is authorized again.
+func (g *Guard) changeCatalog(ctx context.Context, id *acl.Identity, partition string, cmd kv.Command) (kv.Result, error) {
+	ops, err := kv.TxnOps(cmd.Value)
+	if err != nil {
+		return kv.Result{}, err
+	}
+	for range maxCatalogAttempts {
+		state, err := g.newest(ctx, partition)
+		if err == nil {
+			err = mayDoAll(id, state, ops)
+		}
+		if err == nil {
+			err = g.mayWriteAsNode(ctx, state, ops)
+		}
+		if err != nil {
+			return kv.Result{}, err
+		}
+		pinned := state.Pin(ops)
+		cmd.Value = kv.AppendTxn(nil, pinned)
+		res, err := g.apply(ctx, partition, cmd)
+		if err != nil || res.OK {
+			return res, err
+		}
+		if relay.Retried(ctx) { // this may be the result of another server's first attempt, which it then repeated
+			return kv.Result{}, fmt.Errorf("%w: read the catalog to find out whether it was applied", contract.ErrOutcomeUnknown)
+		}
+		if done, err := kv.DecodeTxnResult([]byte(res.Message)); err != nil || !state.Outdated(pinned, done.Errors) {
+			return res, nil //nolint:nilerr // the handler reports the result
+		}
+	}
+	return kv.Result{}, request.Error(http.StatusTooManyRequests, "other requests keep changing the same catalog entries, and this one was not applied. Retry later")
+}
+
+// ownsCatalog reports whether an identity may write every entry of the catalog, whatever its state.
+func ownsCatalog(id *acl.Identity) bool {
+	return id.MayAll(acl.Node, "", acl.Write) && id.MayAll(acl.Service, "", acl.Write)
+}
+
+// writtenServices are the names of the services that a transaction's earlier operations write, by node and ID.
+type writtenServices map[[2]string]string
+
+// mayCatalog authorizes an operation on the catalog. Permissions apply to service names, so service IDs are resolved
+// through state.
+func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, about *kv.About, access acl.Access) error {
+	service := func(of string) string {
+		s, _ := state.ServiceOf(about.Node, of)
+		return s.Service
+	}
+	owner := func(name string) error { // checks the service, or the node if name is empty
+		if name == "" {
+			return mayNode(id, state, about, access)
+		}
+		return id.Check(acl.Service, name, access)
+	}
+	if about.Next == nil && access == acl.Write && mayNode(id, state, about, access) == nil {
+		return nil // a deletion by a caller that could delete the whole node
+	}
+	switch about.Table {
+	case kv.VerbSetNode:
+		was, found := state.Node(about.Node) // it also finds a node by its ID
+		next, writes := about.Next.(api.Node)
+		if writes && found && localstate.SameID(was.Node, about.Node) && (about.IfNew || sameNode(was, next)) {
+			return nil // it changes nothing
+		}
+		if other, taken := state.NodeWithID(next.ID); taken { // the registration deletes that node
+			if err := id.Check(acl.Node, other.Node, access); err != nil {
+				return err
+			}
+		}
+		return mayNode(id, state, about, access)
+	case kv.VerbSetService:
+		if next, ok := about.Next.(api.NodeService); ok {
+			if err := id.Check(acl.Service, next.Service, access); err != nil {
+				return err
+			}
+			written[[2]string{about.Node, about.ID}] = next.Service
+		}
+		if was := service(about.ID); was != "" {
+			return id.Check(acl.Service, was, access)
+		}
+		return nil
+	}
+	if next, ok := about.Next.(api.HealthCheck); ok {
+		if err := owner(cmp.Or(written[[2]string{about.Node, localstate.FoldID(next.ServiceID)}], service(next.ServiceID))); err != nil {
+			return err
+		}
+		if localstate.SameID(about.ID, contract.SerfHealth) { // the node's sessions depend on it, even while it is missing
+			if err := owner(""); err != nil {
+				return err
+			}
+		}
+	}
+	if was, ok := state.CheckOf(about.Node, about.ID); ok {
+		return owner(was.ServiceName)
+	}
+	return nil
+}
+
+// mayNode checks an access to the node of an operation, by the name that the operation writes, or else by the registered one.
+func mayNode(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.Access) error {
+	switch next := about.Next.(type) {
+	case api.Node:
+		return id.Check(acl.Node, next.Node, access)
+	case api.HealthCheck:
+		return id.Check(acl.Node, next.Node, access)
+	}
+	if _, registered := state.Node(about.Node); !registered { // the command has its name in lower case
+		id = id.IgnoringCase()
+	}
+	return id.Check(acl.Node, acl.NodeName(state, about.Node), access)
+}
+
+func sameNode(a, b api.Node) bool {
+	same := a.ID == b.ID && localstate.SameID(a.Node, b.Node) && a.Address == b.Address && reflect.DeepEqual(a.Locality, b.Locality) &&
+		len(a.Meta) == len(b.Meta) && len(a.TaggedAddresses) == len(b.TaggedAddresses)
+	for k, v := range a.Meta {
+		same = same && b.Meta[k] == v
+	}
+	for k, v := range a.TaggedAddresses {
+		same = same && b.TaggedAddresses[k] == v
+	}
+	return same
+}
+
+// RequireLevel7 returns contract.ErrLevel if a partition's level is too low for the newer fields of catalog entries.
+func (g *Guard) RequireLevel7(ctx context.Context, partition string) error {
+	state, err := g.newest(ctx, partition)
+	if err != nil {
+		return err
+	}
+	return contract.RequireLevel(state.Level(), kv.Level7)
+}
+
+// nodeAuthorizer is the Access of a server, which checks the tokens that client nodes send with their own writes.
+type nodeAuthorizer interface {
+	AuthorizeNode(ctx context.Context, node, secret string, catalog kv.Catalog, ops []kv.TxnOp) error
+}
+
+// mayWriteAsNode checks the token of a client node's own transaction. It passes for any other sender.
+func (g *Guard) mayWriteAsNode(ctx context.Context, state kv.Catalog, ops []kv.TxnOp) error {
+	origin := request.OriginOf(ctx)
+	if origin == nil || !origin.Own {
+		return nil
+	}
+	nodes, ok := g.Access.(nodeAuthorizer)
+	if !ok {
+		return acl.ErrDenied
+	}
+	return nodes.AuthorizeNode(ctx, origin.Node, secretIn(ctx), state, ops)
+}

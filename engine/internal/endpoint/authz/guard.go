@@ -1,0 +1,437 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package authz decides which requests the HTTP API serves, and which data they see.
+//
+// A request passes a [Guard] twice. [Guard.Admit] checks the [Right] of its route before the handler runs. The handler then
+// reads and writes through the Guard, which checks the names that it touches. The package also authorizes requests for other
+// datacenters, ends long requests whose token is revoked, and writes the audit log.
+package authz
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/revocation"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Backend is the part of a node that holds its clients' data. It may also implement Lister, Cataloger, Sessioner, Replica
+// and SetupGate.
+type Backend interface {
+	Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error)
+	Read(ctx context.Context, partition string, q kv.Query, c contract.Consistency) (kv.Answer, contract.Meta, error)
+}
+
+// Config configures a Guard. Only Backend is required.
+type Config struct {
+	Backend      Backend
+	Access       Access
+	Restrictions Restrictions
+	Services     *localstate.Agent
+	Admission    *admission.Controller
+	// Joiner is set on a node that may start without a cluster.
+	Joiner interface{ AwaitsJoin() bool }
+}
+
+// A Guard enforces ACLs between the handlers and the data. It rejects unauthorized writes and filters unreadable entries
+// from lists. Handlers can reach the data only through the Guard, so they cannot forget a check.
+type Guard struct {
+	Access       Access
+	Restrictions Restrictions
+	Setup        SetupGate // nil if the backend does not implement it
+
+	node        *request.Node
+	backend     Backend
+	lister      Lister
+	audit       audit
+	revocations revocation.Watcher[watchKey]
+	authorities map[string]*acl.Authority // by remote datacenter
+
+	// These are nil if the node lacks them.
+	services   *localstate.Agent
+	controller *admission.Controller
+	joiner     interface{ AwaitsJoin() bool }
+	starting   startingAccess
+	cataloger  Cataloger
+	migrator   migrator
+	replica    Replica
+	sessioner  Sessioner
+}
+
+// New returns the Guard of a node.
+func New(node *request.Node, cfg Config) *Guard {
+	cfg.Restrictions.ACL.Start()
+	b := cfg.Backend
+	g := &Guard{
+		Access: cfg.Access, Restrictions: cfg.Restrictions, node: node, backend: b, lister: wholeLists{b}, audit: audit{log: node.Log.Named("audit")},
+		authorities: map[string]*acl.Authority{}, services: cfg.Services, controller: cfg.Admission, joiner: cfg.Joiner,
+	}
+	if g.Access == nil {
+		g.Access = allowAll{}
+	}
+	for name := range node.Datacenters {
+		g.authorities[name] = &acl.Authority{Datacenter: name}
+	}
+	if lister, ok := b.(Lister); ok {
+		g.lister = lister
+	}
+	g.starting, _ = g.Access.(startingAccess)
+	g.Setup, _ = b.(SetupGate)
+	g.cataloger, _ = b.(Cataloger)
+	g.migrator, _ = b.(migrator)
+	g.replica, _ = b.(Replica)
+	g.sessioner, _ = b.(Sessioner)
+	return g
+}
+
+// Lister is a Backend that returns lists in pieces, so that a long list is never held in memory. Other backends return
+// whole lists from Read.
+type Lister interface {
+	// List executes a kv.QueryList or kv.QueryKeys query. It calls piece for each part of the result in order, at least
+	// once, and returns after the last call. All parts come from one state and carry the Index and Found of the whole
+	// result. An error from piece stops the list and is returned unchanged. Any other error after the first part is
+	// ErrCutOff.
+	List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error
+}
+
+// wholeLists adapts a Backend that does not implement Lister. It returns each list as a single piece.
+type wholeLists struct{ Backend }
+
+func (b wholeLists) List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error {
+	a, m, err := b.Read(ctx, partition, q, c)
+	if err != nil {
+		return err
+	}
+	return piece(a, m)
+}
+
+// Sessioner is a Backend that expires sessions that are not renewed.
+type Sessioner interface {
+	// RenewSession resets a session's TTL. It returns ErrNoSession if the session does not exist.
+	RenewSession(ctx context.Context, partition, id string) (kv.Session, error)
+}
+
+// Replica is a Backend whose state can be outdated.
+type Replica interface {
+	// AfterLeaderLoss calls f once the partition has had no leader for longer than an election takes, like context.AfterFunc.
+	AfterLeaderLoss(partition string, f func()) (stop func() bool)
+	// Readable returns ErrNotReady until the partition that holds settings and ACLs has caught up. It may wait briefly.
+	Readable(ctx context.Context) error
+}
+
+// readable must precede the permission check of a stale read: by catching up, a node may learn that ACLs are enabled.
+func (g *Guard) readable(ctx context.Context) error {
+	if g.replica != nil {
+		return g.replica.Readable(ctx)
+	}
+	return nil
+}
+
+// reader is like SettledIdentity, for a read of keys or sessions. It also checks for a migration, which a node that has just
+// started may learn of while it waits.
+func (g *Guard) reader(ctx context.Context, c contract.Consistency) (*acl.Identity, error) {
+	id, err := g.SettledIdentity(ctx, c)
+	if err == nil && g.migrator != nil {
+		err = g.migrator.Migration().Confirmed(ctx)
+	}
+	return id, err
+}
+
+// Denials lists the operations of a transaction that its sender is not permitted to perform.
+type Denials []kv.TxnError
+
+func (d Denials) Error() string { return d[0].What }
+
+func (d Denials) Unwrap() error { return acl.ErrDenied }
+
+// SettledIdentity returns the caller's identity for a data access. A request that involves the leader first waits until this
+// node knows the current ACL settings, which may have changed while the node was down.
+func (g *Guard) SettledIdentity(ctx context.Context, c contract.Consistency) (*acl.Identity, error) {
+	if c != contract.Stale {
+		if err := g.Access.Settled(ctx); err != nil {
+			return nil, err
+		}
+	} else if err := g.readable(ctx); err != nil {
+		return nil, err
+	}
+	return g.Identity(ctx)
+}
+
+// Apply authorizes a command and passes it to Backend.Apply.
+func (g *Guard) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
+	id, err := g.SettledIdentity(ctx, contract.Default)
+	if err != nil {
+		return kv.Result{}, err
+	}
+	res, err := g.applyAs(ctx, id, partition, cmd)
+	relay.SetFinal(ctx, err == nil)
+	if err == nil && id != nil && cmd.HasTxn() {
+		res.Message = string(filterTxnResult(ctx, id, []byte(res.Message)))
+	}
+	return res, err
+}
+
+func (g *Guard) applyAs(ctx context.Context, id *acl.Identity, partition string, cmd kv.Command) (kv.Result, error) {
+	if cmd.Op == kv.OpCatalog && !ownsCatalog(id) {
+		return g.changeCatalog(ctx, id, partition, cmd)
+	}
+	if id != nil {
+		if err := g.mayApply(ctx, id, partition, &cmd); err != nil {
+			return kv.Result{}, err
+		}
+	}
+	return g.apply(ctx, partition, cmd)
+}
+
+func (g *Guard) mayApply(ctx context.Context, id *acl.Identity, partition string, cmd *kv.Command) error {
+	switch {
+	case cmd.HasTxn():
+		return g.mayTransact(ctx, id, partition, cmd.Value)
+	case cmd.Op == kv.OpDeleteTree:
+		if !id.MayAll(acl.Key, cmd.Key, acl.Write) {
+			return id.Denied(acl.Key, cmd.Key, acl.Write)
+		}
+		return nil
+	case cmd.Op == kv.OpSettings:
+		for name := range cmd.Settings {
+			if strings.HasPrefix(name, kv.SettingsOfACL) {
+				return id.Check(acl.ACL, "", acl.Write)
+			}
+		}
+		return id.Check(acl.Operator, "", acl.Write)
+	case cmd.Op == kv.OpSession:
+		s, err := kv.SessionOf(&kv.Entry{Key: cmd.Key, Value: cmd.Value})
+		if err != nil {
+			return err
+		}
+		return id.Check(acl.Session, s.Node, acl.Write)
+	case cmd.Op == kv.OpEndSession:
+		return g.maySession(ctx, id, partition, cmd.Key)
+	case cmd.Op <= kv.OpDeleteCAS || cmd.Op == kv.OpLock || cmd.Op == kv.OpUnlock:
+		return id.Check(acl.Key, cmd.Key, acl.Write)
+	}
+	return id.Denied(acl.Operator, "", acl.Write) // unreachable: clients send no other commands
+}
+
+// maySession requires session write permission on the node that the session belongs to.
+func (g *Guard) maySession(ctx context.Context, id *acl.Identity, partition, session string) error {
+	a, _, err := g.backend.Read(ctx, partition, kv.Query{Kind: kv.QuerySession, Key: session}, contract.Default)
+	for i := range a.Entries {
+		s, err := kv.SessionOf(&a.Entries[i])
+		if err != nil {
+			return err
+		}
+		if err := id.Check(acl.Session, s.Node, acl.Write); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// RenewSession authorizes a renewal and passes it to Sessioner.RenewSession.
+func (g *Guard) RenewSession(ctx context.Context, partition, session string) (kv.Session, error) {
+	if g.sessioner == nil {
+		return kv.Session{}, request.Error(http.StatusNotImplemented, "this node does not support sessions")
+	}
+	id, err := g.SettledIdentity(ctx, contract.Default)
+	if err == nil && id != nil {
+		err = g.maySession(ctx, id, partition, session)
+	}
+	if err != nil {
+		return kv.Session{}, err
+	}
+	return g.sessioner.RenewSession(ctx, partition, session)
+}
+
+// mayTransact checks every operation of a transaction and reports all denials.
+func (g *Guard) mayTransact(ctx context.Context, id *acl.Identity, partition string, value []byte) error {
+	ops, err := kv.TxnOps(value)
+	if err != nil {
+		return err
+	}
+	state := kv.New().Catalog()
+	if slices.ContainsFunc(ops, func(o kv.TxnOp) bool { return dependsOnState(id, o.Verb) }) {
+		if state, err = g.newest(ctx, partition); err != nil {
+			return err
+		}
+	}
+	return mayDoAll(id, state, ops)
+}
+
+// dependsOnState reports whether the permission for an operation may depend on what the catalog contains.
+func dependsOnState(id *acl.Identity, v kv.Verb) bool {
+	return v >= kv.VerbSetACL || v >= kv.VerbSetNode && !ownsCatalog(id)
+}
+
+func mayDoAll(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) error {
+	var refused Denials
+	written := writtenServices{}
+	for i := range ops {
+		if err := mayDo(id, state, written, &ops[i]); err != nil {
+			refused = append(refused, kv.TxnError{Op: i, What: err.Error()})
+		}
+	}
+	if refused != nil {
+		return refused
+	}
+	return nil
+}
+
+// accessOf returns the access that a verb of a transaction needs.
+func accessOf(id *acl.Identity, v kv.Verb) acl.Access {
+	if v.Writes() || v == kv.VerbCheckNotExists && id.Mode().Exact {
+		return acl.Write
+	}
+	return acl.Read
+}
+
+func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.TxnOp) error {
+	if op.Verb >= kv.VerbSetNode && !dependsOnState(id, op.Verb) {
+		return nil // without decoding the entry
+	}
+	about, access := op.About(), accessOf(id, op.Verb)
+	switch about.Table {
+	case kv.KeyVerb:
+		switch {
+		case op.Verb == kv.VerbGetTree: // the result is filtered instead
+			return nil
+		case op.Verb == kv.VerbDeleteTree && !id.MayAll(acl.Key, op.Key, acl.Write):
+			return id.Denied(acl.Key, op.Key, acl.Write)
+		}
+		return id.Check(acl.Key, op.Key, access)
+	case kv.VerbSetACL:
+		return id.Check(acl.ACL, "", access)
+	case kv.VerbSetQuery:
+		return mayQuery(id, state, &kv.Object{Name: op.Key, Alias: about.Alias, JSON: []byte(about.JSON)})
+	}
+	if err := id.CheckEntriesOf(about.Node, access); err != nil {
+		return err
+	}
+	return mayCatalog(id, state, written, &about, access)
+}
+
+// newest returns the latest catalog, for resolving IDs to names. A stale catalog could lack an entry that another
+// client already owns.
+func (g *Guard) newest(ctx context.Context, partition string) (kv.Catalog, error) {
+	if g.cataloger == nil {
+		return kv.Catalog{}, errNoCatalog
+	}
+	all, _, err := g.cataloger.Catalog(ctx, partition, contract.Default)
+	return all, err
+}
+
+// mayQuery requires write permission on both the current and the new name of a prepared query.
+func mayQuery(id *acl.Identity, state kv.Catalog, next *kv.Object) error {
+	was, _ := state.Object(kv.Queries, next.Name)
+	for _, version := range []*kv.Object{&was, next} {
+		if name, ruled := acl.QueryName(version); ruled && !id.May(acl.Query, name, acl.Write) {
+			return id.Denied(acl.Query, name, acl.Write)
+		}
+	}
+	return nil
+}
+
+// Read authorizes a query, passes it to Backend.Read and filters the result.
+func (g *Guard) Read(ctx context.Context, partition string, q kv.Query, c contract.Consistency) (kv.Answer, contract.Meta, error) {
+	id, err := g.reader(ctx, c)
+	if err != nil {
+		return kv.Answer{}, contract.Meta{}, err
+	}
+	if id == nil {
+		return g.backend.Read(ctx, partition, q, c)
+	}
+	switch q.Kind {
+	case kv.QueryGet:
+		err = id.Check(acl.Key, q.Key, acl.Read)
+	case kv.QueryTxn, kv.QueryCatalogTxn:
+		err = g.mayTransact(ctx, id, partition, []byte(q.Key))
+	case kv.QuerySession, kv.QuerySessions, kv.QueryPrepared: // QueryPrepared returns only an index
+	default: // lists must use List
+		err = fmt.Errorf("%w: a query of kind %d", acl.ErrDenied, q.Kind)
+	}
+	if err != nil {
+		return kv.Answer{}, contract.Meta{}, err
+	}
+	a, m, err := g.backend.Read(ctx, partition, q, c)
+	switch q.Kind {
+	case kv.QueryTxn, kv.QueryCatalogTxn:
+		a.Entries = slices.Clone(a.Entries)
+		for i := range a.Entries {
+			a.Entries[i].Value = filterTxnResult(ctx, id, a.Entries[i].Value)
+		}
+	case kv.QuerySession, kv.QuerySessions:
+		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool {
+			s, err := kv.SessionOf(e)
+			return err == nil && id.May(acl.Session, s.Node, acl.Read)
+		})
+	}
+	return a, m, err
+}
+
+// FilterReadable removes the entries that the caller may not read, and marks the response as filtered if there were any.
+func FilterReadable[T any](ctx context.Context, all []T, may func(*T) bool) []T {
+	return acl.Visible(all, func() { MarkFiltered(ctx) }, may)
+}
+
+// filterTxnResult removes the keys that the caller may not read from a transaction's result. Only get-tree can return such
+// keys.
+func filterTxnResult(ctx context.Context, id *acl.Identity, result []byte) []byte {
+	res, err := kv.DecodeTxnResult(result)
+	if err != nil || len(res.Entries) == 0 {
+		return result
+	}
+	chosen := FilterReadable(ctx, res.Entries, func(e *kv.Entry) bool { return e.Key == "" || id.May(acl.Key, e.Key, acl.Read) })
+	if len(chosen) == len(res.Entries) {
+		return result
+	}
+	res.Entries = chosen
+	return kv.AppendTxnResult(nil, &res)
+}
+
+// List authorizes a list, passes it to Lister.List and filters each piece.
+func (g *Guard) List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error {
+	id, err := g.reader(ctx, c)
+	if err == nil {
+		err = id.CheckList(q.Key)
+	}
+	if err != nil {
+		return err
+	}
+	if id == nil || id.MayAll(acl.Key, q.Key, acl.Read) {
+		return g.lister.List(ctx, partition, q, c, piece)
+	}
+	// Apply the separator only after filtering, so that the prefixes of unreadable keys are not revealed either.
+	separator, last := q.Separator, ""
+	q.Separator = ""
+	found := false
+	may := func(key string) bool { return id.May(acl.Key, key, acl.Read) }
+	return g.lister.List(ctx, partition, q, c, func(a kv.Answer, m contract.Meta) error {
+		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool { return may(e.Key) })
+		keys := FilterReadable(ctx, a.Keys, func(k *string) bool { return may(*k) })
+		a.Keys = make([]string, 0, len(keys))
+		for _, k := range keys {
+			if separator != "" {
+				if i := strings.Index(k[len(q.Key):], separator); i >= 0 {
+					k = k[:len(q.Key)+i+len(separator)]
+				}
+			}
+			if k != last || !found {
+				a.Keys = append(a.Keys, k)
+			}
+			last, found = k, true
+		}
+		found = found || len(a.Entries) > 0
+		a.Found = found
+		return piece(a, m)
+	})
+}

@@ -1,0 +1,215 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package authz
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+)
+
+// Local is the caller's view of this node's services and checks. It wraps the methods of localstate.Agent with ACL
+// checks.
+type Local struct {
+	agent  *localstate.Agent
+	ctx    context.Context //nolint:containedctx // the request's
+	id     *acl.Identity
+	token  string // used to sync to the catalog
+	node   string
+	denies bool // ACLs are on, and their default policy is deny
+}
+
+// Local returns the caller's view of this node's services and checks.
+func (g *Guard) Local(ctx context.Context) (Local, error) {
+	if g.services == nil {
+		return Local{}, request.Error(http.StatusNotImplemented, "this node does not support local services")
+	}
+	id, err := g.Identity(ctx)
+	on, allows := g.Access.On()
+	node := g.node.Name()
+	if err == nil {
+		err = id.CheckEntriesOf(node, acl.Write) // a client node's certificate does not extend to a server's services
+	}
+	return Local{g.services, ctx, id, g.syncToken(ctx, id), node, on && !allows}, err
+}
+
+// NodeMeta returns the metadata that is configured for this node.
+func (g *Guard) NodeMeta() map[string]string {
+	if g.services == nil {
+		return nil
+	}
+	return g.services.NodeMeta()
+}
+
+// owner checks a permission on a service, or on the node if the name is empty.
+func (o Local) owner(name string, a acl.Access) error {
+	if name == "" {
+		return o.id.Check(acl.Node, o.node, a)
+	}
+	return o.id.Check(acl.Service, name, a)
+}
+
+// mayWrite requires write permission on the service with the given ID, or on the node if that service does not exist.
+func (o Local) mayWrite(has localstate.Owners, service string) error {
+	return o.owner(has.ServiceName(service), acl.Write)
+}
+
+// Services returns the services that the caller may read, and a channel that is closed at the next change.
+func (o Local) Services() (map[string]api.NodeService, <-chan struct{}) {
+	all, changed := o.agent.Services()
+	return visible(o, all, func(s api.NodeService) bool { return o.id.May(acl.Service, s.Service, acl.Read) }), changed
+}
+
+// Checks returns the checks that the caller may read.
+func (o Local) Checks() map[string]api.HealthCheck {
+	return visible(o, o.agent.Checks(), func(c api.HealthCheck) bool { return o.owner(c.ServiceName, acl.Read) == nil })
+}
+
+// visible is like FilterReadable for entries by ID. It does not modify all.
+func visible[T any](o Local, all map[string]T, may func(T) bool) map[string]T {
+	if o.id == nil {
+		return all
+	}
+	kept := maps.Clone(all)
+	if maps.DeleteFunc(kept, func(_ string, entry T) bool { return !may(entry) }); len(kept) < len(all) {
+		MarkFiltered(o.ctx)
+	}
+	return kept
+}
+
+// by returns the sender of a change.
+func (o Local) by(check localstate.Permit) *localstate.Caller {
+	return &localstate.Caller{Token: o.token, Permit: check}
+}
+
+// permit is like by, but skips the check while ACLs are disabled, because some checks scan all entries of the node.
+func (o Local) permit(check localstate.Permit) *localstate.Caller {
+	if o.id == nil {
+		return o.by(nil)
+	}
+	return o.by(check)
+}
+
+// mayReplaceService requires write on each service whose catalog entry has this ID.
+func (o Local) mayReplaceService(has localstate.Owners, id string) error {
+	names := has.NamesOfServices(id)
+	if localstate.SameID(id, contract.ServersName) {
+		names = append(names, contract.ServersName)
+	}
+	for _, name := range names {
+		if err := o.owner(name, acl.Write); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayReplaceChecks requires write on the owner of each check whose catalog entry has this ID, or may get it.
+func (o Local) mayReplaceChecks(has localstate.Owners, id string) error {
+	owners := has.ServicesOfChecks(id) // the empty string stands for the node
+	if service, reserved := localstate.MaintenanceOf(id); reserved || localstate.SameID(id, contract.SerfHealth) {
+		owners = append(owners, service)
+	}
+	for _, service := range owners {
+		if err := o.mayWrite(has, service); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayRun checks the permissions that a check needs because of what it does.
+func (o Local) mayRun(has localstate.Owners, d *servicedef.Check) error {
+	switch kind := d.Kind(); {
+	case kind == servicedef.Script && !has.AcceptsScripts(): // the agent refuses it
+	case kind == servicedef.Script && (o.id == nil || !o.denies):
+		return request.Error(http.StatusForbidden, "Permission denied: script checks over HTTP need ACLs that deny by default, "+
+			"because any client could run commands otherwise. Enable them, or define the check in a configuration file")
+	case kind == servicedef.Script:
+		return o.owner("", acl.Write)
+	case d.AliasNode != "":
+		return o.id.Check(acl.Node, d.AliasNode, acl.Read)
+	case has.ServiceName(d.AliasService) != "":
+		return o.owner(has.ServiceName(d.AliasService), acl.Read)
+	}
+	return nil
+}
+
+func (o Local) AddService(ctx context.Context, s servicedef.Service, replace bool) error {
+	if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil && s.Service != "" {
+		return err
+	}
+	return o.agent.AddService(ctx, s, replace, o.by(func(has localstate.Owners) (err error) {
+		for i := range s.Checks {
+			err = cmp.Or(err, o.mayRun(has, &s.Checks[i]))
+		}
+		if err != nil || o.id == nil {
+			return err
+		}
+		for i := range s.Checks {
+			err = cmp.Or(err, o.mayReplaceChecks(has, s.Checks[i].CheckID))
+		}
+		return cmp.Or(o.mayReplaceService(has, s.ID), err)
+	}))
+}
+
+func (o Local) RemoveService(ctx context.Context, id string) error {
+	return o.agent.RemoveService(ctx, id, o.permit(func(has localstate.Owners) error {
+		return cmp.Or(o.mayWrite(has, id), o.mayReplaceService(has, id))
+	}))
+}
+
+func (o Local) AddCheck(ctx context.Context, d servicedef.Check) error {
+	return o.agent.AddCheck(ctx, d, o.by(func(has localstate.Owners) error {
+		if err := o.mayRun(has, &d); err != nil || o.id == nil {
+			return err
+		}
+		return cmp.Or(o.mayWrite(has, d.ServiceID), o.mayReplaceChecks(has, d.CheckID))
+	}))
+}
+
+// mayWriteCheck passes for an unknown check, so that the client gets 404 and registers it again.
+func (o Local) mayWriteCheck(has localstate.Owners, id string) error {
+	if !has.HasCheck(id) {
+		return nil
+	}
+	return o.mayWrite(has, has.ServiceOfCheck(id))
+}
+
+func (o Local) RemoveCheck(ctx context.Context, id string) error {
+	return o.agent.RemoveCheck(ctx, id, o.permit(func(has localstate.Owners) error {
+		if !has.HasCheck(id) {
+			return nil
+		}
+		return cmp.Or(o.mayWriteCheck(has, id), o.mayReplaceChecks(has, id))
+	}))
+}
+
+func (o Local) Update(ctx context.Context, id, status, output string) error {
+	return o.agent.Update(ctx, id, status, output, o.permit(func(has localstate.Owners) error { return o.mayWriteCheck(has, id) }))
+}
+
+func (o Local) Maintain(ctx context.Context, service string, on bool, reason string) error {
+	return o.agent.Maintain(ctx, service, on, reason, o.permit(func(has localstate.Owners) error { return o.mayWrite(has, service) }))
+}
+
+// syncToken returns the token with which this node writes a client's change to the catalog.
+func (g *Guard) syncToken(ctx context.Context, id *acl.Identity) string {
+	secret := secretIn(ctx)
+	if g.node.Relays && id != nil && id.Accessor == acl.OwnerName { // the servers do not know a client node's owner
+		return ""
+	}
+	if !acl.WellFormed(secret) { // only while ACLs are disabled
+		return ""
+	}
+	return secret
+}

@@ -1,0 +1,69 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package authz
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+)
+
+// Restrictions are the security settings of one node's configuration. The zero value adds no restriction.
+type Restrictions struct {
+	ACL acl.Config
+	// BlockedPaths are prefixes of the paths that the node refuses.
+	BlockedPaths []string
+	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
+	WritesFrom []netip.Prefix
+	// FilterMaxCost is the average number of steps that ?filter may take per element; 0 selects the default.
+	FilterMaxCost int
+	// EnableDebug serves /debug/pprof/ even if ACLs are disabled.
+	EnableDebug bool
+}
+
+// Restrict applies the Restrictions to a request of this node's own clients, and returns it with the default token if
+// it has none. A client node applies its own before it relays a request. relayedToDeny reports whether the request is
+// relayed and depends on the servers' default policy.
+func (g *Guard) Restrict(r *http.Request, relayedToDeny func(*http.Request) bool) (*http.Request, error) {
+	c := &g.Restrictions
+	fallback := c.ACL.Token(acl.TokenDefault)
+	if !c.ACL.Enabled && fallback == "" && len(c.BlockedPaths) == 0 && len(c.WritesFrom) == 0 || request.OriginOf(r.Context()) != nil {
+		return r, nil
+	}
+	if slices.ContainsFunc(c.BlockedPaths, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) }) {
+		return r, fmt.Errorf("%w: Endpoint is blocked by agent configuration (http_config.block_endpoints)", acl.ErrDenied)
+	}
+	if len(c.WritesFrom) > 0 && r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions {
+		from, _ := netip.ParseAddrPort(r.RemoteAddr) // no network contains an invalid address
+		if !slices.ContainsFunc(c.WritesFrom, func(n netip.Prefix) bool { return n.Contains(from.Addr().Unmap().WithZone("")) }) {
+			return r, fmt.Errorf("%w: Access is restricted: writes from this address are not allowed (http_config.allow_write_http_from)", acl.ErrDenied)
+		}
+	}
+	if c.ACL.Deny && relayedToDeny(r) {
+		if _, err := g.Access.Who(r.Context(), ""); err != nil { // it fails unless the servers deny by default
+			return r, err
+		}
+	}
+	if fallback != "" && request.SecretOf(r) == "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("X-Consul-Token", fallback)
+	}
+	return r, nil
+}
+
+// KeepConfigured refuses a change of settings that contradicts the node's acl block, because the node would revert it.
+func (g *Guard) KeepConfigured(change map[string]*string) error {
+	for name, required := range g.Restrictions.ACL.Settings() {
+		if value, ok := change[name]; ok && (value == nil || *value != required) {
+			return request.Error(http.StatusConflict, fmt.Sprintf(
+				"the configuration of this server requires %s = %s: change the acl block on all servers and restart them first", name, required))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package authz
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+)
+
+// Right is the permission that a route requires before its handler runs. The zero value denies every request.
+type Right struct {
+	kind     rightKind
+	resource acl.Resource
+	always   acl.Access  // required for every method; if Unsaid, GET needs Read and the others need Write
+	forward  forwardRule // applies instead to a request for another datacenter
+}
+
+type rightKind byte
+
+const (
+	closed rightKind = iota
+	// open requires no permission.
+	open
+	// ofData leaves the decision to the Guard's methods or the handler, based on the data that the request reads, writes or names
+	// in its body.
+	ofData
+	// ofAll requires a permission on a resource without names, such as operator.
+	ofAll
+	// ofNode requires a permission on this node's name.
+	ofNode
+	// ofName requires a permission on the name in the path.
+	ofName
+	// ofJoinedNode is like ofNode, but open on a node that has neither a cluster nor ACLs of its own.
+	ofJoinedNode
+)
+
+// The rights that routes require.
+var (
+	Public        = Right{kind: open, forward: forwardAll()}
+	OperatorRight = Right{kind: ofAll, resource: acl.Operator, forward: forwardAll(acl.Operator)}
+	KeyringRight  = Right{kind: ofAll, resource: acl.Keyring, forward: forwardAll(acl.Keyring)}
+	ACLRight      = Right{kind: ofAll, resource: acl.ACL, forward: forwardAll(acl.ACL)}
+	ACLWriteRight = Right{kind: ofAll, resource: acl.ACL, always: acl.Write, forward: forwardAll(acl.ACL)}
+	AgentRight    = Right{kind: ofNode, resource: acl.Agent, forward: forwardAll(acl.Agent)}
+	JoinRight     = Right{kind: ofJoinedNode, resource: acl.Agent, forward: forwardAll(acl.Agent)}
+	NodeRight     = Right{kind: ofNode, resource: acl.Node, forward: forwardAll(acl.Node)}
+	EventRight    = Right{kind: ofName, resource: acl.Event, forward: forwardNamed(acl.Event)}
+
+	PerKey      = perData(forwardKey)
+	PerTxnOp    = perData(forwardTxn)
+	PerSession  = perData(forwardAll(acl.Session))
+	PerEvent    = perData(forwardAll(acl.Event))
+	PerQuery    = perData(forwardQuery)
+	PerNode     = perData(forwardAll(acl.Node))
+	PerEntry    = perData(forwardAll(acl.Service, acl.Node))
+	PerInstance = perData(forwardNamed(acl.Service, acl.Node)) // of the service in the path
+
+	BootstrapRight = Public.controlling()
+	LoginRight     = Public.controlling()
+	SettingsRight  = OperatorRight.controlling()
+	SetupRight     = perData(forwardACLWrite).controlling()
+	RestoreRight   = ACLWriteRight.controlling()
+)
+
+func perData(forward forwardRule) Right { return Right{kind: ofData, forward: forward} }
+
+// controlling returns the right for a route whose writes can give control of a cluster.
+func (needs Right) controlling() Right {
+	needs.forward = forwardControl(needs.forward)
+	return needs
+}
+
+// Forwards reports whether the right has a rule for other datacenters. Without one, such requests need ACL write permission.
+func (needs Right) Forwards() bool { return needs.forward != nil }
+
+// access returns the access level that a request needs.
+func (needs Right) access(r *http.Request) acl.Access {
+	switch {
+	case needs.always != acl.Unsaid:
+		return needs.always
+	case r.Method == http.MethodGet:
+		return acl.Read
+	}
+	return acl.Write
+}
+
+// An Await says which requests of a route wait until the node knows whether ACLs are enabled. The routes that diagnose
+// and recover a cluster without a leader must not wait.
+type Await byte
+
+const (
+	// AwaitAlways delays every request.
+	AwaitAlways Await = iota
+	// AwaitACLState lets a stale read wait only until the local state is readable.
+	AwaitACLState
+	// AwaitSettings lets every read wait only until the local state is readable.
+	AwaitSettings
+	// AwaitUnlessStale does not delay a stale read.
+	AwaitUnlessStale
+	// AwaitWrites does not delay reads.
+	AwaitWrites
+	// AwaitIfUninformed delays writes while the node has no record of the ACL settings, because it later writes them into
+	// the catalog without a token.
+	AwaitIfUninformed
+	// AwaitNever leaves any waiting to the access to the data.
+	AwaitNever
+)
+
+// awaitACLs delays a request as its route requires.
+func (g *Guard) awaitACLs(r *http.Request, await Await, p *request.Params) error {
+	read := r.Method == http.MethodGet
+	switch {
+	case await == AwaitACLState && read && p.Stale, await == AwaitSettings && read:
+		return g.readable(r.Context())
+	case await == AwaitNever, await == AwaitWrites && read, await == AwaitUnlessStale && read && p.Stale,
+		await == AwaitIfUninformed && (read || g.starting == nil || !g.starting.Uninformed()):
+		return nil
+	}
+	return g.Access.Settled(r.Context())
+}
+
+// Admit rejects a request whose sender lacks the permission that its route requires.
+func (g *Guard) Admit(r *http.Request, needs Right, await Await, p *request.Params) error {
+	if err := g.awaitACLs(r, await, p); err != nil {
+		return err
+	}
+	if on, _ := g.Access.On(); !on {
+		return nil
+	}
+	if r.Method != http.MethodGet && !p.Traits.Has(trait.CachedToken) {
+		g.ExpireToken(r)
+	}
+	switch needs.kind {
+	case open:
+		return nil
+	case ofData: // reject an invalid token early
+		_, err := g.Identity(r.Context())
+		nodeState := p.Traits.Has(trait.Local) && !p.Traits.Has(trait.PerDatacenter) // which needs no leader
+		if errors.Is(err, contract.ErrNotReady) && !p.Stale && !nodeState {
+			_, err = g.SettledIdentity(r.Context(), contract.Default) // waits for a leader
+		}
+		return err
+	}
+	name := ""
+	switch needs.kind {
+	case ofJoinedNode:
+		if g.joiner != nil && g.joiner.AwaitsJoin() && !g.Restrictions.ACL.Enabled {
+			return nil
+		}
+		fallthrough
+	case ofNode:
+		name = g.node.Name()
+	case ofName:
+		name = p.Rest
+	case closed:
+		return acl.ErrDenied
+	}
+	err := g.Check(r.Context(), needs.resource, name, needs.access(r))
+	if errors.Is(err, contract.ErrNotReady) && request.SecretOf(r) == "" { // the provider sends the owner token only after a 403
+		return fmt.Errorf("%w: the node's owner token is required because %s", acl.ErrDenied, err.Error())
+	}
+	return err
+}

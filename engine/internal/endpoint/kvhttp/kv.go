@@ -1,0 +1,166 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package kvhttp serves keys, sessions and transactions: /v1/kv, /v1/session and /v1/txn.
+package kvhttp
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Backend is the part of a node that the endpoints use without authorization.
+type Backend interface {
+	RaftConfiguration(partition string) (api.RaftConfiguration, error)
+}
+
+// Endpoints has the handlers of the package.
+type Endpoints struct {
+	node    *request.Node
+	guard   *authz.Guard
+	reader  *blocking.Reader
+	backend Backend
+	lists   *gate
+}
+
+// New returns the endpoints of a node.
+func New(node *request.Node, guard *authz.Guard, reader *blocking.Reader, backend Backend) *Endpoints {
+	return &Endpoints{node: node, guard: guard, reader: reader, backend: backend, lists: &gate{sending: make(chan struct{}, maxLists)}}
+}
+
+// KV serves /v1/kv/<key>. Unlike a request.Handler it parses the parameters itself, so that they stay on the stack.
+func (e *Endpoints) KV(w http.ResponseWriter, r *http.Request, key string) error {
+	var err error
+	p := request.Params{Partition: "default"}
+	if r.URL.RawQuery != "" {
+		p, err = e.node.Params(r.URL.RawQuery)
+	}
+	switch {
+	case err != nil:
+	case r.Method == http.MethodPut:
+		err = e.put(w, r, key, &p)
+	case r.Method == http.MethodDelete:
+		err = e.delete(w, r, key, &p)
+	case p.Keys:
+		err = e.list(w, r, kv.Query{Kind: kv.QueryKeys, Key: key, Separator: p.Separator}, &p)
+	case p.Recurse:
+		err = e.list(w, r, kv.Query{Kind: kv.QueryList, Key: key}, &p)
+	default:
+		err = e.get(w, r, key, &p)
+	}
+	return err
+}
+
+func (e *Endpoints) get(w http.ResponseWriter, r *http.Request, key string, p *request.Params) error {
+	if key == "" {
+		return errMissingKey
+	}
+	a, err := e.reader.Read(w, r, p, kv.Query{Kind: kv.QueryGet, Key: key})
+	if err != nil {
+		return err
+	}
+	if len(a.Entries) == 0 {
+		w.WriteHeader(http.StatusNotFound)
+		return nil
+	}
+	if p.Raw {
+		writeRaw(w, a.Entries[0].Value)
+		return nil
+	}
+	writeEntry(w, &a.Entries[0], p.Pretty)
+	return nil
+}
+
+var errMissingKey = request.Error(http.StatusBadRequest, "Missing key name")
+
+func (e *Endpoints) put(w http.ResponseWriter, r *http.Request, key string, p *request.Params) error {
+	if key == "" {
+		return errMissingKey
+	}
+	cmd := kv.Command{Op: kv.OpPut, Key: key}
+	if p.HasAcquire && p.HasRelease || p.HasCAS && (p.HasAcquire || p.HasRelease) {
+		return request.BadRequest("Conflicting flags: %v\n", r.URL.Query().Encode())
+	}
+	var err error
+	if p.HasFlags {
+		if cmd.Flags, err = number("flags", p.Flags); err != nil {
+			return err
+		}
+	}
+	if p.HasCAS {
+		cmd.Op = kv.OpCAS
+		if cmd.Index, err = number("cas", p.CAS); err != nil {
+			return err
+		}
+	}
+	if p.HasAcquire || p.HasRelease {
+		if cmd.Op, cmd.Session = kv.OpLock, p.Session; p.HasRelease {
+			cmd.Op = kv.OpUnlock
+		}
+		if p.Session == "" {
+			return request.Error(http.StatusInternalServerError, "missing session")
+		}
+	}
+	if len(key) > kv.MaxKeyBytes { // reject the key before reading the body
+		return cmd.Validate()
+	}
+	if cmd.Value, err = request.ReadBody(w, r, kv.MaxValueBytes); err != nil {
+		return err
+	}
+	return e.apply(w, r, p, cmd)
+}
+
+func (e *Endpoints) delete(w http.ResponseWriter, r *http.Request, key string, p *request.Params) error {
+	if p.Recurse && p.HasCAS {
+		return request.BadRequest("Conflicting flags: %v\n", r.URL.Query().Encode())
+	}
+	cmd := kv.Command{Op: kv.OpDelete, Key: key}
+	switch {
+	case p.Recurse:
+		cmd.Op = kv.OpDeleteTree
+	case key == "":
+		return errMissingKey
+	case p.HasCAS:
+		var err error
+		cmd.Op = kv.OpDeleteCAS
+		if cmd.Index, err = number("cas", p.CAS); err != nil {
+			return err
+		}
+	}
+	return e.apply(w, r, p, cmd)
+}
+
+func (e *Endpoints) apply(w http.ResponseWriter, r *http.Request, p *request.Params, cmd kv.Command) error {
+	if err := cmd.Validate(); err != nil {
+		return err
+	}
+	res, err := e.guard.Apply(r.Context(), p.Partition, cmd)
+	if err := request.ResultError(res, err); err != nil {
+		return err
+	}
+	w.Header()["Content-Type"] = request.JSONType
+	out := jsonTrue
+	if !res.OK {
+		out = jsonFalse
+	}
+	if p.Pretty {
+		out = append(out[:len(out):len(out)], '\n')
+	}
+	_, _ = w.Write(out) // fails only if the client disconnected
+	return nil
+}
+
+func number(name, value string) (uint64, error) {
+	n, err := strconv.ParseUint(value, 10, 64)
+	if err != nil {
+		return 0, request.BadRequest("?%s=%s is not a 64-bit integer: %v", name, value, errors.Unwrap(err))
+	}
+	return n, nil
+}

@@ -1,0 +1,243 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kvhttp
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+const (
+	// flushBytes is how much of a list is buffered before it is sent. A shorter list gets a Content-Length.
+	flushBytes = 64 << 10
+	// valueStep is how many bytes of a value are encoded at a time. It is a multiple of three, so base64 adds no
+	// padding between the parts.
+	valueStep = 3 << 14
+	// maxLists limits the number of long lists that are sent concurrently. Each costs about 100 KiB here, plus one
+	// piece of the list if another node is the leader.
+	maxLists = 256
+	// maxWaiting limits the number of lists that wait for their turn, and maxWait limits how long they wait.
+	maxWaiting = 1024
+	maxWait    = 10 * time.Second
+)
+
+var (
+	errTooStale     = errors.New("older than ?max_stale")
+	errNothingNew   = errors.New("no newer than ?index")
+	errTooManyLists = request.Error(http.StatusTooManyRequests,
+		fmt.Sprintf("this node is already sending %d large lists, which is its limit: retry later, or use another node", maxLists))
+)
+
+// list serves ?recurse and ?keys.
+func (e *Endpoints) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *request.Params) error {
+	buf := buffer()
+	l := listWriter{ctx: r.Context(), w: w, gate: e.lists, pretty: p.Pretty, locked: p.Locked, consistency: p.Consistency(), buf: buf, b: (*buf)[:0]}
+	defer l.close()
+	wait, err := e.reader.Query(w, p, q)
+	if err != nil {
+		return err
+	}
+	maxStale := p.MaxStale // capturing p in the closure would move it to the heap for every request
+	for tries := 1; ; tries++ {
+		err := e.guard.List(r.Context(), p.Partition, q, l.consistency, func(a kv.Answer, m contract.Meta) error {
+			if l.consistency == contract.Stale && maxStale > 0 && m.LastContact > maxStale {
+				return errTooStale
+			}
+			if !wait.Ready(a.Index) {
+				return errNothingNew
+			}
+			return l.add(a, m)
+		})
+		switch {
+		case err == nil:
+			l.end(q)
+			return nil
+		case l.sent:
+			// Abort the connection, so that the client notices that the response is incomplete.
+			e.node.Log.Debug("a list response was truncated", "prefix", q.Key, "error", err)
+			panic(http.ErrAbortHandler)
+		case errors.Is(err, errNothingNew):
+			if err := wait.Wait(r.Context()); err != nil {
+				return err
+			}
+			tries = 0
+		case errors.Is(err, errTooStale): // retry on the leader
+			l.consistency = contract.Default
+		case !errors.Is(err, contract.ErrCutOff) || tries > 1:
+			return err
+		}
+		l.reset()
+	}
+}
+
+// listWriter streams a list piece by piece. The output is identical to that of encoding/json for the whole list.
+type listWriter struct {
+	ctx         context.Context //nolint:containedctx // the writer does not outlive the request
+	w           http.ResponseWriter
+	gate        *gate
+	pretty      bool
+	locked      bool // omit entries without a session
+	consistency contract.Consistency
+
+	piece kv.Answer // Found and Index of the latest piece, which apply to the whole list
+	meta  contract.Meta
+	n     int    // entries and keys so far
+	b     []byte // buffered output
+	buf   *[]byte
+	sent  bool // whether any output has been sent
+}
+
+// add writes a piece.
+func (l *listWriter) add(a kv.Answer, m contract.Meta) error {
+	l.piece, l.meta = kv.Answer{Found: a.Found, Index: a.Index}, m
+	for i := range a.Entries {
+		if l.locked && a.Entries[i].Session == "" {
+			continue
+		}
+		l.next()
+		if err := l.entry(&a.Entries[i]); err != nil {
+			return err
+		}
+	}
+	for _, k := range a.Keys {
+		l.next()
+		l.b = appendJSONString(l.b, k)
+		if err := l.flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// next starts a new array element.
+func (l *listWriter) next() {
+	before := byte(',')
+	if l.n++; l.n == 1 {
+		before = '['
+	}
+	if l.b = append(l.b, before); l.pretty {
+		l.b = append(l.b, "\n    "...)
+	}
+}
+
+// entry writes an entry. It encodes a long value in parts.
+func (l *listWriter) entry(e *kv.Entry) error {
+	if l.pretty {
+		var indented bytes.Buffer
+		if err := json.Indent(&indented, appendEntry(nil, e), "    ", "    "); err != nil {
+			return err // unreachable: the entry was just encoded
+		}
+		l.b = append(l.b, indented.Bytes()...)
+		return l.flush()
+	}
+	if len(e.Value) <= valueStep {
+		l.b = appendEntry(l.b, e)
+		return l.flush()
+	}
+	l.b = append(appendBeforeValue(l.b, e), '"')
+	for part := range slices.Chunk(e.Value, valueStep) {
+		l.b = base64.StdEncoding.AppendEncode(l.b, part)
+		if err := l.flush(); err != nil {
+			return err
+		}
+	}
+	l.b = appendAfterValue(append(l.b, '"'), e)
+	return l.flush()
+}
+
+// flush sends the buffer if it holds at least flushBytes. Before the first write, it waits for this list's turn at the
+// gate.
+func (l *listWriter) flush() error {
+	if len(l.b) < flushBytes {
+		return nil
+	}
+	if !l.sent {
+		if err := l.gate.enter(l.ctx); err != nil {
+			return err
+		}
+		l.sent = true
+		request.WriteMeta(l.w.Header(), l.piece.Index, l.meta, l.consistency)
+		l.w.Header()["Content-Type"] = request.JSONType
+	}
+	_, err := l.w.Write(l.b)
+	l.b = l.b[:0]
+	return err
+}
+
+// end completes the response.
+func (l *listWriter) end(q kv.Query) {
+	if !l.sent {
+		request.WriteMeta(l.w.Header(), l.piece.Index, l.meta, l.consistency)
+		// Listing the keys of the root returns an empty array rather than 404.
+		if !l.piece.Found && (q.Kind == kv.QueryList || q.Key != "") {
+			l.w.WriteHeader(http.StatusNotFound)
+			return
+		}
+	}
+	switch {
+	case l.n == 0:
+		l.b = append(l.b, '[')
+	case l.pretty:
+		l.b = append(l.b, '\n')
+	}
+	if l.b = append(l.b, ']'); l.pretty {
+		l.b = append(l.b, '\n')
+	}
+	if !l.sent {
+		request.WriteJSONBytes(l.w, l.b, false)
+		return
+	}
+	_, _ = l.w.Write(l.b) // fails only if the client disconnected
+}
+
+// reset discards the buffered output, so that the list can be restarted.
+func (l *listWriter) reset() { l.b, l.n = l.b[:0], 0 }
+
+// close releases the writer's slot at the gate and its buffer.
+func (l *listWriter) close() {
+	if l.sent {
+		l.gate.leave()
+	}
+	release(l.buf, l.b)
+}
+
+// gate limits the number of lists that are being sent, and the number that are waiting.
+type gate struct {
+	sending chan struct{} // one per list; depth maxLists; never closed
+	waiting atomic.Int32
+}
+
+func (g *gate) enter(ctx context.Context) error {
+	select {
+	case g.sending <- struct{}{}:
+		return nil
+	default:
+	}
+	defer g.waiting.Add(-1)
+	if g.waiting.Add(1) > maxWaiting {
+		return errTooManyLists
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	select {
+	case g.sending <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return errTooManyLists
+	}
+}
+
+func (g *gate) leave() { <-g.sending }

@@ -1,0 +1,119 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operatorhttp
+
+import (
+	"bufio"
+	"encoding/json"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// Migrating turns serve into the handler of a migrateproto route. serve returns the value to respond with.
+func (e *Endpoints) Migrating(serve func(*importer.Gate, http.ResponseWriter, *http.Request) (any, error)) request.Handler {
+	return func(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+		g, err := e.guard.Migration(r)
+		if err != nil {
+			return err
+		}
+		v, err := serve(g, w, r)
+		if err != nil {
+			return err
+		}
+		return request.WriteJSON(w, v, p.Pretty)
+	}
+}
+
+func readMigration(w http.ResponseWriter, r *http.Request, v any) error {
+	body, err := request.ReadBody(w, r, migrateproto.MaxBody)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, v); err != nil {
+		return request.BadRequest("Request decode failed: %v", err)
+	}
+	return nil
+}
+
+func (e *Endpoints) MigrationState(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+	if r.Method == http.MethodPut {
+		var b migrateproto.Begin
+		if err := readMigration(w, r, &b); err != nil {
+			return nil, err
+		}
+		authz.AuditDetail(r.Context(), "source", b.Source)
+		return g.Begin(r.Context(), b)
+	}
+	s, err := g.State(r.Context())
+	switch on, allows := e.guard.Access.On(); {
+	case !on:
+		s.ACL = migrateproto.ACLOff
+	case allows:
+		s.ACL = migrateproto.ACLAllow
+	default:
+		s.ACL = migrateproto.ACLDeny
+	}
+	return s, err
+}
+
+func (*Endpoints) MigrationTables(g *importer.Gate, _ http.ResponseWriter, r *http.Request) (any, error) {
+	return g.Tables(r.Context())
+}
+
+func (*Endpoints) MigrationChecksum(g *importer.Gate, _ http.ResponseWriter, r *http.Request) (any, error) {
+	return g.Checksum(r.Context())
+}
+
+func (*Endpoints) MigrationCheck(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+	var objects []migrateproto.Object
+	if err := readMigration(w, r, &objects); err != nil {
+		return nil, err
+	}
+	return g.Check(r.Context(), objects)
+}
+
+func (*Endpoints) MigrationChanges(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+	var c migrateproto.Changes
+	if err := readMigration(w, r, &c); err != nil {
+		return nil, err
+	}
+	return true, g.Apply(r.Context(), &c)
+}
+
+func (*Endpoints) MigrationComplete(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+	var c migrateproto.Complete
+	if err := readMigration(w, r, &c); err != nil {
+		return nil, err
+	}
+	return true, g.Complete(r.Context(), c)
+}
+
+// MigrationKeys streams all keys as a JSON array.
+func (e *Endpoints) MigrationKeys(w http.ResponseWriter, r *http.Request, _ *request.Params) error {
+	g, err := e.guard.Migration(r)
+	if err != nil {
+		return err
+	}
+	w.Header()["Content-Type"] = request.JSONType
+	out := bufio.NewWriterSize(&deadlineWriter{w, http.NewResponseController(w)}, archiveStep)
+	enc, separator := json.NewEncoder(out), "["
+	err = g.Keys(r.Context(), func(k *migrateproto.Key) error {
+		_, _ = out.WriteString(separator) // the error is sticky
+		separator = ","
+		return enc.Encode(k)
+	})
+	switch {
+	case separator == "[" && err != nil:
+		return err
+	case separator == "[":
+		return request.WriteJSON(w, []migrateproto.Key{}, false)
+	case err != nil, out.WriteByte(']') != nil, out.Flush() != nil:
+		panic(http.ErrAbortHandler) // the client must see that the list is incomplete
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package operatorhttp serves the administration and status of a cluster: /v1/operator, /v1/snapshot, /v1/status and
+// /_status. Most of its routes are authorized by their right alone, because they act on the cluster as a whole.
+package operatorhttp
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Backend is the part of a node that the endpoints use. It may also implement blocking.MemberLister and the other
+// interfaces of this package.
+type Backend interface {
+	request.Status
+	LeaderAddress(partition string) (string, error)
+	RaftConfiguration(partition string) (api.RaftConfiguration, error)
+}
+
+// Config configures the endpoints. httpapi.Config describes the fields of the same names.
+type Config struct {
+	Backend         Backend
+	Surveyor        *clusterstatus.Surveyor
+	Autopilot       Autopilot
+	ServersByNodeID bool
+	Drainer         interface{ Draining() bool }
+}
+
+// Endpoints has the handlers of the package.
+type Endpoints struct {
+	node      *request.Node
+	guard     *authz.Guard
+	reader    *blocking.Reader
+	cfg       Config
+	archives  chan struct{} // one per archive that is sent; depth maxArchives; never closed
+	restoring chan struct{} // one per restore; depth 1; never closed
+}
+
+// New returns the endpoints of a node.
+func New(node *request.Node, guard *authz.Guard, reader *blocking.Reader, cfg Config) *Endpoints {
+	return &Endpoints{node: node, guard: guard, reader: reader, cfg: cfg, archives: make(chan struct{}, maxArchives), restoring: make(chan struct{}, 1)}
+}
+
+// Leveler is a Backend whose partitions have a format level. A format that older versions cannot read is written only
+// once all servers support it.
+type Leveler interface {
+	// Level returns the partition's level and the highest level that each server supports.
+	Level(ctx context.Context, partition string) (api.Level, error)
+	// RaiseLevel raises a partition to the highest level that all its servers support. It returns ErrRefused if a
+	// server does not respond.
+	RaiseLevel(ctx context.Context, partition string) error
+}
+
+// Level reports the partition's format level, or raises it on PUT.
+func (e *Endpoints) Level(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	leveler, ok := e.cfg.Backend.(Leveler)
+	if !ok {
+		return request.Error(http.StatusNotImplemented, "this node does not support format levels")
+	}
+	if r.Method == http.MethodPut {
+		if err := leveler.RaiseLevel(r.Context(), p.Partition); err != nil {
+			return err
+		}
+		return request.WriteJSON(w, true, p.Pretty)
+	}
+	level, err := leveler.Level(r.Context(), p.Partition)
+	if err != nil {
+		return err
+	}
+	return request.WriteJSON(w, level, p.Pretty)
+}
+
+// maxSettingsBody bounds the body of PUT /v1/operator/settings.
+const maxSettingsBody = 64 << 10
+
+func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	if r.Method == http.MethodGet {
+		return request.WriteJSON(w, e.cfg.Backend.Settings(), p.Pretty)
+	}
+	body, err := request.ReadBody(w, r, maxSettingsBody)
+	if err != nil {
+		return err
+	}
+	var change api.SettingsChange
+	if err := request.DecodeStrictly(body, &change); err != nil {
+		return request.BadRequest(`cannot parse the request body: %v: send {"settings": {"%s": "100ms"}}, with null for the default`,
+			err, kv.SettingUnhealthyOpThreshold)
+	}
+	authz.AuditSettings(r.Context(), change.Settings)
+	cmd := kv.Command{Op: kv.OpSettings, Settings: change.Settings}
+	if err := cmd.Validate(); err != nil {
+		return err
+	}
+	if err := e.guard.KeepConfigured(change.Settings); err != nil {
+		return err
+	}
+	// Settings are stored in the partition "default", regardless of ?partition.
+	if err := request.ResultError(e.guard.Apply(r.Context(), "default", cmd)); err != nil {
+		return err
+	}
+	return request.WriteJSON(w, true, p.Pretty)
+}
+
+var keyOps = map[string]gossip.KeyOp{
+	http.MethodGet: gossip.ListKeys, http.MethodPost: gossip.InstallKey, http.MethodPut: gossip.UseKey, http.MethodDelete: gossip.RemoveKey,
+}
+
+// Keyring serves /v1/operator/keyring for this datacenter.
+func (e *Endpoints) Keyring(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	pool, op := e.node.Pool(), keyOps[r.Method]
+	if pool == nil {
+		return request.ErrNoGossip
+	}
+	var req struct {
+		Key string
+		// Consul accepts these too. They affect only how a change is delivered.
+		Token       string
+		RelayFactor uint8
+		LocalOnly   bool
+	}
+	if op != gossip.ListKeys {
+		if err := request.ReadJSON(w, r, &req); err != nil {
+			return err
+		}
+	}
+	keyring, err := pool.Keyring(op, req.Key)
+	switch {
+	case errors.Is(err, gossip.ErrBadKey), errors.Is(err, gossip.ErrNoKeyring):
+		return request.BadRequest("%v", err)
+	case err != nil:
+		return err
+	case op != gossip.ListKeys:
+		w.WriteHeader(http.StatusOK)
+		return nil
+	}
+	type entry struct {
+		WAN                 bool
+		Datacenter, Segment string
+		gossip.Keyring
+	}
+	// Clients expect Consul's two pools. There is one here, so both entries describe it.
+	all := []entry{{true, e.node.Datacenter, "", keyring}, {false, e.node.Datacenter, "", keyring}}
+	if q := r.URL.Query(); q.Has("local-only") && q.Get("local-only") != "false" {
+		all = all[1:]
+	}
+	return request.WriteJSON(w, all, p.Pretty)
+}
+
+// Usage counts the nodes and services of this datacenter. It does not block.
+func (e *Endpoints) Usage(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	c, meta, err := e.guard.Catalog(r.Context(), p.Partition, p.Consistency())
+	if err != nil {
+		return err
+	}
+	type counts struct {
+		Nodes, Services, ServiceInstances, BillableServiceInstances int
+		ConnectServiceInstances                                     map[string]int
+	}
+	n := counts{Nodes: len(c.All.Nodes()), ConnectServiceInstances: map[string]int{
+		"api-gateway": 0, "connect-native": 0, "connect-proxy": 0, "ingress-gateway": 0, "mesh-gateway": 0, "terminating-gateway": 0,
+	}}
+	names := map[string]bool{}
+	c.All.Services(func(_ string, s *api.NodeService) {
+		names[s.Service] = true
+		n.ServiceInstances++
+		var connect struct{ Native bool }
+		if json.Unmarshal(s.Connect, &connect) == nil && connect.Native {
+			n.ConnectServiceInstances["connect-native"]++
+		}
+		if s.Kind != "" && s.Kind != "typical" {
+			n.ConnectServiceInstances[s.Kind]++
+		} else if s.Service != contract.ServersName {
+			n.BillableServiceInstances++
+		}
+	})
+	n.Services = len(names)
+	request.WriteMeta(w.Header(), max(c.Index(kv.Query{Kind: kv.QueryNodes}), c.Index(kv.Query{Kind: kv.QueryServices})), meta, p.Consistency())
+	return request.WriteJSON(w, struct{ Usage map[string]counts }{map[string]counts{e.node.Datacenter: n}}, p.Pretty)
+}

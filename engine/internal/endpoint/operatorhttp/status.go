@@ -1,0 +1,74 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operatorhttp
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// RefuseLinkLocalHeader is "true" in a ready server's response to /_status/ready if the setting checks.refuse_link_local
+// is. Client nodes learn the setting from it, because they may have no token that can read settings.
+const RefuseLinkLocalHeader = "Holdfast-Refuse-Link-Local"
+
+// ReadinessReporter is a Backend that reports whether it can serve. Any other Backend is ready until it drains.
+type ReadinessReporter interface {
+	// Ready returns nil while the node can serve reads and writes, and otherwise the reason. It does not block.
+	// The reason is shown to clients that have no token.
+	Ready() error
+}
+
+// Ready serves /_status/ready.
+func (e *Endpoints) Ready(w http.ResponseWriter, _ *http.Request, _ *request.Params) error {
+	w.Header().Set("Cache-Control", "no-store")
+	select {
+	case <-e.node.Stopping:
+		return fmt.Errorf("%w: it is shutting down", contract.ErrNotReady)
+	default:
+	}
+	if e.cfg.Drainer != nil && e.cfg.Drainer.Draining() {
+		return fmt.Errorf("%w: it is draining", contract.ErrNotReady)
+	}
+	if readiness, ok := e.cfg.Backend.(ReadinessReporter); ok {
+		if err := readiness.Ready(); errors.Is(err, contract.ErrNotReady) {
+			return err
+		} else if err != nil {
+			return fmt.Errorf("%w: %w", contract.ErrNotReady, err)
+		}
+	}
+	if e.cfg.Backend.Settings().Settings[kv.SettingRefuseLinkLocal] == "true" {
+		w.Header().Set(RefuseLinkLocalHeader, "true")
+	}
+	w.Header()["Content-Type"] = request.TextType
+	_, _ = w.Write([]byte("ready\n")) // the client may have disconnected
+	return nil
+}
+
+func (e *Endpoints) Stores(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	s := e.cfg.Backend.Stores()
+	if r.TLS != nil || request.OriginOf(r.Context()) != nil { // this route needs no token
+		s.Config = nil
+	}
+	if s.Stores == nil {
+		s.Stores = []api.Store{}
+	}
+	return request.WriteJSON(w, s, p.Pretty)
+}
+
+func (e *Endpoints) ClusterStatus(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	if e.cfg.Surveyor == nil {
+		return request.Error(http.StatusNotImplemented, "this node does not collect the status of the cluster")
+	}
+	status, err := e.cfg.Surveyor.Cluster(r.Context())
+	if err != nil {
+		return err
+	}
+	return request.WriteJSON(w, status, p.Pretty)
+}

@@ -1,0 +1,106 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package request reads the HTTP API's requests and writes its responses in Consul's formats: query parameters, JSON bodies,
+// filters, headers and errors. It authorizes nothing and has no access to data.
+package request
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// A Node describes the node that serves the API. It is immutable, and shared by all endpoints.
+type Node struct {
+	Status Status
+	Log    hclog.Logger
+	// Datacenter is the name of the local datacenter, in lower case. Datacenters are the others that ?dc may select.
+	Datacenter  string
+	Datacenters map[string]RemoteDatacenter
+	// Relays is true on a client node, which has no data and relays most requests to the servers.
+	Relays bool
+	Times  Times
+	// Stopping is closed to end streaming responses.
+	Stopping <-chan struct{}
+	// Pool returns the gossip pool, or nil while the node does not gossip.
+	Pool func() *gossip.Pool
+}
+
+// Status is the part of a backend that describes its node. Its methods never block.
+type Status interface {
+	Settings() api.Settings
+	Stores() api.NodeStores
+}
+
+// Name returns the name of the node.
+func (n *Node) Name() string { return n.Status.Stores().Node }
+
+// Coordinates returns the network coordinates that the node knows.
+func (n *Node) Coordinates() proximity.Map {
+	if pool := n.Pool(); pool != nil {
+		return pool.Coordinates()
+	}
+	return nil
+}
+
+// Times limits the durations that clients may request. A zero field selects Consul's default.
+type Times struct {
+	SessionTTLMin time.Duration // minimum session TTL; 10 s by default
+	Wait, MaxWait time.Duration // default and maximum wait of a blocking query; 5 and 10 min by default
+}
+
+// WithDefaults returns t with the defaults of its zero fields.
+func (t Times) WithDefaults() Times {
+	return Times{cmp.Or(t.SessionTTLMin, 10*time.Second), cmp.Or(t.Wait, 5*time.Minute), cmp.Or(t.MaxWait, 10*time.Minute)}
+}
+
+// WriteTimeout covers a whole response, which bounds a slow reader of a large list. A blocking query adds its wait time.
+const WriteTimeout = 5 * time.Minute
+
+// A RemoteDatacenter forwards requests to the HTTP API of a cluster in another datacenter.
+type RemoteDatacenter interface {
+	http.Handler
+	http.RoundTripper
+}
+
+// Params parses the query of a request that this datacenter serves. A ?dc that names another datacenter is an error.
+func (n *Node) Params(query string) (Params, error) {
+	p, err := ParseParams(query)
+	if err == nil && p.Datacenter != "" && !strings.EqualFold(p.Datacenter, n.Datacenter) {
+		err = ErrNoDatacenter
+	}
+	return p, err
+}
+
+// Responses to requests that this node cannot serve.
+var (
+	ErrNoDatacenter = Error(http.StatusInternalServerError, "No path to datacenter")
+	ErrNoGossip     = Error(http.StatusNotImplemented, "gossip is not enabled on this node")
+)
+
+// IsHere reports whether the datacenter in a request body is the local one.
+func (n *Node) IsHere(datacenter string) bool {
+	return datacenter == "" || strings.EqualFold(datacenter, n.Datacenter)
+}
+
+// OriginNode returns the name of the node that received the request from its client: this node or the forwarding one.
+func (n *Node) OriginNode(r *http.Request) string {
+	if o := OriginOf(r.Context()); o != nil {
+		return o.Node
+	}
+	return n.Name()
+}
+
+// ExactRules reports whether the cluster refuses the requests that only earlier releases accepted.
+func (n *Node) ExactRules() bool {
+	return n.Status.Settings().Settings[kv.SettingExactRules] == "true"
+}

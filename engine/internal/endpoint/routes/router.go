@@ -1,0 +1,242 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package routes has the table of the HTTP API's routes, and the Router that takes each request through the checks of
+// package authz to the handler of its route.
+package routes
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+)
+
+// Config configures a Router. httpapi.Config describes the fields of the same names.
+type Config struct {
+	Endpoints      Endpoints
+	Hosts          []string
+	Console, Relay http.Handler
+	Local          []string
+	ClientNode     bool
+}
+
+// A Router serves the API. It does not use http.ServeMux, because that cleans paths and a key may contain "//" and "..".
+type Router struct {
+	node        *request.Node
+	guard       *authz.Guard
+	cfg         Config
+	routes      *routeIndex
+	anyHost     bool
+	crossOrigin http.CrossOriginProtection
+}
+
+// New returns the Router of a node. It keeps the slices of cfg.
+func New(node *request.Node, guard *authz.Guard, cfg Config) *Router {
+	return &Router{node: node, guard: guard, cfg: cfg, routes: indexRoutes(cfg.Endpoints.table()), anyHost: slices.Contains(cfg.Hosts, "*")}
+}
+
+// ServeHTTP implements http.Handler.
+func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	defer rt.recover(w, r)
+	if !rt.hostAllowed(r.Host) {
+		request.Fail(w, http.StatusForbidden, fmt.Sprintf("this server does not accept the host name %q: "+
+			"use its IP address or localhost, or allow the name with http_hosts in the engine's configuration or --http-host of holdfast start", hostname(r.Host)))
+		return
+	}
+	if err := rt.crossOrigin.Check(r); err != nil {
+		request.Fail(w, http.StatusForbidden, "cross-origin writes are not allowed: "+err.Error())
+		return
+	}
+	r, err := rt.guard.Restrict(r, rt.relayedToDeny)
+	if err != nil {
+		rt.guard.Refuse(w, r, err)
+		return
+	}
+	if compresses(r) {
+		compressed := &compress.Writer{ResponseWriter: w}
+		defer compressed.Close()
+		w = compressed
+	}
+	if err := rt.serve(w, r); err != nil {
+		rt.guard.Refuse(w, r, err)
+	}
+}
+
+// serve passes a request to another datacenter, to the servers, to the console or to the handler of its route.
+func (rt *Router) serve(w http.ResponseWriter, r *http.Request) error {
+	path := r.URL.Path
+	route := rt.routes.find(path)
+	if there := rt.remoteDatacenter(r.URL.RawQuery); there != nil {
+		if route == nil {
+			return rt.guard.Forward(w, r, there, authz.Right{}, "", "")
+		}
+		return rt.guard.Forward(w, r, there, route.right, path[len(route.path):], route.audit[r.Method])
+	}
+	if rt.relayed(r) {
+		rt.cfg.Relay.ServeHTTP(w, r)
+		return nil
+	}
+	pending := rt.guard.Setup != nil && rt.guard.Setup.SetupPending() // before Identify, which must see the ACL settings that open the cluster
+	r = rt.guard.Identify(w, r)
+	switch {
+	case rt.cfg.Console != nil && (path == consolePath || strings.HasPrefix(path, consolePath+"/")):
+		rt.cfg.Console.ServeHTTP(w, r)
+		return nil
+	case route == nil:
+		rt.notFound(w, path)
+		return nil
+	case !route.methods.Allow(w, r):
+		return nil
+	}
+	if pending {
+		if err := rt.guard.AdmitDuringSetup(r, route.traits); err != nil {
+			rt.node.WriteError(w, err) // ACLs are not enabled yet, so this is not audited
+			return nil
+		}
+	}
+	if err := rt.guard.AdmitDuringMigration(r.Context(), route.traits); err != nil {
+		return err
+	}
+	if route == rt.routes.keys {
+		return rt.cfg.Endpoints.KV.KV(w, r, path[len(kvPath):])
+	}
+	return rt.serveRoute(w, r, route)
+}
+
+// serveRoute checks the right of a route and calls its handler.
+func (rt *Router) serveRoute(w http.ResponseWriter, r *http.Request, route *route) error {
+	p, err := rt.node.Params(r.URL.RawQuery)
+	if err != nil {
+		return err
+	}
+	p.Traits, p.Rest = route.traits, r.URL.Path[len(route.path):]
+	p.BindFilter(r.Context(), rt.guard.Restrictions.FilterMaxCost)
+	if err := rt.guard.Admit(r, route.right, route.await, &p); err != nil {
+		return err
+	}
+	action := route.audit[r.Method]
+	switch {
+	case action == "":
+		return route.serve(w, r, &p)
+	case action == "acl.token.update" && strings.HasSuffix(p.Rest, "/clone"):
+		action = "acl.token.clone"
+	}
+	return rt.guard.Audited(action, route.right, route.serve, w, r, &p)
+}
+
+// remoteDatacenter returns the remote datacenter that ?dc selects, or nil if this node serves the request.
+func (rt *Router) remoteDatacenter(query string) request.RemoteDatacenter {
+	if len(rt.node.Datacenters) == 0 || !strings.Contains(query, "dc=") {
+		return nil
+	}
+	p, err := request.ParseParams(query)
+	if err != nil {
+		return nil // the local handler reports the error
+	}
+	return rt.node.Datacenters[strings.ToLower(p.Datacenter)]
+}
+
+// relayed reports whether a client node forwards a request to a server. Events are handled locally unless they target
+// another datacenter, which only servers can reach.
+func (rt *Router) relayed(r *http.Request) bool {
+	if rt.cfg.Relay == nil {
+		return false
+	}
+	traits := Traits(r.URL.Path)
+	if traits.Has(trait.PerDatacenter) {
+		if _, err := rt.node.Params(r.URL.RawQuery); errors.Is(err, request.ErrNoDatacenter) {
+			return true
+		}
+	}
+	if rt.cfg.ClientNode && traits.Has(trait.Local) {
+		return false
+	}
+	return r.URL.Path == clusterStatusPath || !slices.ContainsFunc(rt.cfg.Local, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
+}
+
+// relayedToDeny reports whether a client node that denies by default must confirm that the servers do so too.
+func (rt *Router) relayedToDeny(r *http.Request) bool {
+	return rt.relayed(r) && !Traits(r.URL.Path).Has(trait.AnyDefaultPolicy)
+}
+
+// compresses reports whether the response to a request may be compressed. A client node does that for the requests that
+// it relays.
+func compresses(r *http.Request) bool {
+	return r.Method == http.MethodGet && compress.Accepted(r) && request.OriginOf(r.Context()) == nil && strings.HasPrefix(r.URL.Path, "/v1/") && !Brief(r)
+}
+
+// consulPrefixes lists the prefixes of Consul's API under which an unknown path is reported as unsupported.
+var consulPrefixes = []string{"/v1/catalog/", "/v1/health/", "/v1/acl/",
+	"/v1/operator/", "/v1/agent/", "/v1/coordinate/"}
+
+func (rt *Router) notFound(w http.ResponseWriter, path string) {
+	if path == "/" {
+		w.Header()["Content-Type"] = request.TextType
+		text := "Holdfast engine\n"
+		if rt.cfg.Console != nil {
+			text = "Holdfast engine; its console is at " + consolePath + "\n"
+		}
+		_, _ = w.Write([]byte(text)) // fails only if the client disconnected
+		return
+	}
+	if short := strings.TrimSuffix(path, "/"); rt.routes.find(short) != nil {
+		request.Fail(w, http.StatusNotFound, fmt.Sprintf("no endpoint at %s: remove the trailing slash", path))
+		return
+	}
+	for _, p := range consulPrefixes {
+		if strings.HasPrefix(path, p) {
+			request.Fail(w, http.StatusNotFound, fmt.Sprintf("%s is not supported by Holdfast", path))
+			return
+		}
+	}
+	request.Fail(w, http.StatusNotFound, fmt.Sprintf("no endpoint at %s; keys are under %s", path, kvPath))
+}
+
+// hostAllowed reports whether the Host header names this server. The check defends against DNS rebinding.
+func (rt *Router) hostAllowed(host string) bool {
+	if rt.anyHost || host == "" { // browsers always send a Host header
+		return true
+	}
+	if _, err := netip.ParseAddrPort(host); err == nil {
+		return true
+	}
+	name := hostname(host)
+	if _, err := netip.ParseAddr(name); err == nil {
+		return true
+	}
+	name = strings.TrimSuffix(name, ".")
+	if strings.EqualFold(name, "localhost") {
+		return true
+	}
+	return slices.ContainsFunc(rt.cfg.Hosts, func(s string) bool { return strings.EqualFold(s, name) })
+}
+
+// hostname strips the port and brackets from a Host header.
+func hostname(host string) string {
+	if i := strings.LastIndexByte(host, ':'); i >= 0 && strings.IndexByte(host[i:], ']') < 0 &&
+		(strings.IndexByte(host, ':') == i || strings.HasPrefix(host, "[")) {
+		host = host[:i]
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
+}
+
+func (rt *Router) recover(w http.ResponseWriter, r *http.Request) {
+	v := recover()
+	if v == nil {
+		return
+	}
+	if v == http.ErrAbortHandler { //nolint:errorlint // panic value, compared as net/http does
+		panic(v)
+	}
+	rt.node.Log.Error("a handler panicked", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
+	request.Fail(w, http.StatusInternalServerError, "internal error: see the engine's log for details")
+}
