@@ -12,13 +12,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Right is the permission that a route requires before its handler runs. The zero value denies every request.
 type Right struct {
 	kind     rightKind
 	resource acl.Resource
-	always   acl.Access  // required for every method; if Unsaid, GET needs Read and the others need Write
+	always   acl.Access  // required for every method; if unspecified, GET needs Read and the others need Write
 	forward  forwardRule // applies instead to a request for another datacenter
 }
 
@@ -83,7 +84,7 @@ func (needs Right) Forwards() bool { return needs.forward != nil }
 // access returns the access level that a request needs.
 func (needs Right) access(r *http.Request) acl.Access {
 	switch {
-	case needs.always != acl.Unsaid:
+	case needs.always != aclrules.Unspecified:
 		return needs.always
 	case r.Method == http.MethodGet:
 		return acl.Read
