@@ -55,6 +55,12 @@ var catalogue = []Description{
 	{"kv.forwarded", "counter", perPartition, "Attempts of a write that were forwarded to the leader."},
 	{"kv.retries", "counter", perPartition, "Attempts of a write after its first one."},
 
+	// Shared results of reads (engine/internal/base/memo).
+	{"read.cache.builds", "counter", nil, "Results and parts of results that were computed for reads of the catalog."},
+	{"read.cache.bytes", "gauge", nil, "Estimated memory of the results that are retained for other reads, in bytes."},
+	{"read.cache.hits", "counter", nil, "Results and parts of results that a read shared with another."},
+	{"read.queued", "counter", nil, "Large computations for reads that waited because every core had one."},
+
 	// Readiness and the links between nodes.
 	{"peer.failed_links", "gauge", nil, "Links to other servers that fail, including those that a tunnel replaces."},
 	{"server.ready", "gauge", perPartition, "1 while this server can serve reads and writes of the partition."},

@@ -24,10 +24,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/balancer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -83,6 +85,7 @@ type Frontend struct {
 	mux     *peernet.Mux
 	limiter *connLimiter
 	admit   *admission.Controller
+	cache   *memo.Cache
 	gossip  atomic.Pointer[gossip.Pool]
 
 	// Set during the start.
@@ -107,7 +110,7 @@ func New(o Options) *Frontend {
 	files := divideDescriptors(maxFiles(), o.Relays)
 	o.Limits.MaxConns = min(cmp.Or(o.Limits.MaxConns, files.clients), files.clients)
 	f := &Frontend{
-		opts: o, log: o.Logger, done: make(chan struct{}),
+		opts: o, log: o.Logger, done: make(chan struct{}), cache: newCache(telemetry.Process()),
 		limiter: newConnLimiter(o.Limits, files.excess, o.Logger), admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
 	}
 	f.mux = peernet.NewMux(peernet.Options{
@@ -116,6 +119,13 @@ func New(o Options) *Frontend {
 	})
 	f.drainer.ctx, f.drainer.cancel = context.WithCancel(context.Background())
 	return f
+}
+
+// newCache returns the cache that all listeners of a node share.
+func newCache(m *telemetry.Sink) *memo.Cache {
+	return memo.New(memo.Config{Metrics: memo.Metrics{
+		Hits: m.Counter("read.cache.hits"), Builds: m.Counter("read.cache.builds"), Bytes: m.Gauge("read.cache.bytes"), Waits: m.Counter("read.queued"),
+	}})
 }
 
 // Mux returns the multiplexer of the server port.

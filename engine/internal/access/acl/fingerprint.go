@@ -1,0 +1,31 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+)
+
+// Fingerprint identifies which names of a resource the identity may read. Identities with equal fingerprints may read the
+// same names, so they can share a result. It is empty for an identity that may read every name. r must have names.
+func (i *Identity) Fingerprint(r Resource) string {
+	if i.MayAll(r, "", Read) {
+		return ""
+	}
+	b := fmt.Appendf(make([]byte, 0, 256), "%d %t %t %t;", r, i.allows, i.rules.mode.Allows, i.rules.mode.Exact)
+	var kind byte
+	add := func(name []byte, a Access) bool {
+		b = append(binary.AppendUvarint(append(b, kind, byte(a)), uint64(len(name))), name...)
+		return false
+	}
+	rules := i.rules.spelled[r] // they determine the folded ones
+	kind = 'e'
+	rules.exact.Root().Walk(add)
+	kind = 'p'
+	rules.prefix.Root().Walk(add)
+	sum := sha256.Sum256(b)
+	return string(sum[:])
+}
