@@ -52,10 +52,7 @@ func (f *filler) check(d *document, c *Cluster) {
 	f.backupKeys(d)
 	add(spec.CheckGossipKey(d.GossipKey, d.GossipKeyVersion))
 	f.problems = append(f.problems, spec.CheckCertificates(meant, slices.Collect(maps.Keys(d.Certificates)))...)
-	var secrets []string
-	if d.Secrets != nil {
-		secrets = append([]string{}, slices.Sorted(maps.Keys(d.Secrets))...)
-	}
+	secrets := append([]string{}, slices.Sorted(maps.Keys(d.Secrets))...) // nil would skip the check
 	if d.Provision != nil {
 		f.problems = append(f.problems, steps.Problems(meant.Provision, meant.Names(), secrets)...)
 	}
