@@ -227,7 +227,9 @@ func (c *Cluster) planPlatform(ctx context.Context, p *Plan) platform.Pending {
 		tell = p.warn
 	}
 	for _, err := range run.Causes(err) {
-		if !errors.Is(err, problem.ErrNoAnswer) {
+		if errors.Is(err, problem.ErrNoAnswer) {
+			p.warn(problem.From("The platform does not respond", err, "The plan does not show what an apply would do to machines and disks."))
+		} else {
 			tell(problem.From("This change cannot be applied", err, "Nothing was changed."))
 		}
 	}
