@@ -5,18 +5,13 @@ package manage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -45,6 +40,11 @@ type Plan struct {
 func (p *Plan) refuse(all ...problem.Error) { p.Errors = append(p.Errors, all...) }
 func (p *Plan) warn(all ...problem.Error)   { p.Warnings = append(p.Warnings, all...) }
 
+func (p *Plan) report(f plan.Findings) {
+	p.refuse(f.Errors...)
+	p.warn(f.Warnings...)
+}
+
 func (p *Plan) add(ops ...plan.Operation) { p.Operations = p.Operations.With(ops...) }
 
 func (p *Plan) change(format string, args ...any) {
@@ -71,11 +71,6 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 		c.planResume(ctx, p)
 	default:
 		c.planChanges(ctx, p)
-	}
-	if p.Action == Resume || len(p.Operations.Of(plan.KindUpgrade)) > 0 {
-		if refused := run.CheckBinary(ctx, p.seen.at, p.seen.ID, c.Want, c.Binary); refused != nil {
-			p.refuse(*refused)
-		}
 	}
 	if p.Action == Create {
 		p.Changes = append(p.Changes, p.Operations.Lines()...)
@@ -113,25 +108,23 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	p.warn(problem.Error{What: "Host agents do not respond", Why: "No agent reports the cluster's configuration, so it cannot be compared with the file",
 		Next: "An apply starts the agents, and stops if the cluster does not match the file. Apply first, and change the file afterwards."})
 	c.planOwnership(p)
-	c.planSetup(ctx, p)
+	u := c.update(p)
+	if u.Setup {
+		p.add(plan.Setup(c.Want)...)
+	}
+	if refused := run.CheckBinary(ctx, p.seen.at, p.seen.ID, c.Want, c.Binary); refused != nil {
+		p.refuse(*refused)
+	}
 	if err := p.seen.at.Preflight(ctx, c.Want.Platform(p.seen.ID, c.Binary, nil)); err != nil {
 		for _, err := range run.Causes(err) {
 			p.refuse(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
 		}
 		return
 	}
-	p.add(plan.PlatformOperations(c.Want.Location, c.planPlatform(ctx, p))...)
-}
-
-// planSetup plans what remains of a new cluster's restore and ACL setup.
-func (c *Cluster) planSetup(ctx context.Context, p *Plan) {
-	s := p.seen
-	if s.unfinished() && c.Want.NeedsSetup() || len(s.Nodes.AwaitingSetup()) > 0 {
-		p.add(plan.Setup(c.Want)...)
-	}
-	if s.Nodes.BootstrapOpen(ctx, s.at, s.Current.Settings) {
-		p.warn(plan.OpenBootstrap())
-	}
+	var seen plan.Observation
+	run.ObservePlatform(ctx, p.seen.at, c.Want.Platform(u.ID, "", u.Created), &seen)
+	p.report(u.CheckPlatform(seen))
+	p.add(plan.PlatformOperations(c.Want.Location, seen.Platform)...)
 }
 
 // planOwnership plans changes of the cluster's owner and deletion protection.
@@ -159,81 +152,35 @@ func (c *Cluster) planOwnership(p *Plan) {
 // planChanges plans the update of an existing cluster.
 func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	s := p.seen
-	update := plan.Update{Old: s.Current, Want: c.Want, Known: s.known(), Nodes: s.Nodes}
-	p.refuse(update.Errors()...)
-	if stranger := plan.CheckForeignMachines(c.Want, update.Known, s.Machines); stranger != nil {
-		p.refuse(*stranger)
-	}
 	c.planOwnership(p)
+	u, seen := c.update(p), plan.Observation{Machines: s.Machines, Nodes: s.Nodes}
 	if len(p.Errors) > 0 {
+		p.report(u.Refusals(seen))
 		return
 	}
-	p.warn(update.Warnings(c.Want.NodeSpecs(s.ID, s.Machines))...)
-	verdict := s.Nodes.Health()
-	p.warn(plan.HealthWarnings(verdict)...)
-	p.add(c.operations(ctx, p)...)
-	c.planSetup(ctx, p)
-	p.warn(p.Operations.Warnings(c.Want)...)
-	for _, name := range c.Want.Names() {
-		if slices.ContainsFunc(verdict.Of(name), func(f health.Finding) bool { return f.Kind == health.Joining }) {
-			p.add(plan.Operation{Kind: plan.KindWait, Node: name, Text: "wait until its server is a full member"})
-		}
+	seen.LevelRaised = run.LevelRaised(ctx, s.at, s.Nodes, !s.unfinished())
+	seen = run.ObserveUpdate(ctx, run.Target{Location: s.at, Platform: s.at, Binary: c.Binary, Secrets: c.Secrets}, u, seen)
+	result := plan.Compute(u, seen)
+	p.add(result.Operations...)
+	p.report(result.Findings)
+	p.report(result.OnApply)
+	if s.Nodes.BootstrapOpen(ctx, s.at, s.Current.Settings) {
+		p.warn(plan.OpenBootstrap())
 	}
 }
 
-// operations returns the steps that change the cluster to the configuration.
-func (c *Cluster) operations(ctx context.Context, p *Plan) plan.Operations {
+// update describes the change from the observed cluster to the configuration. planOwnership must have run.
+func (c *Cluster) update(p *Plan) plan.Update {
 	s := p.seen
-	is := s.Current
-	if is.Settings == nil { // no engine could be queried
-		is.Settings = c.Want.Settings
+	u := plan.Update{ID: s.ID, Old: s.Current, Want: c.Want, Known: s.known(), Created: s.nodesWithData(), OwnershipChanged: len(p.Changes) > 0,
+		Setup: s.unfinished() && c.Want.NeedsSetup() || len(s.Nodes.AwaitingSetup()) > 0}
+	if u.Old.Settings == nil { // no engine could be queried
+		u.Old.Settings = c.Want.Settings
 	}
-	base := plan.Baseline{}.Next(s.ID, is, plan.Observation{Machines: s.Machines, Nodes: s.Nodes, Pending: c.planMachines(ctx, p), Platform: c.planPlatform(ctx, p)})
-	base.LevelRaised = run.LevelRaised(ctx, s.at, s.Nodes, !s.unfinished())
-	if !c.Want.Location.Remote() && len(p.Changes) == 0 && len(plan.For(s.ID, is, c.Want, base)) == 0 {
-		return nil // a local cluster gets a new binary with its next change
+	if s.ownership != nil && s.ownership.Protected && !c.Want.Protected {
+		u.Tolerate = plan.ToleratePlatform
 	}
-	base.Binary = build.Sum(c.Binary)
-	return plan.For(s.ID, is, c.Want, base)
-}
-
-// planMachines returns what agents would do on machines that stay, and warns of their problems.
-func (c *Cluster) planMachines(ctx context.Context, p *Plan) observe.Pending {
-	specs := c.Want.NodeSpecs(p.seen.ID, p.seen.Machines)
-	var would observe.Pending
-	if len(specs) == len(c.Want.Nodes) && c.Want.Location.Remote() {
-		var refused map[string]error
-		would, refused = observe.DryRuns(ctx, p.seen.at, specs, c.Secrets)
-		p.warn(plan.DryRun(observe.Pending{}, refused, nil)...)
-	} else {
-		would = observe.Pendings(ctx, p.seen.at, c.Want.Names())
-	}
-	if hindrances := plan.BlockingProblems(would); hindrances != nil {
-		p.warn(*hindrances)
-	}
-	if drawbacks := plan.NodeWarnings(would); drawbacks != nil {
-		p.warn(*drawbacks)
-	}
-	return would
-}
-
-// planPlatform returns the platform's pending changes to machines and disks. When the apply removes deletion
-// protection, platform errors are only warnings: the apply removes the protection first, so a broken cluster can still
-// be destroyed.
-func (c *Cluster) planPlatform(ctx context.Context, p *Plan) platform.Pending {
-	would, err := platform.PendingOf(ctx, p.seen.at, c.Want.Platform(p.seen.ID, c.Binary, p.seen.nodesWithData()))
-	tell := p.refuse
-	if was := p.seen.ownership; was != nil && was.Protected && !c.Want.Protected {
-		tell = p.warn
-	}
-	for _, err := range run.Causes(err) {
-		if errors.Is(err, problem.ErrNoAnswer) {
-			p.warn(problem.From("The platform does not respond", err, "The plan does not show what an apply would do to machines and disks."))
-		} else {
-			tell(problem.From("This change cannot be applied", err, "Nothing was changed."))
-		}
-	}
-	return would
+	return u
 }
 
 // together returns one line for an operation that several nodes have in common: "nodes a, c: start engine".

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Baseline is the observed state of a cluster that a plan starts from, relative to one configuration. It contains no secrets.
@@ -52,12 +53,28 @@ type NodeBaseline struct {
 
 // Observation is what the platform and the agents reported about a cluster.
 type Observation struct {
-	Machines map[string]platform.Machine
-	Nodes    observe.Nodes
+	// Machines is nil if they could not be observed. MachinesErr is the reason, unless they merely did not respond.
+	Machines    map[string]platform.Machine
+	MachinesErr error
+	Nodes       observe.Nodes
+	// Pending is what the agents would do, and Rejected has the errors of those that refuse their spec in a dry run.
 	Pending  observe.Pending
-	// Platform is what the platform would do. PlatformUnknown is set if it did not respond.
+	Rejected map[string]error
+	// Platform is what the platform would do, and PlatformErrs is what it cannot do. PlatformUnknown is set if it did
+	// not respond or was not queried, and Unanswered is the error in the first case.
 	Platform        platform.Pending
+	PlatformErrs    []error
 	PlatformUnknown bool
+	Unanswered      error
+	// Zones has the current or planned zones of the nodes that specify none. ZonesDeferred is set if the platform cannot
+	// be queried until the apply.
+	Zones         map[string]string
+	ZonesDeferred bool
+	// Binary is the SHA-256 sum of the configured binary, and BinaryRefused is why it must not be installed.
+	Binary        string
+	BinaryRefused *problem.Error
+	// LevelRaised is as in Baseline.
+	LevelRaised bool
 }
 
 // Next returns the baseline for configuration d after an observation. Binary and LevelRaised stay as they are.

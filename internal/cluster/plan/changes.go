@@ -55,24 +55,8 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 		changed(at+"filesystem", old.Stores[i].FileSystem, want.Stores[i].FileSystem, "it would be recreated, and the store's data would be lost")
 	}
 
-	if p := spec.CheckACLSettingsKept(old.Settings, want.Settings); p != nil {
-		all = append(all, *p)
-	}
-	all = append(all, spec.UnsafeOptions(old, want)...)
-	all = append(all, checkRoleChanges(old, want)...)
-	if p := mayLeave(old, want, known); p != nil {
-		all = append(all, *p)
-	}
-	if p := mayMove(old, want); p != nil {
-		all = append(all, *p)
-	}
-	if p := mayRelocate(old, want, known); p != nil {
-		all = append(all, *p)
-	}
-	if p := degraded(old, want, known); p != nil {
-		all = append(all, *p)
-	}
-	return all
+	return slices.Concat(all, present(spec.CheckACLSettingsKept(old.Settings, want.Settings)), spec.UnsafeOptions(old, want), checkRoleChanges(old, want),
+		present(mayLeave(old, want, known), mayMove(old, want), mayRelocate(old, want, known), degraded(old, want, known)))
 }
 
 // CheckForeignMachines returns an error if a node holds data but its machine has no record of the cluster, because of a mistyped
@@ -109,28 +93,8 @@ func missing(from, in map[string]spec.Node) []string {
 // Notices returns the warnings for a plan that changes an existing cluster. specs are the specs derived from want, for
 // the nodes whose machines are known.
 func Notices(old, want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []problem.Error {
-	all := spec.OptionNotices(old, want)
-	if p := joinNotice(old, want); p != nil {
-		all = append(all, *p)
-	}
-	if p := leaveNotice(old, want); p != nil {
-		all = append(all, *p)
-	}
-	if p := voteNotice(old, want); p != nil {
-		all = append(all, *p)
-	}
-	if p := moveNotice(old, want); p != nil {
-		all = append(all, *p)
-	}
-	if p := zoneNotice(old, want); p != nil {
-		all = append(all, *p)
-	}
-	if p := localNotice(old, want); p != nil {
-		all = append(all, *p)
-	}
-	if p := conversionNotice(want, known); p != nil {
-		all = append(all, *p)
-	}
+	all := append(spec.OptionNotices(old, want), present(joinNotice(old, want), leaveNotice(old, want), voteNotice(old, want),
+		moveNotice(old, want), zoneNotice(old, want), localNotice(old, want), conversionNotice(want, known))...)
 	if old.FailoverMode != want.FailoverMode {
 		all = append(all, OneDevice(want, known, specs)...)
 	}

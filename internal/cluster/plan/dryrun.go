@@ -14,19 +14,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// DryRun returns warnings that list the operations the agents would run and the specs they reject. before lists the
-// machine operations that precede them. A rejection is not an error, because the apply may upgrade the agent first.
-func DryRun(would observe.Pending, refused map[string]error, before []string) []problem.Error {
+// AgentWarnings returns warnings about the specs that agents reject and the problems that they would have. A rejection is
+// not an error, because the apply may upgrade the agent first.
+func AgentWarnings(would observe.Pending, refused map[string]error) []problem.Error {
 	var all []problem.Error
 	for _, name := range slices.Sorted(maps.Keys(refused)) {
 		all = append(all, problem.From("An agent rejects this change", fmt.Errorf("node %s: %w", name, refused[name]), ""))
 	}
-	if p := BlockingProblems(would); p != nil {
-		all = append(all, *p)
-	}
-	if p := NodeWarnings(would); p != nil {
-		all = append(all, *p)
-	}
+	return append(all, present(BlockingProblems(would), NodeWarnings(would))...)
+}
+
+// DryRun returns AgentWarnings and a warning that lists the operations the agents would run. before lists the machine
+// operations that precede them.
+func DryRun(would observe.Pending, refused map[string]error, before []string) []problem.Error {
+	all := AgentWarnings(would, refused)
 	var lines []string
 	for _, l := range before {
 		lines = append(lines, "  "+l)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // The prefixes of steps that a platform takes.
@@ -120,4 +121,16 @@ func (b Baseline) Reconfigure(names []string, steps platform.Pending) Baseline {
 		}
 	}
 	return next
+}
+
+// NoCloud is the summary of a plan's warning that the Compute Engine API does not respond.
+const NoCloud = "Compute Engine does not respond"
+
+// PlatformUnanswered returns the warning that the platform of d did not list its steps.
+func PlatformUnanswered(d spec.Cluster, err error) problem.Error {
+	what := "The platform does not respond"
+	if d.Cloud != nil {
+		what = NoCloud
+	}
+	return problem.From(what, err, "The plan does not show what an apply would do to machines and disks.")
 }

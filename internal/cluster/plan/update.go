@@ -5,67 +5,236 @@ package plan
 
 import (
 	"maps"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Update is a change of an existing cluster. Its methods are the checks that Terraform and holdfast cluster share, so a
-// new check that needs only these fields belongs here.
+// Update is a change of an existing cluster. Terraform and holdfast cluster both pass it to run.ObserveUpdate and then
+// to [Compute]. Its fields hold everything in which the two differ.
 type Update struct {
+	ID        string
 	Old, Want spec.Cluster
-	// Known is the last observed state of the nodes.
-	Known map[string]Known
-	// Nodes is the current status of the agents. If it is nil, the checks that depend on it are skipped.
-	Nodes observe.Nodes
+	// Known is the last observed state of the nodes, and Created is true for those that have been created.
+	Known   map[string]Known
+	Created map[string]bool
+	// Recorded is the baseline of Terraform's last refresh. The operations then start from it instead of the new
+	// observation, because Terraform plans again during the apply and requires the same result. The refresh has also
+	// shown the observation's warnings. Recorded is nil for a caller without a state.
+	Recorded *Baseline
+	// Replanning is set for Terraform's second plan, which shows no warnings and so observes nothing for them.
+	Replanning bool
+	// Setup is set if the cluster's restore or ACL setup is not known to be complete.
+	Setup bool
+	// SecretsChanged is set if the provisioning secrets are known to differ from those of the last apply.
+	SecretsChanged bool
+	// OwnershipChanged is set if the apply runs even without operations, to record the owner or deletion protection.
+	OwnershipChanged bool
+	// Obstacles are the caller's own reasons why an apply would fail, such as a missing binary.
+	Obstacles []problem.Error
+	Tolerate  Tolerance
 }
 
-// ErrorsNeedNodes reports whether Errors depends on Nodes.
-func (u Update) ErrorsNeedNodes() bool {
-	return Converts(u.Want, u.Known) || u.namesStore()
+// Tolerance selects the problems that are only warnings although they would fail an apply, so that a broken cluster can
+// still be destroyed. Changes that would lose data are always refused.
+type Tolerance int
+
+const (
+	// TolerateNothing reports every problem as an error.
+	TolerateNothing Tolerance = iota
+	// ToleratePlatform is for an apply that removes deletion protection before it uses the platform.
+	ToleratePlatform
+	// TolerateAll is for a plan that may precede a destroy, which any error would block.
+	TolerateAll
+)
+
+// DestroyHint tells how to delete a protected cluster with Terraform.
+const DestroyHint = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
+
+// Findings are the problems of a plan. Any error prevents the apply.
+type Findings struct{ Errors, Warnings []problem.Error }
+
+// add adds problems as warnings if they are tolerated, and as errors otherwise.
+func (f *Findings) add(tolerated bool, all ...problem.Error) {
+	if tolerated {
+		f.Warnings = append(f.Warnings, all...)
+	} else {
+		f.Errors = append(f.Errors, all...)
+	}
 }
 
-// WarningsNeedNodes reports whether Warnings depends on Nodes.
-func (u Update) WarningsNeedNodes() bool { return MirrorsWrites(u.Want) || u.namesStore() }
-
-// namesStore reports whether any node sets replace_store.
-func (u Update) namesStore() bool {
-	return slices.ContainsFunc(u.Want.Names(), func(name string) bool { return u.Want.Nodes[name].ReplaceStore != "" })
+// Result is the plan of an update. If it has errors, only its Findings are set.
+type Result struct {
+	Findings
+	Operations Operations
+	// OnApply are the findings about the operations. They do not count if Terraform finds nothing to apply.
+	OnApply Findings
+	// Specs are the specs after the apply, for the nodes whose machines are known.
+	Specs map[string]*agentapi.Spec
+	// Unplaced is set if the zones of new nodes, and therefore the operations, are not known until the apply.
+	Unplaced bool
 }
 
-// Errors returns the reasons why the update must not be applied.
-func (u Update) Errors() []problem.Error {
-	all := Refusals(u.Old, u.Want, u.withStalls())
-	if repairs := Repairs(u.Want, u.Nodes); len(repairs) > 0 {
-		if p := MayRepair(u.Want, repairs, AfterFailback(Nodes(u.Want, u.Nodes))); p != nil {
-			all = append(all, *p)
+// Compute plans an update from what run.ObserveUpdate has observed for it.
+func Compute(u Update, seen Observation) Result {
+	r := Result{Findings: u.Refusals(seen)}
+	if len(r.Errors) > 0 {
+		return r
+	}
+	onPlatform := u.CheckPlatform(seen)
+	r.Errors, r.Warnings = onPlatform.Errors, append(r.Warnings, onPlatform.Warnings...)
+	if len(r.Errors) > 0 {
+		return r
+	}
+	old, want := u.Old.WithZones(seen.Zones), u.Want.WithZones(seen.Zones)
+	if p := CheckZones(old, want); p != nil {
+		if !seen.ZonesDeferred {
+			r.Errors = append(r.Errors, *p)
+			return r
+		}
+		r.Unplaced = true
+	}
+
+	base := u.baseline(seen)
+	r.Operations, r.Specs = u.Operations(seen), base.Specs(u.ID, u.Old, u.Want)
+	r.Warnings = append(r.Warnings, Notices(old, want, u.Known, r.Specs)...)
+	if seen.Nodes != nil {
+		r.Warnings = slices.Concat(r.Warnings, RepairNotice(old, want, seen.Nodes), SlowSideDisks(want, seen.Nodes))
+	}
+	if u.Recorded == nil {
+		r.Warnings = slices.Concat(r.Warnings, HealthWarnings(seen.Nodes.Health()), AgentWarnings(seen.Pending, seen.Rejected))
+	} else if u.NeedsDryRun() { // its steps are not operations, because the second plan could find others
+		unlisted := maps.Clone(seen.Platform)
+		maps.DeleteFunc(unlisted, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) })
+		r.Warnings = append(r.Warnings, DryRun(seen.Pending, seen.Rejected, unlisted.Lines())...)
+	}
+	r.OnApply.Warnings = r.Operations.Warnings(u.Want)
+	if seen.BinaryRefused != nil {
+		r.OnApply.add(u.Tolerate == TolerateAll, *seen.BinaryRefused) // the apply repeats the check
+	}
+	return r
+}
+
+// Refusals returns the problems that follow from the configurations, the nodes and the machines. It skips the checks
+// whose part of seen is missing.
+func (u Update) Refusals(seen Observation) (f Findings) {
+	f.add(u.Tolerate == TolerateAll, u.Obstacles...)
+	f.Errors = append(f.Errors, Refusals(u.Old, u.Want, u.withStalls(seen.Nodes))...)
+	if repairs := Repairs(u.Want, seen.Nodes); len(repairs) > 0 {
+		f.Errors = append(f.Errors, present(MayRepair(u.Want, repairs, AfterFailback(Nodes(u.Want, seen.Nodes))))...)
+	}
+	if seen.MachinesErr != nil && u.Want.Location.String() != u.Old.Location.String() { // otherwise the refresh reported it
+		f.Errors = append(f.Errors, problem.From("The machines cannot be used for the cluster", seen.MachinesErr, "Nothing was changed."))
+	}
+	f.Errors = append(f.Errors, present(CheckForeignMachines(u.Want, u.Known, seen.Machines))...)
+	return f
+}
+
+// CheckPlatform returns the problems of the platform's steps for the new configuration.
+func (u Update) CheckPlatform(seen Observation) (f Findings) {
+	switch {
+	case seen.Unanswered == nil:
+	case u.Recorded == nil:
+		f.Warnings = append(f.Warnings, PlatformUnanswered(u.Want, seen.Unanswered))
+	case len(u.Recorded.Settled(Reconfigured(u.Old, u.Want))) > 0:
+		f.Errors = append(f.Errors, problem.From(NoCloud, seen.Unanswered, "The steps for the new configuration are unknown. Nothing was changed."))
+	}
+	for _, err := range seen.PlatformErrs {
+		p := problem.From("This change cannot be applied", err, "Nothing was changed.")
+		if u.Want.Cloud != nil {
+			p = problem.From("This change cannot be applied on Compute Engine", err, "Nothing was changed.")
+			p.Next = strings.TrimSpace(p.Next + " " + DestroyHint)
+		}
+		f.add(u.Tolerate >= ToleratePlatform, p)
+	}
+	return f
+}
+
+// Operations returns the steps of the update.
+func (u Update) Operations(seen Observation) Operations {
+	ops := For(u.ID, u.Old.WithZones(seen.Zones), u.Want.WithZones(seen.Zones), u.baseline(seen))
+	if u.Setup {
+		ops = ops.With(Setup(u.Want)...)
+	}
+	if u.Recorded != nil { // Terraform shows a joining server as a change of ready_nodes
+		return ops
+	}
+	verdict := seen.Nodes.Health()
+	for _, name := range u.Want.Names() {
+		if slices.ContainsFunc(verdict.Of(name), func(f health.Finding) bool { return f.Kind == health.Joining }) {
+			ops = ops.With(Operation{Kind: KindWait, Node: name, Text: "wait until its server is a full member"})
 		}
 	}
-	return all
+	return ops
 }
 
-// Warnings returns the warnings for an update without errors. specs are as for Notices.
-func (u Update) Warnings(specs map[string]*agentapi.Spec) []problem.Error {
-	all := Notices(u.Old, u.Want, u.Known, specs)
-	if u.Nodes == nil {
-		return all
+// baseline returns what the operations start from.
+func (u Update) baseline(seen Observation) Baseline {
+	if u.Recorded == nil {
+		b := Baseline{LevelRaised: seen.LevelRaised}.Next(u.ID, u.Old, seen)
+		// A local cluster gets a new binary with its next change.
+		if u.Want.Location.Remote() || u.OwnershipChanged || len(For(u.ID, u.Old, u.Want, b)) > 0 {
+			b.Binary = seen.Binary
+		}
+		return b
 	}
-	return slices.Concat(all, RepairNotice(u.Old, u.Want, u.Nodes), SlowSideDisks(u.Want, u.Nodes))
+	// The record is relative to the old configuration, so its cloud steps and binary are replaced where the new one differs.
+	b := u.Recorded.Reconfigure(Reconfigured(u.Old, u.Want), seen.Platform)
+	if u.Want.Binary != u.Old.Binary || b.Binary == "" {
+		b.Binary = seen.Binary
+	}
+	return b
+}
+
+// NeedsNodes reports whether the plan depends on the current status of the agents.
+func (u Update) NeedsNodes() bool {
+	namesStore := slices.ContainsFunc(u.Want.Names(), func(name string) bool { return u.Want.Nodes[name].ReplaceStore != "" })
+	return u.Recorded == nil || Converts(u.Want, u.Known) || namesStore || !u.Replanning && MirrorsWrites(u.Want)
+}
+
+// NeedsDryRun reports whether the plan depends on what the agents would do with their new specs. A refresh has already
+// recorded that for the old ones.
+func (u Update) NeedsDryRun() bool {
+	changed := u.SecretsChanged || !reflect.DeepEqual(machineSettings(u.Old), machineSettings(u.Want))
+	return u.Want.Location.Remote() && (u.Recorded == nil || changed && !u.Replanning)
+}
+
+// machineSettings returns the parts of a configuration that affect the machines rather than the engines.
+func machineSettings(d spec.Cluster) []any {
+	disks := map[string][]platform.Device{}
+	for name, n := range d.Nodes {
+		disks[name] = append(slices.Clone(n.Stores), n.SideDisk)
+	}
+	return []any{d.Provision, d.TLS, d.Stores, d.SideDiskGB, disks, d.Cloud, d.Backup}
 }
 
 // withStalls returns Known with the data disks that are stalled now. They matter only for the conversion of a log.
-func (u Update) withStalls() map[string]Known {
+func (u Update) withStalls(nodes observe.Nodes) map[string]Known {
 	if !Converts(u.Want, u.Known) {
 		return u.Known
 	}
 	known := maps.Clone(u.Known)
-	for name, n := range u.Nodes {
+	for name, n := range nodes {
 		k := known[name]
 		k.Stalled = n.Stalled()
 		known[name] = k
 	}
 	return known
+}
+
+// present returns the problems that are not nil.
+func present(found ...*problem.Error) (all []problem.Error) {
+	for _, p := range found {
+		if p != nil {
+			all = append(all, *p)
+		}
+	}
+	return all
 }

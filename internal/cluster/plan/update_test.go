@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // TestUpdateNeedsNodes checks that an update asks for the agents' status whenever its errors depend on it.
@@ -29,21 +31,57 @@ func TestUpdateNeedsNodes(t *testing.T) {
 		"a repair": {func(d *spec.Cluster) { clustertest.SetNode(d, "b", func(n *spec.Node) { n.ReplaceStore = "old" }) },
 			[]string{"nodes.b.replace_store"}},
 	} {
-		u := Update{Old: clustertest.ThreeNodes(), Want: clustertest.ThreeNodes(), Known: asKnown(clustertest.ThreeNodes())}
+		u := Update{Old: clustertest.ThreeNodes(), Want: clustertest.ThreeNodes(), Known: asKnown(clustertest.ThreeNodes()), Recorded: &Baseline{}}
 		tc.change(&u.Want)
-		if got := u.Errors(); len(got) > 0 || u.ErrorsNeedNodes() != (tc.refused != nil) {
-			t.Errorf("%s, without a status: errors %v, needs the status: %t", name, got, u.ErrorsNeedNodes())
+		blind := Compute(u, Observation{})
+		if len(blind.Errors) > 0 || u.NeedsNodes() != (tc.refused != nil) {
+			t.Errorf("%s, without a status: errors %v, needs the status: %t", name, blind.Errors, u.NeedsNodes())
 		}
-		if diff := cmp.Diff(Notices(u.Old, u.Want, u.Known, nil), u.Warnings(nil)); diff != "" {
+		if diff := cmp.Diff(Notices(u.Old, u.Want, u.Known, nil), blind.Warnings); diff != "" {
 			t.Errorf("%s, warnings without a status: %s", name, diff)
 		}
-		u.Nodes = observe.Nodes{"b": failing}
 		var got []string
-		for _, p := range u.Errors() {
+		for _, p := range Compute(u, Observation{Nodes: observe.Nodes{"b": failing}}).Errors {
 			got = append(got, p.Field)
 		}
 		if diff := cmp.Diff(tc.refused, got); diff != "" {
 			t.Errorf("%s: %s", name, diff)
+		}
+	}
+}
+
+// TestComputeSeverity checks which problems are errors, depending on the inputs in which the callers differ.
+func TestComputeSeverity(t *testing.T) {
+	failed := Observation{PlatformErrs: []error{errors.New("a disk is unusable")}}
+	unanswered := Observation{PlatformUnknown: true, Unanswered: problem.ErrNoAnswer}
+	badBinary := Observation{BinaryRefused: &problem.Error{Field: "binary"}}
+	obstacles := []problem.Error{{Field: "binary"}}
+	for name, tc := range map[string]struct {
+		u                Update
+		seen             Observation
+		rename           bool
+		errors, warnings int
+	}{
+		"nothing wrong":                          {},
+		"a platform error":                       {seen: failed, errors: 1},
+		"a platform error while unprotecting":    {u: Update{Tolerate: ToleratePlatform}, seen: failed, warnings: 1},
+		"a platform error before a destroy":      {u: Update{Tolerate: TolerateAll}, seen: failed, warnings: 1},
+		"a refused binary while unprotecting":    {u: Update{Tolerate: ToleratePlatform}, seen: badBinary, errors: 1},
+		"a refused binary before a destroy":      {u: Update{Tolerate: TolerateAll}, seen: badBinary, warnings: 1},
+		"an obstacle":                            {u: Update{Obstacles: obstacles}, errors: 1},
+		"an obstacle before a destroy":           {u: Update{Obstacles: obstacles, Tolerate: TolerateAll}, warnings: 1},
+		"an unsafe change is never tolerated":    {u: Update{Tolerate: TolerateAll}, rename: true, errors: 1},
+		"the refresh reported a silent platform": {seen: unanswered},
+	} {
+		u := tc.u
+		u.Old, u.Want, u.Recorded = clustertest.ThreeNodes(), clustertest.ThreeNodes(), &Baseline{LevelRaised: true}
+		if tc.rename {
+			u.Want.Name = "other"
+		}
+		r := Compute(u, tc.seen)
+		errs, warnings := append(r.Errors, r.OnApply.Errors...), append(r.Warnings, r.OnApply.Warnings...)
+		if len(errs) != tc.errors || len(warnings) != tc.warnings {
+			t.Errorf("%s: errors %v, warnings %v", name, errs, warnings)
 		}
 	}
 }

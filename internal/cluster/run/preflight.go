@@ -101,7 +101,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		if IsUnreachable(err) {
 			silent := "A machine does not respond"
 			if want.Cloud != nil && !errors.Is(err, sshhost.ErrUnreachable) && !errors.Is(err, sshhost.ErrConnectionLost) {
-				silent = NoCloud
+				silent = plan.NoCloud
 			}
 			all.notice(problem.From(silent, err, "It must be reachable before an apply."))
 		} else {
@@ -134,9 +134,6 @@ func Causes(err error) []error {
 	}
 	return all
 }
-
-// NoCloud is the summary of a plan's warning that the Compute Engine API does not respond.
-const NoCloud = "Compute Engine does not respond"
 
 // IsUnreachable reports whether err means only that a machine or project could not be reached.
 func IsUnreachable(err error) bool {

@@ -122,16 +122,28 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 			ds.Append(diags.Error(p))
 		}
 		if restoring := want; model.WithRestoreIdentity(ctx, config, &restoring, ds) {
-			if p := run.CheckSnapshot(restoring); p != nil {
-				ds.Append(obstacle(*p, old, want))
+			if p := run.CheckSnapshot(restoring); p != nil && tolerance(old, want) == plan.TolerateAll {
+				ds.Append(diags.Warning(*p))
+			} else if p != nil {
+				ds.Append(diags.Error(*p))
 			}
 		}
-		if _, placed, err := r.withZones(ctx, old, want, m.ID.ValueString(), nil); err == nil && len(placed.Unplaced()) == 0 {
+		if placed, ok := r.withZones(ctx, m.ID.ValueString(), want); ok {
 			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Lines(), ds)
 		}
 		warn(loss.notices(want), ds)
 	}
 	ds.Append(resp.Plan.Set(ctx, m)...)
+}
+
+// withZones returns d with the zones in which its nodes would be created. ok is false if one cannot be determined.
+func (r *Resource) withZones(ctx context.Context, id string, d spec.Cluster) (placed spec.Cluster, ok bool) {
+	if p, err := r.open(d); err == nil && len(d.Unplaced()) > 0 {
+		if zones, err := platform.PlacesOf(ctx, p, d.Platform(id, "", nil)); err == nil {
+			d = d.WithZones(zones)
+		}
+	}
+	return d, len(d.Unplaced()) == 0
 }
 
 // dataLost refuses to apply a cluster without data unless restore_from is set.
@@ -140,7 +152,7 @@ func dataLost(d spec.Cluster, loss totalLoss) problem.Error {
 		return problem.Error{What: "The cluster cannot be found", Why: fmt.Sprintf("%s does not show cluster %q, but its data may still exist: %s", d.Location, d.Name, loss.Doubt),
 			Next: "Fix that and plan again. Until then, an apply neither creates nor restores the cluster. " + stateRmHint}
 	}
-	abandon := destroyHint
+	abandon := plan.DestroyHint
 	if loss.complete() {
 		abandon = "To delete the cluster, run terraform destroy."
 	}

@@ -6,20 +6,13 @@ package cluster
 import (
 	"context"
 	"errors"
-	"maps"
-	"reflect"
-	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
-	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
@@ -101,34 +94,12 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
+
+	c := newChange(m.ID.ValueString(), old, want, effectiveOf(ctx, &was, &resp.Diagnostics))
+	c.Replanning, c.Setup, c.SecretsChanged = replanning, mine.Restore, !was.SecretsVersion.Equal(m.SecretsVersion)
 	if mine.RefreshError != nil {
-		resp.Diagnostics.Append(obstacle(*mine.RefreshError, old, want))
+		c.Obstacles = append(c.Obstacles, *mine.RefreshError)
 	}
-	now := effectiveOf(ctx, &was, &resp.Diagnostics)
-	update := plan.Update{Old: old, Want: want, Known: knownOf(now)}
-	if update.ErrorsNeedNodes() {
-		update.Nodes = r.agents(ctx, want)
-	}
-	for _, p := range update.Errors() {
-		resp.Diagnostics.Append(diags.Error(p))
-	}
-	if _, err := r.env.FindBinary(want.Binary); err != nil && !errors.Is(err, env.ErrUnknown) {
-		resp.Diagnostics.Append(obstacle(problem.From("The holdfast binary is missing", err, ""), old, want))
-	}
-	if resp.Diagnostics.HasError() {
-		return
-	}
-	machines, err := r.machines(ctx, m.ID.ValueString(), want.Location)
-	if err != nil && want.Location.String() != old.Location.String() && !run.IsUnreachable(err) { // for an unchanged location, the refresh reported the error
-		resp.Diagnostics.Append(diags.Error(problem.From("The machines cannot be used for the cluster", err, "Nothing was changed.")))
-		return
-	}
-	if p := plan.CheckForeignMachines(want, update.Known, machines); p != nil {
-		resp.Diagnostics.Append(diags.Error(*p))
-		return
-	}
-	warnOfNewCA(ctx, want, createdNodes(want, now), machines, req.Private, &resp.Diagnostics)
-	c := change{m.ID.ValueString(), old, want, now}
 	switch {
 	case !recorded: // an earlier release wrote the state, and -refresh=false skipped the refresh
 		rec = r.reobserve(ctx, c, rec)
@@ -138,160 +109,76 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 			return
 		}
 	}
-	cloud, err := r.cloud(ctx, want, c.id, now)
-	switch {
-	case err != nil && run.IsUnreachable(err) && len(rec.Settled(plan.Reconfigured(old, want))) > 0:
-		resp.Diagnostics.Append(diags.Error(problem.From(run.NoCloud, err, "The steps for the new configuration are unknown. Nothing was changed.")))
-		return
-	case err != nil && run.IsUnreachable(err): // the refresh reported the error
-	case err != nil:
-		for _, err := range run.Causes(err) {
-			p := problem.From("This change cannot be applied", err, "Nothing was changed.")
-			if want.Cloud != nil {
-				p = problem.From("This change cannot be applied on Compute Engine", err, "Nothing was changed.")
-				p.Next = join(p.Next, destroyHint)
-			}
-			resp.Diagnostics.Append(obstacle(p, old, want))
-		}
-		if resp.Diagnostics.HasError() {
-			return
-		}
+	c.Recorded = &rec.Baseline
+	r.planUpdate(ctx, c, &m, &was, req, resp)
+}
+
+// planUpdate plans a change whose configuration is fully known, and converts the result to attributes and diagnostics.
+func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Cluster, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	ds := &resp.Diagnostics
+	t := r.target(c.ID, c.Want)
+	var err error
+	if t.Binary, err = r.env.FindBinary(c.Want.Binary); err != nil && !errors.Is(err, env.ErrUnknown) {
+		c.Obstacles = append(c.Obstacles, problem.From("The holdfast binary is missing", err, ""))
 	}
-	oldIn, wantIn, err := r.withZones(ctx, old, want, m.ID.ValueString(), now)
-	nowhere := plan.CheckZones(oldIn, wantIn)
-	if nowhere != nil && !errors.Is(err, env.ErrUnknown) {
-		resp.Diagnostics.Append(diags.Error(*nowhere))
+	var given types.Map
+	var discarded diag.Diagnostics // unknown secrets are omitted from the dry run
+	discarded.Append(req.Config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
+	t.Secrets = model.SecretsOf(ctx, given, &discarded)
+
+	seen := run.ObserveUpdate(ctx, t, c.Update, plan.Observation{})
+	result := plan.Compute(c.Update, seen)
+	if report(result.Findings, ds); ds.HasError() {
 		return
 	}
-	base := r.baseline(c, rec, cloud)
-	ops, specs := plan.For(c.id, oldIn, wantIn, base), base.Specs(c.id, old, want)
-	if mine.Restore {
-		ops = ops.With(plan.Setup(want)...)
+	warnOfNewCA(ctx, c.Want, c.Created, seen.Machines, req.Private, ds)
+
+	now := c.now
+	if c.Want.Location.Remote() { // a local cluster gets a new binary with its next change
+		now = withUpgrades(now, result.Operations)
 	}
-	if want.Location.Remote() { // a local cluster gets a new binary with its next change
-		now = withUpgrades(now, ops)
-	}
-	m.Location = types.StringValue(want.Location.String())
-	resp.Diagnostics.Append(planComputed(ctx, &m, &was, want, now, specs, plan.Moves(old, want))...)
+	m.Location = types.StringValue(c.Want.Location.String())
+	ds.Append(planComputed(ctx, m, was, c.Want, now, result.Specs, plan.Moves(c.Old, c.Want))...)
 	m.PlannedOperations, m.CACertificate = was.PlannedOperations, was.CACertificate
-	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
+	ds.Append(resp.Plan.Set(ctx, m)...)
 	keepUnrepairable(ctx, req, resp)
 	changes := !resp.Plan.Raw.Equal(req.State.Raw)
 	if changes {
-		if p := r.checkBinary(ctx, c, ops); p != nil {
-			if resp.Diagnostics.Append(obstacle(*p, old, want)); resp.Diagnostics.HasError() { // after a warning, the apply refuses it
-				return
-			}
+		if report(result.OnApply, ds); ds.HasError() {
+			return
 		}
-		planCA(ctx, &m, &was, old, req.Private, &resp.Diagnostics)
-		m.PlannedOperations = listOf(ctx, ops.Lines(), &resp.Diagnostics)
-		if nowhere != nil {
+		planCA(ctx, m, was, c.Old, req.Private, ds)
+		m.PlannedOperations = listOf(ctx, result.Operations.Lines(), ds)
+		if result.Unplaced {
 			m.PlannedOperations = types.ListUnknown(types.StringType)
 		}
-		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
-		store(ctx, resp.Private, approvedKey, ops, &resp.Diagnostics)
+		ds.Append(resp.Plan.Set(ctx, m)...)
+		store(ctx, resp.Private, approvedKey, result.Operations, ds)
 	}
-	if replanning {
-		return
-	}
-	update.Old, update.Want = oldIn, wantIn
-	if update.Nodes == nil && update.WarningsNeedNodes() {
-		update.Nodes = r.agents(ctx, want)
-	}
-	warn(update.Warnings(specs), &resp.Diagnostics)
-	if changes {
-		warn(ops.Warnings(want), &resp.Diagnostics)
-		if cloud != nil { // the project responds
-			warn(r.cloudNotices(ctx, want, c.id, createdNodes(want, now)), &resp.Diagnostics)
-		}
-	} else if cloud != nil {
-		warn(r.loginNotices(ctx, want, c.id, createdNodes(want, now)), &resp.Diagnostics)
-	}
-	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machineSettings(old), machineSettings(want)) {
-		maps.DeleteFunc(cloud, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) }) // listed already
-		warn(r.dryRun(ctx, want, want.NodeSpecs(c.id, machines), req.Config, cloud), &resp.Diagnostics)
+	switch {
+	case c.Replanning, seen.Platform == nil: // no warning is shown, or the project does not respond
+	case changes:
+		warn(r.cloudNotices(ctx, c.Want, c.ID, c.Created), ds)
+	default:
+		warn(r.loginNotices(ctx, c.Want, c.ID, c.Created), ds)
 	}
 }
 
-// agents returns the current status of the nodes, which the state does not record. It returns nil if the location cannot
-// be opened.
-func (r *Resource) agents(ctx context.Context, want spec.Cluster) observe.Nodes {
-	p, err := r.env.Open(want.Location)
-	if err != nil {
-		return nil // the apply reports the error
+// target opens the platforms of configuration d for a plan. Where that fails, the apply reports the error, except for an
+// invalid configuration of Compute Engine.
+func (r *Resource) target(id string, d spec.Cluster) (t run.Target) {
+	if p, err := r.env.Open(d.Location); err == nil {
+		expect(p, id)
+		t.Location = p
 	}
-	return observe.Agents(ctx, p, want.Names())
-}
-
-// dryRun sends the agents a dry run of a configuration that changes their machines, and returns what they would do
-// as warnings. Operations that were already pending appear in "effective".
-func (r *Resource) dryRun(ctx context.Context, want spec.Cluster, specs map[string]*agentapi.Spec, config tfsdk.Config, cloud platform.Pending) []problem.Error {
-	if !want.Location.Remote() {
-		return nil
+	switch p, err := r.open(d); {
+	case err == nil:
+		expect(p, id)
+		t.Platform = p
+	case errors.Is(err, env.ErrUnknown):
+		t.Deferred = true
+	case d.Cloud != nil:
+		t.Err = err
 	}
-	p, err := r.env.Open(want.Location)
-	if err != nil {
-		return nil // the apply reports the error
-	}
-	var given types.Map
-	var ds diag.Diagnostics // discarded: unknown secrets are omitted from the dry run
-	ds.Append(config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
-	would, refused := observe.DryRuns(ctx, p, specs, model.SecretsOf(ctx, given, &ds))
-	return plan.DryRun(would, refused, cloud.Lines())
-}
-
-// cloud returns the steps that the platform would perform on the machines and disks that it manages.
-func (r *Resource) cloud(ctx context.Context, want spec.Cluster, id string, now map[string]effectiveNode) (platform.Pending, error) {
-	p, err := r.open(want)
-	if err != nil {
-		if want.Cloud == nil || errors.Is(err, env.ErrUnknown) {
-			err = nil // the apply reports the error
-		}
-		return nil, err
-	}
-	return platform.PendingOf(ctx, p, want.Platform(id, "", createdNodes(want, now)))
-}
-
-// withZones returns both configurations with zones filled in for the nodes that specify no zone: the current zone of an
-// existing node, or the planned zone of a new one.
-func (r *Resource) withZones(ctx context.Context, old, want spec.Cluster, id string, now map[string]effectiveNode) (oldIn, wantIn spec.Cluster, err error) {
-	if len(old.Unplaced())+len(want.Unplaced()) == 0 {
-		return old, want, nil
-	}
-	p, err := r.open(want)
-	if err != nil {
-		return old, want, err
-	}
-	zones, err := platform.PlacesOf(ctx, p, want.Platform(id, "", createdNodes(want, now)))
-	return old.WithZones(zones), want.WithZones(zones), err
-}
-
-// machineSettings returns the parts of a configuration that affect the machines rather than the engines.
-func machineSettings(d spec.Cluster) []any {
-	disks := map[string][]platform.Device{}
-	for name, n := range d.Nodes {
-		disks[name] = append(slices.Clone(n.Stores), n.SideDisk)
-	}
-	return []any{d.Provision, d.TLS, d.Stores, d.SideDiskGB, disks, d.Cloud, d.Backup}
-}
-
-// machines returns the existing machines. It returns nil if they cannot be observed, in which case their planned values
-// stay unchanged. It also returns nil for a partly destroyed cluster, which the refresh has reported. An error would
-// prevent the destroy from finishing, because Terraform plans before it destroys.
-func (r *Resource) machines(ctx context.Context, id string, l spec.Location) (map[string]platform.Machine, error) {
-	p, err := r.env.Open(l)
-	if err != nil {
-		return nil, nil //nolint:nilerr // the apply reports the error
-	}
-	expect(p, id)
-	machines, err := p.Observe(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(machines) == 0 {
-		if _, dying, ok, err := p.Adopt(ctx); err != nil || !ok && dying == id {
-			return nil, err
-		}
-	}
-	return machines, nil
+	return t
 }

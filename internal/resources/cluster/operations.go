@@ -19,65 +19,49 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// change is a change of an existing cluster from one configuration to another.
+// change is an update with the value of the "effective" attribute before it.
 type change struct {
-	id        string
-	old, want spec.Cluster
-	now       map[string]effectiveNode // the value of the "effective" attribute before the change
+	plan.Update
+	now map[string]effectiveNode
 }
 
-// baseline returns what the operations of a change start from. The baseline in rec is relative to the old configuration, so
-// the binary and the cloud steps are replaced where the new one differs. cloud are the platform's steps for the new one.
-func (r *Resource) baseline(c change, rec record, cloud platform.Pending) plan.Baseline {
-	b := rec.Reconfigure(plan.Reconfigured(c.old, c.want), cloud)
-	if c.want.Binary != c.old.Binary || b.Binary == "" {
-		b.Binary = r.binarySum(c.want)
-	}
-	return b
+func newChange(id string, old, want spec.Cluster, now map[string]effectiveNode) change {
+	return change{plan.Update{ID: id, Old: old, Want: want, Known: knownOf(now), Created: createdNodes(want, now), Tolerate: tolerance(old, want)}, now}
 }
 
-// checkBinary returns an error if the operations install a binary that cannot serve the cluster.
-func (r *Resource) checkBinary(ctx context.Context, c change, ops plan.Operations) *problem.Error {
-	if len(ops.Of(plan.KindUpgrade)) == 0 {
-		return nil
+// cloud returns the steps that the platform would perform for configuration d, which is c.Old or c.Want.
+func (r *Resource) cloud(ctx context.Context, c change, d spec.Cluster) (seen plan.Observation) {
+	if p, err := r.open(d); err == nil { // the plan or the apply reports an error
+		run.ObservePlatform(ctx, p, d.Platform(c.ID, "", createdNodes(d, c.now)), &seen)
 	}
-	binary, err := r.env.FindBinary(c.want.Binary)
-	if err != nil {
-		return nil //nolint:nilerr // the plan reports it separately
-	}
-	p, err := r.open(c.want)
-	if err != nil {
-		return nil //nolint:nilerr // the apply checks the binary again
-	}
-	expect(p, c.id)
-	return run.CheckBinary(ctx, p, c.id, c.want, binary)
+	return seen
 }
 
 // reobserve returns the record that a refresh would write now.
 func (r *Resource) reobserve(ctx context.Context, c change, last record) record {
-	p, err := r.open(c.old)
+	p, err := r.open(c.Old)
 	if err != nil { // the apply reports it, unless the new configuration fixes it
-		return record{Baseline: last.Next(c.id, c.old, plan.Observation{PlatformUnknown: true})}
+		return record{Baseline: last.Next(c.ID, c.Old, plan.Observation{PlatformUnknown: true})}
 	}
-	expect(p, c.id)
-	_, rec := r.observe(ctx, p, c.id, c.old, c.now, last)
+	expect(p, c.ID)
+	_, rec := r.observe(ctx, p, c.ID, c.Old, c.now, last)
 	return rec
 }
 
 // cloudMoved returns an error if the cloud resources that a change reconfigures differ from the record. Their steps are
 // the only ones that are computed from a new observation, and they would differ from those in a saved plan.
 func (r *Resource) cloudMoved(ctx context.Context, c change, rec record) *problem.Error {
-	names := rec.Settled(plan.Reconfigured(c.old, c.want))
+	names := rec.Settled(plan.Reconfigured(c.Old, c.Want))
 	if len(names) == 0 {
 		return nil
 	}
-	current, err := r.cloud(ctx, c.old, c.id, c.now)
-	if err != nil && run.IsUnreachable(err) {
-		return new(problem.From(run.NoCloud, err, "Nothing was changed."))
+	current := r.cloud(ctx, c, c.Old)
+	if current.Unanswered != nil {
+		return new(problem.From(plan.NoCloud, current.Unanswered, "Nothing was changed."))
 	}
 	moved := platform.Pending{}
 	for _, name := range names {
-		if !slices.Equal(current[name], rec.Platform[name]) {
+		if !slices.Equal(current.Platform[name], rec.Platform[name]) {
 			moved[name] = []platform.Step{{Text: "its cloud resources have changed"}}
 		}
 	}
@@ -91,12 +75,13 @@ const planAgain = "Nothing was changed. Plan again, without -refresh=false, and 
 
 // stale returns an error if the cluster now needs operations with effects that the approved ones do not show.
 func (r *Resource) stale(ctx context.Context, c change, last record, approved plan.Operations) *problem.Error {
-	rec := r.reobserve(ctx, c, last)
-	var cloud platform.Pending
-	if len(plan.Reconfigured(c.old, c.want)) > 0 {
-		cloud, _ = r.cloud(ctx, c.want, c.id, c.now) // the apply reports the error
+	c.Recorded = new(r.reobserve(ctx, c, last).Baseline)
+	var seen plan.Observation
+	if len(plan.Reconfigured(c.Old, c.Want)) > 0 {
+		seen = r.cloud(ctx, c, c.Want)
 	}
-	unapproved := approved.Exceeding(plan.For(c.id, c.old, c.want, r.baseline(c, rec, cloud)))
+	seen.Binary = r.binarySum(c.Want)
+	unapproved := approved.Exceeding(c.Operations(seen))
 	if len(unapproved) == 0 {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
@@ -28,19 +29,17 @@ import (
 //   - For an unprotected cluster with an unchanged configuration, the plan reports as warnings the problems that would
 //     fail an apply. Terraform runs such a plan before a destroy, which an error would block.
 
-const destroyHint = "To delete the cluster and its data, set deletion_protection = false and apply, then run terraform destroy."
-
 // stateRmHint is the remedy when no machine responds, because a total loss is then indistinguishable from an outage.
 const stateRmHint = "If all machines are permanently lost, remove the cluster from the state with terraform state rm. " +
 	"To restore it on other machines, then set restore_from and apply."
 
-// obstacle returns the diagnostic for a problem that would fail an apply. It is only a warning if the cluster is
-// unprotected and its configuration is unchanged, so that a destroy can proceed.
-func obstacle(p problem.Error, old, want spec.Cluster) diag.Diagnostic {
+// tolerance returns which problems a plan reports as warnings although they would fail an apply: all of them if the
+// cluster is unprotected and its configuration is unchanged, so that a destroy can proceed.
+func tolerance(old, want spec.Cluster) plan.Tolerance {
 	if !want.Protected && reflect.DeepEqual(old, want) {
-		return diags.Warning(p)
+		return plan.TolerateAll
 	}
-	return diags.Error(p)
+	return plan.TolerateNothing
 }
 
 // onlyUnprotects reports whether the only change from old to want is that deletion protection is disabled.

@@ -50,23 +50,21 @@ func observeCluster(ctx context.Context, p platform.Platform, id, program string
 	}
 	v.endpoints, v.specs = d.Endpoints(machines), d.NodeSpecs(id, machines)
 	v.instances = instancesOf(d, machines)
-	var pending observe.Pending
-	var cloud platform.Pending
-	var unasked error
+	v.seen.Machines = machines
 	var wg sync.WaitGroup
-	wg.Go(func() { pending = observe.Pendings(ctx, p, d.Names()) })
-	wg.Go(func() { cloud, unasked = platform.PendingOf(ctx, p, d.Platform(id, "", createdNodes(d, last))) })
-	nodes := observe.Settled(ctx, p, d.Names())
+	wg.Go(func() { v.seen.Pending = observe.Pendings(ctx, p, d.Names()) })
+	wg.Go(func() { run.ObservePlatform(ctx, p, d.Platform(id, "", createdNodes(d, last)), &v.seen) })
+	v.seen.Nodes = observe.Settled(ctx, p, d.Names())
 	wg.Wait()
-	v.seen = plan.Observation{Machines: machines, Nodes: nodes, Pending: pending, Platform: cloud, PlatformUnknown: unasked != nil && run.IsUnreachable(unasked)}
+	nodes, pending, cloud := v.seen.Nodes, v.seen.Pending, v.seen.Platform
 	v.health = nodes.Health()
 	v.ready = v.health.Ready
 	for _, name := range d.Names() {
 		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).withPlatformSteps(platformLines(d.Location, cloud[name])).upgraded(nodes[name], program)
 	}
 	v.pending = platformLines(d.Location, cloud[""])
-	if unasked != nil && run.IsUnreachable(unasked) && err == nil { // the plan reports other errors
-		v.warnings = append(v.warnings, problem.From(run.NoCloud, unasked, "The plan does not show what an apply would do on them."))
+	if v.seen.Unanswered != nil && err == nil { // the plan reports other errors
+		v.warnings = append(v.warnings, plan.PlatformUnanswered(d, v.seen.Unanswered))
 	}
 	v.warnings = append(v.warnings, plan.HealthWarnings(v.health)...)
 	if p := plan.BlockingProblems(pending); p != nil {

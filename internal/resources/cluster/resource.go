@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -83,6 +84,13 @@ func setIdentity(ctx context.Context, id *tfsdk.ResourceIdentity, l spec.Locatio
 	}
 }
 
+func report(f plan.Findings, ds *diag.Diagnostics) {
+	for _, p := range f.Errors {
+		ds.Append(diags.Error(p))
+	}
+	warn(f.Warnings, ds)
+}
+
 func warn(all []problem.Error, ds *diag.Diagnostics) {
 	for _, p := range all {
 		ds.Append(diags.Warning(p))
@@ -143,9 +151,9 @@ func (r *Resource) open(d spec.Cluster) (platform.Platform, error) {
 }
 
 // plannedSettings returns the "settings" attribute of a plan.
-func plannedSettings(ctx context.Context, plan tfsdk.Plan, ds *diag.Diagnostics) types.Map {
+func plannedSettings(ctx context.Context, planned tfsdk.Plan, ds *diag.Diagnostics) types.Map {
 	var m types.Map
-	ds.Append(plan.GetAttribute(ctx, path.Root("settings"), &m)...)
+	ds.Append(planned.GetAttribute(ctx, path.Root("settings"), &m)...)
 	return m
 }
 

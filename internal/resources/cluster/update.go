@@ -62,7 +62,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if oldKnown {
-		if p := r.stale(limited, change{w.ID, old, w.Want, last}, rec, w.Plan); p != nil {
+		if p := r.stale(limited, newChange(w.ID, old, w.Want, last), rec, w.Plan); p != nil {
 			resp.Diagnostics.Append(diags.Error(*p))
 			return
 		}
