@@ -18,10 +18,12 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-framework/types/basetypes"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -97,7 +99,7 @@ func sshAttribute() schema.Attribute {
 				Validators: []validator.List{listvalidator.SizeAtLeast(1), listvalidator.NoNullValues()}},
 			"boot_timeout": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "How long an apply waits for a machine that may still be booting, as a Go duration. Default `2m`.",
-				Validators:          []validator.String{positiveDuration{}}},
+				Validators:          []validator.String{validate.Text(config.Duration)}},
 		},
 	}
 }
@@ -162,23 +164,5 @@ func (p *holdfast) opener(a Access, unknown string) func(map[string]spec.Machine
 			return nil, fmt.Errorf("%w: %s of the provider depends on a resource that does not exist yet", env.ErrUnknown, unknown)
 		}
 		return p.ssh(a, machines)
-	}
-}
-
-// positiveDuration validates that a string is a duration above zero.
-type positiveDuration struct{}
-
-func (positiveDuration) Description(context.Context) string {
-	return "a positive duration in Go syntax"
-}
-func (v positiveDuration) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
-
-func (positiveDuration) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
-	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
-		return
-	}
-	if d, err := time.ParseDuration(req.ConfigValue.ValueString()); err != nil || d <= 0 {
-		p := problem.Error{What: "Invalid duration", Why: fmt.Sprintf("%s = %q: this is not a positive duration", req.Path, req.ConfigValue.ValueString()), Next: "Write a number and a unit, such as 30s or 5m."}
-		resp.Diagnostics.AddAttributeError(req.Path, p.What, problem.Detail(p))
 	}
 }

@@ -180,6 +180,9 @@ type (
 	}
 )
 
+// Client reports whether the node is a client node (server = false).
+func (n Node) Client() bool { return n.Server != nil && !*n.Server }
+
 func deref[T any](p *T) T {
 	if p == nil {
 		var zero T

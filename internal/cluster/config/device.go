@@ -10,6 +10,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
+// store returns the node's own device for store i, or nil.
+func (n Node) store(i int) *Device {
+	if i < len(n.Stores) {
+		return &n.Stores[i]
+	}
+	return nil
+}
+
 // device returns the device for this disk on one node. The node's settings override the cluster's.
 func (o Disk) device(own *Device) platform.Device {
 	match, wipe := o.Match, o.Wipe

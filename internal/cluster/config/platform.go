@@ -4,65 +4,210 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"net"
+	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Kind is the name of an attribute that selects a platform.
-type Kind string
+// kind is the name of an attribute that selects a platform.
+type kind = string
 
-// The platforms.
 const (
-	OnLocal Kind = "local"
-	OnSSH   Kind = "ssh"
-	OnGCE   Kind = "gce"
+	onLocal kind = "local"
+	onSSH   kind = "ssh"
+	onGCE   kind = "gce"
 )
 
 // where describes each platform in messages.
-var where = map[Kind]string{OnLocal: "on this machine", OnSSH: "on machines over SSH", OnGCE: "on Compute Engine"}
+var where = map[kind]string{onLocal: "on this machine", onSSH: "on machines over SSH", onGCE: "on Compute Engine"}
 
-// CheckOnePlatform returns an error unless exactly one platform is given.
-func CheckOnePlatform(given []Kind) *problem.Error {
+// platformsOf lists the platforms of each attribute that does not apply to all. Its keys are as in rules.
+var platformsOf = map[string][]kind{
+	"Document.provision": {onSSH, onGCE}, "Document.provision_secrets": {onSSH, onGCE},
+	"Document.addresses": {onSSH, onGCE}, "Document.verify_incoming": {onSSH, onGCE}, "Node.cluster_address": {onSSH, onGCE},
+
+	"Node.address": {onSSH}, "Node.port": {onSSH}, "Node.user": {onSSH}, "Node.host_keys": {onSSH}, "Node.stores": {onSSH}, "Node.side_disk": {onSSH},
+	"Disk.match": {onSSH}, "Disk.wipe": {onSSH},
+
+	"Node.zone": {onGCE}, "Node.subnetwork": {onGCE}, "Node.machine_type": {onGCE}, "Node.image": {onGCE}, "Node.data_disk_type": {onGCE},
+	"Disk.type": {onGCE}, "Disk.iops": {onGCE}, "Disk.throughput": {onGCE},
+}
+
+// serverOnly maps each server-only node attribute to the reason why a client cannot have it.
+var serverOnly = map[string]string{
+	"voter": "a client never votes", "raft_logstore": "a client has no raft log", "stores": "a client holds no data", "side_disk": "a client has no log that could fail over",
+	"data_disk_type": "a client has no data disk", "replace_store": "a client has no store", "locality": "only servers report a locality",
+}
+
+// choosePlatform sets v.platform, or refuses a configuration that does not have exactly one.
+func (v *validator) choosePlatform() {
+	if !v.known("local.#", "ssh.#", "gce.#") {
+		return
+	}
+	given := slices.DeleteFunc([]kind{onLocal, onSSH, onGCE}, func(k kind) bool { return !v.Set[k] })
 	if len(given) == 1 {
-		return nil
+		v.platform = given[0]
+		return
 	}
 	why := "none of local, ssh and gce is set"
 	if len(given) > 1 {
-		why = "the configuration sets " + join(given, " and ")
+		why = "the configuration sets " + strings.Join(given, " and ")
 	}
-	return &problem.Error{What: "Exactly one of local, ssh or gce is required", Why: why,
-		Next: "Set one of them: local = { directory = … } for this machine, ssh = { user = … } and nodes.NAME.address for existing machines, gce = { project = …, zones = […] } to create machines."}
+	v.refuse("", "Exactly one of local, ssh or gce is required", why,
+		"Set one of them: local = { directory = … } for this machine, ssh = { user = … } and nodes.NAME.address for existing machines, gce = { project = …, zones = […] } to create machines.")
 }
 
-// PlatformAttributes lists the platforms to which each platform-specific attribute applies. Node and disk attributes are keyed by
-// their last path element.
-var PlatformAttributes = struct{ Cluster, Node, Disk map[string][]Kind }{
-	Cluster: map[string][]Kind{"provision": {OnSSH, OnGCE}, "provision_secrets": {OnSSH, OnGCE},
-		"addresses": {OnSSH, OnGCE}, "verify_incoming": {OnSSH, OnGCE}},
-	Node: map[string][]Kind{
-		"address": {OnSSH}, "port": {OnSSH}, "user": {OnSSH}, "host_keys": {OnSSH}, "stores": {OnSSH}, "side_disk": {OnSSH}, "cluster_address": {OnSSH, OnGCE},
-		"zone": {OnGCE}, "subnetwork": {OnGCE}, "machine_type": {OnGCE}, "image": {OnGCE}, "data_disk_type": {OnGCE},
-	},
-	Disk: map[string][]Kind{"match": {OnSSH}, "wipe": {OnSSH}, "type": {OnGCE}, "iops": {OnGCE}, "throughput": {OnGCE}},
+// checkPlatformOf refuses an attribute that is set but applies to another platform.
+func (v *validator) checkPlatformOf(at, key string) {
+	if of := platformsOf[key]; of != nil && v.platform != "" && !slices.Contains(of, v.platform) {
+		v.refuse(at, "This attribute applies to another platform", fmt.Sprintf("%s is set, but the cluster is %s: %s", at, where[v.platform], v.platform),
+			"Remove it, or use "+strings.Join(of, " or ")+".")
+	}
 }
 
-// CheckPlatformAttribute returns an error if the attribute at, which applies to the platforms in of, is set on a cluster of another
-// platform k.
-func CheckPlatformAttribute(at string, of []Kind, k Kind) *problem.Error {
-	if slices.Contains(of, k) {
+// checkNodes checks the names of the nodes, and what each needs for its role and its platform.
+func (v *validator) checkNodes() {
+	var names []string // of the nodes whose attributes are known to be set or not
+	for _, name := range slices.Sorted(maps.Keys(v.Nodes)) {
+		at := "nodes." + name
+		if p := nodeName(name); p != nil {
+			v.refuse(at, p.What, fmt.Sprintf("nodes[%q]: %s", name, p.Why), p.Next)
+		}
+		if v.known(at + ".#") {
+			names = append(names, name)
+		}
+		for _, attribute := range slices.Sorted(maps.Keys(serverOnly)) {
+			if field := at + "." + attribute; v.Nodes[name].Client() && v.Set[field] {
+				v.refuse(field, "This attribute applies only to servers", fmt.Sprintf("%s is set, but %s.server is false: %s", field, at, serverOnly[attribute]),
+					"Remove it, or make the node a server.")
+			}
+		}
+	}
+	switch v.platform {
+	case onSSH:
+		v.checkMachines(names)
+	case onGCE:
+		v.checkCloud(names)
+	}
+}
+
+// checkMachines checks the connection settings and the disks of SSH machines.
+func (v *validator) checkMachines(names []string) {
+	targets, addresses := map[string]string{}, map[string]string{}
+	for _, name := range names {
+		n, at := v.Nodes[name], "nodes."+name+"."
+		if !n.Client() {
+			v.checkDisks(name)
+		}
+		if !v.Set[at+"user"] && !v.Set["ssh.user"] {
+			v.refuse(at+"user", "No user", fmt.Sprintf("neither nodes.%s.user nor ssh.user is set", name), "Set ssh.user to root, or to a user with passwordless sudo.")
+		}
+		if !v.Set[at+"address"] {
+			v.refuse(at+"address", "No address", fmt.Sprintf("nodes.%s.address is not set, but the cluster is reached over SSH", name), "Write the name or IP address of the machine.")
+			continue
+		}
+		if n.Address != nil && v.known(at+"port", "ssh.port") { // an unknown address is nil
+			target := net.JoinHostPort(spec.Normal(*n.Address), strconv.FormatInt(*cmp.Or(n.Port, &v.SSH.Port), 10))
+			if other, ok := targets[target]; ok {
+				v.refuse(at+"address", "Two nodes on one machine", fmt.Sprintf("nodes.%s and nodes.%s are both at %s", other, name, target), "Use a separate machine for each node.")
+				continue
+			}
+			targets[target] = name
+		}
+		cluster := cmp.Or(n.ClusterAddress, n.Address)
+		if cluster == nil || !v.known(at+"cluster_address") {
+			continue
+		}
+		if _, err := netip.ParseAddr(*cluster); n.ClusterAddress == nil && err != nil {
+			v.refuse(at+"cluster_address", "No IP address", fmt.Sprintf("nodes.%s.address = %q is a host name, but the servers identify each other by IP address", name, *cluster),
+				"Set cluster_address to the IP address at which the other machines reach it.")
+		}
+		address := spec.Normal(*cluster)
+		if other, ok := addresses[address]; ok {
+			v.refuse(at+"cluster_address", "Two nodes with the same address", fmt.Sprintf("nodes.%s and nodes.%s both have the cluster address %s", other, name, address), "Use a separate address for each node.")
+			continue
+		}
+		addresses[address] = name
+	}
+}
+
+// checkDisks refuses a server that lists more disks than the cluster has stores, or that selects one device twice.
+func (v *validator) checkDisks(name string) {
+	n, at := v.Nodes[name], "nodes."+name
+	if len(n.Stores) > len(v.Stores) && v.known("stores.#") {
+		v.refuse(at+".stores", "More disks than stores", fmt.Sprintf("%s.stores has %d disks, but every node has %d stores", at, len(n.Stores), len(v.Stores)), "Add stores, or remove disks.")
+	}
+	seen := map[agentapi.DiskMatch]string{}
+	check := func(field, ownField string, disk Disk, own *Device) {
+		if v.Set[ownField+".match"] {
+			field = ownField
+		}
+		match := disk.device(own).Match
+		if match == (agentapi.DiskMatch{}) || !v.known(field+".match", ownField+".match") {
+			return
+		}
+		if other, twice := seen[match]; twice {
+			v.refuse(field+".match", "One disk for two purposes", fmt.Sprintf("on node %s, %s.match and %s.match are identical", name, other, field),
+				"Use a separate device for each store and for the side disk.")
+			return
+		}
+		seen[match] = field
+	}
+	for i, s := range v.Stores {
+		check(fmt.Sprintf("stores.%d.disk", i), fmt.Sprintf("%s.stores.%d", at, i), s.Disk, n.store(i))
+	}
+	check("side_disk", at+".side_disk", v.SideDisk, n.SideDisk)
+}
+
+// checkCloud checks the name and the required attributes of a Compute Engine cluster. The platform validates the rest
+// once all values are known.
+func (v *validator) checkCloud(names []string) {
+	if p := CloudName("cluster name")(v.Name); p != nil && v.Name != "" {
+		v.refuse("name", p.What, fmt.Sprintf("name = %q: it is the prefix of machine and disk names, and %s", v.Name, p.Why), "Use another one.")
+	}
+	for i, zone := range v.GCE.Zones {
+		if zone != "" && slices.Contains(v.GCE.Zones[:i], zone) {
+			v.refuse("gce.zones", "Invalid zone", fmt.Sprintf("gce.zones lists %q twice", zone), "List each zone once.")
+		}
+	}
+	for _, name := range names {
+		for _, required := range []struct{ own, shared, next string }{
+			{"zone", "gce.zones", "Set gce.zones, over which the nodes are spread, or the zone of every node."},
+			{"machine_type", "gce.machine_type", "Set gce.machine_type, for example to n2-standard-4."},
+			{"subnetwork", "gce.network", "Set gce.network, or the subnetwork of every node."},
+		} {
+			if at := "nodes." + name + "." + required.own; !v.Set[at] && !v.Set[required.shared] {
+				v.refuse(at, "Missing required argument", fmt.Sprintf("neither %s nor %s is set", at, required.shared), required.next)
+			}
+		}
+	}
+}
+
+// backupAccess warns of a Cloud Storage bucket that machines on Compute Engine have no credentials for. It is not an error,
+// because an image or a provisioning step can set GOOGLE_APPLICATION_CREDENTIALS for the engine.
+func (v *validator) backupAccess() (all []problem.Error) {
+	if v.platform != onGCE || v.Set["gce.service_account"] || v.Set["backup.credentials_file"] || !v.known("backup.#") {
 		return nil
 	}
-	return &problem.Error{Field: at, What: "This attribute applies to another platform", Why: fmt.Sprintf("%s is set, but the cluster is %s: %s", at, where[k], k),
-		Next: "Remove it, or use " + join(of, " or ") + "."}
-}
-
-func join(kinds []Kind, with string) string {
-	var names []string
-	for _, k := range kinds {
-		names = append(names, string(k))
+	for _, use := range []struct{ field, url, what string }{
+		{"backup.destination", deref(v.Backup).Destination, "Backups will fail"},
+		{"restore_from", v.RestoreFrom, "A restore will fail"},
+	} {
+		if strings.HasPrefix(use.url, "gs://") {
+			all = append(all, problem.Error{Field: use.field, What: use.what + " without credentials",
+				Why: use.field + " is a Cloud Storage bucket, but the machines have no service account and backup.credentials_file is not set",
+				Next: "Set gce.service_account to an account with the role Storage Object User on the bucket, or set backup.credentials_file. " +
+					"Neither is needed if the engine's environment has GOOGLE_APPLICATION_CREDENTIALS."})
+		}
 	}
-	return strings.Join(names, with)
+	return all
 }

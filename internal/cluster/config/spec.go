@@ -60,11 +60,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 		}
 		node := spec.Node{Voter: n.Voter, LogStore: n.RaftLogStore.Over(c.RaftLogStore), ReplaceStore: deref(n.ReplaceStore), Locality: deref(n.Locality)}
 		for i, s := range c.Stores {
-			var own *Device
-			if i < len(n.Stores) {
-				own = &n.Stores[i]
-			}
-			node.Stores = append(node.Stores, s.Disk.device(own))
+			node.Stores = append(node.Stores, s.Disk.device(n.store(i)))
 		}
 		node.SideDisk = c.SideDisk.device(n.SideDisk)
 		d.Nodes[name] = node

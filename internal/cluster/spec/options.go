@@ -51,14 +51,6 @@ func openHTTPS(d Cluster) *problem.Error {
 		Next: `Set acl.enabled = "true" and acl.default_policy = "deny" in settings, or omit verify_incoming.`}
 }
 
-// CheckGossipKey returns an error unless the key and its version are both valid or both unset.
-func CheckGossipKey(key, version string) *problem.Error {
-	if e := agentapi.CheckGossipKey(key, version); e != nil {
-		return new(invalid(e))
-	}
-	return nil
-}
-
 // WithGossipKey returns the secrets of provisioning steps together with the gossip key, if there is one.
 func WithGossipKey(secrets agentapi.Secrets, key string) agentapi.Secrets {
 	if key == "" {

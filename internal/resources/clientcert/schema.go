@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
@@ -39,7 +40,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 					"Otherwise the following plan renews it."},
 			"ttl": schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(defaultTTL),
 				MarkdownDescription: ttlText + " Default `" + defaultTTL + "`, one year.", Validators: []validator.String{ttlValidator()}},
-			"renew_before": schema.StringAttribute{Optional: true, Validators: []validator.String{validate.Duration()},
+			"renew_before": schema.StringAttribute{Optional: true, Validators: []validator.String{validate.Text(config.Duration)},
 				MarkdownDescription: "How long before its expiry a plan renews the certificate. Default: a third of `ttl`. Apply more often than that."},
 			"certificate":   schema.StringAttribute{Computed: true, MarkdownDescription: certificateText},
 			"expires":       schema.StringAttribute{Computed: true, MarkdownDescription: expiresText},

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/authority"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
@@ -74,14 +75,14 @@ func notIssued(err error) problem.Error {
 }
 
 func nameValidator() validator.String {
-	return validate.Is("name", "Use a name such as orders-app.", pki.CheckClientName)
+	return validate.Text(config.Is("name", "Use a name such as orders-app.", pki.CheckClientName))
 }
 
 func ttlValidator() validator.String {
-	return validate.Is("ttl", "Use a number and a unit, such as 30m or 2160h.", func(text string) error {
+	return validate.Text(config.Is("ttl", "Use a number and a unit, such as 30m or 2160h.", func(text string) error {
 		if d, err := time.ParseDuration(text); err != nil || d < minTTL {
 			return fmt.Errorf("not a duration of at least %v", minTTL)
 		}
 		return nil
-	})
+	}))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
@@ -46,12 +47,12 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 	}
 	attributes := map[string]schema.Attribute{
 		"project": schema.StringAttribute{Required: true, MarkdownDescription: "Project of the image. A change builds a new image.",
-			Validators: []validator.String{validate.Project()}, PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplace()}},
+			Validators: []validator.String{validate.Text(config.Project)}, PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplace()}},
 		"name": schema.StringAttribute{Required: true, MarkdownDescription: "Prefix of the image's name, up to 52 characters; the suffix identifies the content. It must be unique among the " +
 			"`holdfast_image` resources of a project, because it identifies leftover build machines.",
-			Validators: []validator.String{validate.CloudName("name of an image")}},
+			Validators: []validator.String{validate.Text(config.CloudName("name of an image"))}},
 		"source_image": withDefault(defaultSource, "Path of the base image or image family: Linux with systemd, Google's guest agent and UEFI boot. A change builds a new "+
-			"image. A newer image in the family does not: see `triggers`.", validate.NotEmpty()),
+			"image. A newer image in the family does not: see `triggers`.", validate.Text(config.NotEmpty)),
 		"disk_gb": schema.Int64Attribute{Optional: true, MarkdownDescription: "Size of the image in GB. Default: that of the source. A change builds a new image.",
 			Validators: []validator.Int64{int64validator.Between(minDiskGB, maxDiskGB)}},
 		"provision": steps.Attribute("Steps that run on the build machine as root, in order, after the agent and engine are installed. Any change builds a new " +
@@ -63,18 +64,18 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 		"triggers": texts("Arbitrary strings that rebuild the image when they change. Use them for changes that Terraform cannot detect: a newer " +
 			"image in the source family, a changed secret, or a new `holdfast` binary."),
 
-		"family": optional("Family of the image. It can be changed in place.", validate.CloudName("family")),
+		"family": optional("Family of the image. It can be changed in place.", validate.Text(config.CloudName("family"))),
 		"labels": texts("Additional labels of the image. Its own labels start with `holdfast-`. They can be changed in place."),
 
-		"zone":         schema.StringAttribute{Required: true, MarkdownDescription: "Zone of the build machine. Changes to this or any other attribute of the build machine apply to the next build.", Validators: []validator.String{validate.Zone()}},
-		"machine_type": withDefault(defaultMachine, "Machine type of the build machine.", validate.CloudName("machine type")),
+		"zone":         schema.StringAttribute{Required: true, MarkdownDescription: "Zone of the build machine. Changes to this or any other attribute of the build machine apply to the next build.", Validators: []validator.String{validate.Text(config.Zone)}},
+		"machine_type": withDefault(defaultMachine, "Machine type of the build machine.", validate.Text(config.CloudName("machine type"))),
 		"network": optional("Name or path of the build machine's network. Terraform must be able to reach port 22 there. Optional if there is a "+
-			"`subnetwork`.", validate.NotEmpty()),
-		"subnetwork":       optional("Subnetwork of the build machine: its name in the zone's region, or its path. Default: the network's own.", validate.NotEmpty()),
-		"boot_disk_type":   optional("Type of the build machine's disk. Default: `pd-balanced`, or `hyperdisk-balanced` if the machine type requires it.", validate.CloudName("type of a disk")),
-		"tags":             schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Network tags of the build machine, such as one for which a firewall rule opens port 22.", Validators: []validator.List{listvalidator.ValueStringsAre(validate.CloudName("tag"))}},
+			"`subnetwork`.", validate.Text(config.NotEmpty)),
+		"subnetwork":       optional("Subnetwork of the build machine: its name in the zone's region, or its path. Default: the network's own.", validate.Text(config.NotEmpty)),
+		"boot_disk_type":   optional("Type of the build machine's disk. Default: `pd-balanced`, or `hyperdisk-balanced` if the machine type requires it.", validate.Text(config.CloudName("type of a disk"))),
+		"tags":             schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Network tags of the build machine, such as one for which a firewall rule opens port 22.", Validators: []validator.List{listvalidator.ValueStringsAre(validate.Text(config.CloudName("tag")))}},
 		"external_address": schema.BoolAttribute{Optional: true, Computed: true, Default: booldefault.StaticBool(false), MarkdownDescription: "Assign the build machine an external address, for Terraform's SSH connection and the steps' internet access. Default `false`."},
-		"user":             withDefault(defaultUser, "User to log in to the build machine as, which the guest agent creates with the provider's key.", validate.User()),
+		"user":             withDefault(defaultUser, "User to log in to the build machine as, which the guest agent creates with the provider's key.", validate.Text(config.UserName)),
 		"os_login":         schema.BoolAttribute{Optional: true, MarkdownDescription: "Log in to the build machine by OS Login, as `gce.os_login` of `holdfast_cluster` does."},
 
 		"id":            computed("`PROJECT/IMAGE`."),

@@ -9,10 +9,7 @@ import (
 	"maps"
 
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
-	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
 // Attribute returns the schema of "provision" for a single machine.
@@ -30,18 +27,18 @@ func OnNodes(text string) schema.Attribute {
 }
 
 func attribute(of string, more map[string]schema.Attribute) schema.Attribute {
-	text := func(s string, v ...validator.String) schema.StringAttribute {
-		return schema.StringAttribute{Optional: true, MarkdownDescription: s, Validators: v}
+	text := func(s string) schema.StringAttribute {
+		return schema.StringAttribute{Optional: true, MarkdownDescription: s}
 	}
 	values := func(s string) schema.MapAttribute {
 		return schema.MapAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: s}
 	}
 	attributes := map[string]schema.Attribute{
 		"name":         schema.StringAttribute{Required: true, MarkdownDescription: "Name of the step: letters, digits, dots, dashes and underscores. A renamed step counts as a new step."},
-		"pause_before": text("Time to wait before the step, as a Go duration.", validate.Duration()),
-		"timeout":      text("Timeout of each attempt. Default `5m`.", validate.Duration()),
+		"pause_before": text("Time to wait before the step, as a Go duration."),
+		"timeout":      text("Timeout of each attempt. Default `5m`."),
 		"retries":      schema.Int64Attribute{Optional: true, MarkdownDescription: "Number of retries after a failure. Default `0`."},
-		"backoff":      text("Delay before the first retry. It doubles with each retry, up to a minute. Default `1s`.", validate.Duration()),
+		"backoff":      text("Delay before the first retry. It doubles with each retry, up to a minute. Default `1s`."),
 		"then":         text("`all`: whenever this step runs, all later steps also run."),
 		"file": schema.SingleNestedAttribute{
 			Optional: true, MarkdownDescription: "A file with this content. Exactly one of `file` and `shell`.",
@@ -53,7 +50,7 @@ func attribute(of string, more map[string]schema.Attribute) schema.Attribute {
 				"secret_vars": values("Secret template variables: maps each variable to a name in `provision_secrets`."),
 				"owner":       text("Name or UID of the file's owner. Default: root."),
 				"group":       text("Name or GID of the file's group. Default: root's group."),
-				"mode":        text("Permissions, octal. Default `0644`, with secrets `0600`.", validate.FileMode()),
+				"mode":        text("Permissions, octal. Default `0644`, with secrets `0600`."),
 			},
 		},
 		"shell": schema.SingleNestedAttribute{

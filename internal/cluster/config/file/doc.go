@@ -6,7 +6,7 @@
 // with its line and attribute.
 //
 // A file is parsed into a textfile.Value (tree.go), decoded into the types of package config (fill.go), and then
-// validated (check.go).
+// validated by config.Validate.
 //
 // HCL is parsed by the same library as the engine's configuration. That library does not evaluate expressions, so
 // Terraform expressions are rejected rather than treated as literal text.

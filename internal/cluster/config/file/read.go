@@ -40,14 +40,10 @@ type Cluster struct {
 
 // document is a whole file.
 type document struct {
-	config.Cluster
-
-	Version        int64                       `tfsdk:"version"`
-	Secrets        map[string]string           `tfsdk:"provision_secrets"`
-	SecretsVersion *string                     `tfsdk:"provision_secrets_version"` // ignored: agents detect which secrets changed
-	GossipKey      string                      `tfsdk:"gossip_key"`
-	Certificates   map[string]agentapi.KeyPair `tfsdk:"tls_certificates"`
-	Timeouts       timeouts                    `tfsdk:"timeouts"`
+	config.Document
+	Version        int64    `tfsdk:"version"`
+	SecretsVersion *string  `tfsdk:"provision_secrets_version"` // ignored: agents detect which secrets changed
+	Timeouts       timeouts `tfsdk:"timeouts"`
 }
 
 type timeouts struct {
@@ -99,7 +95,7 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 	if unreadable != nil {
 		return nil, Problems{*unreadable}
 	}
-	d := document{Cluster: config.New(), Version: Version}
+	d := document{Document: config.Document{Cluster: config.New()}, Version: Version}
 	f.fill(tree, &d)
 	if d.Version != Version {
 		return nil, Problems{{Field: "version", What: "Unsupported file version", Why: fmt.Sprintf("version = %d, but this binary supports %d", d.Version, Version),
@@ -128,6 +124,31 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 		c.Cautions[i] = f.withLine(c.Cautions[i])
 	}
 	return c, nil
+}
+
+// check validates a decoded file and fills in c, which is complete only if no problem was recorded.
+func (f *filler) check(d *document, c *Cluster) {
+	if d.GCE != nil {
+		f.problems = Problems{{What: "gce is set", Why: "this command does not create machines on Compute Engine", Next: "Use Terraform, or use ssh for existing machines."}}
+		return
+	}
+	source := config.Source{Set: map[string]bool{}, ZeroIsUnset: true}
+	for at := range f.lines {
+		source.Set[at] = true
+	}
+	f.problems, c.Cautions = config.Validate(d.Document, source)
+	timeout := func(at, text string) time.Duration {
+		if p := config.Duration(text); p != nil && text != "" {
+			f.problems = append(f.problems, problem.Error{Field: at, What: p.What, Why: fmt.Sprintf("%s = %q: %s", at, text, p.Why), Next: p.Next})
+		}
+		limit, _ := time.ParseDuration(text) // zero selects the default
+		return limit
+	}
+	c.Create, c.Update, c.Delete = timeout("timeouts.create", d.Timeouts.Create), timeout("timeouts.update", d.Timeouts.Update), timeout("timeouts.delete", d.Timeouts.Delete)
+	var err error
+	if c.Spec, err = d.Spec(); err != nil && len(f.problems) == 0 {
+		f.problems = Problems{problem.Of(err)}
+	}
 }
 
 // sortedProblems returns the problems in file order, each with its line number.

@@ -8,12 +8,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
@@ -132,7 +129,6 @@ const maxSteps = agentapi.MaxBody / 2
 // corresponding check.
 func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 	var all []problem.Error
-	var readable []agentapi.Step
 	for i, s := range steps {
 		at := fmt.Sprintf("provision.%d.", i)
 		for _, list := range []struct {
@@ -155,13 +151,12 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 					Next: "Add it to provision_secrets, which is not stored in the plan or the state."})
 			}
 		}
-		readable = append(readable, withoutUnparsable(s))
 	}
 	if b, err := json.Marshal(steps); err == nil && len(b) > maxSteps {
 		all = append(all, problem.Error{Field: "provision", What: "The provisioning steps are too large", Why: fmt.Sprintf("the steps have %d bytes in total, and the limit is %d", len(b), maxSteps),
 			Next: "Fetch large files in a shell step."})
 	}
-	checked, err := provision.FromSpec(readable, nil)
+	checked, err := provision.FromSpec(steps, nil)
 	if err == nil {
 		err = provision.Validate(checked)
 	}
@@ -177,24 +172,6 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 		}
 	}
 	return append(all, problem.Error{Field: at, What: "Invalid provisioning step", Why: refused.Why, Next: refused.Next})
-}
-
-// withoutUnparsable returns s without unparsable durations and file mode. The schema's validators report those, and clearing them
-// lets the step's other errors surface.
-func withoutUnparsable(s agentapi.Step) agentapi.Step {
-	for _, text := range []*string{&s.PauseBefore, &s.Timeout, &s.Backoff} {
-		if _, err := time.ParseDuration(*text); err != nil {
-			*text = ""
-		}
-	}
-	if s.File != nil {
-		f := *s.File
-		if n, err := strconv.ParseUint(f.Mode, 8, 32); err != nil || n == 0 || fs.FileMode(n) > fs.ModePerm {
-			f.Mode = ""
-		}
-		s.File = &f
-	}
-	return s
 }
 
 func deref[T any](p *T) T {

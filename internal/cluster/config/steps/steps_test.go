@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Each error is reported at its attribute, and errors from the schema's validators are not repeated.
+// Each error is reported at its attribute.
 func TestProblems(t *testing.T) {
 	shell := func(change func(*agentapi.Step)) agentapi.Step {
 		s := agentapi.Step{Name: "packages", Shell: &agentapi.ShellStep{Inline: []string{"true"}}}
@@ -35,11 +35,9 @@ func TestProblems(t *testing.T) {
 		"secret and plain": {steps: []agentapi.Step{shell(same), file(func(f *agentapi.FileStep) {
 			f.Vars, f.SecretVars = map[string]string{"token": "x"}, map[string]string{"token": "t"}
 		})}, want: []string{`provision.1.file.secret_vars.token: that is not a secret also exists`}},
-		"two of one name": {steps: []agentapi.Step{shell(same), shell(same)}, want: []string{"provision.1.name: "}},
-		"reported by the schema": {steps: []agentapi.Step{
-			shell(func(s *agentapi.Step) { s.Timeout = "soon" }),
-			file(func(f *agentapi.FileStep) { f.Mode, f.Vars = "rw", map[string]string{"token": "x"} }),
-		}},
+		"two of one name":    {steps: []agentapi.Step{shell(same), shell(same)}, want: []string{"provision.1.name: "}},
+		"an invalid timeout": {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Timeout = "soon" })}, want: []string{"provision.0.timeout: "}},
+		"an invalid mode":    {steps: []agentapi.Step{file(func(f *agentapi.FileStep) { f.Mode = "rw" })}, want: []string{"provision.0.file.mode: "}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Problems(tc.steps, []string{"a", "b"}, []string{"t"})

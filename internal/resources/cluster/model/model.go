@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-framework/types/basetypes"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
@@ -154,7 +155,8 @@ func (m *Cluster) decodePlatform(ctx context.Context, c *config.Cluster, diags *
 // DesiredLocation returns the cluster's location. ok is false while it is unknown.
 func (m *Cluster) DesiredLocation(ctx context.Context, diags *diag.Diagnostics) (l spec.Location, ok bool) {
 	if !m.GCE.IsNull() { // the other attributes of gce may be unknown
-		project, ok := attribute[types.String](m.GCE, "project")
+		project, _ := m.GCE.Attributes()["project"].(types.String)
+		ok = !project.IsNull() && !project.IsUnknown()
 		return spec.Location{Project: project.ValueString(), Cluster: m.Name.ValueString()}, ok && !m.Name.IsUnknown()
 	}
 	var c config.Cluster
@@ -175,4 +177,14 @@ func (m *Cluster) DesiredLocation(ctx context.Context, diags *diag.Diagnostics) 
 func FullyKnown(ctx context.Context, v attr.Value) bool {
 	raw, err := v.ToTerraformValue(ctx)
 	return err == nil && raw.IsFullyKnown()
+}
+
+// SecretsOf decodes provision_secrets. The result must be sent only to the agents.
+func SecretsOf(ctx context.Context, given types.Map, ds *diag.Diagnostics) agentapi.Secrets {
+	if given.IsNull() || given.IsUnknown() {
+		return nil
+	}
+	secrets := agentapi.Secrets{}
+	ds.Append(given.ElementsAs(ctx, (*map[string]string)(&secrets), false)...)
+	return secrets
 }

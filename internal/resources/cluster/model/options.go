@@ -18,8 +18,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // optionValues holds the attributes of agentapi.Options, which may be unknown. The framework requires a field for each.
@@ -102,15 +100,4 @@ func ImportOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) 
 		ds.Append(state.SetAttribute(ctx, path.Root(name), v)...)
 	}
 	return ds
-}
-
-// gossipKeyProblems checks gossip_key and its version in a configuration, once both are known.
-func (m *Cluster) gossipKeyProblems() []problem.Error {
-	if m.GossipKey.IsUnknown() || m.GossipKeyVersion.IsUnknown() {
-		return nil
-	}
-	if p := spec.CheckGossipKey(m.GossipKey.ValueString(), m.GossipKeyVersion.ValueString()); p != nil {
-		return []problem.Error{*p}
-	}
-	return nil
 }

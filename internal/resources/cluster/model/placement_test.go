@@ -13,9 +13,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // A preferred locality is refused only if the locality of every server is known.
@@ -43,12 +40,11 @@ func TestPreferredLocalityWithUnknownValues(t *testing.T) {
 		if tc.gce {
 			ds.Append(state.SetAttribute(ctx, path.Root("gce").AtName("project"), "p")...)
 		}
-		var m Cluster
-		if ds.Append(state.Get(ctx, &m)...); ds.HasError() {
+		if ds.HasError() {
 			t.Fatal(ds)
 		}
-		found := spec.Contradictions(m.partialSpec(ctx))
-		if refused := slices.ContainsFunc(found, func(p problem.Error) bool { return p.Field == "leader_placement.preferred_locality" }); refused != tc.refused {
+		found := Validate(ctx, tfsdk.Config{Schema: s, Raw: state.Raw}).Errors()
+		if refused := slices.Contains(pathsOf(found), "leader_placement.preferred_locality"); refused != tc.refused {
 			t.Errorf("%s: %v", name, found)
 		}
 	}

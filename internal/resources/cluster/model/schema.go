@@ -5,27 +5,24 @@ package model
 
 import (
 	"context"
+	"fmt"
 	"maps"
+	"strings"
+	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework-timeouts/resource/timeouts"
-	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
-	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
-	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
-	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/booldefault"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/listdefault"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/planmodifier"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringdefault"
-	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
-// Schema returns the schema of holdfast_cluster.
+// Schema returns the schema of holdfast_cluster. The rules for its values are in package config, which [Validate] applies.
 func Schema(ctx context.Context) schema.Schema {
 	s := schema.Schema{
 		MarkdownDescription: "A replicated, strongly consistent key-value cluster: its nodes with their disks, host agents, engines and settings.\n\n" +
@@ -36,7 +33,6 @@ func Schema(ctx context.Context) schema.Schema {
 				Required: true,
 				MarkdownDescription: "Name of the cluster: up to 63 letters, digits and dashes, starting and ending with a letter or digit. It is recorded in " +
 					"every store, and cannot be changed after creation.",
-				Validators: []validator.String{clusterName()},
 			},
 			"local": schema.SingleNestedAttribute{
 				Optional: true,
@@ -48,7 +44,6 @@ func Schema(ctx context.Context) schema.Schema {
 						Required: true,
 						MarkdownDescription: "Absolute path of the directory for all files of one cluster, such as `abspath(\".holdfast\")`. It is created if necessary, " +
 							"and removed on destroy unless it contains other files. It cannot be changed after creation.",
-						Validators: []validator.String{absolutePath()},
 					},
 				},
 			},
@@ -58,14 +53,13 @@ func Schema(ctx context.Context) schema.Schema {
 				Required: true,
 				MarkdownDescription: "The nodes, keyed by name (a lowercase DNS label). Use an odd number of voters: an even number does not increase failure " +
 					"tolerance. Add and remove nodes in separate applies.",
-				Validators:   []validator.Map{mapvalidator.KeysAre(nodeName())},
 				NestedObject: schema.NestedAttributeObject{Attributes: nodeAttributes()},
 			},
 			"ports": object("Ports of every node, Consul's by default. Only `dns` can be changed after creation.", map[string]schema.Attribute{
 				"server": portAttribute(8300, "Port of the server RPC: raft and forwarding between nodes."),
 				"http":   portAttribute(8500, "Port of the HTTP API. With TLS, it listens on loopback by default."),
 				"https":  portAttribute(8501, "Port of the HTTPS API, if TLS is enabled."),
-				"dns": schema.Int64Attribute{Optional: true, Validators: []validator.Int64{int64validator.Between(1, 65535)},
+				"dns": schema.Int64Attribute{Optional: true,
 					MarkdownDescription: "Port on which every node serves DNS at `addresses.dns`, such as `8600`. At least `1024`. By default, DNS is disabled. A change restarts the engines one at a time."},
 			}),
 			"http_hosts": schema.ListAttribute{
@@ -73,13 +67,11 @@ func Schema(ctx context.Context) schema.Schema {
 				MarkdownDescription: "Host names that clients may use for the plain HTTP API, such as that of a proxy or tunnel. IP addresses, `localhost` and " +
 					"the loopback names in a node's `/etc/hosts` are always allowed, as is every name in the certificate over TLS. Other " +
 					"names are rejected to prevent DNS rebinding. `*` allows every name. A change causes a rolling restart.",
-				Validators: []validator.List{listvalidator.SizeAtLeast(1), listvalidator.ValueStringsAre(httpHost())},
 			},
 			"stores": schema.ListNestedAttribute{
 				Optional: true, Computed: true,
 				MarkdownDescription: "The stores of each node. Each is a directory on its own data disk and holds one partition; the first holds the partition " +
 					"`default`. Default: one store.",
-				Validators:   []validator.List{listvalidator.SizeAtLeast(1)},
 				NestedObject: schema.NestedAttributeObject{Attributes: storeAttributes()},
 				Default:      listdefault.StaticValue(oneStore()),
 			},
@@ -93,7 +85,6 @@ func Schema(ctx context.Context) schema.Schema {
 					MarkdownDescription: "`side-disk`: fail over to the side disk; for nodes with one store. `among-stores`: each store's log fails over to the " +
 						"next store; for nodes with two or more. `disabled` (the default): writes wait for the disk. A change causes a rolling " +
 						"restart, and first drains the previous failover directory. To toggle failover without a restart, see `settings`.",
-					Validators: []validator.String{oneOf(agentapi.Modes...)},
 				},
 			}),
 			"settings": schema.MapAttribute{
@@ -101,14 +92,12 @@ func Schema(ctx context.Context) schema.Schema {
 				MarkdownDescription: "Cluster settings by name. They are replicated and change without a restart. The map is authoritative: a setting changed " +
 					"outside Terraform shows as drift, and the next apply restores it. An omitted setting has its default, except that " +
 					"omitted ACL settings keep their values. Once set, an ACL setting cannot be removed from the map. " + settingsList() + " A threshold above `storage.max_sync_duration` turns failover off without a restart; a lower one turns it on again.",
-				Validators: []validator.Map{settingsValidator{}},
 			},
 			"backup": backupAttribute(),
 			"log": object("Logging configuration of the engines.", map[string]schema.Attribute{
 				"level": schema.StringAttribute{
 					Optional: true, Computed: true, Default: stringdefault.StaticString("info"),
 					MarkdownDescription: "`trace`, `debug`, `info`, `warn` or `error`. Takes effect without a restart. Default `info`.",
-					Validators:          []validator.String{oneOf(agentapi.LogLevels...)},
 				},
 				"buffering": bufferingAttribute(),
 			}),
@@ -139,7 +128,6 @@ func Schema(ctx context.Context) schema.Schema {
 					"intact backup, or the path of a snapshot where Terraform runs. The cluster accepts no clients until the restore is " +
 					"complete, and the next apply resumes an interrupted one. Existing keys are never replaced. See [disaster " +
 					"recovery](../guides/disaster-recovery.md).",
-				Validators: []validator.String{stringvalidator.LengthAtLeast(1)},
 			},
 			"restore_identity": restoreIdentityAttribute(),
 			"restore_keep_acls": schema.BoolAttribute{
@@ -184,7 +172,6 @@ func nodeAttributes() map[string]schema.Attribute {
 			Optional: true,
 			MarkdownDescription: "Location of the server, such as `region=us-east4,zone=us-east4-a`. If all voters have one, the status warns when the loss of one location would stop the cluster. " +
 				"A change restarts the engine. With `gce`, it defaults to the zone; a running engine adopts that default at its next restart, and is not restarted for it.",
-			Validators: []validator.String{validate.NotEmpty()},
 		},
 		"replace_store": schema.StringAttribute{
 			Optional: true,
@@ -192,7 +179,6 @@ func nodeAttributes() map[string]schema.Attribute {
 				"the engine from starting. The store is renamed, and the server rejoins and replicates the data from the others. This is " +
 				"limited to one server per apply, and requires the others to be a quorum with all data. The new store has a different " +
 				"ID, so the attribute has no further effect and can be removed.",
-			Validators: []validator.String{validate.NotEmpty()},
 		},
 	}
 	maps.Copy(all, machineAttributes())
@@ -205,7 +191,7 @@ func sideAttributes() map[string]schema.Attribute {
 	maps.Copy(all, cloudDiskAttributes())
 	all["size_gb"] = sizeOf(spec.MinSideDiskGB, "Size in GiB, at least 25. With `local`, the file is sparse and cannot be resized. With `ssh`, this is the minimum size "+
 		"of the disk. With `gce`, this is the provisioned size, which can be increased; IOPS and throughput must be at least a "+
-		"tenth of the data disk's. Default `25`.", sideDiskSize{})
+		"tenth of the data disk's. Default `25`.")
 	return all
 }
 
@@ -215,12 +201,10 @@ func storeAttributes() map[string]schema.Attribute {
 		"filesystem": schema.StringAttribute{
 			Optional: true, Computed: true, Default: stringdefault.StaticString(spec.Ext4),
 			MarkdownDescription: "`ext4` (the default) or `xfs`. It cannot be changed after creation.",
-			Validators:          []validator.String{oneOf(spec.Ext4, spec.XFS)},
 		},
 		"attrs": schema.ListAttribute{
 			ElementType: types.StringType, Optional: true,
 			MarkdownDescription: "Labels that describe the store, such as `ssd`. A change causes a rolling restart.",
-			Validators:          []validator.List{listvalidator.ValueStringsAre(word())},
 		},
 	}
 }
@@ -230,6 +214,58 @@ func dataDiskAttributes() map[string]schema.Attribute {
 	maps.Copy(all, cloudDiskAttributes())
 	all["size_gb"] = sizeOf(10, "Size in GiB. With `local`, the file is sparse and cannot be resized. With `ssh`, this is the minimum size of the disk; "+
 		"if the disk grows, the file system is extended. With `gce`, this is the provisioned size, which can be increased online. "+
-		"Default `10`.", int64validator.Between(1, 64<<10))
+		"Default `10`.")
 	return all
+}
+
+// clientNeverVotes plans voter = false for a client node, overriding the attribute's default of true.
+type clientNeverVotes struct{}
+
+func (clientNeverVotes) Description(context.Context) string               { return "A client never votes." }
+func (v clientNeverVotes) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
+
+func (clientNeverVotes) PlanModifyBool(ctx context.Context, req planmodifier.BoolRequest, resp *planmodifier.BoolResponse) {
+	if !req.ConfigValue.IsNull() {
+		return
+	}
+	var server types.Bool
+	resp.Diagnostics.Append(req.Config.GetAttribute(ctx, req.Path.ParentPath().AtName("server"), &server)...)
+	switch {
+	case server.IsUnknown():
+		resp.PlanValue = types.BoolUnknown()
+	case !server.IsNull() && !server.ValueBool():
+		resp.PlanValue = types.BoolValue(false)
+	}
+}
+
+// releaseOfLevel names the first release of each level that introduced a strict default.
+var releaseOfLevel = map[uint64]string{9: "0.3.0"}
+
+// settingsList describes the settings for the documentation. It uses sentences because each attribute is rendered as a
+// list item, and a table would end the list.
+func settingsList() string {
+	var all []string
+	for _, s := range settings.All {
+		if s.Strict != "" {
+			s.Help += "; " + s.Strict + " in clusters created by " + releaseOfLevel[s.Level] + " or later"
+		}
+		fallback := "default " + s.Default(false)
+		if s.Default(true) != s.Default(false) {
+			fallback += ", with failover on " + s.Default(true)
+		}
+		values := shortDuration(s.Min) + " to " + shortDuration(s.Max)
+		if s.Choices != nil {
+			values = strings.Join(s.Choices, " or ")
+		}
+		all = append(all, fmt.Sprintf("`%s`: %s (%s; %s).", s.Name, s.Help, fallback, values))
+	}
+	return strings.Join(all, " ")
+}
+
+// shortDuration formats a duration without trailing zero units, such as "1h" for "1h0m0s".
+func shortDuration(d time.Duration) string {
+	if d == 0 {
+		return "0s"
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(d.String(), "0s"), "0m")
 }

@@ -7,19 +7,16 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64default"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringdefault"
-	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
@@ -35,36 +32,31 @@ func backupAttribute() schema.Attribute {
 				Required: true,
 				MarkdownDescription: "`s3://BUCKET/PREFIX?region=REGION`, `s3://BUCKET/PREFIX?endpoint=https://HOST:PORT` for an S3-compatible server, " +
 					"`gs://BUCKET/PREFIX`, or `file:///DIRECTORY`. The directory must exist on every node, on external storage.",
-				Validators: []validator.String{backupValue(func(b *options.Backup, v string) { b.Destination = v })},
 			},
 			"interval": schema.StringAttribute{
 				Optional: true, Computed: true, Default: stringdefault.StaticString(options.DefaultBackupInterval),
 				MarkdownDescription: fmt.Sprintf("Interval between backups, at least one minute. Default `%s`.", options.DefaultBackupInterval),
-				Validators:          []validator.String{backupValue(func(b *options.Backup, v string) { b.Interval = v })},
 			},
 			"retain_count": schema.Int64Attribute{
 				Optional: true, Computed: true, Default: int64default.StaticInt64(options.DefaultRetainCount),
 				MarkdownDescription: fmt.Sprintf("Number of most recent backups to keep. Default `%d`.", options.DefaultRetainCount),
-				Validators:          []validator.Int64{int64validator.AtLeast(1)},
 			},
 			"retain_age": schema.StringAttribute{
 				Optional:            true,
 				MarkdownDescription: "Also keep backups younger than this, such as `720h` (30 days).",
-				Validators:          []validator.String{backupValue(func(b *options.Backup, v string) { b.RetainAge = v })},
 			},
-			"recipients": env.RecipientsAttribute("Encrypt backups to these [age](../guides/backup.md#encryption) public keys. Any one of their identities can restore them. By default backups are not encrypted."),
+			"recipients": stringList("Encrypt backups to these [age](../guides/backup.md#encryption) public keys. Any one of their identities can restore them. By default backups are not encrypted."),
 			"credentials_file": schema.StringAttribute{
 				Optional: true,
 				MarkdownDescription: "Path of a file on every node with the credentials for the destination. Default: the machine's service account, or the " +
 					"engine's environment.",
-				Validators: []validator.String{backupValue(func(b *options.Backup, v string) { b.CredentialsFile = v })},
 			},
 		},
 	}
 }
 
 func restoreIdentityAttribute() schema.Attribute {
-	return schema.StringAttribute{Optional: true, Sensitive: true, WriteOnly: true, Validators: []validator.String{identityValue{}},
+	return schema.StringAttribute{Optional: true, Sensitive: true, WriteOnly: true,
 		MarkdownDescription: "The age identity that decrypts `restore_from`: the contents of a file from `age-keygen`, with one or more keys. " +
 			"It is in no plan or state, is sent to no node, and may be ephemeral. Requires Terraform 1.11 or OpenTofu 1.11."}
 }
@@ -76,38 +68,4 @@ func WithRestoreIdentity(ctx context.Context, config tfsdk.Config, want *spec.Cl
 	ds.Append(config.GetAttribute(ctx, path.Root("restore_identity"), &id)...)
 	want.RestoreIdentity = backupcrypt.Identity(id.ValueString())
 	return !id.IsUnknown()
-}
-
-// identityValue validates an age identity without quoting it.
-type identityValue struct{}
-
-func (identityValue) Description(context.Context) string { return "an age identity" }
-
-func (v identityValue) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
-
-func (identityValue) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
-	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
-		return
-	}
-	if err := backupcrypt.Identity(req.ConfigValue.ValueString()).Check(); err != nil {
-		resp.Diagnostics.AddAttributeError(req.Path, "Invalid identity", fmt.Sprintf("%s: %v.", req.Path, err))
-	}
-}
-
-// backupValue validates one value with the engine's own check. Errors do not reveal a password in the destination.
-type backupValue func(*options.Backup, string)
-
-func (backupValue) Description(context.Context) string { return "what an engine takes" }
-
-func (v backupValue) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
-
-func (v backupValue) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
-	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
-		return
-	}
-	b := options.Backup{Destination: "file:///backup"}.WithDefaults()
-	v(&b, req.ConfigValue.ValueString())
-	if e := b.Validate(); e != nil {
-		resp.Diagnostics.AddAttributeError(req.Path, "Invalid backup", fmt.Sprintf("%s = %q: %s.\n\n%s", req.Path, e.Value, e.Why, e.Next))
-	}
 }

@@ -4,19 +4,11 @@
 package model
 
 import (
-	"errors"
-	"net/netip"
-
-	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
-	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringdefault"
-	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
 const osLogin = "Use OS Login, for organizations that require it. `user` is then the OS Login name of the owner of the provider's key, " +
@@ -26,8 +18,8 @@ const osLogin = "Use OS Login, for organizations that require it. `user` is then
 
 // gceAttribute returns the schema of "gce", the settings that all machines share.
 func gceAttribute() schema.Attribute {
-	optional := func(s string, v ...validator.String) schema.StringAttribute {
-		return schema.StringAttribute{Optional: true, MarkdownDescription: s, Validators: v}
+	optional := func(s string) schema.StringAttribute {
+		return schema.StringAttribute{Optional: true, MarkdownDescription: s}
 	}
 	return schema.SingleNestedAttribute{
 		Optional: true,
@@ -35,43 +27,40 @@ func gceAttribute() schema.Attribute {
 			"must exist, with internet access (such as Cloud NAT) if provisioning steps need it. Configure credentials in the " +
 			"provider's `gce`. Set exactly one of `local`, `ssh` and `gce`.",
 		Attributes: map[string]schema.Attribute{
-			"project": schema.StringAttribute{Required: true, MarkdownDescription: "Project of machines, disks and firewall rules. The cluster's `name` must be unique in it.",
-				Validators: []validator.String{validate.Project()}},
+			"project": schema.StringAttribute{Required: true, MarkdownDescription: "Project of machines, disks and firewall rules. The cluster's `name` must be unique in it."},
 			"zones": schema.ListAttribute{ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Zones across which nodes without a `zone` are spread, voters first. Use three to survive the loss of one. A new node is " +
-					"placed in the zone with the fewest voters, as shown in the plan. Changing the list does not move existing nodes.",
-				Validators: []validator.List{listvalidator.SizeAtLeast(1), listvalidator.NoNullValues(), listvalidator.UniqueValues(), listvalidator.ValueStringsAre(validate.Zone())}},
+					"placed in the zone with the fewest voters, as shown in the plan. Changing the list does not move existing nodes."},
 			"network": optional("Name or path of the network; for Shared VPC, `projects/HOST/global/networks/NAME`. Optional if every node has a `subnetwork`."),
-			"machine_type": optional("Default machine type of the nodes, such as `n2-standard-4`. A change stops the machines one at a time, or replaces them "+
-				"if Google cannot change the type in place; disks and addresses are kept.", validate.CloudName("machine type")),
+			"machine_type": optional("Default machine type of the nodes, such as `n2-standard-4`. A change stops the machines one at a time, or replaces them " +
+				"if Google cannot change the type in place; disks and addresses are kept."),
 			"image": schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(config.Image),
 				MarkdownDescription: "Path of the nodes' default image or image family: Linux with systemd, Google's guest agent and UEFI boot. A change " +
 					"replaces the machines one at a time and keeps their disks. A newer image in the family does not replace them. Default `" + config.Image + "`."},
 			"boot_disk_type": optional("Type of the boot disks. Default: `pd-balanced`, or `hyperdisk-balanced` if the machine type requires it. A change " +
 				"replaces the machines, one at a time, and keeps their data disks."),
 			"boot_disk_gb": schema.Int64Attribute{Optional: true, MarkdownDescription: "Minimum size of the boot disks in GB. Default: that of the image. A smaller disk is resized, and its file system is " +
-				"extended at the next boot.", Validators: []validator.Int64{int64validator.Between(10, 2048)}},
+				"extended at the next boot."},
 			"service_account": optional("Email address of the machines' service account. Default: none, as Holdfast needs none. A change stops the machines, one at a time."),
 			"scopes": schema.ListAttribute{ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Scopes of the service account's tokens. Default: `cloud-platform` only, which leaves permissions to IAM. A change stops " +
 					"the machines, one at a time."},
 			"labels": schema.MapAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Additional labels of machines and disks. The cluster's own labels start with `holdfast-`."},
-			"tags":   schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Additional network tags of the machines.", Validators: []validator.List{listvalidator.ValueStringsAre(validate.CloudName("tag"))}},
+			"tags":   schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Additional network tags of the machines."},
 			"external_addresses": boolAttribute(false, "Assign each machine an external address for Terraform to connect to. Otherwise Terraform must reach the internal "+
 				"addresses: from within the network, through a VPN, or through the provider's `ssh.proxy_command` or `ssh.jump`. It cannot be changed while the "+
 				"machines exist."),
 			"user": schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(config.User),
-				MarkdownDescription: "User to log in as, which the guest agent creates. Default `" + config.User + "`.", Validators: []validator.String{validate.User()}},
+				MarkdownDescription: "User to log in as, which the guest agent creates. Default `" + config.User + "`."},
 			"manage_firewall": schema.BoolAttribute{Optional: true, MarkdownDescription: "Create and repair the cluster's firewall rules, in the host project with Shared VPC. With `false`, " +
 				"the first plan lists the rules that a network administrator must create, and existing rules are left as they are. Enabled by default."},
 			"os_login": schema.BoolAttribute{Optional: true, MarkdownDescription: osLogin},
 			"block_project_ssh_keys": schema.BoolAttribute{Optional: true, MarkdownDescription: "Ignore the SSH keys in the project's metadata, which otherwise have root access " +
 				"to the machines. A change restarts no machine. Enabled by default, except in clusters created with version 0.2 or earlier: they get a warning until this is set."},
-			"public_key": optional("Public key authorized to log in, in `authorized_keys` format. By default, a machine is created with the public key of "+
-				"the provider's private key, and keeps it.", validate.NotEmpty()),
+			"public_key": optional("Public key authorized to log in, in `authorized_keys` format. By default, a machine is created with the public key of " +
+				"the provider's private key, and keeps it."),
 			"ssh_ranges": schema.ListAttribute{ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "IPv4 ranges that may reach port 22 of the machines: `[\"203.0.113.7/32\"]`. By default, no firewall rule is created for SSH.",
-				Validators:          []validator.List{listvalidator.SizeAtLeast(1), listvalidator.ValueStringsAre(addressRange())}},
+				MarkdownDescription: "IPv4 ranges that may reach port 22 of the machines: `[\"203.0.113.7/32\"]`. By default, no firewall rule is created for SSH."},
 			"client_ranges":               sourceRanges("clients, which may reach the HTTPS port and `load_balancer.health_port`"),
 			"client_tags":                 sourceTags("client_ranges"),
 			"dns_ranges":                  sourceRanges("resolvers that may reach `ports.dns` over UDP and TCP. Also set `addresses.dns` and `allow_plaintext`"),
@@ -87,56 +76,40 @@ func gceAttribute() schema.Attribute {
 // cloudNodeAttributes returns the node attributes for Compute Engine.
 func cloudNodeAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
-		"zone": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: zone of machine and disks. It cannot be changed. Default: one of `gce.zones`.",
-			Validators: []validator.String{validate.Zone()}},
-		"subnetwork":   schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: name of a subnetwork in the zone's region, or its path. Default: the network's own.", Validators: []validator.String{validate.NotEmpty()}},
-		"machine_type": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: machine type. Default: `gce.machine_type`.", Validators: []validator.String{validate.CloudName("machine type")}},
+		"zone":         schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: zone of machine and disks. It cannot be changed. Default: one of `gce.zones`."},
+		"subnetwork":   schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: name of a subnetwork in the zone's region, or its path. Default: the network's own."},
+		"machine_type": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: machine type. Default: `gce.machine_type`."},
 		"data_disk_type": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: `local-ssd` puts the node's stores on local SSDs of 375 GB each, if the machine type supports them. Default: " +
 			"the type in `stores`. Stopping or replacing the machine erases a local SSD; the node then rejoins automatically and " +
 			"replicates the data from the others. Fewer than half of the voters may use local SSDs. A change replaces the machine, " +
-			"and is limited to one node per apply.",
-			Validators: []validator.String{oneOf(machines.LocalSSD)}},
-		"image": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: path of the image. Default: `gce.image`.", Validators: []validator.String{validate.NotEmpty()}},
+			"and is limited to one node per apply."},
+		"image": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: path of the image. Default: `gce.image`."},
 	}
 }
 
 // cloudDiskAttributes returns the disk attributes for Compute Engine.
 func cloudDiskAttributes() map[string]schema.Attribute {
-	positive := []validator.Int64{int64validator.AtLeast(1)}
 	return map[string]schema.Attribute{
-		"type": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: type of the disk: `pd-ssd`, `pd-balanced`, `hyperdisk-balanced` … It cannot be changed. Default `" + config.DiskType + "`.", Validators: []validator.String{validate.CloudName("type of a disk")}},
-		"iops": schema.Int64Attribute{Optional: true, MarkdownDescription: "With `gce`: provisioned IOPS, for types that have them. It can be changed in place. Default: that of the type.", Validators: positive},
-		"throughput": schema.Int64Attribute{Optional: true, MarkdownDescription: "With `gce`: provisioned throughput in MiB/s, for types that have it. It can be changed in place. Default: that of the type.",
-			Validators: positive},
+		"type":       schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: type of the disk: `pd-ssd`, `pd-balanced`, `hyperdisk-balanced` … It cannot be changed. Default `" + config.DiskType + "`."},
+		"iops":       schema.Int64Attribute{Optional: true, MarkdownDescription: "With `gce`: provisioned IOPS, for types that have them. It can be changed in place. Default: that of the type."},
+		"throughput": schema.Int64Attribute{Optional: true, MarkdownDescription: "With `gce`: provisioned throughput in MiB/s, for types that have it. It can be changed in place. Default: that of the type."},
 	}
 }
 
-var errRange = errors.New("not an address range that starts at its first address")
-
-func addressRange() validate.Text {
-	return validate.Is("range", "Write it with its length: 203.0.113.0/24, or 203.0.113.7/32 for one address.", func(value string) error {
-		if p, err := netip.ParsePrefix(value); err != nil || p != p.Masked() {
-			return errRange
-		}
-		return nil
-	})
-}
-
-func stringList(description string, each validator.String) schema.Attribute {
-	return schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: description,
-		Validators: []validator.List{listvalidator.NoNullValues(), listvalidator.ValueStringsAre(each)}}
+func stringList(description string) schema.Attribute {
+	return schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: description}
 }
 
 func sourceRanges(who string) schema.Attribute {
-	return stringList("IPv4 ranges of "+who+". Without ranges or tags, no firewall rule is created for them.", addressRange())
+	return stringList("IPv4 ranges of " + who + ". Without ranges or tags, no firewall rule is created for them.")
 }
 
 func sourceTags(ranges string) schema.Attribute {
-	return stringList("Network tags of machines that are admitted like `"+ranges+"`. Not with `firewall_by_service_account`.", validate.CloudName("tag"))
+	return stringList("Network tags of machines that are admitted like `" + ranges + "`. Not with `firewall_by_service_account`.")
 }
 
 func instanceGroups() schema.Attribute {
-	return stringList("Self links of existing unmanaged instance groups, at most one per zone. Each server is added to the group of its zone as soon as its "+
-		"machine is created or replaced, so a load balancer keeps its backends during an apply. Do not set the `instances` of those groups. "+
-		"Removing a group from the list does not remove its members.", validate.NotEmpty())
+	return stringList("Self links of existing unmanaged instance groups, at most one per zone. Each server is added to the group of its zone as soon as its " +
+		"machine is created or replaced, so a load balancer keeps its backends during an apply. Do not set the `instances` of those groups. " +
+		"Removing a group from the list does not remove its members.")
 }

@@ -4,17 +4,14 @@
 package model
 
 import (
+	"fmt"
 	"maps"
 
-	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64default"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringdefault"
-	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
 const (
@@ -33,7 +30,6 @@ func logStoreAttribute() schema.Attribute {
 		"backend": schema.StringAttribute{
 			Optional: true, Computed: true, Default: stringdefault.StaticString("wal"),
 			MarkdownDescription: backendText + " Default `wal`.",
-			Validators:          []validator.String{oneOf(agentapi.Backends...)},
 		},
 		"disable_log_cache": boolAttribute(false, cacheText),
 		"verification": object("Verification of the log against silent corruption.", map[string]schema.Attribute{
@@ -41,7 +37,6 @@ func logStoreAttribute() schema.Attribute {
 			"interval": schema.StringAttribute{
 				Optional: true, Computed: true, Default: stringdefault.StaticString(agentapi.DefaultInterval),
 				MarkdownDescription: intervalTxt + " Default `60s`.",
-				Validators:          []validator.String{validate.Duration()},
 			},
 		}),
 		"boltdb": object("Options of the backend `boltdb`.", map[string]schema.Attribute{
@@ -51,7 +46,6 @@ func logStoreAttribute() schema.Attribute {
 			"segment_size_mb": schema.Int64Attribute{
 				Optional: true, Computed: true, Default: int64default.StaticInt64(64),
 				MarkdownDescription: segmentText + " Default `64`.",
-				Validators:          []validator.Int64{int64validator.Between(1, 1024)},
 			},
 		}),
 	})
@@ -63,14 +57,12 @@ func logStoreOverride() schema.Attribute {
 		Optional:            true,
 		MarkdownDescription: "Overrides the cluster's `raft_logstore` on this node, for a canary. Omitted attributes are inherited.",
 		Attributes: map[string]schema.Attribute{
-			"backend": schema.StringAttribute{Optional: true, MarkdownDescription: backendText,
-				Validators: []validator.String{oneOf(agentapi.Backends...)}},
+			"backend":           schema.StringAttribute{Optional: true, MarkdownDescription: backendText},
 			"disable_log_cache": schema.BoolAttribute{Optional: true, MarkdownDescription: cacheText},
 			"verification": schema.SingleNestedAttribute{Optional: true, MarkdownDescription: "Verification of the log against silent corruption.",
 				Attributes: map[string]schema.Attribute{
-					"enabled": schema.BoolAttribute{Optional: true, MarkdownDescription: verifyText},
-					"interval": schema.StringAttribute{Optional: true, MarkdownDescription: intervalTxt,
-						Validators: []validator.String{validate.Duration()}},
+					"enabled":  schema.BoolAttribute{Optional: true, MarkdownDescription: verifyText},
+					"interval": schema.StringAttribute{Optional: true, MarkdownDescription: intervalTxt},
 				}},
 			"boltdb": schema.SingleNestedAttribute{Optional: true, MarkdownDescription: "Options of the backend `boltdb`.",
 				Attributes: map[string]schema.Attribute{
@@ -78,8 +70,7 @@ func logStoreOverride() schema.Attribute {
 				}},
 			"wal": schema.SingleNestedAttribute{Optional: true, MarkdownDescription: "Options of the backend `wal`.",
 				Attributes: map[string]schema.Attribute{
-					"segment_size_mb": schema.Int64Attribute{Optional: true, MarkdownDescription: segmentText,
-						Validators: []validator.Int64{int64validator.Between(1, 1024)}},
+					"segment_size_mb": schema.Int64Attribute{Optional: true, MarkdownDescription: segmentText},
 				}},
 		},
 	}
@@ -108,4 +99,25 @@ func effectiveLogStore() schema.Attribute {
 			"segment_size_mb": schema.Int64Attribute{Computed: true, MarkdownDescription: segmentText}}),
 	})
 	return group("Storage of the node's raft log.", attributes)
+}
+
+// bufferingAttribute returns the schema of "log.buffering". If it is omitted, the nodes write only engine.log.
+func bufferingAttribute() schema.Attribute {
+	text := func(value, says string) schema.StringAttribute {
+		return schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(value),
+			MarkdownDescription: fmt.Sprintf("%s Default `%s`.", says, value)}
+	}
+	d := agentapi.DefaultBuffering
+	return schema.SingleNestedAttribute{
+		Optional: true,
+		MarkdownDescription: "Write logs to buffered files, with CockroachDB's options. The files are in `logs/` in the node's directory and are " +
+			"rotated by size; `engine.log` keeps warnings and errors. By default, everything goes to `engine.log`. Logging never " +
+			"blocks on a disk, and a change needs no restart. If a write stalls, the engine keeps serving, reports it, and drops the " +
+			"oldest messages when the buffer is full.",
+		Attributes: map[string]schema.Attribute{
+			"max_staleness":      text(d.MaxStaleness, "Maximum time that a line stays in the buffer, as a Go duration."),
+			"flush_trigger_size": text(d.FlushTriggerSize, "Buffer size that triggers a flush, such as `256KiB` or `1MB`."),
+			"max_buffer_size":    text(d.MaxBufferSize, "Maximum buffer size. While the disk stalls, the oldest lines beyond it are dropped and counted."),
+		},
+	}
 }

@@ -7,14 +7,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/booldefault"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/defaults"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64default"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/objectdefault"
-	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
@@ -83,6 +81,5 @@ func boolAttribute(value bool, text string) schema.BoolAttribute {
 
 func portAttribute(value int64, text string) schema.Int64Attribute {
 	return schema.Int64Attribute{Optional: true, Computed: true, Default: int64default.StaticInt64(value),
-		MarkdownDescription: fmt.Sprintf("%s Default `%d`.", text, value),
-		Validators:          []validator.Int64{int64validator.Between(1, 65535)}}
+		MarkdownDescription: fmt.Sprintf("%s Default `%d`.", text, value)}
 }

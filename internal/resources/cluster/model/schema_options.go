@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
@@ -32,7 +33,7 @@ func attributesOf(t reflect.Type) map[string]schema.Attribute {
 		var a schema.Attribute
 		switch kind := f.Type.Kind(); {
 		case kind == reflect.String:
-			a = schema.StringAttribute{Optional: !required, Required: required, MarkdownDescription: text, Validators: []validator.String{validate.NotEmpty()}}
+			a = schema.StringAttribute{Optional: !required, Required: required, MarkdownDescription: text, Validators: []validator.String{validate.Text(config.NotEmpty)}}
 		case kind == reflect.Int:
 			a = schema.Int64Attribute{Optional: !required, Required: required, MarkdownDescription: text, Validators: []validator.Int64{int64validator.NoneOf(0)}}
 		case f.Type == reflect.TypeFor[*bool]():

@@ -4,15 +4,11 @@
 package model
 
 import (
-	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
-	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64default"
-	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
 // sshAttribute returns the schema of "ssh", the settings that all machines share.
@@ -23,7 +19,7 @@ func sshAttribute() schema.Attribute {
 			"and the user must be root or have passwordless sudo. Configure keys and known hosts in the provider's `ssh`. Set exactly " +
 			"one of `local`, `ssh` and `gce`.",
 		Attributes: map[string]schema.Attribute{
-			"user": schema.StringAttribute{Optional: true, MarkdownDescription: "Default SSH user of the nodes.", Validators: []validator.String{validate.User()}},
+			"user": schema.StringAttribute{Optional: true, MarkdownDescription: "Default SSH user of the nodes."},
 			"port": portAttribute(22, "Port of the SSH servers."),
 		},
 	}
@@ -36,23 +32,19 @@ func machineAttributes() map[string]schema.Attribute {
 			Optional: true,
 			MarkdownDescription: "Host name or IP address that Terraform connects to. Required with `ssh`. It can be changed in place: each machine " +
 				"records its node identity, and a machine that is not this node is rejected.",
-			Validators: []validator.String{address()},
 		},
 		"cluster_address": schema.StringAttribute{
 			Optional: true,
 			MarkdownDescription: "IP address that the node listens on, for other nodes and clients. Default: `address`, if that is an IP address. With " +
 				"`ssh`, it can be changed for one node per apply, which restarts that engine. With `gce`, it is a static internal address " +
 				"that cannot be changed yet; by default, the node keeps the address that it is assigned.",
-			Validators: []validator.String{clusterAddress()},
 		},
-		"port": schema.Int64Attribute{Optional: true, MarkdownDescription: "Port of this machine's SSH server. Default: `ssh.port`.",
-			Validators: []validator.Int64{int64validator.Between(1, 65535)}},
-		"user": schema.StringAttribute{Optional: true, MarkdownDescription: "User on this machine. Default: `ssh.user`.", Validators: []validator.String{validate.User()}},
+		"port": schema.Int64Attribute{Optional: true, MarkdownDescription: "Port of this machine's SSH server. Default: `ssh.port`."},
+		"user": schema.StringAttribute{Optional: true, MarkdownDescription: "User on this machine. Default: `ssh.user`."},
 		"host_keys": schema.ListAttribute{
 			ElementType: types.StringType, Optional: true,
 			MarkdownDescription: "The machine's host keys, each a line of `known_hosts` or `ssh_host_*_key.pub`, or a `SHA256:…` fingerprint. The machine " +
 				"may present any of them. Default: the keys in the provider's `known_hosts_file`.",
-			Validators: []validator.List{listvalidator.SizeAtLeast(1), listvalidator.ValueStringsAre(hostKey())},
 		},
 		"stores": schema.ListNestedAttribute{
 			Optional:            true,
@@ -70,7 +62,7 @@ func machineAttributes() map[string]schema.Attribute {
 // deviceAttributes returns the attributes that select a machine's block device for a disk.
 func deviceAttributes() map[string]schema.Attribute {
 	text := func(s string) schema.StringAttribute {
-		return schema.StringAttribute{Optional: true, MarkdownDescription: s, Validators: []validator.String{validate.NotEmpty()}}
+		return schema.StringAttribute{Optional: true, MarkdownDescription: s}
 	}
 	return map[string]schema.Attribute{
 		"match": schema.SingleNestedAttribute{
@@ -83,7 +75,7 @@ func deviceAttributes() map[string]schema.Attribute {
 				"serial":     text("Serial number."),
 				"wwn":        text("World wide name."),
 				"by_id":      text("Name of the disk's link in `/dev/disk/by-id`."),
-				"size_bytes": schema.Int64Attribute{Optional: true, MarkdownDescription: "Exact size in bytes.", Validators: []validator.Int64{int64validator.AtLeast(1)}},
+				"size_bytes": schema.Int64Attribute{Optional: true, MarkdownDescription: "Exact size in bytes."},
 			},
 		},
 		"wipe": schema.SingleNestedAttribute{
@@ -91,8 +83,8 @@ func deviceAttributes() map[string]schema.Attribute {
 			MarkdownDescription: "With `ssh`: the file system on the device that may be destroyed, as reported by `blkid`. Without it, only a blank disk " +
 				"is formatted. Remove it once the cluster exists.",
 			Attributes: map[string]schema.Attribute{
-				"type": schema.StringAttribute{Required: true, MarkdownDescription: "Type of that file system: `ext4`, `xfs` …", Validators: []validator.String{validate.NotEmpty()}},
-				"uuid": schema.StringAttribute{Required: true, MarkdownDescription: "UUID of that file system.", Validators: []validator.String{validate.NotEmpty()}},
+				"type": schema.StringAttribute{Required: true, MarkdownDescription: "Type of that file system: `ext4`, `xfs` …"},
+				"uuid": schema.StringAttribute{Required: true, MarkdownDescription: "UUID of that file system."},
 			},
 		},
 	}
@@ -108,8 +100,7 @@ func tlsAttribute() schema.Attribute {
 		Attributes: map[string]schema.Attribute{
 			"hosts": schema.ListAttribute{ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Additional names and addresses for every node certificate. The node's name, its " +
-					"`cluster_address` and loopback are always included.",
-				Validators: []validator.List{listvalidator.ValueStringsAre(tlsHost())}},
+					"`cluster_address` and loopback are always included."},
 			"certificate_rotation": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "Arbitrary string. When it changes, every node gets a new key and certificate, or those in `tls_certificates`. Engines reload them without a restart."},
 			"ca_certificates": schema.StringAttribute{Optional: true,
@@ -145,9 +136,22 @@ func secretsAttributes() map[string]schema.Attribute {
 }
 
 // sizeOf returns the schema of a disk's "size_gb".
-func sizeOf(value int64, text string, v validator.Int64) schema.Int64Attribute {
+func sizeOf(value int64, text string) schema.Int64Attribute {
 	return schema.Int64Attribute{
 		Optional: true, Computed: true, Default: int64default.StaticInt64(value),
-		MarkdownDescription: text, Validators: []validator.Int64{v},
+		MarkdownDescription: text,
 	}
+}
+
+func tlsCertificatesAttribute() schema.Attribute {
+	pem := func(description string) schema.Attribute {
+		return schema.StringAttribute{Required: true, WriteOnly: true, MarkdownDescription: description}
+	}
+	return schema.MapNestedAttribute{Optional: true, Sensitive: true, WriteOnly: true,
+		MarkdownDescription: "Certificate and key of each node, by name, issued by a CA in `tls.ca_certificates`. They are in no plan or state, and may be ephemeral. " +
+			"Every apply that changes the cluster installs them; to install only them, change `tls.certificate_rotation`. Requires Terraform 1.11 or OpenTofu 1.11.",
+		NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
+			"certificate": pem("The certificate followed by its intermediates, in PEM. It needs the DNS name `server.<datacenter>.<domain>`, or `client.<datacenter>.<domain>` for a client node."),
+			"private_key": pem("Its unencrypted private key, in PEM."),
+		}}}
 }

@@ -5,67 +5,125 @@ package model
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"math/big"
+	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// Validate checks the rules that involve several attributes. Unknown values cause no diagnostics.
-func Validate(ctx context.Context, config tfsdk.Config) (ds diag.Diagnostics) {
-	var m Cluster
-	ds.Append(config.Get(ctx, &m)...)
-	if ds.HasError() {
-		return ds
-	}
-	d := m.partialSpec(ctx)
-	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems(), m.certificateProblems(ctx)) {
+// Validate checks a configuration with config.Validate, and warns of empty objects. Unknown values cause no diagnostics.
+func Validate(ctx context.Context, c tfsdk.Config) (ds diag.Diagnostics) {
+	d, source := config.Document{Cluster: config.New()}, config.Source{Set: map[string]bool{}}
+	decoder := textfile.Decoder{Tag: "tfsdk", Scalar: func(v textfile.Value, to reflect.Value) bool {
+		to.Set(reflect.ValueOf(v.Is).Convert(to.Type()))
+		return true
+	}}
+	decoder.Fill(treeOf("", c.Raw, &source), &d) // the only mismatches are attributes that Document does not need
+	errs, warnings := config.Validate(d, source)
+	for _, p := range errs {
 		ds.Append(diags.Error(p))
 	}
-	for _, p := range append(spec.Warnings(d), m.backupAccess()...) {
+	for _, p := range warnings {
 		ds.Append(diags.Warning(p))
 	}
-	modeKnown := !m.WALFailover.IsUnknown() && (m.WALFailover.IsNull() || !m.WALFailover.Attributes()["mode"].IsUnknown())
-	if !m.SideDisk.IsNull() && !m.SideDisk.IsUnknown() && modeKnown {
-		for _, p := range spec.UnusedSideDisk(d.FailoverMode) {
-			ds.Append(diags.Warning(p))
-		}
-	}
 	var whole types.Object
-	ds.Append(config.Get(ctx, &whole)...)
+	ds.Append(c.Get(ctx, &whole)...)
 	warnOfAttributes(path.Empty(), whole, &ds)
 	return ds
 }
 
-// backupAccess warns of a Cloud Storage bucket that machines on Compute Engine have no credentials for. It is not an error,
-// because an image or a provisioning step can set GOOGLE_APPLICATION_CREDENTIALS for the engine.
-func (m *Cluster) backupAccess() []problem.Error {
-	unset := func(o types.Object, name string) bool {
-		v := o.Attributes()[name]
-		return o.IsNull() || v != nil && v.IsNull()
+// treeOf converts a value to a tree in which unknown values are null, and adds its paths to source.
+func treeOf(at string, v tftypes.Value, source *config.Source) (tree textfile.Value) {
+	if v.IsNull() {
+		return tree
 	}
-	if m.GCE.IsNull() || !unset(m.GCE, "service_account") || !unset(m.Backup, "credentials_file") {
-		return nil
+	source.Set[at] = true
+	var (
+		members  map[string]tftypes.Value
+		elements []tftypes.Value
+		text     string
+		flag     bool
+		number   big.Float
+	)
+	switch {
+	case !v.IsKnown():
+		source.Unknown = append(source.Unknown, at)
+	case v.As(&text) == nil:
+		tree.Is = text
+	case v.As(&flag) == nil:
+		tree.Is = flag
+	case v.As(&number) == nil:
+		tree.Is, _ = number.Int64() // package protocol has refused other numbers
+	case v.As(&members) == nil:
+		var object textfile.Object
+		for key, member := range members {
+			object = append(object, textfile.Member{Key: key, Value: treeOf(textfile.Join(at, key), member, source)})
+		}
+		tree.Is = object
+	case v.As(&elements) == nil:
+		var list textfile.List
+		for i, element := range elements {
+			list = append(list, treeOf(at+"."+strconv.Itoa(i), element, source))
+		}
+		tree.Is = list
 	}
-	destination, _ := attribute[types.String](m.Backup, "destination")
-	var all []problem.Error
-	for _, use := range []struct{ field, url, what string }{
-		{"backup.destination", destination.ValueString(), "Backups will fail"},
-		{"restore_from", m.RestoreFrom.ValueString(), "A restore will fail"},
-	} {
-		if strings.HasPrefix(use.url, "gs://") {
-			all = append(all, problem.Error{Field: use.field, What: use.what + " without credentials",
-				Why: use.field + " is a Cloud Storage bucket, but the machines have no service account and backup.credentials_file is not set",
-				Next: "Set gce.service_account to an account with the role Storage Object User on the bucket, or set backup.credentials_file. " +
-					"Neither is needed if the engine's environment has GOOGLE_APPLICATION_CREDENTIALS."})
+	return tree
+}
+
+// meaningfulWhenEmpty are the attributes whose presence alone has an effect.
+var meaningfulWhenEmpty = []string{"ssh", "tls"}
+
+// warnOfEmptyObjects warns of each object in the configuration that sets nothing. Terraform discards unknown keys of a nested
+// attribute before the provider sees them, so an empty object is the only trace of a misspelled key.
+func warnOfEmptyObjects(at path.Path, value attr.Value, ds *diag.Diagnostics) {
+	if value.IsNull() || value.IsUnknown() {
+		return
+	}
+	switch v := value.(type) {
+	case types.Object:
+		attributes := v.Attributes()
+		empty := !slices.ContainsFunc(slices.Collect(maps.Values(attributes)), func(a attr.Value) bool { return !a.IsNull() })
+		if empty && !slices.Contains(meaningfulWhenEmpty, at.String()) {
+			ds.AddAttributeWarning(at, "Empty object has no effect", fmt.Sprintf(
+				"%s sets none of its attributes. Terraform ignores unknown keys in a nested object, so check for a misspelled one.\n\nSet one of %s, or remove the object.",
+				at, strings.Join(slices.Sorted(maps.Keys(attributes)), ", ")))
+		}
+		warnOfAttributes(at, v, ds)
+	case types.Map:
+		for key, element := range v.Elements() {
+			warnOfAttributes(at.AtMapKey(key), element, ds) // nodes = { a = {} } is a node with defaults
+		}
+	case types.List:
+		elements := v.Elements()
+		for i, element := range elements {
+			if len(elements) == 1 {
+				warnOfEmptyObjects(at.AtListIndex(i), element, ds)
+			} else {
+				warnOfAttributes(at.AtListIndex(i), element, ds) // stores = [{}, {}] is two stores with defaults
+			}
 		}
 	}
-	return all
+}
+
+// warnOfAttributes is warnOfEmptyObjects for the attributes of an object that may itself be empty.
+func warnOfAttributes(at path.Path, value attr.Value, ds *diag.Diagnostics) {
+	if o, ok := value.(types.Object); ok {
+		for name, a := range o.Attributes() {
+			warnOfEmptyObjects(at.AtName(name), a, ds)
+		}
+	}
 }

@@ -4,41 +4,121 @@
 package model
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
-	"github.com/hashicorp/terraform-plugin-framework/attr"
-	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-func TestBackupAccess(t *testing.T) {
-	null, unknown, text := types.StringNull(), types.StringUnknown(), types.StringValue
-	gce := func(account types.String) types.Object {
-		return types.ObjectValueMust(map[string]attr.Type{"service_account": types.StringType}, map[string]attr.Value{"service_account": account})
-	}
-	backup := func(to string, file types.String) types.Object {
-		return types.ObjectValueMust(map[string]attr.Type{"destination": types.StringType, "credentials_file": types.StringType},
-			map[string]attr.Value{"destination": text(to), "credentials_file": file})
-	}
-	for name, tc := range map[string]struct {
-		m    Cluster
-		want []string
-	}{
-		"no credentials":     {Cluster{GCE: gce(null), Backup: backup("gs://b", null)}, []string{"backup.destination"}},
-		"a restore":          {Cluster{GCE: gce(null), RestoreFrom: text("gs://b")}, []string{"restore_from"}},
-		"an account":         {Cluster{GCE: gce(text("a@p")), Backup: backup("gs://b", null)}, nil},
-		"an unknown account": {Cluster{GCE: gce(unknown), Backup: backup("gs://b", null)}, nil},
-		"an unknown gce":     {Cluster{GCE: types.ObjectUnknown(nil), Backup: backup("gs://b", null)}, nil},
-		"a file":             {Cluster{GCE: gce(null), Backup: backup("gs://b", text("/etc/key"))}, nil},
-		"S3":                 {Cluster{GCE: gce(null), Backup: backup("s3://b", null)}, nil},
-		"another platform":   {Cluster{Backup: backup("gs://b", null)}, nil},
-	} {
-		var got []string
-		for _, p := range tc.m.backupAccess() {
-			got = append(got, p.Field)
+func pathsOf(ds diag.Diagnostics) (all []string) {
+	for _, d := range ds {
+		if at, ok := d.(diag.DiagnosticWithPath); ok {
+			all = append(all, at.Path().String())
 		}
-		if !slices.Equal(got, tc.want) {
+	}
+	return all
+}
+
+// validated validates a JSON configuration whose values at the given paths are unknown.
+func validated(t *testing.T, text string, unknown ...string) diag.Diagnostics {
+	t.Helper()
+	s := Schema(t.Context())
+	raw, err := tftypes.ValueFromJSONWithOpts([]byte(text), s.Type().TerraformType(t.Context()), tftypes.ValueFromJSONOpts{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw, err = tftypes.Transform(raw, func(at *tftypes.AttributePath, v tftypes.Value) (tftypes.Value, error) {
+		if slices.Contains(unknown, dotted(at)) {
+			v = tftypes.NewValue(v.Type(), tftypes.UnknownValue)
+		}
+		return v, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Validate(t.Context(), tfsdk.Config{Schema: s, Raw: raw})
+}
+
+func dotted(at *tftypes.AttributePath) string {
+	var words []string
+	for _, step := range at.Steps() {
+		words = append(words, fmt.Sprint(step))
+	}
+	return strings.Join(words, ".")
+}
+
+func TestBackupAccess(t *testing.T) {
+	const gce, bucket = `"gce": {"project": "acme-prod"}, `, `"backup": {"destination": "gs://b"}`
+	for name, tc := range map[string]struct {
+		text          string
+		unknown, want []string
+	}{
+		"no credentials":     {text: gce + bucket, want: []string{"backup.destination"}},
+		"a restore":          {text: gce + `"restore_from": "gs://b"`, want: []string{"restore_from"}},
+		"an account":         {text: `"gce": {"service_account": "a@p"}, ` + bucket},
+		"an unknown account": {text: gce + bucket, unknown: []string{"gce.service_account"}},
+		"an unknown gce":     {text: gce + bucket, unknown: []string{"gce"}},
+		"a file":             {text: gce + `"backup": {"destination": "gs://b", "credentials_file": "/etc/key"}`},
+		"S3":                 {text: gce + `"backup": {"destination": "s3://b"}`},
+		"another platform":   {text: bucket},
+	} {
+		if got := pathsOf(validated(t, "{"+tc.text+"}", tc.unknown...).Warnings()); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: warnings for %v, want %v", name, got, tc.want)
 		}
+	}
+}
+
+// TestUnknownValuesCauseNoDiagnostics makes each value of valid configurations unknown in turn. Their values are valid
+// only in combination, so the test fails if a rule decides from the default of an unknown value.
+func TestUnknownValuesCauseNoDiagnostics(t *testing.T) {
+	const common = `"name": "orders", "ports": {"server": 8500, "http": 8501, "https": 8300, "dns": 8600},
+		"datacenter": "east", "other_datacenters": [{"name": "dc1", "addresses": ["127.0.0.1:8500"]}],
+		"gossip_key": "X4SYOinf2pTAcAHRhpj7dA==", "gossip_key_version": "1", "leader_placement": {"preferred_locality": "region=us-east4"},
+		"addresses": {"http": "0.0.0.0"}, "allow_plaintext": true, "verify_incoming": false,
+		"settings": {"acl.enabled": "true", "acl.default_policy": "deny"}, "load_balancer": {"health_port": 8502, "address": "10.0.0.200"},
+		"log": {"buffering": {"flush_trigger_size": "60MiB", "max_buffer_size": "90MiB"}},
+		"provision": [{"name": "w", "only": ["a"], "shell": {"script": "true", "secret_env": {"T": "t"}}}], "provision_secrets": {"t": "x"}, `
+	for _, text := range []string{
+		`"ssh": {"user": "ops", "port": 2200}, "tls": {"ca_certificates": "x"}, "wal_failover": {"mode": "among-stores"},
+		"tls_certificates": {"a": {"certificate": "x", "private_key": "x"}, "b": {"certificate": "x", "private_key": "x"}},
+		"stores": [{"disk": {"match": {"name": "sdb", "serial": "1"}}}, {"disk": {"match": {"name": "sdb"}}}],
+		"nodes": {"a": {"address": "h.example.com", "cluster_address": "10.0.0.1", "locality": "region=us-east4", "stores": [{}, {"match": {"name": "sdc"}}],
+			"host_keys": ["SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"]},
+			"b": {"address": "h.example.com", "port": 22, "cluster_address": "10.0.0.2", "voter": false}}`,
+		`"gce": {"project": "acme-prod", "network": "default", "machine_type": "n2-standard-4", "zones": ["us-west2-a", "us-west2-b"], "service_account": "a@p"},
+		"backup": {"destination": "gs://b"}, "side_disk": {"size_gb": 30}, "wal_failover": {"mode": "side-disk"},
+		"nodes": {"a": {"zone": "us-east4-a"}, "b": {"server": false}}`,
+	} {
+		text = "{" + common + text + "}"
+		if ds := validated(t, text); len(ds) > 0 {
+			t.Fatal(ds)
+		}
+		tree, err := textfile.ParseJSON([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var each func(at string, v textfile.Value)
+		each = func(at string, v textfile.Value) {
+			if at != "" {
+				if ds := validated(t, text, at); len(ds) > 0 {
+					t.Errorf("%s is unknown: %v", at, ds)
+				}
+			}
+			object, _ := v.Is.(textfile.Object)
+			for _, m := range object {
+				each(textfile.Join(at, m.Key), m.Value)
+			}
+			list, _ := v.Is.(textfile.List)
+			for i, element := range list {
+				each(fmt.Sprint(at, ".", i), element)
+			}
+		}
+		each("", tree)
 	}
 }

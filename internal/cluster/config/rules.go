@@ -1,0 +1,172 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// A Rule validates a single value; a number is passed in decimal. The caller adds the attribute and the value to the
+// problem's reason.
+type Rule func(value string) *problem.Error
+
+// rules has the rule of each attribute, by the Go type of its object and its name. "[]" stands for the elements of a
+// list, and an empty list is checked as an empty string. The engine options have their rules in their tags.
+var rules = map[string]Rule{
+	"Document.name":         matches("cluster name", `^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`, "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
+	"Document.stores":       NotEmpty,
+	"Document.http_hosts[]": Is("host", "Write the name that clients use, without scheme and port: kv.example.com.", agentapi.CheckHTTPHost),
+	"Local.directory":       absolutePath,
+	"TLS.hosts[]":           Is("host", "Specify the name or address that clients use for the node, such as db1.example.com or 10.0.0.1.", agentapi.CheckHost),
+	"Ports.server":          port, "Ports.http": port, "Ports.https": port, "Ports.dns": port,
+
+	"SSH.user": UserName, "Node.user": UserName, "SSH.port": port, "Node.port": port,
+	"Node.address":         Is("address", "Specify a host name or an IP address without a port, such as 10.0.0.1.", spec.CheckAddress),
+	"Node.cluster_address": Is("address", "Specify the IP address at which the other machines reach it, such as 10.0.0.1.", spec.CheckClusterAddress),
+	"Node.host_keys[]":     hostKey,
+
+	"Store.filesystem": oneOf(spec.Ext4, spec.XFS),
+	"Store.attrs[]":    matches("store attribute", `^[^,:= \t\n]+$`, "not one word", "Use words without spaces and without , : =."),
+	"Disk.size_gb":     between(1, 64<<10), // a data disk: the side disk has sideDiskSize
+	"Disk.type":        CloudName("type of a disk"),
+	"Disk.iops":        positive, "Disk.throughput": positive, "Match.size_bytes": positive,
+	"Match.name": NotEmpty, "Match.serial": NotEmpty, "Match.wwn": NotEmpty, "Match.by_id": NotEmpty, "Wipe.type": NotEmpty, "Wipe.uuid": NotEmpty,
+
+	"GCE.project": Project, "GCE.user": UserName, "GCE.boot_disk_gb": between(10, 2048),
+	"GCE.zones": NotEmpty, "GCE.zones[]": Zone, "Node.zone": Zone,
+	"GCE.machine_type": CloudName("machine type"), "Node.machine_type": CloudName("machine type"), "Node.data_disk_type": oneOf(machines.LocalSSD),
+	"GCE.public_key": NotEmpty, "GCE.ssh_ranges": NotEmpty, "GCE.instance_groups[]": NotEmpty, "Node.subnetwork": NotEmpty, "Node.image": NotEmpty,
+	"GCE.ssh_ranges[]": addressRange, "GCE.client_ranges[]": addressRange, "GCE.dns_ranges[]": addressRange, "GCE.datacenter_ranges[]": addressRange,
+	"GCE.tags[]": CloudName("tag"), "GCE.client_tags[]": CloudName("tag"), "GCE.dns_tags[]": CloudName("tag"), "GCE.datacenter_tags[]": CloudName("tag"),
+}
+
+// optionalRules is like rules, for the attributes to which Source.ZeroIsUnset applies.
+var optionalRules = map[string]Rule{
+	"Document.http_hosts": NotEmpty, "Document.restore_from": NotEmpty,
+	"Node.host_keys": NotEmpty, "Node.locality": NotEmpty, "Node.replace_store": NotEmpty,
+	"Backup.interval": NotEmpty, "Backup.recipients": NotEmpty, "Backup.retain_count": positive,
+	"RaftLogStore.backend": oneOf(agentapi.Backends...), "LogStore.backend": oneOf(agentapi.Backends...),
+	"Verification.interval": Duration, "WAL.segment_size_mb": between(1, options.MaxSegmentSizeMB),
+	"Failover.mode": oneOf(agentapi.Modes...), "Log.level": oneOf(agentapi.LogLevels...),
+	"Buffering.max_staleness": Duration, "Buffering.flush_trigger_size": size, "Buffering.max_buffer_size": size,
+}
+
+// Rules that other resources share with clusters.
+var (
+	// NotEmpty accepts any string that is not empty or all white space.
+	NotEmpty = holds("value", "empty", "Set a value, or omit the attribute.", func(value string) bool { return strings.TrimSpace(value) != "" })
+	// Duration accepts a positive duration in Go syntax.
+	Duration = holds("duration", "not a positive duration", "Write a number and a unit, such as 100ms, 60s or 5m.", func(value string) bool {
+		d, err := time.ParseDuration(value)
+		return err == nil && d > 0
+	})
+	// UserName accepts a login name.
+	UserName = Is("user", "Specify a user name on the machine, such as ops.", spec.CheckUser)
+	// Project accepts a Google Cloud project ID.
+	Project = Is("project", "Specify a project ID, such as acme-prod.", spec.CheckProject)
+	// Zone accepts a Compute Engine zone name.
+	Zone = matches("zone", `^[a-z]+-[a-z]+[0-9]+-[a-z]$`, "not a valid zone name", "Specify a zone name, such as us-east4-a; gcloud compute zones list prints them.")
+)
+
+var (
+	nodeName = Is("node name", "Use up to 63 lower-case letters, digits and dashes, starting and ending with a letter or digit.", spec.CheckNode)
+	port     = between(1, 65535)
+	positive = holds("value", "not a positive number", "Use 1 or more, or omit it.", func(value string) bool { return number(value) > 0 })
+	size     = holds("size", "not a positive size", "Write a number and a unit: 256KiB, 50MiB, 10MB.", func(value string) bool {
+		n, err := agentapi.ParseSize(value)
+		return err == nil && n > 0
+	})
+	hostKey = Is("host key", "ssh-keyscan -t ed25519 ADDRESS prints a known_hosts line; compare it with the key on the machine's console.", func(line string) error {
+		_, err := spec.HostKey(line)
+		return err
+	})
+	addressRange = holds("range", "not an address range that starts at its first address", "Write it with its length: 203.0.113.0/24, or 203.0.113.7/32 for one address.", func(value string) bool {
+		p, err := netip.ParsePrefix(value)
+		return err == nil && p == p.Masked()
+	})
+)
+
+// CloudName accepts a Compute Engine resource name. of is the kind of resource, for the error message.
+func CloudName(of string) Rule {
+	return matches(of, `^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`,
+		"not a valid Compute Engine name: up to 63 lower-case letters, digits and hyphens, starting with a letter", "Write it as gcloud prints it.")
+}
+
+// Is returns a rule for check, whose error text must complete the sentence "this is ...".
+func Is(what, next string, check func(string) error) Rule {
+	return func(value string) *problem.Error {
+		if err := check(value); err != nil {
+			return &problem.Error{What: "Invalid " + what, Why: "this is " + err.Error(), Next: next}
+		}
+		return nil
+	}
+}
+
+// holds returns a rule that accepts the values for which valid is true. otherwise completes the sentence "this is ...".
+func holds(what, otherwise, next string, valid func(string) bool) Rule {
+	return Is(what, next, func(value string) error {
+		if valid(value) {
+			return nil
+		}
+		return errors.New(otherwise)
+	})
+}
+
+func matches(what, pattern, otherwise, next string) Rule {
+	return holds(what, otherwise, next, regexp.MustCompile(pattern).MatchString)
+}
+
+func oneOf(choices ...string) Rule {
+	return holds("value", "not supported", "Use one of "+strings.Join(choices, ", ")+".", func(value string) bool { return slices.Contains(choices, value) })
+}
+
+func between(least, most int64) Rule {
+	return holds("value", "out of range", fmt.Sprintf("Use a number from %d to %d.", least, most), func(value string) bool {
+		return least <= number(value) && number(value) <= most
+	})
+}
+
+func number(value string) int64 {
+	n, _ := strconv.ParseInt(value, 10, 64) // it was formatted from a number
+	return n
+}
+
+func sideDiskSize(value string) *problem.Error {
+	if number(value) >= spec.MinSideDiskGB {
+		return nil
+	}
+	return &problem.Error{What: "The side disk is too small",
+		Why:  fmt.Sprintf("a side disk needs at least %d GiB, to hold the log for as long as the data disk may hang", spec.MinSideDiskGB),
+		Next: fmt.Sprintf("Set it to %d or more, or omit it.", spec.MinSideDiskGB)}
+}
+
+// absolutePath can fail only in Terraform, except for the root directory: a file's reader resolves its paths.
+func absolutePath(value string) *problem.Error {
+	why := ""
+	switch {
+	case !filepath.IsAbs(value):
+		why = "the path is not absolute, and Terraform may run in another directory next time"
+	case filepath.Clean(value) != value:
+		why = "the path is not in its shortest form, " + filepath.Clean(value)
+	case value == "/":
+		why = "this is the root directory"
+	default:
+		return nil
+	}
+	return &problem.Error{What: "Invalid directory", Why: why, Next: `Use an absolute path; abspath(".holdfast") converts a relative one.`}
+}
