@@ -4,12 +4,20 @@
 package operatorhttp
 
 import (
+	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -112,4 +120,147 @@ func (e *Endpoints) AutopilotState(w http.ResponseWriter, r *http.Request, p *re
 		}
 	}
 	return request.WriteJSON(w, answer, p.Pretty)
+}
+
+// Autopilot is how the cluster manages its servers, in Consul's terms. Cluster settings override CleanupDeadServers and
+// ServerStabilizationTime; the other fields are fixed.
+type Autopilot struct {
+	// CleanupDeadServers demotes a voter that stays unresponsive. The server is never removed.
+	CleanupDeadServers bool
+	// LastContactThreshold and MaxTrailingLogs are the limits of Member.Healthy.
+	LastContactThreshold time.Duration
+	MaxTrailingLogs      uint64
+	// MinQuorum is how many voters remain after demotions.
+	MinQuorum uint
+	// ServerStabilizationTime is how long a new server must be healthy before it votes.
+	ServerStabilizationTime time.Duration
+}
+
+// Settings returns the fields that are cluster settings, by name.
+func (a Autopilot) Settings() map[string]string {
+	return map[string]string{
+		kv.SettingCleanupDeadServers: strconv.FormatBool(a.CleanupDeadServers), kv.SettingStabilizationTime: a.ServerStabilizationTime.String(),
+	}
+}
+
+// with applies the settings that the cluster has set.
+func (a Autopilot) with(s *api.Settings) Autopilot {
+	if slices.Contains(s.Set, kv.SettingCleanupDeadServers) {
+		a.CleanupDeadServers = s.Settings[kv.SettingCleanupDeadServers] == "true"
+	}
+	if slices.Contains(s.Set, kv.SettingStabilizationTime) {
+		a.ServerStabilizationTime, _ = time.ParseDuration(s.Settings[kv.SettingStabilizationTime]) // validated when it was set
+	}
+	return a
+}
+
+// AutopilotConfiguration is Autopilot in JSON.
+type autopilotConfiguration struct {
+	CleanupDeadServers      bool
+	LastContactThreshold    string
+	MaxTrailingLogs         uint64
+	MinQuorum               uint
+	ServerStabilizationTime string
+	RedundancyZoneTag       string
+	DisableUpgradeMigration bool
+	UpgradeVersionTag       string
+	CreateIndex             uint64
+	ModifyIndex             uint64
+}
+
+func (a Autopilot) configuration(index uint64) autopilotConfiguration {
+	return autopilotConfiguration{
+		CleanupDeadServers: a.CleanupDeadServers, LastContactThreshold: a.LastContactThreshold.String(), MaxTrailingLogs: a.MaxTrailingLogs,
+		MinQuorum: a.MinQuorum, ServerStabilizationTime: a.ServerStabilizationTime.String(), CreateIndex: 1, ModifyIndex: index,
+	}
+}
+
+// parse reads a new configuration. As in Consul, omitted fields take their defaults, which are the values of a.
+func (a Autopilot) parse(body []byte) (Autopilot, error) {
+	c := a.configuration(0)
+	err := request.DecodeStrictly(body, &c)
+	if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = fmt.Errorf("%s cannot be a %s", kind.Field, kind.Value)
+	}
+	if err == nil {
+		a.CleanupDeadServers = c.CleanupDeadServers
+		a.ServerStabilizationTime, err = time.ParseDuration(c.ServerStabilizationTime)
+	}
+	if err != nil {
+		return a, request.BadRequest("Error parsing autopilot config: %v", err)
+	}
+	var fixed []string // Consul's client sends a zero for a field that its caller did not set
+	if d, err := time.ParseDuration(c.LastContactThreshold); err != nil || d != 0 && d != a.LastContactThreshold {
+		fixed = append(fixed, fmt.Sprintf("LastContactThreshold is fixed at %v", a.LastContactThreshold))
+	}
+	if c.MaxTrailingLogs != 0 && c.MaxTrailingLogs != a.MaxTrailingLogs {
+		fixed = append(fixed, fmt.Sprintf("MaxTrailingLogs is fixed at %d", a.MaxTrailingLogs))
+	}
+	if c.MinQuorum != 0 && c.MinQuorum != a.MinQuorum {
+		fixed = append(fixed, fmt.Sprintf("MinQuorum is fixed at %d", a.MinQuorum))
+	}
+	if c.RedundancyZoneTag != "" || c.UpgradeVersionTag != "" || c.DisableUpgradeMigration {
+		fixed = append(fixed, "redundancy zones and upgrade migration are not supported")
+	}
+	if len(fixed) > 0 {
+		return a, request.BadRequest("%s: only CleanupDeadServers and ServerStabilizationTime can be changed", strings.Join(fixed, ", "))
+	}
+	return a, nil
+}
+
+const maxAutopilotBody = 64 << 10
+
+// AutopilotConfiguration reads and writes the cluster's autopilot settings. It reports the index of the last change to
+// any setting.
+func (e *Endpoints) AutopilotConfiguration(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	consistency := p.Consistency()
+	if r.Method != http.MethodGet {
+		consistency = contract.Default
+	}
+	if _, _, err := e.guard.Catalog(r.Context(), "default", consistency); err != nil && r.Method != http.MethodGet && !errors.Is(err, contract.ErrRefused) {
+		return err // without a leader, a read returns what this server has
+	}
+	settings := e.cfg.Backend.Settings()
+	current, index := e.cfg.Autopilot.with(&settings), max(settings.Index, 1)
+	if r.Method == http.MethodGet {
+		return request.WriteJSON(w, current.configuration(index), p.Pretty)
+	}
+	body, err := request.ReadBody(w, r, maxAutopilotBody)
+	if err != nil {
+		return err
+	}
+	cmd := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{}}
+	if p.HasCAS {
+		expected, err := strconv.ParseUint(p.CAS, 10, 64)
+		if err != nil {
+			return request.BadRequest("Error parsing cas value: %v", err)
+		}
+		if expected != index {
+			return request.WriteJSON(w, false, p.Pretty)
+		}
+		cmd.Flags, cmd.Index = kv.IfUnchanged, settings.Index
+	}
+	wanted, err := e.cfg.Autopilot.parse(body)
+	if err != nil {
+		return err
+	}
+	if wanted == current {
+		return request.WriteJSON(w, true, p.Pretty)
+	}
+	state, _, err := e.guard.Catalog(r.Context(), "default", contract.Default)
+	if err == nil {
+		err = contract.RequireLevel(state.All.Level(), kv.Level7)
+	}
+	if err != nil {
+		return err
+	}
+	for name, value := range wanted.Settings() {
+		cmd.Settings[name] = &value
+	}
+	authz.AuditSettings(r.Context(), cmd.Settings)
+	res, err := e.guard.Apply(r.Context(), "default", cmd)
+	if err := request.ResultError(res, err); err != nil {
+		return err
+	}
+	return request.WriteJSON(w, res.OK, p.Pretty)
 }

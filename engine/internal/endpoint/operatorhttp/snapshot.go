@@ -8,10 +8,13 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
 
@@ -99,4 +102,106 @@ type deadlineWriter struct {
 func (p *deadlineWriter) Write(b []byte) (int, error) {
 	_ = p.rc.SetWriteDeadline(time.Now().Add(archiveTime)) // fails only for a test's ResponseWriter
 	return p.w.Write(b)
+}
+
+// Restorer is a Backend that can replace its keys with those of an archive.
+type Restorer interface {
+	// Restore reads an archive and replaces the keys of its partitions, each atomically for readers. It returns when
+	// the restore is complete. ErrBadArchive and ErrRefused mean that nothing was changed.
+	Restore(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error
+}
+
+// RestoreChecker is a Restorer that supports dry runs.
+type RestoreChecker interface {
+	// CheckRestore reads an archive and returns the error with which Restore would refuse it now. It changes no data.
+	CheckRestore(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error
+}
+
+var (
+	errRestoreMethod = request.Error(http.StatusMethodNotAllowed, "use PUT to restore a snapshot, or POST with ?dry-run to check it")
+	errStaleRestore  = request.Error(http.StatusInternalServerError, "stale not allowed for restore") // Consul's text
+	errRestoring     = request.Error(http.StatusTooManyRequests, "this node is already restoring a snapshot: wait until it has finished")
+)
+
+// restoreParams are the parameters of a restore, and those that clients add to any request. Other routes ignore an unknown
+// parameter, as in Consul, but a misspelt safeguard must not replace the data.
+var restoreParams = []string{
+	"dry-run", "only-empty", "keep-acls", "other-cluster", "partition",
+	"dc", "ns", "token", "pretty", "wait", "relay-factor", "stale", "consistent",
+}
+
+// restore serves PUT /v1/snapshot, and POST for a dry run. A dry run has its own method because earlier releases ignore the
+// parameter, and would restore the archive.
+func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	restorer, ok := e.cfg.Backend.(Restorer)
+	if !ok {
+		return request.Error(http.StatusNotImplemented, "this node does not support restoring snapshots")
+	}
+	for name := range r.URL.Query() {
+		if !slices.Contains(restoreParams, name) {
+			return request.BadRequest("unknown parameter %.80q: a restore accepts dry-run, only-empty, keep-acls, other-cluster and partition", name)
+		}
+	}
+	restore, dryRun := restorer.Restore, r.URL.Query().Has("dry-run")
+	if dryRun != (r.Method == http.MethodPost) {
+		return errRestoreMethod
+	}
+	if dryRun {
+		checker, ok := restorer.(RestoreChecker)
+		if !ok {
+			return request.Error(http.StatusNotImplemented, "this node does not support a dry run of a restore")
+		}
+		restore = checker.CheckRestore
+	}
+	if p.Stale {
+		return errStaleRestore
+	}
+	o := contract.RestoreOptions{OtherCluster: p.OtherCluster, OnlyEmpty: p.OnlyEmpty, KeepACLs: p.KeepACLs}
+	if p.HasPartition {
+		o.Partition = p.Partition
+	}
+	rc := http.NewResponseController(w)
+	err := e.restoreOne(func() error { return restore(r.Context(), r.Body, o) })
+	authz.AuditFailure(r.Context(), err)
+	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime)) // the deadline of the whole response may have passed
+	if err == nil || rc.EnableFullDuplex() != nil {
+		return err
+	}
+	// A client that is still sending would miss the error if the connection closed now, so flush the error and keep
+	// reading for a moment.
+	w.Header().Set("Connection", "close")
+	e.node.WriteError(&sizedWriter{ResponseWriter: w}, err)
+	_ = rc.Flush()
+	_ = rc.SetReadDeadline(time.Now().Add(refusedTime))
+	_, _ = io.Copy(io.Discard, r.Body)
+	return nil
+}
+
+// restoreOne runs restore unless another restore is in progress on this node.
+func (e *Endpoints) restoreOne(restore func() error) error {
+	select {
+	case e.restoring <- struct{}{}:
+		defer func() { <-e.restoring }()
+		return restore()
+	default:
+		return errRestoring
+	}
+}
+
+// refusedTime is how long a client has to notice that its archive was refused.
+const refusedTime = 2 * time.Second
+
+// sizedWriter sets Content-Length for a body that is written in one call, so that the client has a complete response before
+// the handler returns.
+type sizedWriter struct {
+	http.ResponseWriter
+	status int
+}
+
+func (w *sizedWriter) WriteHeader(status int) { w.status = status }
+
+func (w *sizedWriter) Write(b []byte) (int, error) {
+	w.Header().Set("Content-Length", strconv.Itoa(len(b)))
+	w.ResponseWriter.WriteHeader(w.status)
+	return w.ResponseWriter.Write(b)
 }
