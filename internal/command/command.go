@@ -29,9 +29,12 @@ type Command struct {
 	// Verbatim is the 1-based position from which all arguments are passed through unparsed, because they form another
 	// command line. Zero disables this.
 	Verbatim int
-	// Define declares the flags and returns the function that runs after they are parsed.
-	Define func(env *Env, flags *flag.FlagSet) func(ctx context.Context, args []string) error
+	// Define declares the flags and returns the action that runs after they are parsed.
+	Define func(env *Env, flags *flag.FlagSet) Action
 }
+
+// An Action runs a command with its positional arguments.
+type Action = func(ctx context.Context, args []string) error
 
 // Set maps full names, such as "kv get", to commands. Every prefix of a name needs its own entry.
 type Set map[string]Command
@@ -133,4 +136,24 @@ func NoArgs(args []string) error {
 		return Usage("unexpected argument %q: this command takes no arguments", args[0])
 	}
 	return nil
+}
+
+// WithoutArgs returns the action of a command that takes no arguments.
+func WithoutArgs(run func(context.Context) error) Action {
+	return func(ctx context.Context, args []string) error {
+		if err := NoArgs(args); err != nil {
+			return err
+		}
+		return run(ctx)
+	}
+}
+
+// WithArg returns the action of a command that takes exactly one argument. name is the argument's name in the usage.
+func WithArg(name string, run func(ctx context.Context, arg string) error) Action {
+	return func(ctx context.Context, args []string) error {
+		if len(args) != 1 {
+			return Usage("expected one %s, got %d", name, len(args))
+		}
+		return run(ctx, args[0])
+	}
 }

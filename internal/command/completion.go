@@ -27,7 +27,7 @@ func completionCommand() Command {
   $ holdfast completion bash > ~/.local/share/bash-completion/completions/holdfast
   $ holdfast completion zsh > "${fpath[1]}/_holdfast"
   $ holdfast completion fish > ~/.config/fish/completions/holdfast.fish`,
-		Define: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		Define: func(env *Env, flags *flag.FlagSet) Action {
 			words := flags.Bool("words", false, "used by the scripts: print the completions of the last argument, given the preceding ones")
 			return func(_ context.Context, args []string) error {
 				if *words {

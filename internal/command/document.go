@@ -11,6 +11,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
+// stdinName stands for standard input in messages.
+const stdinName = "standard input"
+
+// ReadText reads a text file of at most limit bytes. The name "-" means standard input.
+func (env *Env) ReadText(file string, limit int64) ([]byte, error) {
+	if file == "-" {
+		return textfile.ReadFrom(env.Stdin, stdinName, limit)
+	}
+	return textfile.Read(file, limit)
+}
+
 // Document is a user-written JSON file. It keeps the positions of its fields for error messages.
 type Document struct {
 	Name string
@@ -20,14 +31,10 @@ type Document struct {
 // ReadDocument decodes a JSON file into v. The name "-" means standard input. Invalid content is reported as an
 // agentapi.Error with the summary what and the remedy next.
 func ReadDocument(env *Env, file string, v any, what, next string) (d Document, err error) {
-	d.Name = file
-	var text []byte
-	if file == "-" {
-		d.Name = "standard input"
-		text, err = textfile.ReadFrom(env.Stdin, d.Name, agentapi.MaxBody)
-	} else {
-		text, err = textfile.Read(file, agentapi.MaxBody)
+	if d.Name = file; file == "-" {
+		d.Name = stdinName
 	}
+	text, err := env.ReadText(file, agentapi.MaxBody)
 	if _, unreadable := errors.AsType[*os.PathError](err); unreadable {
 		return d, err
 	}

@@ -19,13 +19,10 @@ func manualCommand() Command {
 		Help: `Prints the manual page holdfast(1), which has the help of every command. Packages install it.
 
   $ holdfast manual | man -l -`,
-		Define: func(env *Env, _ *flag.FlagSet) func(context.Context, []string) error {
-			return func(_ context.Context, args []string) error {
-				if err := NoArgs(args); err != nil {
-					return err
-				}
+		Define: func(env *Env, _ *flag.FlagSet) Action {
+			return WithoutArgs(func(context.Context) error {
 				return manual(env, env.Stdout, env.commands)
-			}
+			})
 		},
 	}
 }

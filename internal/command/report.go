@@ -100,3 +100,8 @@ func advice(err error) string {
 type ExitCode int
 
 func (c ExitCode) Error() string { return fmt.Sprintf("exit status %d", int(c)) }
+
+// Refuse returns the error of a command that stopped before it changed anything.
+func Refuse(why, next string) error {
+	return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
+}

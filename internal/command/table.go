@@ -5,6 +5,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -27,7 +28,14 @@ type table struct {
 	width int // terminal width, or 0 for unlimited
 }
 
-func NewTable(out io.Writer) *table { return &table{out: out, width: TerminalWidth(out)} }
+// NewTable returns a table with a row of headings, if any are given. Nothing is printed before Flush.
+func NewTable(out io.Writer, headings ...string) *table {
+	t := &table{out: out, width: TerminalWidth(out)}
+	if len(headings) > 0 {
+		t.Row(headings...)
+	}
+	return t
+}
 
 // Row adds a row.
 func (t *table) Row(cells ...string) {
@@ -95,12 +103,8 @@ func splitColumns(rows [][]string, width int) (tables [][]int) {
 	return append(tables, now)
 }
 
-func OrDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+// OrDash returns s, or a dash for an empty cell.
+func OrDash(s string) string { return cmp.Or(s, "-") }
 
 // FormatBytes formats a size as Consul does: in powers of 1024, with at most one decimal, and zero without a unit.
 func FormatBytes(n int64) string {

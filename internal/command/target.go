@@ -35,6 +35,14 @@ type Target struct {
 	ownerToken string // see DefaultToOwnerToken
 }
 
+// NewTarget returns a target whose flags are defined.
+func NewTarget(env *Env, flags *flag.FlagSet) *Target {
+	t := &Target{}
+	t.Define(env, flags)
+	return t
+}
+
+// Define defines the flags of a target that is embedded in a command's options.
 func (t *Target) Define(env *Env, flags *flag.FlagSet) {
 	t.Env = env
 	flags.Var(&t.AddrFlags, "http-addr", "`address` of a node's HTTP API, host[:port], URL or unix://PATH; may be repeated or comma-separated.\nAny node serves any request. HOLDFAST_HTTP_ADDR, or "+DefaultHTTPAddr+",\nor, with -ca-file, "+defaultHTTPSAddr)

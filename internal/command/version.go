@@ -21,13 +21,10 @@ first prints the release of Consul whose API it implements.
 
   $ holdfast version
   $ holdfast version -format json`,
-	Define: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *Env, flags *flag.FlagSet) Action {
 		asJSON := flags.Bool("json", false, "print JSON")
 		formatFlag(flags)
-		return func(_ context.Context, args []string) error {
-			if err := NoArgs(args); err != nil {
-				return err
-			}
+		return WithoutArgs(func(context.Context) error {
 			if env.Name == ConsulName { // scripts compare the version with Consul's releases
 				return printConsulVersion(env, *asJSON)
 			}
@@ -36,7 +33,7 @@ first prints the release of Consul whose API it implements.
 			}
 			fmt.Fprintln(env.Stdout, "holdfast "+versionLine(env.Version))
 			return nil
-		}
+		})
 	},
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 const aclHelp = `Manage access control. A client presents a token, whose policies grant access to keys, services,
@@ -37,11 +36,10 @@ that allows it: distribute tokens to clients first.
 
   $ holdfast acl enable
   $ holdfast acl enable -default-policy deny`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		policy := flags.String("default-policy", "", "`allow` or deny requests that no rule matches (default: unchanged, initially allow)")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			settings := map[string]*string{"acl.enabled": new("true")}
 			if *policy != "" {
 				if *policy != "allow" && *policy != "deny" {
@@ -71,10 +69,9 @@ var aclDisableCommand = command.Command{
 	Help: `Disables ACL enforcement. Tokens, policies and roles are kept.
 
   $ holdfast acl disable`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			if err := c.SetSettings(ctx, map[string]*string{"acl.enabled": new("false")}); err != nil {
 				return err
 			}
@@ -98,9 +95,8 @@ If you lose the token, run this command again, write the reset index from the er
 acl-bootstrap-reset in the first store's directory on the queried node, and retry.
 
   $ holdfast acl bootstrap`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
 		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the agent's socket, used to get the owner token")
 		return func(ctx context.Context, args []string) error {
@@ -128,20 +124,17 @@ acl-bootstrap-reset in the first store's directory on the queried node, and retr
 			if err != nil {
 				return err
 			}
-			return printToken(env, *asJSON, &token)
+			if *asJSON {
+				return command.PrintJSON(env.Stdout, token)
+			}
+			return printToken(env.Stdout, token)
 		}
 	},
 }
 
 // readText reads a file, or standard input for "-".
 func readText(env *command.Env, file string, limit int64) (string, error) {
-	var b []byte
-	var err error
-	if file == "-" {
-		b, err = textfile.ReadFrom(env.Stdin, "standard input", limit)
-	} else {
-		b, err = textfile.Read(file, limit)
-	}
+	b, err := env.ReadText(file, limit)
 	return string(b), err
 }
 
@@ -165,9 +158,11 @@ type selector struct {
 	id, name string
 }
 
-func (w *selector) define(flags *flag.FlagSet) {
+func newSelector(flags *flag.FlagSet, kind string) *selector {
+	w := &selector{kind: kind}
 	flags.StringVar(&w.id, "id", "", "`ID` of the "+w.kind)
 	flags.StringVar(&w.name, "name", "", "`name` of the "+w.kind+", instead of its ID")
+	return w
 }
 
 // find reads the object that w selects. Exactly one of -id and -name must be set.
@@ -189,20 +184,15 @@ func find[T any](ctx context.Context, w *selector, byID, byName func(context.Con
 // links collects the values of flags that refer to policies or roles.
 type links []api.ACLLink
 
-func (l *links) byID() flag.Value {
-	return &linkFlag{l, func(s string) api.ACLLink { return api.ACLLink{ID: s} }}
-}
-func (l *links) byName() flag.Value {
-	return &linkFlag{l, func(s string) api.ACLLink { return api.ACLLink{Name: s} }}
+func (l *links) addID(id string) error {
+	*l = append(*l, api.ACLLink{ID: id})
+	return nil
 }
 
-type linkFlag struct {
-	all *links
-	of  func(string) api.ACLLink
+func (l *links) addName(name string) error {
+	*l = append(*l, api.ACLLink{Name: name})
+	return nil
 }
-
-func (f *linkFlag) String() string     { return "" }
-func (f *linkFlag) Set(s string) error { *f.all = append(*f.all, f.of(s)); return nil }
 
 // identities holds the -service-identity and -node-identity flags.
 type identities struct {

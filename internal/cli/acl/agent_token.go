@@ -29,9 +29,8 @@ configuration file without its own token uses the first of config_file_service_r
 and agent that is set. The type replication is accepted, and has no effect.
 
   $ holdfast acl set-agent-token dns @dns.token`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 2 {
 				return command.Usage("expected a type and a secret")
@@ -40,13 +39,13 @@ and agent that is set. The type replication is accepted, and has no effect.
 			if err != nil {
 				return err
 			}
-			return t.Change(func(ctx context.Context, c *api.Client) error {
+			return t.Call(ctx, func(ctx context.Context, c *api.Client) error {
 				if err := c.SetAgentToken(ctx, cmp.Or(tokenKinds[args[0]], args[0]), strings.TrimSpace(secret)); err != nil {
 					return err
 				}
 				fmt.Fprintf(env.Stdout, "ACL token %q set successfully\n", args[0])
 				return nil
-			})(ctx, nil)
+			})
 		}
 	},
 }

@@ -27,9 +27,8 @@ writes the secret to that file, readable only by its owner. Otherwise it prints 
 
   $ holdfast login -method ci -bearer-token-file job.jwt -token-sink-file token
   $ holdfast logout -token-file token`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		req := api.ACLLogin{Meta: map[string]string{}}
 		flags.StringVar(&req.AuthMethod, "method", "", "`name` of the auth method")
 		bearerFile := flags.String("bearer-token-file", "", "`file` with the bearer token, or - for standard input")
@@ -42,32 +41,25 @@ writes the secret to that file, readable only by its owner. Otherwise it prints 
 			req.Meta[key] = value
 			return nil
 		})
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (token api.ACLToken, err error) {
 			if req.AuthMethod == "" || *bearerFile == "" {
-				return command.Usage("-method and -bearer-token-file are required")
+				return token, command.Usage("-method and -bearer-token-file are required")
 			}
 			bearer, err := readText(env, *bearerFile, maxBearerToken)
 			if err != nil {
-				return err
+				return token, err
 			}
 			req.BearerToken = strings.TrimSpace(bearer)
-			var token api.ACLToken
-			logIn := func() (string, error) {
+			if *sink == "" {
+				return c.Login(ctx, req)
+			}
+			err = writeSink(*sink, func() (string, error) {
 				token, err = c.Login(ctx, req)
 				return token.SecretID, err
-			}
-			if *sink == "" {
-				_, err = logIn()
-			} else {
-				err = writeSink(*sink, logIn)
-				token.SecretID = ""
-			}
-			if err != nil {
-				return err
-			}
-			return printToken(env, *asJSON, &token)
-		})
+			})
+			token.SecretID = ""
+			return token, err
+		}, printToken)
 	},
 }
 
@@ -99,10 +91,9 @@ var logoutCommand = command.Command{
 	Help: `Deletes the token that the command is run with, which must come from holdfast login.
 
   $ holdfast logout -token-file token`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			if err := c.Logout(ctx); err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
@@ -20,15 +21,12 @@ binding rules decide what the resulting ACL tokens may do.
   $ holdfast acl auth-method create -name nomad -type jwt -config @nomad.json
   $ holdfast acl auth-method list`
 
-func printMethod(env *command.Env, asJSON bool, m *api.ACLAuthMethod) error {
-	if asJSON {
-		return command.PrintJSON(env.Stdout, m)
-	}
+func printMethod(w io.Writer, m api.ACLAuthMethod) error {
 	for _, f := range [][2]string{{"Name", m.Name}, {"Type", m.Type}, {"Display name", m.DisplayName}, {"Description", m.Description}, {"Max token TTL", m.MaxTokenTTL}, {"Token locality", m.TokenLocality}} {
-		printField(env.Stdout, f[0], f[1])
+		printField(w, f[0], f[1])
 	}
-	fmt.Fprintln(env.Stdout, "Config:")
-	return command.PrintJSON(env.Stdout, m.Config)
+	fmt.Fprintln(w, "Config:")
+	return command.PrintJSON(w, m.Config)
 }
 
 // defineMethod defines the flags of an auth method's fields. The result applies those that were given.
@@ -79,27 +77,21 @@ var authMethodCreateCommand = command.Command{
 OIDCDiscoveryURL and JWTValidationPubKeys; the HTTP API reference lists all fields.
 
   $ holdfast acl auth-method create -name nomad -type jwt -config @nomad.json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		name := flags.String("name", "", "`name` of the auth method")
 		kind := flags.String("type", api.AuthMethodJWT, "`type` of the auth method: jwt or kubernetes")
 		apply := defineMethod(env, flags)
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			if *name == "" {
-				return command.Usage("-name is required")
-			}
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
 			m := api.ACLAuthMethod{Name: *name, Type: *kind}
-			err := apply(&m)
-			if err == nil {
-				m, err = c.CreateACLAuthMethod(ctx, m)
+			if *name == "" {
+				return m, command.Usage("-name is required")
 			}
-			if err != nil {
-				return err
+			if err := apply(&m); err != nil {
+				return m, err
 			}
-			return printMethod(env, *asJSON, &m)
-		})
+			return c.CreateACLAuthMethod(ctx, m)
+		}, printMethod)
 	},
 }
 
@@ -109,18 +101,12 @@ var authMethodReadCommand = command.Command{
 	Help: `Shows an auth method with its configuration.
 
   $ holdfast acl auth-method read -name nomad`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		name := flags.String("name", "", "`name` of the auth method")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			m, err := read(ctx, "auth method", "name", *name, c.ACLAuthMethod)
-			if err != nil {
-				return err
-			}
-			return printMethod(env, *asJSON, &m)
-		})
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
+			return read(ctx, "auth method", "name", *name, c.ACLAuthMethod)
+		}, printMethod)
 	},
 }
 
@@ -131,25 +117,20 @@ var authMethodUpdateCommand = command.Command{
 tokens stay valid.
 
   $ holdfast acl auth-method update -name ci -max-token-ttl 1h`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		name := flags.String("name", "", "`name` of the auth method")
 		apply := defineMethod(env, flags)
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
 			m, err := read(ctx, "auth method", "name", *name, c.ACLAuthMethod)
-			if err == nil {
-				err = apply(&m)
-			}
-			if err == nil {
-				m, err = c.UpdateACLAuthMethod(ctx, m)
-			}
 			if err != nil {
-				return err
+				return m, err
 			}
-			return printMethod(env, *asJSON, &m)
-		})
+			if err := apply(&m); err != nil {
+				return m, err
+			}
+			return c.UpdateACLAuthMethod(ctx, m)
+		}, printMethod)
 	},
 }
 
@@ -159,11 +140,10 @@ var authMethodDeleteCommand = command.Command{
 	Help: `Deletes an auth method, its binding rules, and all tokens that were created by logging in with it.
 
   $ holdfast acl auth-method delete -name nomad`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		name := flags.String("name", "", "`name` of the auth method")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			m, err := read(ctx, "auth method", "name", *name, c.ACLAuthMethod)
 			if err == nil {
 				err = c.DeleteACLAuthMethod(ctx, m.Name)
@@ -183,13 +163,11 @@ var authMethodListCommand = command.Command{
 	Help: `Lists all auth methods.
 
   $ holdfast acl auth-method list`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		list := func(ctx context.Context, c *api.Client) ([]api.ACLAuthMethod, error) { return c.ACLAuthMethods(ctx) }
-		return command.Show(&t, flags, list, func(all []api.ACLAuthMethod) error {
-			w := command.NewTable(env.Stdout)
-			w.Row("NAME", "TYPE", "TOKEN TTL", "DESCRIPTION")
+		return command.Show(t, flags, list, func(out io.Writer, all []api.ACLAuthMethod) error {
+			w := command.NewTable(out, "NAME", "TYPE", "TOKEN TTL", "DESCRIPTION")
 			for _, m := range all {
 				w.Row(m.Name, m.Type, command.OrDash(m.MaxTokenTTL), command.OrDash(m.Description))
 			}

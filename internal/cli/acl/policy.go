@@ -4,9 +4,11 @@
 package acl
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -28,19 +30,27 @@ An exact match takes precedence over a prefix, and a longer prefix over a shorte
   $ holdfast acl policy create -name app -rules @app.hcl
   $ holdfast acl policy list`
 
-func printPolicy(env *command.Env, asJSON bool, p *api.ACLPolicy) error {
-	for _, warning := range aclrules.Warnings(p.Rules) {
-		fmt.Fprintf(env.Stderr, "Warning: %s.\n", warning)
-	}
-	if asJSON {
-		return command.PrintJSON(env.Stdout, p)
-	}
-	printField(env.Stdout, "ID", p.ID)
-	printField(env.Stdout, "Name", p.Name)
-	printField(env.Stdout, "Description", p.Description)
-	printField(env.Stdout, "Datacenters", strings.Join(p.Datacenters, ", "))
+// showPolicy is command.Show for a policy. It also warns about the policy's rules.
+func showPolicy(t *command.Target, flags *flag.FlagSet, request func(context.Context, *api.Client) (api.ACLPolicy, error)) command.Action {
+	return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLPolicy, error) {
+		p, err := request(ctx, c)
+		if err != nil {
+			return p, err
+		}
+		for _, warning := range aclrules.Warnings(p.Rules) {
+			fmt.Fprintf(t.Env.Stderr, "Warning: %s.\n", warning)
+		}
+		return p, nil
+	}, printPolicy)
+}
+
+func printPolicy(w io.Writer, p api.ACLPolicy) error {
+	printField(w, "ID", p.ID)
+	printField(w, "Name", p.Name)
+	printField(w, "Description", p.Description)
+	printField(w, "Datacenters", strings.Join(p.Datacenters, ", "))
 	if p.Rules != "" {
-		fmt.Fprintf(env.Stdout, "Rules:\n%s\n", printable.Text(strings.TrimSpace(p.Rules)))
+		fmt.Fprintf(w, "Rules:\n%s\n", printable.Text(strings.TrimSpace(p.Rules)))
 	}
 	return nil
 }
@@ -52,27 +62,21 @@ var aclPolicyCreateCommand = command.Command{
 
   $ holdfast acl policy create -name app -rules 'key_prefix "app/" { policy = "write" }'
   $ holdfast acl policy create -name app -rules @app.hcl`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		var p api.ACLPolicy
 		flags.StringVar(&p.Name, "name", "", "`name` of the policy")
 		flags.StringVar(&p.Description, "description", "", "description, as free `text`")
 		rules := flags.String("rules", "", "the `rules`, @FILE, or - for standard input")
-		flags.Func("valid-datacenter", "`datacenter` in which the policy applies; may be repeated (default: all)", func(s string) error { p.Datacenters = append(p.Datacenters, s); return nil })
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) (err error) {
+		flags.Func("valid-datacenter", "`datacenter` in which the policy applies; may be repeated (default: all)", (*command.Strings)(&p.Datacenters).Set)
+		return showPolicy(t, flags, func(ctx context.Context, c *api.Client) (_ api.ACLPolicy, err error) {
 			if p.Name == "" {
-				return command.Usage("-name is required for a policy")
+				return p, command.Usage("-name is required for a policy")
 			}
 			if p.Rules, err = textOf(env, *rules); err != nil {
-				return err
+				return p, err
 			}
-			made, err := c.SetACLPolicy(ctx, p)
-			if err != nil {
-				return err
-			}
-			return printPolicy(env, *asJSON, &made)
+			return c.SetACLPolicy(ctx, p)
 		})
 	},
 }
@@ -83,18 +87,11 @@ var aclPolicyReadCommand = command.Command{
 	Help: `Shows a policy with its rules.
 
   $ holdfast acl policy read -name app`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		w := selector{kind: "policy"}
-		w.define(flags)
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			p, err := find(ctx, &w, c.ACLPolicy, c.ACLPolicyByName)
-			if err != nil {
-				return err
-			}
-			return printPolicy(env, *asJSON, &p)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		w := newSelector(flags, "policy")
+		return showPolicy(t, flags, func(ctx context.Context, c *api.Client) (api.ACLPolicy, error) {
+			return find(ctx, w, c.ACLPolicy, c.ACLPolicyByName)
 		})
 	},
 }
@@ -105,37 +102,29 @@ var aclPolicyUpdateCommand = command.Command{
 	Help: `Updates the specified fields of a policy. The change applies to every token that uses it.
 
   $ holdfast acl policy update -name app -rules @app.hcl`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		w := selector{kind: "policy"}
-		w.define(flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		w := newSelector(flags, "policy")
 		name := flags.String("new-name", "", "new `name`")
 		description := flags.String("description", "", "description, as free `text`")
 		rules := flags.String("rules", "", "the `rules`, @FILE, or - for standard input")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			p, err := find(ctx, &w, c.ACLPolicy, c.ACLPolicyByName)
+		return showPolicy(t, flags, func(ctx context.Context, c *api.Client) (api.ACLPolicy, error) {
+			p, err := find(ctx, w, c.ACLPolicy, c.ACLPolicyByName)
 			if err != nil {
-				return err
+				return p, err
 			}
 			given := map[string]bool{}
 			flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
 			if given["rules"] {
 				if p.Rules, err = textOf(env, *rules); err != nil {
-					return err
+					return p, err
 				}
 			}
 			if given["description"] {
 				p.Description = *description
 			}
-			if *name != "" {
-				p.Name = *name
-			}
-			if p, err = c.SetACLPolicy(ctx, p); err != nil {
-				return err
-			}
-			return printPolicy(env, *asJSON, &p)
+			p.Name = cmp.Or(*name, p.Name)
+			return c.SetACLPolicy(ctx, p)
 		})
 	},
 }
@@ -146,13 +135,11 @@ var aclPolicyDeleteCommand = command.Command{
 	Help: `Deletes a policy. Tokens and roles that use it lose its permissions.
 
   $ holdfast acl policy delete -name app`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		w := selector{kind: "policy"}
-		w.define(flags)
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			p, err := find(ctx, &w, c.ACLPolicy, c.ACLPolicyByName)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		w := newSelector(flags, "policy")
+		return t.Action(func(ctx context.Context, c *api.Client) error {
+			p, err := find(ctx, w, c.ACLPolicy, c.ACLPolicyByName)
 			if err == nil {
 				err = c.DeleteACLPolicy(ctx, p.ID)
 			}
@@ -171,12 +158,10 @@ var aclPolicyListCommand = command.Command{
 	Help: `Lists all policies, without their rules.
 
   $ holdfast acl policy list`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLPolicy, error) { return c.ACLPolicies(ctx) }, func(all []api.ACLPolicy) error {
-			w := command.NewTable(env.Stdout)
-			w.Row("NAME", "ID", "DESCRIPTION")
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLPolicy, error) { return c.ACLPolicies(ctx) }, func(out io.Writer, all []api.ACLPolicy) error {
+			w := command.NewTable(out, "NAME", "ID", "DESCRIPTION")
 			for _, p := range all {
 				w.Printf("%s\t%s\t%s\n", p.Name, p.ID, command.OrDash(p.Description))
 			}

@@ -4,9 +4,11 @@
 package acl
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"io"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
@@ -17,13 +19,10 @@ const aclRoleHelp = `A role is a named set of policies that several tokens can s
   $ holdfast acl role create -name ops -policy-name app -policy-name db
   $ holdfast acl token create -role-name ops`
 
-func printRole(env *command.Env, asJSON bool, r *api.ACLRole) error {
-	if asJSON {
-		return command.PrintJSON(env.Stdout, r)
-	}
+func printRole(w io.Writer, r api.ACLRole) error {
 	services, nodes := namesOfIdentities(r.ServiceIdentities, r.NodeIdentities)
 	for _, f := range [][2]string{{"ID", r.ID}, {"Name", r.Name}, {"Description", r.Description}, {"Policies", namesOf(r.Policies)}, {"Service identities", services}, {"Node identities", nodes}} {
-		printField(env.Stdout, f[0], f[1])
+		printField(w, f[0], f[1])
 	}
 	return nil
 }
@@ -37,8 +36,8 @@ type aclFlags struct {
 
 func (r *aclFlags) define(flags *flag.FlagSet, what string) {
 	flags.StringVar(&r.description, "description", "", what)
-	flags.Var(r.policies.byID(), "policy-id", "`ID` of a policy to attach; may be repeated")
-	flags.Var(r.policies.byName(), "policy-name", "`name` of a policy to attach; may be repeated")
+	flags.Func("policy-id", "`ID` of a policy to attach; may be repeated", r.policies.addID)
+	flags.Func("policy-name", "`name` of a policy to attach; may be repeated", r.policies.addName)
 	r.identities.define(flags)
 }
 
@@ -68,25 +67,19 @@ var aclRoleCreateCommand = command.Command{
 	Help: `Creates a role and prints it.
 
   $ holdfast acl role create -name ops -policy-name app`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		var with aclFlags
 		with.define(flags, "`description` of the role")
 		name := flags.String("name", "", "`name` of the role")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			if *name == "" {
-				return command.Usage("-name is required for a role")
-			}
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
 			r := api.ACLRole{Name: *name}
-			with.applyToRole(flags, &r)
-			r, err := c.SetACLRole(ctx, r)
-			if err != nil {
-				return err
+			if *name == "" {
+				return r, command.Usage("-name is required for a role")
 			}
-			return printRole(env, *asJSON, &r)
-		})
+			with.applyToRole(flags, &r)
+			return c.SetACLRole(ctx, r)
+		}, printRole)
 	},
 }
 
@@ -96,19 +89,12 @@ var aclRoleReadCommand = command.Command{
 	Help: `Shows a role.
 
   $ holdfast acl role read -name ops`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		w := selector{kind: "role"}
-		w.define(flags)
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			r, err := find(ctx, &w, c.ACLRole, c.ACLRoleByName)
-			if err != nil {
-				return err
-			}
-			return printRole(env, *asJSON, &r)
-		})
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		w := newSelector(flags, "role")
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
+			return find(ctx, w, c.ACLRole, c.ACLRoleByName)
+		}, printRole)
 	},
 }
 
@@ -118,28 +104,21 @@ var aclRoleUpdateCommand = command.Command{
 	Help: `Updates the specified fields of a role. Specified policies replace the existing ones.
 
   $ holdfast acl role update -name ops -policy-name app -policy-name db`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		w := selector{kind: "role"}
-		w.define(flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		w := newSelector(flags, "role")
 		var with aclFlags
 		with.define(flags, "`description` of the role")
 		name := flags.String("new-name", "", "new `name`")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			r, err := find(ctx, &w, c.ACLRole, c.ACLRoleByName)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
+			r, err := find(ctx, w, c.ACLRole, c.ACLRoleByName)
 			if err != nil {
-				return err
+				return r, err
 			}
-			if with.applyToRole(flags, &r); *name != "" {
-				r.Name = *name
-			}
-			if r, err = c.SetACLRole(ctx, r); err != nil {
-				return err
-			}
-			return printRole(env, *asJSON, &r)
-		})
+			with.applyToRole(flags, &r)
+			r.Name = cmp.Or(*name, r.Name)
+			return c.SetACLRole(ctx, r)
+		}, printRole)
 	},
 }
 
@@ -149,13 +128,11 @@ var aclRoleDeleteCommand = command.Command{
 	Help: `Deletes a role. Tokens that use it lose its policies.
 
   $ holdfast acl role delete -name ops`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		w := selector{kind: "role"}
-		w.define(flags)
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			r, err := find(ctx, &w, c.ACLRole, c.ACLRoleByName)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		w := newSelector(flags, "role")
+		return t.Action(func(ctx context.Context, c *api.Client) error {
+			r, err := find(ctx, w, c.ACLRole, c.ACLRoleByName)
 			if err == nil {
 				err = c.DeleteACLRole(ctx, r.ID)
 			}
@@ -174,12 +151,10 @@ var aclRoleListCommand = command.Command{
 	Help: `Lists all roles with their policies.
 
   $ holdfast acl role list`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLRole, error) { return c.ACLRoles(ctx) }, func(all []api.ACLRole) error {
-			w := command.NewTable(env.Stdout)
-			w.Row("NAME", "ID", "POLICIES", "DESCRIPTION")
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLRole, error) { return c.ACLRoles(ctx) }, func(out io.Writer, all []api.ACLRole) error {
+			w := command.NewTable(out, "NAME", "ID", "POLICIES", "DESCRIPTION")
 			for _, r := range all {
 				w.Printf("%s\t%s\t%s\t%s\n", r.Name, r.ID, command.OrDash(namesOf(r.Policies)), command.OrDash(r.Description))
 			}

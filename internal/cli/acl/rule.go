@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
@@ -18,12 +19,9 @@ method that match its selector. Selectors and names use the method's claim mappi
   $ holdfast acl binding-rule create -method nomad -bind-type service -bind-name '${value.service}'
   $ holdfast acl binding-rule list -method nomad`
 
-func printRule(env *command.Env, asJSON bool, r *api.ACLBindingRule) error {
-	if asJSON {
-		return command.PrintJSON(env.Stdout, r)
-	}
+func printRule(w io.Writer, r api.ACLBindingRule) error {
 	for _, f := range [][2]string{{"ID", r.ID}, {"Auth method", r.AuthMethod}, {"Description", r.Description}, {"Bind type", string(r.BindType)}, {"Bind name", r.BindName}, {"Selector", r.Selector}} {
-		printField(env.Stdout, f[0], f[1])
+		printField(w, f[0], f[1])
 	}
 	return nil
 }
@@ -45,23 +43,17 @@ var bindingRuleCreateCommand = command.Command{
 	Help: `Creates a binding rule and prints it.
 
   $ holdfast acl binding-rule create -method ci -bind-type role -bind-name ops -selector 'ops in list.groups'`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		method := flags.String("method", "", "`name` of the auth method")
 		apply := defineRule(flags)
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
 			r := api.ACLBindingRule{AuthMethod: *method, BindType: api.BindService}
 			if apply(&r); r.AuthMethod == "" || r.BindName == "" {
-				return command.Usage("-method and -bind-name are required")
+				return r, command.Usage("-method and -bind-name are required")
 			}
-			r, err := c.SetACLBindingRule(ctx, r)
-			if err != nil {
-				return err
-			}
-			return printRule(env, *asJSON, &r)
-		})
+			return c.SetACLBindingRule(ctx, r)
+		}, printRule)
 	},
 }
 
@@ -71,18 +63,12 @@ var bindingRuleReadCommand = command.Command{
 	Help: `Shows a binding rule.
 
   $ holdfast acl binding-rule read -id 0f4c9d52-7b1e-4a36-9c85-2d6e1b7a3f90`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := flags.String("id", "", "`ID` of the binding rule")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
-			r, err := read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
-			if err != nil {
-				return err
-			}
-			return printRule(env, *asJSON, &r)
-		})
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
+			return read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
+		}, printRule)
 	},
 }
 
@@ -92,23 +78,18 @@ var bindingRuleUpdateCommand = command.Command{
 	Help: `Updates the specified fields of a binding rule. Existing tokens keep what they were granted.
 
   $ holdfast acl binding-rule update -id 0f4c9d52-7b1e-4a36-9c85-2d6e1b7a3f90 -bind-name dev`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := flags.String("id", "", "`ID` of the binding rule")
 		apply := defineRule(flags)
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
 			r, err := read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
 			if err != nil {
-				return err
+				return r, err
 			}
 			apply(&r)
-			if r, err = c.SetACLBindingRule(ctx, r); err != nil {
-				return err
-			}
-			return printRule(env, *asJSON, &r)
-		})
+			return c.SetACLBindingRule(ctx, r)
+		}, printRule)
 	},
 }
 
@@ -118,11 +99,10 @@ var bindingRuleDeleteCommand = command.Command{
 	Help: `Deletes a binding rule. Existing tokens keep what they were granted.
 
   $ holdfast acl binding-rule delete -id 0f4c9d52-7b1e-4a36-9c85-2d6e1b7a3f90`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := flags.String("id", "", "`ID` of the binding rule")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			r, err := read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
 			if err == nil {
 				err = c.DeleteACLBindingRule(ctx, r.ID)
@@ -142,16 +122,14 @@ var bindingRuleListCommand = command.Command{
 	Help: `Lists binding rules.
 
   $ holdfast acl binding-rule list -method nomad`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		method := flags.String("method", "", "list only the rules of the auth method with this `name`")
 		list := func(ctx context.Context, c *api.Client) ([]api.ACLBindingRule, error) {
 			return c.ACLBindingRules(ctx, *method)
 		}
-		return command.Show(&t, flags, list, func(all []api.ACLBindingRule) error {
-			w := command.NewTable(env.Stdout)
-			w.Row("ID", "METHOD", "TYPE", "NAME", "SELECTOR")
+		return command.Show(t, flags, list, func(out io.Writer, all []api.ACLBindingRule) error {
+			w := command.NewTable(out, "ID", "METHOD", "TYPE", "NAME", "SELECTOR")
 			for _, r := range all {
 				w.Row(r.ID, r.AuthMethod, string(r.BindType), r.BindName, command.OrDash(r.Selector))
 			}

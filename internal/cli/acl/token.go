@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -20,14 +21,11 @@ secret is printed only when the token is created: the cluster stores only its ha
   $ holdfast acl token create -description "the app" -policy-name app
   $ holdfast acl token list`
 
-func printToken(env *command.Env, asJSON bool, t *api.ACLToken) error {
-	if asJSON {
-		return command.PrintJSON(env.Stdout, t)
-	}
+func printToken(w io.Writer, t api.ACLToken) error {
 	services, nodes := namesOfIdentities(t.ServiceIdentities, t.NodeIdentities)
 	for _, f := range [][2]string{{"AccessorID", t.AccessorID}, {"SecretID", t.SecretID}, {"Description", t.Description}, {"Auth method", t.AuthMethod}, {"Create Time", timeOf(&t.CreateTime)}, {"Expiration Time", timeOf(t.ExpirationTime)},
 		{"Policies", namesOf(t.Policies)}, {"Roles", namesOf(t.Roles)}, {"Service identities", services}, {"Node identities", nodes}} {
-		printField(env.Stdout, f[0], f[1])
+		printField(w, f[0], f[1])
 	}
 	return nil
 }
@@ -47,8 +45,8 @@ type tokenFlags struct {
 
 func (t *tokenFlags) define(flags *flag.FlagSet) {
 	t.aclFlags.define(flags, "`description` of the token")
-	flags.Var(t.roles.byID(), "role-id", "`ID` of a role to attach; may be repeated")
-	flags.Var(t.roles.byName(), "role-name", "`name` of a role to attach; may be repeated")
+	flags.Func("role-id", "`ID` of a role to attach; may be repeated", t.roles.addID)
+	flags.Func("role-name", "`name` of a role to attach; may be repeated", t.roles.addName)
 }
 
 // apply overwrites only the fields whose flags were set.
@@ -66,25 +64,19 @@ var aclTokenCreateCommand = command.Command{
 
   $ holdfast acl token create -description "the app" -policy-name app
   $ holdfast acl token create -policy-name app -expires-ttl 1h -json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		var with tokenFlags
 		with.define(flags)
 		ttl := flags.Duration("expires-ttl", 0, "lifetime of the token, a `duration` from 1m to 24h (default: unlimited)")
 		accessor := flags.String("accessor", "", "accessor ID of the token, a `UUID` (default: generated)")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
 			token := api.ACLToken{AccessorID: *accessor}
 			if with.apply(flags, &token); *ttl != 0 {
 				token.ExpirationTTL = ttl.String()
 			}
-			token, err := c.CreateACLToken(ctx, token)
-			if err != nil {
-				return err
-			}
-			return printToken(env, *asJSON, &token)
-		})
+			return c.CreateACLToken(ctx, token)
+		}, printToken)
 	},
 }
 
@@ -111,28 +103,21 @@ var aclTokenReadCommand = command.Command{
 	Help: `Shows a token without its secret.
 
   $ holdfast acl token read -self`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := tokenID(flags)
 		self := flags.Bool("self", false, "show the token that this command uses")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) (err error) {
-			var token api.ACLToken
-			if *self {
-				if *id != "" {
-					return command.Usage("specify either -accessor-id or -self")
-				}
-				token, err = c.OwnACLToken(ctx)
-				token.SecretID = "" // the caller already has the secret
-			} else {
-				token, err = findToken(ctx, c, *id)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
+			if !*self {
+				return findToken(ctx, c, *id)
 			}
-			if err != nil {
-				return err
+			if *id != "" {
+				return api.ACLToken{}, command.Usage("specify either -accessor-id or -self")
 			}
-			return printToken(env, *asJSON, &token)
-		})
+			token, err := c.OwnACLToken(ctx)
+			token.SecretID = "" // the caller already has the secret
+			return token, err
+		}, printToken)
 	},
 }
 
@@ -142,24 +127,19 @@ var aclTokenUpdateCommand = command.Command{
 	Help: `Updates the specified fields of a token. Specified policies and roles replace the existing ones.
 
   $ holdfast acl token update -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511 -policy-name app`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := tokenID(flags)
 		var with tokenFlags
 		with.define(flags)
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
 			token, err := findToken(ctx, c, *id)
 			if err != nil {
-				return err
+				return token, err
 			}
 			with.apply(flags, &token)
-			if token, err = c.UpdateACLToken(ctx, token); err != nil {
-				return err
-			}
-			return printToken(env, *asJSON, &token)
-		})
+			return c.UpdateACLToken(ctx, token)
+		}, printToken)
 	},
 }
 
@@ -170,22 +150,17 @@ var aclTokenCloneCommand = command.Command{
 secret. Save the secret: it cannot be retrieved later.
 
   $ holdfast acl token clone -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511 -description "second instance"`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := tokenID(flags)
 		description := flags.String("description", "", "description, as free `text` (default: that of the original)")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
 			token, err := findToken(ctx, c, *id)
-			if err == nil {
-				token, err = c.CloneACLToken(ctx, token.AccessorID, *description)
-			}
 			if err != nil {
-				return err
+				return token, err
 			}
-			return printToken(env, *asJSON, &token)
-		})
+			return c.CloneACLToken(ctx, token.AccessorID, *description)
+		}, printToken)
 	},
 }
 
@@ -197,11 +172,10 @@ and log streams stop within a second. On its agent endpoints, a client node can 
 reads, log streams and TTL updates for a second, or while no server responds.
 
   $ holdfast acl token delete -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := tokenID(flags)
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			token, err := findToken(ctx, c, *id)
 			if err == nil {
 				err = c.DeleteACLToken(ctx, token.AccessorID)
@@ -221,12 +195,10 @@ var aclTokenListCommand = command.Command{
 	Help: `Lists all tokens, without their secrets.
 
   $ holdfast acl token list`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLToken, error) { return c.ACLTokens(ctx) }, func(all []api.ACLToken) error {
-			w := command.NewTable(env.Stdout)
-			w.Row("ACCESSOR ID", "DESCRIPTION", "POLICIES", "ROLES", "EXPIRES")
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLToken, error) { return c.ACLTokens(ctx) }, func(out io.Writer, all []api.ACLToken) error {
+			w := command.NewTable(out, "ACCESSOR ID", "DESCRIPTION", "POLICIES", "ROLES", "EXPIRES")
 			for i := range all {
 				one := &all[i]
 				w.Printf("%s\t%s\t%s\t%s\t%s\n", one.AccessorID, command.OrDash(one.Description), command.OrDash(namesOf(one.Policies)), command.OrDash(namesOf(one.Roles)), command.OrDash(timeOf(one.ExpirationTime)))

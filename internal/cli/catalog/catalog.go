@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -26,11 +27,10 @@ var catalogDatacentersCommand = command.Command{
 	Help: `Lists the known datacenters.
 
   $ holdfast catalog datacenters`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]string, error) { return c.Datacenters(ctx) }, func(all []string) error {
-			fmt.Fprintln(env.Stdout, strings.Join(all, "\n"))
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]string, error) { return c.Datacenters(ctx) }, func(out io.Writer, all []string) error {
+			fmt.Fprintln(out, strings.Join(all, "\n"))
 			return nil
 		})
 	},
@@ -46,16 +46,15 @@ the members, see holdfast status.
   $ holdfast catalog nodes -service consul
   $ holdfast catalog nodes -node-meta rack=r1
   $ holdfast catalog nodes -detailed`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		service := flags.String("service", "", "list only nodes that provide this `service`")
 		near := flags.String("near", "", "sort by round-trip time from this `node`; _agent is the queried node")
 		var only api.Choice
 		flags.Func("node-meta", "list only nodes with this `key=value` in their metadata; may be repeated", pairInto(&only.NodeMeta))
 		detailed := flags.Bool("detailed", false, "show full IDs, tagged addresses and metadata")
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.Node, error) {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.Node, error) {
 			if *service == "" {
 				all, _, err := c.Nodes(ctx, api.Read{Partition: t.Partition, Near: *near, Only: &only})
 				return append([]api.Node{}, all...), err
@@ -68,13 +67,12 @@ the members, see holdfast status.
 				}
 			}
 			return nodes, err
-		}, func(all []api.Node) error {
-			w := command.NewTable(env.Stdout)
+		}, func(out io.Writer, all []api.Node) error {
 			heading := []string{"NODE", "ID", "ADDRESS", "DC"}
 			if *detailed {
 				heading = append(heading, "TAGGED ADDRESSES", "META")
 			}
-			w.Row(heading...)
+			w := command.NewTable(out, heading...)
 			for _, n := range all {
 				if !*detailed {
 					w.Printf("%s\t%s\t%s\t%s\n", n.Node, command.OrDash(n.ID[:min(8, len(n.ID))]), command.OrDash(n.Address), n.Datacenter)
@@ -103,13 +101,12 @@ var catalogServicesCommand = command.Command{
 
   $ holdfast catalog services
   $ holdfast catalog services -tags`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		node := flags.String("node", "", "list only the services of this `node`")
 		tags := flags.Bool("tags", false, "show the tags of each service")
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (map[string][]string, error) {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (map[string][]string, error) {
 			if *node == "" {
 				all, _, err := c.ServiceNames(ctx, api.Read{Partition: t.Partition})
 				return all, err
@@ -120,8 +117,8 @@ var catalogServicesCommand = command.Command{
 				all[s.Service] = append(all[s.Service], s.Tags...)
 			}
 			return all, err
-		}, func(all map[string][]string) error {
-			w := command.NewTable(env.Stdout)
+		}, func(out io.Writer, all map[string][]string) error {
+			w := command.NewTable(out)
 			for _, name := range slices.Sorted(maps.Keys(all)) {
 				if *tags {
 					w.Printf("%s\t%s\n", name, strings.Join(all[name], ","))

@@ -6,6 +6,7 @@ package catalog
 import (
 	"context"
 	"flag"
+	"io"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
@@ -24,19 +25,18 @@ maintenance mode there.
   $ holdfast maint
   $ holdfast maint -disable
   $ holdfast maint -enable -service web`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		enable := flags.Bool("enable", false, "enable maintenance mode")
 		disable := flags.Bool("disable", false, "disable maintenance mode")
 		reason := flags.String("reason", "", "with -enable: the reason, as free `text`")
 		service := flags.String("service", "", "`ID` of a service on the node (default: the whole node)")
-		show := command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.HealthCheck, error) { return c.Maintenance(ctx) }, func(all []api.HealthCheck) error {
+		show := command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.HealthCheck, error) { return c.Maintenance(ctx) }, func(out io.Writer, all []api.HealthCheck) error {
 			for _, check := range all {
 				if check.ServiceID == "" {
-					printable.Fprintf(env.Stdout, "Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
+					printable.Fprintf(out, "Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
 				} else {
-					printable.Fprintf(env.Stdout, "Service:\n  ID:     %s\n  Reason: %s\n\n", check.ServiceID, check.Notes)
+					printable.Fprintf(out, "Service:\n  ID:     %s\n  Reason: %s\n\n", check.ServiceID, check.Notes)
 				}
 			}
 			return nil
@@ -54,7 +54,7 @@ maintenance mode there.
 			case !*enable && !*disable:
 				return show(ctx, args)
 			}
-			maintain := t.Change(func(ctx context.Context, c *api.Client) error { return c.Maintain(ctx, *service, *enable, *reason) })
+			maintain := t.Action(func(ctx context.Context, c *api.Client) error { return c.Maintain(ctx, *service, *enable, *reason) })
 			if err := maintain(ctx, args); err != nil {
 				return err
 			}

@@ -45,16 +45,14 @@ var queryListCommand = command.Command{
 	Help: `Lists all prepared queries.
 
   $ holdfast query list`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.PreparedQuery, error) {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.PreparedQuery, error) {
 			all, _, err := c.Queries(ctx, api.Read{Partition: t.Partition})
 			return all, err
-		}, func(all []api.PreparedQuery) error {
-			w := command.NewTable(env.Stdout)
-			w.Row("NAME", "ID", "SERVICE", "ENDS WITH SESSION")
+		}, func(out io.Writer, all []api.PreparedQuery) error {
+			w := command.NewTable(out, "NAME", "ID", "SERVICE", "ENDS WITH SESSION")
 			for i := range all {
 				q := &all[i]
 				name := q.Name
@@ -68,11 +66,10 @@ var queryListCommand = command.Command{
 	},
 }
 
-// singleQueryCommand builds a command whose only argument identifies a prepared query. The command calls ask, and prints the
-// result as JSON or with person.
-func singleQueryCommand[T any](env *command.Env, flags *flag.FlagSet, what string, ask func(context.Context, *api.Client, *command.Target, string) (T, error), person func(io.Writer, T) error) func(context.Context, []string) error {
-	var t command.Target
-	t.Define(env, flags)
+// singleQueryCommand builds a command whose only argument identifies a prepared query. The command calls request, and prints the
+// result as JSON or with printText.
+func singleQueryCommand[T any](env *command.Env, flags *flag.FlagSet, what string, request func(context.Context, *api.Client, *command.Target, string) (T, error), printText func(io.Writer, T) error) command.Action {
+	t := command.NewTarget(env, flags)
 	t.DefinePartition(flags)
 	asJSON := flags.Bool("json", false, "print JSON")
 	return func(ctx context.Context, args []string) error {
@@ -84,14 +81,14 @@ func singleQueryCommand[T any](env *command.Env, flags *flag.FlagSet, what strin
 			return err
 		}
 		defer done()
-		v, err := ask(ctx, c, &t, args[0])
+		v, err := request(ctx, c, t, args[0])
 		if err != nil {
 			return err
 		}
 		if *asJSON {
 			return command.PrintJSON(env.Stdout, v)
 		}
-		return person(env.Stdout, v)
+		return printText(env.Stdout, v)
 	}
 }
 
@@ -124,7 +121,7 @@ var queryReadCommand = command.Command{
 	Help: `Prints the definition of a prepared query, in the format that holdfast query update reads.
 
   $ holdfast query read orders > orders.json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		return singleQueryCommand(env, flags, queryOrID, queryOf, printQuery)
 	},
 }
@@ -135,7 +132,7 @@ var queryExplainCommand = command.Command{
 	Help: `Shows the prepared query that matches a name, with its template rendered.
 
   $ holdfast query explain geo-db-orders-eu`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		return singleQueryCommand(env, flags, "NAME", func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
 			return c.ExplainQuery(ctx, name, api.Read{Partition: t.Partition})
 		}, printQuery)
@@ -149,7 +146,7 @@ var queryExecuteCommand = command.Command{
 
   $ holdfast query execute orders
   $ holdfast query execute -near _agent -limit 1 orders`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		near := flags.String("near", "", "sort by round-trip time from this `node`; _agent is the queried node")
 		limit := flags.Int("limit", 0, "list at most `N` instances")
 		return singleQueryCommand(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.QueryResult, error) {
@@ -162,8 +159,7 @@ func printInstances(out io.Writer, r api.QueryResult) error {
 	if len(r.Nodes) == 0 {
 		return fmt.Errorf("no instance of %q matches the query; other datacenters queried: %d", r.Service, r.Failovers)
 	}
-	w := command.NewTable(out)
-	w.Row("NODE", "ADDRESS", "SERVICE", "TAGS", "DC")
+	w := command.NewTable(out, "NODE", "ADDRESS", "SERVICE", "TAGS", "DC")
 	for i := range r.Nodes {
 		e := &r.Nodes[i]
 		address := cmp.Or(e.Service.Address, e.Node.Address)
@@ -181,7 +177,7 @@ var queryCreateCommand = command.Command{
 	Help: `Creates a prepared query from a file and prints its ID.
 
   $ holdfast query create orders.json` + queryFileHelp,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		return writeQuery(env, flags, func(ctx context.Context, c *api.Client, t *command.Target, q *api.PreparedQuery) (err error) {
 			if q.ID != "" {
 				return errors.New("the file contains an ID, but the cluster assigns IDs: remove it, or use holdfast query update")
@@ -199,7 +195,7 @@ var queryUpdateCommand = command.Command{
 
   $ holdfast query read orders > orders.json
   $ holdfast query update orders.json` + queryFileHelp,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		return writeQuery(env, flags, func(ctx context.Context, c *api.Client, t *command.Target, q *api.PreparedQuery) error {
 			if q.ID == "" {
 				was, err := queryOf(ctx, c, t, q.Name)
@@ -214,9 +210,8 @@ var queryUpdateCommand = command.Command{
 }
 
 // writeQuery builds a command that reads a prepared query from a file, stores it with write, and prints its ID.
-func writeQuery(env *command.Env, flags *flag.FlagSet, write func(context.Context, *api.Client, *command.Target, *api.PreparedQuery) error) func(context.Context, []string) error {
-	var t command.Target
-	t.Define(env, flags)
+func writeQuery(env *command.Env, flags *flag.FlagSet, write func(context.Context, *api.Client, *command.Target, *api.PreparedQuery) error) command.Action {
+	t := command.NewTarget(env, flags)
 	t.DefinePartition(flags)
 	asJSON := flags.Bool("json", false, "print JSON")
 	return func(ctx context.Context, args []string) error {
@@ -232,7 +227,7 @@ func writeQuery(env *command.Env, flags *flag.FlagSet, write func(context.Contex
 			return err
 		}
 		defer done()
-		if err := write(ctx, c, &t, &q); err != nil {
+		if err := write(ctx, c, t, &q); err != nil {
 			return err
 		}
 		if *asJSON {
@@ -249,7 +244,7 @@ var queryDeleteCommand = command.Command{
 	Help: `Deletes a prepared query.
 
   $ holdfast query delete orders`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		return singleQueryCommand(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
 			q, err := queryOf(ctx, c, t, name)
 			if err == nil {

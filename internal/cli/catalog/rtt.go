@@ -25,9 +25,8 @@ to the queried node.
   $ holdfast rtt a
   $ holdfast rtt a b
   $ holdfast rtt -wan a.dc1 b.dc2`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		wan := flags.Bool("wan", false, "estimate between servers of two datacenters, each specified as NODE.DATACENTER")
 		return func(ctx context.Context, args []string) error {
 			if len(args) < 1 || len(args) > 2 {

@@ -63,9 +63,8 @@ updated.
 
   $ holdfast services register -name web -port 80 -tag v1
   $ holdfast services register web.json` + serviceFileHelp,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		var s api.ServiceRegistration
 		flags.StringVar(&s.Name, "name", "", "`name` of the service, instead of a file")
 		flags.StringVar(&s.ID, "id", "", "`ID` of the service (default: its name)")
@@ -111,9 +110,8 @@ var servicesDeregisterCommand = command.Command{
 
   $ holdfast services deregister -id web
   $ holdfast services deregister web.json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		id := flags.String("id", "", "`ID` of the service, instead of a file")
 		return func(ctx context.Context, args []string) error {
 			if (*id == "") == (len(args) == 0) {
@@ -166,12 +164,7 @@ func readServices(env *command.Env, files []string) (all []serviceFile, err erro
 }
 
 func readServiceFile(env *command.Env, file string) (all []serviceFile, err error) {
-	var text []byte
-	if file == "-" {
-		text, err = textfile.ReadFrom(env.Stdin, "standard input", agentapi.MaxBody)
-	} else {
-		text, err = textfile.Read(file, agentapi.MaxBody)
-	}
+	text, err := env.ReadText(file, agentapi.MaxBody)
 	if err != nil {
 		return nil, err
 	}

@@ -120,22 +120,19 @@ either are valid until you run holdfast cert retire-ca.
 
   $ holdfast cert create-ca --certs-dir=certs
   $ holdfast cert create-ca --certs-dir=certs --ca-key=safe/ca.key --host-key=/etc/holdfast/host.key`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		f.defineCA(flags)
 		f.defineNew(flags, pki.CALifetime)
 		cluster := flags.String("cluster-id", "", "`ID` of the cluster, a UUID (default: generated)")
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			d, err := f.open()
 			if err != nil {
 				return err
 			}
 			return createCA(env, d, &f, *cluster)
-		}
+		})
 	},
 }
 
@@ -209,13 +206,10 @@ var certRetireCACommand = command.Command{
 directory, that no node or client still uses a certificate from an older CA.
 
   $ holdfast cert retire-ca --certs-dir=certs`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			d, err := f.open()
 			if err != nil {
 				return err
@@ -229,7 +223,7 @@ directory, that no node or client still uses a certificate from an older CA.
 			}
 			fmt.Fprintf(env.Stdout, "%s: one CA, valid until %s\n", d.CA(), date(cas[0].NotAfter))
 			return nil
-		}
+		})
 	},
 }
 
@@ -246,7 +240,7 @@ certificate can join the cluster as a server and receive all data.
   $ holdfast cert create-node web-1 10.0.1.1 --client-node --certs-dir=certs
   $ holdfast cert create-node a 10.0.0.1 db1.example.com --certs-dir=certs
   $ holdfast cert create-node a 10.0.0.1 --certs-dir=certs --csr=from-a/node.csr`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		f.defineCA(flags)
@@ -280,7 +274,7 @@ files to the client, and remove the key here.
 
   $ holdfast cert create-client root --certs-dir=certs
   $ sudo holdfast cert create-client root --certs-dir=/var/lib/holdfast/pki`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		f.defineCA(flags)
@@ -353,14 +347,11 @@ var certRequestCommand = command.Command{
 run holdfast cert create-node --csr there, and copy node.crt and ca.crt back.
 
   $ holdfast cert request --certs-dir=certs`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files")
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			d, err := f.open()
 			if err != nil {
 				return err
@@ -387,7 +378,7 @@ run holdfast cert create-node --csr there, and copy node.crt and ca.crt back.
 			}
 			fmt.Fprintf(env.Stdout, "%s: sign it on a host that has the CA key, with holdfast cert create-node --csr\n", d.Request())
 			return nil
-		}
+		})
 	},
 }
 
@@ -398,14 +389,11 @@ var certHostKeyCommand = command.Command{
 if it does not exist.
 
   $ holdfast cert host-key --certs-dir=certs`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		f.defineHost(flags)
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			if _, err := f.open(); err != nil {
 				return err
 			}
@@ -417,7 +405,7 @@ if it does not exist.
 				fmt.Fprintln(env.Stdout, k.Public())
 			}
 			return err
-		}
+		})
 	},
 }
 
@@ -428,15 +416,12 @@ var certExportCAKeyCommand = command.Command{
 prints the public key, and import-ca-key reads this command's output.
 
   $ holdfast cert export-ca-key --certs-dir=certs --to=age1… > for-b`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		f.defineCA(flags)
 		to := flags.String("to", "", "public `key` of the host")
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			if *to == "" {
 				return command.Usage("-to is required: the public key of the recipient host")
 			}
@@ -450,7 +435,7 @@ prints the public key, and import-ca-key reads this command's output.
 			}
 			_, err = env.Stdout.Write(b)
 			return err
-		}
+		})
 	},
 }
 
@@ -461,15 +446,12 @@ var certImportCAKeyCommand = command.Command{
 ca.key. ca.crt must already exist.
 
   $ holdfast cert import-ca-key --certs-dir=certs < for-b`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		f.defineCA(flags)
 		flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files")
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			d, err := f.open()
 			if err != nil {
 				return err
@@ -490,7 +472,7 @@ ca.key. ca.crt must already exist.
 			}
 			fmt.Fprintf(env.Stdout, "%s: the CA key of cluster %s\n", f.caKey, ca.Cluster)
 			return nil
-		}
+		})
 	},
 }
 

@@ -24,14 +24,11 @@ problem that prevents its use.
 
   $ holdfast cert list --certs-dir=certs
   $ holdfast cert list --certs-dir=certs -json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f certFiles
 		f.define(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			d, err := f.open()
 			if err != nil {
 				return err
@@ -43,14 +40,13 @@ problem that prevents its use.
 			if *asJSON {
 				return command.PrintJSON(env.Stdout, list)
 			}
-			w := command.NewTable(env.Stdout)
-			w.Row("FILE", "ROLE", "NAME", "CA", "ADDRESSES", "VALID UNTIL", "PROBLEM")
+			w := command.NewTable(env.Stdout, "FILE", "ROLE", "NAME", "CA", "ADDRESSES", "VALID UNTIL", "PROBLEM")
 			for _, c := range list {
 				w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.File, c.Role, command.OrDash(c.Name), command.OrDash(c.CA),
 					command.OrDash(strings.Join(c.Addresses, ",")), date(c.NotAfter), command.OrDash(c.Problem))
 			}
 			return w.Flush()
-		}
+		})
 	},
 }
 

@@ -117,14 +117,14 @@ func queryAgents(ctx context.Context, list []agentEndpoint) (*clusterNodes, erro
 		case err != nil:
 			c.unreachable = errors.Join(c.unreachable, fmt.Errorf("%s: %w", name, err))
 		case st.Spec == nil:
-			return nil, refuseNodes(fmt.Sprintf("the agent at %s has no spec", r.where), "Send it one first: terraform apply, or PUT /v1/spec.")
+			return nil, command.Refuse(fmt.Sprintf("the agent at %s has no spec", r.where), "Send it one first: terraform apply, or PUT /v1/spec.")
 		case r.name != "" && r.name != st.Node:
-			return nil, refuseNodes(fmt.Sprintf("%s was specified as %q, but is %q", r.where, r.name, st.Node), "Correct -ssh, or omit the name.")
+			return nil, command.Refuse(fmt.Sprintf("%s was specified as %q, but is %q", r.where, r.name, st.Node), "Correct -ssh, or omit the name.")
 		case c.cluster.ID != "" && c.cluster.ID != st.Spec.Cluster.ID:
-			return nil, refuseNodes(fmt.Sprintf("%s belongs to cluster %s, but other nodes belong to %s", r.where, st.Spec.Cluster.ID, c.cluster.ID), "Specify nodes of a single cluster.")
+			return nil, command.Refuse(fmt.Sprintf("%s belongs to cluster %s, but other nodes belong to %s", r.where, st.Spec.Cluster.ID, c.cluster.ID), "Specify nodes of a single cluster.")
 		}
 		if was, ok := where[name]; ok {
-			return nil, refuseNodes(fmt.Sprintf("node %q is specified twice: %s and %s", name, was, r.where), "Specify each node once.")
+			return nil, command.Refuse(fmt.Sprintf("node %q is specified twice: %s and %s", name, was, r.where), "Specify each node once.")
 		}
 		where[name], c.agents[name] = r.where, r.client
 		if st.Spec == nil {
@@ -166,7 +166,7 @@ func clientNodes(all []agentapi.Status) (map[string]rotation.ClientNode, error) 
 	}
 	for _, st := range all {
 		if i := slices.IndexFunc(st.Spec.Servers, func(s agentapi.Server) bool { return roles[s.Name] }); i >= 0 {
-			return nil, refuseNodes(fmt.Sprintf("%s is a server in the spec of %s, and a client node in another", st.Spec.Servers[i].Name, st.Node), "Apply the cluster first.")
+			return nil, command.Refuse(fmt.Sprintf("%s is a server in the spec of %s, and a client node in another", st.Spec.Servers[i].Name, st.Node), "Apply the cluster first.")
 		}
 		for _, n := range st.Spec.Clients {
 			if _, known := clients[n.Name]; st.Spec.TLS != nil && (!known || !roles[st.Node]) {
@@ -176,10 +176,6 @@ func clientNodes(all []agentapi.Status) (map[string]rotation.ClientNode, error) 
 		}
 	}
 	return clients, nil
-}
-
-func refuseNodes(why, next string) error {
-	return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
 }
 
 // commandConn is a net.Conn over the standard input and output of a child process.

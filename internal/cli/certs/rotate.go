@@ -41,17 +41,14 @@ then run rotate -ca. A rotation without -hold, or an apply, completes a held rot
   $ holdfast tls rotate -ssh admin@10.0.0.1,admin@10.0.0.2,admin@10.0.0.3 -dry-run
   $ holdfast tls rotate -ca -ssh a=db1 -ssh b=db2 -ssh c=db3
   $ holdfast tls rotate -connect 'docker exec -i db1 holdfast agent connect /run/holdfast/agent.sock'`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f agentFlags
 		f.define(flags)
 		ca := flags.Bool("ca", false, "also replace the CA")
 		hold := flags.Bool("hold", false, "with -ca: stop once every node trusts the new CA")
 		dry := flags.Bool("dry-run", false, "print the steps without running them")
 		asJSON := flags.Bool("json", false, "print the result as JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			if *hold && !*ca {
 				return command.Usage("-hold requires -ca")
 			}
@@ -68,7 +65,7 @@ then run rotate -ca. A rotation without -hold, or an apply, completes a held rot
 			}
 			r := rotateRun{env: env, nodes: c, ca: *ca, hold: *hold, json: *asJSON}
 			return r.run(ctx, *dry)
-		}
+		})
 	},
 }
 
@@ -76,9 +73,9 @@ then run rotate -ca. A rotation without -hold, or an apply, completes a held rot
 func (c *clusterNodes) checkComplete() error {
 	switch {
 	case len(c.missing) > 0:
-		return refuseNodes("these servers were not specified: "+strings.Join(c.missing, ", "), "Specify every server: an omitted server could lose its connection to the cluster.")
+		return command.Refuse("these servers were not specified: "+strings.Join(c.missing, ", "), "Specify every server: an omitted server could lose its connection to the cluster.")
 	case len(c.withoutTLS) > 0:
-		return refuseNodes("the spec has no tls: "+strings.Join(c.withoutTLS, ", "), "Send specs with tls first.")
+		return command.Refuse("the spec has no tls: "+strings.Join(c.withoutTLS, ", "), "Send specs with tls first.")
 	}
 	return nil
 }

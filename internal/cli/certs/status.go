@@ -27,14 +27,11 @@ fingerprints. The command fails only if no agent responds.
 
   $ sudo holdfast tls status
   $ holdfast tls status -ssh db1,db2,db3 -json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var f agentFlags
 		f.define(flags)
 		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			list, err := f.list()
 			if err != nil {
 				return err
@@ -51,7 +48,7 @@ fingerprints. The command fails only if no agent responds.
 				return command.PrintJSON(env.Stdout, tlsClusterStatus{c.cluster, nodes})
 			}
 			return printTLS(env.Stdout, nodes)
-		}
+		})
 	},
 }
 
@@ -94,8 +91,7 @@ func (c *clusterNodes) tlsStatus(ctx context.Context) ([]nodeTLS, error) {
 
 func printTLS(out io.Writer, nodes []nodeTLS) error {
 	short := func(fingerprint string) string { return fingerprint[:min(len(fingerprint), 8)] }
-	w := command.NewTable(out)
-	w.Row("NODE", "CAS", "CA KEY", "CA EXPIRES", "CERTIFICATE", "BY", "EXPIRES", "PROBLEM")
+	w := command.NewTable(out, "NODE", "CAS", "CA KEY", "CA EXPIRES", "CERTIFICATE", "BY", "EXPIRES", "PROBLEM")
 	for _, n := range nodes {
 		if n.PKI == nil {
 			w.Printf("%s\t-\t-\t-\t-\t-\t-\t%s\n", n.Name, n.Error)

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
@@ -29,7 +28,7 @@ The next apply resumes an interrupted one.
 
   $ holdfast cluster apply cluster.hcl
   $ holdfast cluster apply -auto-approve cluster.hcl`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o fileOptions
 		o.define(env, flags)
 		approved := flags.Bool("auto-approve", false, "skip the confirmation; required if standard input is not a terminal")
@@ -55,7 +54,7 @@ The next apply resumes an interrupted one.
 				}
 				shown := p.Changes
 				if p = c.Plan(ctx); len(p.Errors) > 0 || !slices.Equal(shown, p.Changes) {
-					return &agentapi.Error{What: "nothing was changed", Why: "the cluster has changed since the plan was shown", Next: "Apply again, and review the new plan."}
+					return command.Refuse("the cluster has changed since the plan was shown", "Apply again, and review the new plan.")
 				}
 			}
 			ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -87,8 +86,7 @@ func (o *fileOptions) apply(ctx context.Context, c *manage.Cluster, p *manage.Pl
 		fmt.Fprintf(o.env.Stdout, "\nApplied. The cluster %s matches the configuration.\n", c.Want.Name)
 	}
 	fmt.Fprintln(o.env.Stdout)
-	w := command.NewTable(o.env.Stdout)
-	w.Row("NODE", "HTTP")
+	w := command.NewTable(o.env.Stdout, "NODE", "HTTP")
 	for _, name := range slices.Sorted(maps.Keys(endpoints)) {
 		w.Printf("%s\t%s\n", name, endpoints[name])
 	}

@@ -25,7 +25,7 @@ It is refused until deletion_protection = false has been applied. If Terraform m
 destroy it with Terraform.
 
   $ holdfast cluster destroy cluster.hcl`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o fileOptions
 		o.access.define(flags)
 		o.env = env

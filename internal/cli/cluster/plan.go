@@ -26,7 +26,7 @@ changes, as in Terraform.
 
   $ holdfast cluster plan cluster.hcl
   $ holdfast cluster plan -detailed-exitcode -json cluster.json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o fileOptions
 		o.define(env, flags)
 		detailed := flags.Bool("detailed-exitcode", false, "exit with status 2 if there are changes")

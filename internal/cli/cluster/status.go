@@ -20,7 +20,7 @@ var clusterStatusCommand = command.Command{
 problem with its remedy. It also works while no engine runs. For stores and indexes, see holdfast status.
 
   $ holdfast cluster status cluster.hcl`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o fileOptions
 		o.define(env, flags)
 		return func(ctx context.Context, args []string) error {
@@ -50,8 +50,7 @@ problem with its remedy. It also works while no engine runs. For stores and inde
 }
 
 func printAgents(env *command.Env, nodes []manage.NodeStatus, verdict health.Verdict) error {
-	w := command.NewTable(env.Stdout)
-	w.Row("NODE", "AGENT", "ENGINE", "ROLE", "LOG", "HTTP")
+	w := command.NewTable(env.Stdout, "NODE", "AGENT", "ENGINE", "ROLE", "LOG", "HTTP")
 	for _, n := range nodes {
 		w.Printf("%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.Agent, command.OrDash(n.Engine), command.OrDash(n.Role), command.OrDash(n.Backend), command.OrDash(n.HTTP))
 	}

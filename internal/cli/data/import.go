@@ -35,7 +35,7 @@ by default, and grant no more than Consul in other ways, unless you use -allow-w
   $ holdfast import -dry-run consul.snap   (only check and count)
   $ holdfast import consul.snap
   $ holdfast import -force keys.json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		o := importFile{flags: flags}
 		o.Define(env, flags)
 		o.DefinePartition(flags)
@@ -45,7 +45,7 @@ by default, and grant no more than Consul in other ways, unless you use -allow-w
 		flags.BoolVar(&o.skipUnsupported, "skip-unsupported", false, "leave behind what cannot be imported from a snapshot")
 		flags.BoolVar(&o.allowWiderAccess, "allow-wider-access", false, "accept a cluster that may grant more access than the snapshot's")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
-		return o.run
+		return command.WithArg("FILE", o.run)
 	},
 }
 
@@ -55,18 +55,15 @@ type importFile struct {
 	force, dryRun, keysOnly, skipUnsupported, allowWiderAccess, json bool
 }
 
-func (o *importFile) run(ctx context.Context, args []string) error {
-	if len(args) != 1 {
-		return command.Usage("expected one FILE, got %d", len(args))
-	}
-	f, err := os.Open(args[0])
+func (o *importFile) run(ctx context.Context, file string) error {
+	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }() // read-only
 	in := importSource{file: command.Interruptible(ctx, f), isSnapshot: consuldata.IsSnapshot(f)}
 	if err := in.validate(o.skipUnsupported); err != nil {
-		return unusable(args[0], err)
+		return unusable(file, err)
 	}
 	var tables *tableImport
 	if in.isSnapshot {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -115,10 +116,5 @@ func (i *importer) write(ctx context.Context, batch []api.TxnOp) error {
 
 // hasBinaryKey reports whether any key is invalid UTF-8, which JSON cannot represent.
 func hasBinaryKey(batch []api.TxnOp) bool {
-	for _, op := range batch {
-		if !utf8.ValidString(op.Key) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(batch, func(op api.TxnOp) bool { return !utf8.ValidString(op.Key) })
 }

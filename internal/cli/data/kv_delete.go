@@ -23,14 +23,14 @@ all keys.
   $ holdfast kv delete config/greeting
   $ holdfast kv delete -recurse config/
   $ holdfast kv delete -cas -modify-index 42 config/greeting`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o kvDelete
 		o.Define(env, flags)
 		o.DefinePartition(flags)
 		o.defineCAS(flags)
 		flags.BoolVar(&o.recurse, "recurse", false, "delete every key with the prefix KEY")
 		flags.BoolVar(&o.force, "force", false, "skip the confirmation before deleting all keys")
-		return o.run
+		return command.WithArg("KEY", o.run)
 	},
 }
 
@@ -40,17 +40,14 @@ type kvDelete struct {
 	recurse, force bool
 }
 
-func (o *kvDelete) run(ctx context.Context, args []string) error {
-	if len(args) != 1 {
-		return command.Usage("expected one KEY, got %d", len(args))
-	}
+func (o *kvDelete) run(ctx context.Context, key string) error {
 	if err := o.check(); err != nil {
 		return err
 	}
 	if o.recurse && o.on {
 		return command.Usage("-recurse and -cas are mutually exclusive")
 	}
-	if o.recurse && args[0] == "" && !o.force && o.Env.Interactive() {
+	if o.recurse && key == "" && !o.force && o.Env.Interactive() {
 		if err := o.Env.Confirm(fmt.Sprintf("Delete ALL keys of the partition %s?", cmp.Or(o.Partition, "default")), "yes"); err != nil {
 			return err
 		}
@@ -63,22 +60,22 @@ func (o *kvDelete) run(ctx context.Context, args []string) error {
 	w := api.Write{Partition: o.Partition}
 	switch {
 	case o.recurse:
-		err = c.DeleteTree(ctx, args[0], w)
+		err = c.DeleteTree(ctx, key, w)
 	case o.on:
 		var ok bool
-		if ok, err = c.DeleteCAS(ctx, args[0], o.index, w); err == nil && !ok {
-			err = fmt.Errorf("did not delete %s: its ModifyIndex is not %d", args[0], o.index)
+		if ok, err = c.DeleteCAS(ctx, key, o.index, w); err == nil && !ok {
+			err = fmt.Errorf("did not delete %s: its ModifyIndex is not %d", key, o.index)
 		}
 	default:
-		err = c.Delete(ctx, args[0], w)
+		err = c.Delete(ctx, key, w)
 	}
 	if err != nil {
 		return err
 	}
 	if o.recurse {
-		printable.Fprintf(o.Env.Stdout, "Success! Deleted keys with prefix: %s\n", args[0])
+		printable.Fprintf(o.Env.Stdout, "Success! Deleted keys with prefix: %s\n", key)
 	} else {
-		printable.Fprintf(o.Env.Stdout, "Success! Deleted key: %s\n", args[0])
+		printable.Fprintf(o.Env.Stdout, "Success! Deleted key: %s\n", key)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ characters are escaped. A pipe, a file and -raw get the exact bytes.
   $ holdfast kv get -keys -separator / ""   (names only)
   $ holdfast kv get -json config/greeting   (with indexes and flags, value in base64)
   $ holdfast kv get -consistent config/greeting`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o kvGet
 		o.Define(env, flags)
 		o.DefinePartition(flags)

@@ -34,7 +34,7 @@ and - from standard input. The argument after KEY is the value, even if it start
 -acquire locks the key for a session unless another session holds it, and -release unlocks it. Both
 also write the value. See holdfast session.`,
 	Literal: 2,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o kvPut
 		o.Define(env, flags)
 		o.DefinePartition(flags)

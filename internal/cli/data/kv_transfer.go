@@ -5,6 +5,7 @@ package data
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -25,9 +26,8 @@ var kvExportCommand = command.Command{
 base64. holdfast kv import and Consul read it. To save a whole cluster, use holdfast snapshot save.
 
   $ holdfast kv export config/ > config.json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		stale := flags.Bool("stale", false, "allow a stale response from the queried node, even if it is not the leader")
 		return func(ctx context.Context, args []string) error {
@@ -43,7 +43,7 @@ base64. holdfast kv import and Consul read it. To save a whole cluster, use hold
 			if *stale {
 				read.Consistency = api.Stale
 			}
-			pairs, _, err := c.List(ctx, firstOf(args), read)
+			pairs, _, err := c.List(ctx, cmp.Or(args...), read)
 			if err != nil {
 				return err
 			}
@@ -73,13 +73,6 @@ func checkExportable(ctx context.Context, c *api.Client, key string, read api.Re
 	return err
 }
 
-func firstOf(args []string) string {
-	if len(args) == 0 {
-		return ""
-	}
-	return args[0]
-}
-
 var kvImportCommand = command.Command{
 	Synopsis: "Import keys from the output of kv export",
 	Usage:    "[options] @FILE | - | JSON",
@@ -91,15 +84,14 @@ not overwrite keys.
   $ holdfast kv import @config.json
   $ holdfast kv import - < config.json
   $ holdfast kv import '[{"key": "config/greeting", "flags": 0, "value": "aGVsbG8="}]'`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 1 {
 				return command.Usage("expected @FILE, - for standard input, or JSON; got %d arguments", len(args))
 			}
-			data, err := (&kvPut{Target: t}).value(args)
+			data, err := (&kvPut{Target: *t}).value(args)
 			if err != nil {
 				return err
 			}

@@ -38,7 +38,7 @@ acquired while its previous COMMAND is still exiting.
   $ holdfast lock -timeout 10s jobs/cleanup true   (time out after 10 seconds)
   $ holdfast lock -no-wait jobs/cleanup true       (fail if the lock is held)`,
 	Verbatim: 2,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o lock
 		o.Define(env, flags)
 		o.DefinePartition(flags)

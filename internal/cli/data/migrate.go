@@ -35,7 +35,7 @@ only what Holdfast received from Consul and no longer has. A dry run names each 
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -dry-run
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -follow   (stop the writers, then press Enter)
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -reverse -overwrite -prune`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		o := migrateOptions{flags: flags}
 		o.Define(env, flags)
 		o.consul.define(env, flags)

@@ -32,7 +32,7 @@ locks are released.
 
   $ holdfast session create -ttl 10m
   $ holdfast session create -ttl 30s -behavior delete -lock-delay 0s -name worker`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o sessionCreate
 		o.Define(env, flags)
 		o.DefinePartition(flags)
@@ -43,7 +43,7 @@ locks are released.
 		flags.StringVar(&o.behavior, "behavior", "release", "what happens to its keys when it is invalidated: `release or delete`")
 		flags.BoolVar(&o.nodeCheck, "node-check", false, "invalidate the session when its node is unresponsive for 10 seconds")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
-		return o.run
+		return command.WithoutArgs(o.run)
 	},
 }
 
@@ -54,10 +54,7 @@ type sessionCreate struct {
 	nodeCheck, json      bool
 }
 
-func (o *sessionCreate) run(ctx context.Context, args []string) error {
-	if err := command.NoArgs(args); err != nil {
-		return err
-	}
+func (o *sessionCreate) run(ctx context.Context) error {
 	if o.behavior != "release" && o.behavior != "delete" {
 		return command.Usage("-behavior %q: use release or delete", o.behavior)
 	}
@@ -96,22 +93,13 @@ session holds.
   $ holdfast session list
   $ holdfast session list -keys
   $ holdfast session list -node a -json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		node := flags.String("node", "", "list only the sessions of this `node`")
 		keys := flags.Bool("keys", false, "show the keys that each session holds; reads all keys")
 		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-			c, ctx, done, err := t.Client(ctx)
-			if err != nil {
-				return err
-			}
-			defer done()
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			all, _, err := c.Sessions(ctx, *node, api.Read{Partition: t.Partition})
 			if err != nil {
 				return err
@@ -119,14 +107,13 @@ session holds.
 			if *asJSON {
 				return command.PrintJSON(env.Stdout, append([]api.Session{}, all...))
 			}
-			return printSessions(ctx, &t, c, all, *keys)
-		}
+			return printSessions(ctx, t, c, all, *keys)
+		})
 	},
 }
 
 // printSessions prints a table of sessions. If withKeys is set, it includes the keys that each session holds.
 func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []api.Session, withKeys bool) error {
-	w := command.NewTable(t.Env.Stdout)
 	heading, keys := []string{"ID", "NODE", "TTL", "BEHAVIOR", "LOCK DELAY", "NAME"}, map[string][]string{}
 	if withKeys {
 		heading = append(heading, "KEYS")
@@ -138,7 +125,7 @@ func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []
 			keys[p.Session] = append(keys[p.Session], p.Key)
 		}
 	}
-	w.Row(heading...)
+	w := command.NewTable(t.Env.Stdout, heading...)
 	for _, s := range all {
 		w.Printf("%s\t%s\t%s\t%s\t%v\t%s", s.ID, s.Node, command.OrDash(s.TTL), s.Behavior, s.LockDelay, command.OrDash(s.Name))
 		if withKeys {
@@ -152,9 +139,8 @@ func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []
 // sessionCommand builds a command whose only argument is a session ID.
 func sessionCommand(synopsis, help string, do func(ctx context.Context, t *command.Target, c *api.Client, id string, asJSON bool) error) command.Command {
 	return command.Command{Synopsis: synopsis, Usage: "[options] ID", Help: help,
-		Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-			var t command.Target
-			t.Define(env, flags)
+		Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+			t := command.NewTarget(env, flags)
 			t.DefinePartition(flags)
 			asJSON := flags.Bool("json", false, "print JSON")
 			return func(ctx context.Context, args []string) error {
@@ -166,7 +152,7 @@ func sessionCommand(synopsis, help string, do func(ctx context.Context, t *comma
 					return err
 				}
 				defer done()
-				if err = do(ctx, &t, c, args[0], *asJSON); errors.Is(err, api.ErrNoSession) {
+				if err = do(ctx, t, c, args[0], *asJSON); errors.Is(err, api.ErrNoSession) {
 					return fmt.Errorf("%w: it has expired, was destroyed, or belongs to another partition", err)
 				}
 				return err

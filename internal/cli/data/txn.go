@@ -28,16 +28,15 @@ get-tree read; check-index, check-session and check-not-exists are preconditions
   $ echo '[{"KV": {"Verb": "set", "Key": "a", "Value": "b25l"}}, {"KV": {"Verb": "get", "Key": "a"}}]' > change.json
   $ holdfast txn change.json
   $ holdfast txn -json - < change.json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		asJSON := flags.Bool("json", false, "print the response as JSON, even if the transaction fails")
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 1 {
 				return command.Usage("expected one FILE, or - for standard input; got %d arguments", len(args))
 			}
-			return txn(ctx, &t, args[0], *asJSON)
+			return txn(ctx, t, args[0], *asJSON)
 		}
 	},
 }

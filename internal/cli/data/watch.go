@@ -41,7 +41,7 @@ events. The watch continues through elections and while no node responds.
   $ timeout 1 holdfast watch -key config/greeting || true
   $ timeout 1 holdfast watch -prefix config/ cat || true`,
 	Verbatim: 1,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o watch
 		o.Define(env, flags)
 		o.DefinePartition(flags)

@@ -31,7 +31,7 @@ directory of one partition in a store. The log is not modified.
 
   $ holdfast debug log dump /data/1/raft/default
   $ holdfast debug log dump -from 100 -to 120 -json /data/1/raft/default`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		from := flags.Uint64("from", 0, "the first `index` to show")
 		to := flags.Uint64("to", 0, "the last `index` to show; 0 means the end of the log")
 		asJSON := flags.Bool("json", false, "print JSON, an object per line")

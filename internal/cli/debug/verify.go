@@ -32,7 +32,7 @@ it is corrupt.
 
   $ holdfast debug log verify /data/1/raft/default
   $ holdfast debug log verify -json /data/1/raft/default`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		asJSON := flags.Bool("json", false, "print JSON")
 		return func(ctx context.Context, args []string) error {
 			path, err := logPath(args)

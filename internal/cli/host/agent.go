@@ -37,23 +37,20 @@ mounts disks, and runs the engine as a systemd service.
   $ curl --unix-socket /tmp/a/agent.sock http://agent/v1/status
   $ curl --unix-socket /tmp/a/agent.sock -X PUT --data @spec.json 'http://agent/v1/spec?dry_run=1'
   $ curl --unix-socket /tmp/a/agent.sock -X POST http://agent/v1/engine/restart`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		dir := flags.String("dir", units.DefaultDir, "the node's `directory`")
 		socket := flags.String("socket", "", "`path` of the API's unix socket (default agent.sock in the directory,\nor "+units.DefaultSocket+" with the default directory)")
 		systemd := flags.Bool("systemd", false, "manage a dedicated host: disks, users and units; requires root")
 		logFile := flags.String("log-file", "", "append the log to this `file` instead of standard error")
 		level := flags.String("log-level", "info", "log `level`: trace, debug, info, warn or error")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			if *systemd {
 				if err := needRoot("running the agent in systemd mode"); err != nil {
 					return err
 				}
 			}
 			return runAgent(ctx, env, agent.Options{Dir: *dir, Socket: *socket, Systemd: *systemd}, *logFile, *level)
-		}
+		})
 	},
 }
 

@@ -25,7 +25,7 @@ responses still arrive, but the agent treats it as a disconnect and cancels pend
 lets a user without access to the socket reach the agent through sudo.
 
   $ ssh node1 sudo holdfast agent connect`,
-	Define: func(env *command.Env, _ *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, _ *flag.FlagSet) command.Action {
 		return func(ctx context.Context, args []string) error {
 			socket := units.DefaultSocket
 			switch len(args) {

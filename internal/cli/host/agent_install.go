@@ -33,13 +33,10 @@ Requires root and systemd ` + strconv.Itoa(units.MinSystemd) + ` or newer. The a
 spec: see holdfast provision.
 
   $ sudo install holdfast /usr/local/bin && sudo holdfast agent install -node a`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		node := flags.String("node", "", "the node's `name` (required)")
 		logFile := flags.String("log-file", "", "append the agent's log to this rotated `file` instead of the journal")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			if *node == "" {
 				return command.Usage("-node NAME is required")
 			}
@@ -49,7 +46,7 @@ spec: see holdfast provision.
 			}
 			i.host.AgentLog = *logFile
 			return i.apply(ctx, func(text string) { fmt.Fprintln(env.Stdout, text) })
-		}
+		})
 	},
 }
 

@@ -28,13 +28,10 @@ run it again after an interruption. This binary, the engine's user, its logs and
 remain, and sysctl values last until the next boot.
 
   $ sudo holdfast agent remove -cluster-id 6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		id := flags.String("cluster-id", "", "`ID` of the node's cluster (required)")
 		keep := flags.Bool("keep-data", false, "unmount the file systems without wiping them")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			if *id == "" {
 				return command.Usage("-cluster-id ID is required")
 			}
@@ -43,6 +40,6 @@ remain, and sysctl values last until the next boot.
 			}
 			return agent.Remove(ctx, agent.Removal{ClusterID: *id, Dir: units.DefaultDir, KeepData: *keep,
 				Report: func(text string) { fmt.Fprintln(env.Stdout, text) }})
-		}
+		})
 	},
 }

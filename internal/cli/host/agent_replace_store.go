@@ -28,7 +28,7 @@ voter, or if the directory is not empty. Run it on one node at a time, and wait 
 status shows the server as a voter.
 
   $ sudo holdfast agent replace-store /srv/holdfast/data1/store`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		dir := flags.String("dir", units.DefaultDir, "the node's `directory`")
 		return func(_ context.Context, args []string) error {
 			if len(args) != 1 || !filepath.IsAbs(args[0]) {

@@ -22,11 +22,8 @@ restarted deliberately. holdfast-engine.service runs this command when the engin
 systemd reports in SERVICE_RESULT. A binary that failed to start is not tried again.
 
   $ sudo holdfast agent upgrade-engine`,
-	Define: func(env *command.Env, _ *flag.FlagSet) func(context.Context, []string) error {
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+	Define: func(env *command.Env, _ *flag.FlagSet) command.Action {
+		return command.WithoutArgs(func(context.Context) error {
 			if result := env.Getenv("SERVICE_RESULT"); result != "" && result != "success" {
 				return nil
 			}
@@ -38,6 +35,6 @@ systemd reports in SERVICE_RESULT. A binary that failed to start is not tried ag
 				return err
 			}
 			return enginebinary.New(own, filepath.Dir(own)).Offer()
-		}
+		})
 	},
 }

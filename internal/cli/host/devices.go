@@ -18,12 +18,9 @@ var devicesCommand = command.Command{
 
   $ holdfast devices
   $ holdfast devices -json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			found, err := blockdev.Discover(ctx, blockdev.Host())
 			if err != nil {
 				return err
@@ -32,6 +29,6 @@ var devicesCommand = command.Command{
 				return blockdev.JSON(env.Stdout, found, false)
 			}
 			return blockdev.Table(env.Stdout, found, command.TerminalWidth(env.Stdout))
-		}
+		})
 	},
 }

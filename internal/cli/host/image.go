@@ -49,13 +49,10 @@ Example steps.json:
   {"steps": [{"name": "packages", "timeout": "10m", "retries": 2,
               "shell": {"inline": ["apt-get update -q", "apt-get install -y -q xfsprogs"]}},
              {"name": "motd", "file": {"path": "/etc/motd", "content": "made by holdfast\n"}}]}`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		asJSON := flags.Bool("json", false, "print each event as a line of JSON")
-		return func(ctx context.Context, args []string) error {
-			if len(args) != 1 {
-				return command.Usage("expected one STEPS.json, got %d", len(args))
-			}
-			steps, err := readSteps(env, args[0])
+		return command.WithArg("STEPS.json", func(ctx context.Context, file string) error {
+			steps, err := readSteps(env, file)
 			if err != nil {
 				return err
 			}
@@ -72,7 +69,7 @@ Example steps.json:
 				return &agentapi.Error{What: "the machine was not prepared", Why: err.Error(), Next: "Wait for it to finish."}
 			}
 			return err
-		}
+		})
 	},
 }
 
@@ -140,13 +137,10 @@ authorized_keys of root and of the login user. They are recreated when the image
 you cannot log in afterwards. It is refused on a cluster node.
 
   $ sudo holdfast image seal -yes && sudo poweroff`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		sure := flags.Bool("yes", false, "confirm that logins are impossible afterwards (required)")
 		name := flags.String("user", env.Getenv("SUDO_USER"), "`user` who logged in to prepare the machine")
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(context.Context) error {
 			if !*sure {
 				return command.Usage("-yes is required: logging in to the machine is impossible afterwards")
 			}
@@ -167,6 +161,6 @@ you cannot log in afterwards. It is refused on a cluster node.
 			}
 			unix.Sync()
 			return err
-		}
+		})
 	},
 }

@@ -46,16 +46,13 @@ Example node.json, for a single node with a side disk:
    "wal_failover": {"mode": "side-disk"}}
 
 An empty match selects the only blank disk.`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		p := provisioning{env: env}
 		flags.BoolVar(&p.dry, "dry-run", false, "only print what would be done")
 		flags.BoolVar(&p.json, "json", false, "print the agent's response or its final status as JSON; other output goes to standard error")
 		flags.DurationVar(&p.wait, "wait", 15*time.Minute, "how long to wait until the engine runs")
-		return func(ctx context.Context, args []string) error {
-			if len(args) != 1 {
-				return command.Usage("expected one SPEC.json, got %d", len(args))
-			}
-			spec, err := p.read(args[0])
+		return command.WithArg("SPEC.json", func(ctx context.Context, file string) error {
+			spec, err := p.read(file)
 			if err != nil {
 				return err
 			}
@@ -63,7 +60,7 @@ An empty match selects the only blank disk.`,
 				return p.preview(ctx, spec)
 			}
 			return p.run(ctx, spec)
-		}
+		})
 	},
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -25,16 +26,14 @@ var autopilotStateCommand = command.Command{
 	Help: `Shows the servers of a partition as reported by its leader, and the failure tolerance.
 
   $ holdfast operator autopilot state`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (api.AutopilotState, error) {
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.AutopilotState, error) {
 			return c.AutopilotState(ctx, t.Partition)
-		}, func(s api.AutopilotState) error {
-			fmt.Fprintf(env.Stdout, "Healthy: %t\nFailure tolerance: %d\n\n", s.Healthy, s.FailureTolerance)
-			w := command.NewTable(env.Stdout)
-			w.Row("SERVER", "STATUS", "NODE", "HEALTHY", "LAST CONTACT", "ADDRESS")
+		}, func(out io.Writer, s api.AutopilotState) error {
+			fmt.Fprintf(out, "Healthy: %t\nFailure tolerance: %d\n\n", s.Healthy, s.FailureTolerance)
+			w := command.NewTable(out, "SERVER", "STATUS", "NODE", "HEALTHY", "LAST CONTACT", "ADDRESS")
 			for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
 				m := s.Servers[id]
 				w.Printf("%s\t%s\t%s\t%t\t%s\t%s\n", id, m.Status, m.NodeStatus, m.Healthy, m.LastContact, m.Address)
@@ -52,11 +51,10 @@ unresponsive is demoted to a non-voter until it returns; it is never removed. To
 ServerStabilizationTime, use holdfast settings set.
 
   $ holdfast operator autopilot get-config`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (api.Autopilot, error) { return c.Autopilot(ctx) }, func(a api.Autopilot) error {
-			fmt.Fprintf(env.Stdout, "CleanupDeadServers = %t\nLastContactThreshold = %s\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %s\n",
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.Autopilot, error) { return c.Autopilot(ctx) }, func(out io.Writer, a api.Autopilot) error {
+			fmt.Fprintf(out, "CleanupDeadServers = %t\nLastContactThreshold = %s\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %s\n",
 				a.CleanupDeadServers, a.LastContactThreshold, a.MaxTrailingLogs, a.MinQuorum, a.ServerStabilizationTime)
 			return nil
 		})

@@ -31,16 +31,12 @@ holdfast node status.
 
   $ sudo holdfast operator convert-log
   $ sudo holdfast operator convert-log -http-addr https://10.0.0.1:8501 -ca-file ca.crt`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the agent's socket")
 		force := flags.Bool("force", false, "skip the check of the other servers; writes may stop during the conversion")
 		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			agent := agentapi.NewClient(*socket)
 			st, err := agent.Status(ctx)
 			if err != nil {
@@ -51,7 +47,7 @@ holdfast node status.
 			}
 			from, to := plan.BackendOnDisk(st), st.Spec.RaftLogStore.Backend
 			if from != to && !*force {
-				if err := checkCanStop(ctx, env.Stderr, &t, st.Node); err != nil {
+				if err := checkCanStop(ctx, env.Stderr, t, st.Node); err != nil {
 					return err
 				}
 			}
@@ -72,7 +68,7 @@ holdfast node status.
 			}
 			fmt.Fprintf(env.Stdout, "Success! The log of %s was converted from %s to %s\n", st.Node, from, to)
 			return nil
-		}
+		})
 	},
 }
 
@@ -92,7 +88,7 @@ func checkCanStop(ctx context.Context, progress io.Writer, t *command.Target, no
 	if why == "" {
 		return nil
 	}
-	return &agentapi.Error{What: "nothing was changed", Why: why, Next: "Wait until `holdfast node status` shows all other servers live and 0 behind. With TLS, specify their https addresses and a client certificate. Use -force to skip this check."}
+	return command.Refuse(why, "Wait until `holdfast node status` shows all other servers live and 0 behind. With TLS, specify their https addresses and a client certificate. Use -force to skip this check.")
 }
 
 // obstacle returns why a node must not stop, or the empty string. failsBack is true if the only reasons are logs that are about to

@@ -6,6 +6,7 @@ package operator
 import (
 	"context"
 	"flag"
+	"io"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -24,20 +25,19 @@ this automatically. Without -for or -cancel, it shows what the load balancer's h
   $ holdfast operator drain -for 10m
   $ holdfast operator drain
   $ holdfast operator drain -cancel`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		duration := flags.Duration("for", 0, "drain the node for this `duration`, at most 24h")
 		cancel := flags.Bool("cancel", false, "cancel the drain")
-		show := command.Show(&t, flags, func(ctx context.Context, c *api.Client) (*api.LoadBalancer, error) {
+		show := command.Show(t, flags, func(ctx context.Context, c *api.Client) (*api.LoadBalancer, error) {
 			s, err := c.Stores(ctx)
 			return s.LoadBalancer, err
-		}, func(lb *api.LoadBalancer) error {
+		}, func(out io.Writer, lb *api.LoadBalancer) error {
 			if lb == nil {
-				printable.Fprintf(env.Stdout, "The node has no load_balancer.health_port.\n")
+				printable.Fprintf(out, "The node has no load_balancer.health_port.\n")
 				return nil
 			}
-			printable.Fprintf(env.Stdout, "State:            %s for %v\nHealth port:      %d\nChecked recently: %t\n",
+			printable.Fprintf(out, "State:            %s for %v\nHealth port:      %d\nChecked recently: %t\n",
 				lb.State, (time.Duration(lb.StateMS) * time.Millisecond).Round(time.Second), lb.HealthPort, lb.Checked)
 			return nil
 		})
@@ -55,7 +55,7 @@ this automatically. Without -for or -cancel, it shows what the load balancer's h
 			case *duration == 0:
 				return show(ctx, args)
 			}
-			if err := t.Change(change)(ctx, args); err != nil {
+			if err := t.Action(change)(ctx, args); err != nil {
 				return err
 			}
 			printable.Fprintf(env.Stdout, "%s\n", done)

@@ -59,7 +59,7 @@ alone. Requires root.
 
 The keys have the prefix holdfast-drill/ and are deleted afterwards. The exit status is 1 if a node
 lacks an acknowledged key; latency does not affect it.`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o drill.Options
 		flags.StringVar(&o.Directory, "directory", "", "`directory` of the local cluster. HOLDFAST_DIRECTORY, or the first of\n.holdfast and examples/local/.holdfast that exists")
 		flags.StringVar(&o.Node, "node", "leader", "`node` whose disk to stall: a name, leader or follower")
@@ -71,10 +71,7 @@ lacks an acknowledged key; latency does not affect it.`,
 		flags.DurationVar(&o.After, "after", 5*time.Second, "`duration` of the load after the stall")
 		flags.BoolVar(&o.Keep, "keep", false, "keep the keys afterwards")
 		asJSON := flags.Bool("json", false, "print the result as JSON; progress goes to standard error")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			if o.Directory == "" {
 				o.Directory = localDirectory(env)
 			}
@@ -82,7 +79,7 @@ lacks an acknowledged key; latency does not affect it.`,
 				return command.Usage("%w", err)
 			}
 			return drillStall(ctx, env, o, *asJSON)
-		}
+		})
 	},
 }
 

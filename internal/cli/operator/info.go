@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -23,14 +24,13 @@ the whole cluster, see holdfast status.
 
   $ holdfast info
   $ holdfast info | grep leader`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (map[string]map[string]string, error) { return c.Stats(ctx) }, func(stats map[string]map[string]string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (map[string]map[string]string, error) { return c.Stats(ctx) }, func(out io.Writer, stats map[string]map[string]string) error {
 			for _, group := range slices.Sorted(maps.Keys(stats)) {
-				printable.Fprintf(env.Stdout, "%s:\n", group)
+				printable.Fprintf(out, "%s:\n", group)
 				for _, name := range slices.Sorted(maps.Keys(stats[group])) {
-					printable.Fprintf(env.Stdout, "\t%s = %s\n", name, stats[group][name])
+					printable.Fprintf(out, "\t%s = %s\n", name, stats[group][name])
 				}
 			}
 			return nil
@@ -45,23 +45,14 @@ var reloadCommand = command.Command{
 not be applied. Run it for each node. A host agent reloads its engine automatically.
 
   $ holdfast reload -http-addr 127.0.0.1:8500`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-			c, ctx, done, err := t.Client(ctx)
-			if err != nil {
-				return err
-			}
-			defer done()
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			if err := c.Reload(ctx); err != nil {
 				return err
 			}
 			fmt.Fprintln(env.Stdout, "Configuration reload triggered")
 			return nil
-		}
+		})
 	},
 }

@@ -14,26 +14,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// requestCommand builds a command that sends one request to a node. It requires at least words arguments, and otherwise fails
-// with the message missing. If words is 0, it accepts no arguments.
-func requestCommand(t *command.Target, words int, missing string, ask func(context.Context, *api.Client, []string) error) func(context.Context, []string) error {
-	return func(ctx context.Context, args []string) error {
-		if words == 0 {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-		} else if len(args) < words {
-			return command.Usage("%s", missing)
-		}
-		c, ctx, done, err := t.Client(ctx)
-		if err != nil {
-			return err
-		}
-		defer done()
-		return ask(ctx, c, args)
-	}
-}
-
 var joinNodeCommand = command.Command{
 	Synopsis: "Join a node to a cluster",
 	Usage:    "[options] ADDRESS…",
@@ -42,18 +22,22 @@ server port. Nodes automatically join the addresses in their configuration; use 
 those are out of date.
 
   $ holdfast join 10.0.0.2`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return requestCommand(&t, 1, "ADDRESS is required: host or host:port of another node", func(ctx context.Context, c *api.Client, args []string) error {
-			for _, address := range args {
-				if err := c.Join(ctx, address); err != nil {
-					return err
-				}
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return func(ctx context.Context, args []string) error {
+			if len(args) == 0 {
+				return command.Usage("ADDRESS is required: host or host:port of another node")
 			}
-			fmt.Fprintf(env.Stdout, "Successfully joined cluster by contacting %d nodes.\n", len(args))
-			return nil
-		})
+			return t.Call(ctx, func(ctx context.Context, c *api.Client) error {
+				for _, address := range args {
+					if err := c.Join(ctx, address); err != nil {
+						return err
+					}
+				}
+				fmt.Fprintf(env.Stdout, "Successfully joined cluster by contacting %d nodes.\n", len(args))
+				return nil
+			})
+		}
 	},
 }
 
@@ -65,10 +49,9 @@ three other voters remain, it becomes a non-voter until it returns. If the clust
 it remains a voter, and the command reports that.
 
   $ holdfast leave -http-addr 127.0.0.1:8500`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
-		return requestCommand(&t, 0, "", func(ctx context.Context, c *api.Client, _ []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			kept, err := c.Leave(ctx)
 			if err != nil {
 				return err
@@ -90,16 +73,18 @@ and remains a member. To change the raft configuration, use holdfast operator ra
 
   $ holdfast force-leave c
   $ holdfast force-leave -prune c          also remove it from the member list`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		prune := flags.Bool("prune", false, "remove the node from the member list immediately")
-		return requestCommand(&t, 1, "NODE is required; `holdfast members` lists the nodes", func(ctx context.Context, c *api.Client, args []string) error {
-			if len(args) > 1 {
+		return func(ctx context.Context, args []string) error {
+			switch {
+			case len(args) == 0:
+				return command.Usage("NODE is required; `holdfast members` lists the nodes")
+			case len(args) > 1:
 				return command.Usage("expected only one NODE")
 			}
-			return c.ForceLeave(ctx, args[0], *prune)
-		})
+			return t.Call(ctx, func(ctx context.Context, c *api.Client) error { return c.ForceLeave(ctx, args[0], *prune) })
+		}
 	},
 }
 
@@ -112,9 +97,8 @@ var eventCommand = command.Command{
   $ holdfast event -name deploy 2f9a1c
   $ holdfast event -name restart -node '^web-'
   $ holdfast event -list                   recent events that the node received`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		var e api.Event
 		flags.StringVar(&e.Name, "name", "", "`name` of the event (required)")
 		flags.StringVar(&e.NodeFilter, "node", "", "deliver only to nodes whose name matches this regular `expression`")
@@ -156,8 +140,7 @@ func listEvents(ctx context.Context, env *command.Env, c *api.Client, name strin
 	if err != nil {
 		return err
 	}
-	w := command.NewTable(env.Stdout)
-	w.Row("Name", "Payload", "ID")
+	w := command.NewTable(env.Stdout, "Name", "Payload", "ID")
 	for _, e := range events {
 		w.Printf("%s\t%q\t%s\n", e.Name, e.Payload, e.ID)
 	}
@@ -171,17 +154,12 @@ var keygenCommand = command.Command{
 is encrypted without it.
 
   $ holdfast keygen`,
-	Define: func(env *command.Env, _ *flag.FlagSet) func(context.Context, []string) error {
-		return func(_ context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+	Define: func(env *command.Env, _ *flag.FlagSet) command.Action {
+		return command.WithoutArgs(func(context.Context) error {
 			key := make([]byte, 32)
-			if _, err := rand.Read(key); err != nil {
-				return err
-			}
+			_, _ = rand.Read(key) // never fails
 			fmt.Fprintln(env.Stdout, base64.StdEncoding.EncodeToString(key))
 			return nil
-		}
+		})
 	},
 }

@@ -27,15 +27,14 @@ of them first. KEY is the key in base64, or @FILE.
   $ holdfast keyring -use @new.key
   $ holdfast keyring -remove @old.key
   $ holdfast keyring -list`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		list := flags.Bool("list", false, "list the keys, and how many nodes have each")
 		install := flags.String("install", "", "add a `key` to all nodes")
 		use := flags.String("use", "", "encrypt with an installed `key`")
 		remove := flags.String("remove", "", "remove a `key` from all nodes")
 		asJSON := flags.Bool("json", false, "print the list as JSON")
-		return t.Change(func(ctx context.Context, c *api.Client) error {
+		return t.Action(func(ctx context.Context, c *api.Client) error {
 			key := *install + *use + *remove
 			var change func(context.Context, string) error
 			switch {
@@ -76,8 +75,7 @@ func listKeys(ctx context.Context, env *command.Env, c *api.Client, asJSON bool)
 	if asJSON {
 		return command.PrintJSON(env.Stdout, keyring)
 	}
-	w := command.NewTable(env.Stdout)
-	w.Row("KEY", "INSTALLED", "PRIMARY")
+	w := command.NewTable(env.Stdout, "KEY", "INSTALLED", "PRIMARY")
 	for _, key := range slices.Sorted(maps.Keys(keyring.Keys)) {
 		w.Printf("%s\t%d/%d\t%d/%d\n", key, keyring.Keys[key], keyring.NumNodes, keyring.PrimaryKeys[key], keyring.NumNodes)
 	}

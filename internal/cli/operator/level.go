@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -25,48 +26,39 @@ starts at the newest level.
 
   $ holdfast operator level
   $ holdfast operator level -raise`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		raise := flags.Bool("raise", false, "raise the level to the newest that all servers support")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-			return level(ctx, &t, *raise, *asJSON)
-		}
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (map[string]api.Level, error) {
+			return levels(ctx, c, *raise)
+		}, printLevels)
 	},
 }
 
-func level(ctx context.Context, t *command.Target, raise, asJSON bool) error {
-	c, ctx, done, err := t.Client(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
+// levels returns the level of each partition. If raise is set, it first raises them.
+func levels(ctx context.Context, c *api.Client, raise bool) (map[string]api.Level, error) {
 	stores, err := c.Stores(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	all := map[string]api.Level{}
 	for _, s := range stores.Stores {
 		for _, p := range s.Partitions {
 			if raise {
 				if err := c.RaiseLevel(ctx, p.Name); err != nil {
-					return fmt.Errorf("raising the level of the partition %s: %w", p.Name, err)
+					return nil, fmt.Errorf("raising the level of the partition %s: %w", p.Name, err)
 				}
 			}
 			if all[p.Name], err = c.Level(ctx, p.Name); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	if asJSON {
-		return command.PrintJSON(t.Env.Stdout, all)
-	}
-	w := command.NewTable(t.Env.Stdout)
-	w.Row("PARTITION", "LEVEL", "SERVER", "KNOWS")
+	return all, nil
+}
+
+func printLevels(out io.Writer, all map[string]api.Level) error {
+	w := command.NewTable(out, "PARTITION", "LEVEL", "SERVER", "KNOWS")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		level := "unknown"
 		if l := all[name].Level; l > 0 {

@@ -27,17 +27,13 @@ difference is reported with a remedy.
   $ holdfast members -detailed
   $ holdfast members -status 'failed|left'
   $ holdfast members -wan                  servers of all datacenters`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		detailed := flags.Bool("detailed", false, "show the tags of each node")
 		wan := flags.Bool("wan", false, "list the servers of all datacenters")
 		status := flags.String("status", ".*", "list only nodes whose status matches this regular `expression`")
 		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			wanted, err := regexp.Compile("^(?:" + *status + ")$")
 			if err != nil {
 				return command.Usage("-status=%s: %w", *status, err)
@@ -72,7 +68,7 @@ difference is reported with a remedy.
 				printable.Fprintf(env.Stdout, "\n%s: %s.\n  %s.\n", d.What, d.Why, strings.TrimSuffix(d.Next, "."))
 			}
 			return nil
-		}
+		})
 	},
 }
 

@@ -19,15 +19,11 @@ var monitorCommand = command.Command{
 
   $ holdfast monitor
   $ holdfast monitor -log-level debug -http-addr 127.0.0.1:8500`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		level := flags.String("log-level", "info", "minimum log `level`: trace, debug, info, warn or error")
 		asJSON := flags.Bool("log-json", false, "print each line as JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			cfg, err := t.Config()
 			if err != nil {
 				return err
@@ -47,6 +43,6 @@ var monitorCommand = command.Command{
 				return err
 			}
 			return nil
-		}
+		})
 	},
 }

@@ -4,6 +4,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -34,9 +35,8 @@ and by how many log entries it lags.
 
 Exit status: 0 if any node responds, 1 if none does. With -check also 1 if one of the nodes
 that are shown is not live.`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
 		check := flags.Bool("check", false, "fail if a listed node is not live")
 		return func(ctx context.Context, args []string) error {
@@ -78,12 +78,10 @@ func choose(nodes []nodeLive, names []string) ([]nodeLive, error) {
 	var out []nodeLive
 	for _, name := range names {
 		i := slices.IndexFunc(nodes, func(n nodeLive) bool { return n.Name == name })
-		switch {
-		case i >= 0:
-			out = append(out, nodes[i])
-		default:
+		if i < 0 {
 			return nil, fmt.Errorf("node %q not found: `holdfast node status` lists the known nodes", name)
 		}
+		out = append(out, nodes[i])
 	}
 	return out, nil
 }
@@ -102,8 +100,7 @@ func allLive(nodes []nodeLive) error {
 }
 
 func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
-	w := command.NewTable(out)
-	w.Row("NODE", "ADDRESS", "HTTP", "LIVE", "STARTED", "UP", "VERSION", "ROLE", "LEADER", "VOTER", "BEHIND", "LOG ON", "SWITCHES", "LAST CONTACT")
+	w := command.NewTable(out, "NODE", "ADDRESS", "HTTP", "LIVE", "STARTED", "UP", "VERSION", "ROLE", "LEADER", "VOTER", "BEHIND", "LOG ON", "SWITCHES", "LAST CONTACT")
 	for _, n := range nodes {
 		live := "yes"
 		if !n.Live {
@@ -115,7 +112,7 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 		} else {
 			up := max(now.Sub(n.StartedAt), 0) // the node's clock may be ahead
 			row = append(row, n.StartedAt.UTC().Format(time.RFC3339), up.Round(time.Second).String(), command.OrDash(n.Version),
-				command.OrDash(n.roles()), command.OrDash(n.leaders()), n.Raft.voter(), n.Raft.behind(),
+				command.OrDash(n.perPartition(role)), command.OrDash(n.leaders()), n.Raft.voter(), n.Raft.behind(),
 				command.OrDash(n.logs()), fmt.Sprint(n.switches()), n.lastContact())
 		}
 		w.Row(row...)
@@ -144,19 +141,19 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 }
 
 // displayName returns the node's name, or its HTTP address if the name is unknown.
-func (n *nodeLive) displayName() string {
-	if n.Name != "" {
-		return n.Name
-	}
-	return n.Address
-}
+func (n *nodeLive) displayName() string { return cmp.Or(n.Name, n.Address) }
 
-// perPartition formats one value per partition as name=value, or as a single value if all are equal.
+// perPartition formats one value per partition.
 func (n *nodeLive) perPartition(word func(api.Partition) string) string {
 	var names, words []string
 	for _, p := range n.Partitions() {
 		names, words = append(names, p.Name), append(words, word(p))
 	}
+	return joinNamed(names, words)
+}
+
+// joinNamed formats words as name=word, or as a single word if all are equal.
+func joinNamed(names, words []string) string {
 	if len(slices.Compact(slices.Clone(words))) == 1 {
 		return words[0]
 	}
@@ -166,31 +163,21 @@ func (n *nodeLive) perPartition(word func(api.Partition) string) string {
 	return strings.Join(words, " ")
 }
 
-func (n *nodeLive) roles() string {
-	return n.perPartition(role)
-}
-
 func (n *nodeLive) leaders() string {
 	return n.perPartition(func(p api.Partition) string { return command.OrDash(p.Leader) })
 }
 
 // logs returns which disk each store's log writes to, and how long it has been hung, if at all.
 func (n *nodeLive) logs() string {
-	var words []string
+	var paths, words []string
 	for _, s := range n.Stores {
 		word := s.Failover.Active
 		if v := s.Failover.Verdict(); v.Hung > 0 {
 			word += fmt.Sprintf(" (hung %v)", v.Hung.Truncate(time.Second))
 		}
-		words = append(words, word)
+		paths, words = append(paths, s.Path), append(words, word)
 	}
-	if len(slices.Compact(slices.Clone(words))) == 1 {
-		return words[0]
-	}
-	for i := range words {
-		words[i] = n.Stores[i].Path + "=" + words[i]
-	}
-	return strings.Join(words, " ")
+	return joinNamed(paths, words)
 }
 
 func (n *nodeLive) switches() (sum uint64) {

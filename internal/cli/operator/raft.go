@@ -8,6 +8,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -28,18 +29,15 @@ holdfast cluster manages the server, remove it there, which also removes its mac
 
   $ holdfast operator raft list-peers
   $ holdfast operator raft remove-peer -id c`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		s := newServerCall(env, flags, "`ID` of the server, or the name of its node (required)")
 		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
-		return func(ctx context.Context, args []string) error {
+		return command.WithoutArgs(func(ctx context.Context) error {
 			if *s.id == "" {
 				return command.Usage("-id ID is required")
 			}
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
 			return s.remove(ctx)
-		}
+		})
 	},
 }
 
@@ -55,14 +53,9 @@ leader_placement is changed.
 
   $ holdfast operator raft transfer-leader
   $ holdfast operator raft transfer-leader -id b -partition default`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		s := newServerCall(env, flags, "`ID` of the new leader, or the name of its node")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-			return s.transfer(ctx)
-		}
+		return command.WithoutArgs(s.transfer)
 	},
 }
 
@@ -107,7 +100,7 @@ type serverResult struct {
 }
 
 func (s *serverCall) unknownServer() error {
-	return &agentapi.Error{What: "nothing was changed", Why: fmt.Sprintf("server %q not found", *s.id), Next: "`holdfast operator raft list-peers` lists the servers."}
+	return command.Refuse(fmt.Sprintf("server %q not found", *s.id), "`holdfast operator raft list-peers` lists the servers.")
 }
 
 func (s *serverCall) transfer(ctx context.Context) error {
@@ -188,12 +181,7 @@ func (s *serverCall) alreadyRemoved(ctx context.Context, address string) error {
 func (s *serverCall) at(ctx context.Context, address string, request func(context.Context, *api.Client) error) error {
 	to := s.Target
 	to.AddrFlags = command.Strings{address}
-	c, ctx, done, err := to.Client(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	return request(ctx, c)
+	return to.Call(ctx, request)
 }
 
 // groups queries the leader of a partition, or of every partition if it is empty.
@@ -244,42 +232,24 @@ var listPeersCommand = command.Command{
 
   $ holdfast operator raft list-peers
   $ holdfast operator raft list-peers -partition p2 -json`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		flags.Bool("stale", false, "ignored, for compatibility with Consul: any node responds, even without a leader")
-		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-			return listPeers(ctx, &t, *asJSON)
-		}
+		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.RaftConfiguration, error) {
+			return c.RaftConfiguration(ctx, t.Partition)
+		}, printPeers)
 	},
 }
 
-func listPeers(ctx context.Context, t *command.Target, asJSON bool) error {
-	c, ctx, done, err := t.Client(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	conf, err := c.RaftConfiguration(ctx, t.Partition)
-	if err != nil {
-		return err
-	}
-	if asJSON {
-		return command.PrintJSON(t.Env.Stdout, conf)
-	}
+func printPeers(out io.Writer, conf api.RaftConfiguration) error {
 	var leaderIndex uint64
 	for _, s := range conf.Servers {
 		if s.Leader {
 			leaderIndex = s.LastIndex
 		}
 	}
-	w := command.NewTable(t.Env.Stdout)
-	w.Row("Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index", "Trails Leader By")
+	w := command.NewTable(out, "Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index", "Trails Leader By")
 	for _, s := range conf.Servers {
 		state, trails, index := "follower", "-", "-"
 		if s.Leader {

@@ -35,19 +35,14 @@ unless -partition names one. Without a token, requests to a loopback address use
 WRITES THAT ONLY THE LOST SERVERS HAD ARE LOST. If you can restore a majority with its disks, do that
 instead: it loses nothing. A lost server that returns later exits when it reaches a survivor. Add
 replacements as usual, for example with terraform apply.`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		r := recovery{}
 		r.Define(env, flags)
 		r.DefinePartition(flags)
 		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
 		flags.StringVar(&r.socket, "agent-socket", units.DefaultSocket, "`path` of the agent's socket, used to restart the engine")
 		flags.BoolVar(&r.approved, "auto-approve", false, "skip the confirmation")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-			return r.run(ctx)
-		}
+		return command.WithoutArgs(r.run)
 	},
 }
 
@@ -120,8 +115,7 @@ func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *ap
 	}
 	switch {
 	case len(lost) == 0 || 2*votes > voters:
-		return &agentapi.Error{What: "nothing was changed", Why: fmt.Sprintf("%d of %d voters respond, which is a majority: they will elect a leader automatically", votes, voters),
-			Next: "Wait a few seconds. If there is still no leader, check `holdfast status` on each server."}
+		return command.Refuse(fmt.Sprintf("%d of %d voters respond, which is a majority: they will elect a leader automatically", votes, voters), "Wait a few seconds. If there is still no leader, check `holdfast status` on each server.")
 	case votes == 0:
 		fmt.Fprintln(r.Env.Stdout, "No survivor is a voter, so their logs may be far behind. The recovery makes them voters.")
 		for i := range peers {
@@ -143,7 +137,7 @@ func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *ap
 	}
 	path = filepath.Join(path, "raft", p.Name, "peers.json")
 	if err := atomicfile.Write(path, append(list, '\n'), atomicfile.Mine(0o644)); err != nil { // not secret, and the engine's user must be able to read it
-		return &agentapi.Error{What: "nothing was changed", Why: err.Error(), Next: "Run it as root."}
+		return command.Refuse(err.Error(), "Run it as root.")
 	}
 	return r.restart(ctx, c, node, p.Name)
 }
@@ -151,18 +145,15 @@ func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *ap
 // checkLocalNode verifies that the responding node runs on this machine. Other nodes may use the same store path, and
 // HOLDFAST_HTTP_ADDR may list all of them.
 func (r *recovery) checkLocalNode(ctx context.Context, node *api.NodeStores, path string) error {
-	refuse := func(why, next string) error {
-		return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
-	}
 	id, err := store.Read(path)
 	if err != nil {
-		return refuse(err.Error(), "Run it as root on the machine of node "+node.Node+", or specify this machine's node with -http-addr.")
+		return command.Refuse(err.Error(), "Run it as root on the machine of node "+node.Node+", or specify this machine's node with -http-addr.")
 	}
 	if id.NodeID != node.NodeID {
-		return refuse(fmt.Sprintf("node %s responded, but %s on this machine is the store of node %s", node.Node, path, id.Node), "Specify this machine's node with -http-addr.")
+		return command.Refuse(fmt.Sprintf("node %s responded, but %s on this machine is the store of node %s", node.Node, path, id.Node), "Specify this machine's node with -http-addr.")
 	}
 	if agent, err := agentapi.NewClient(r.socket).Status(ctx); err == nil && (agent.Node != node.Node || agent.Spec != nil && agent.Spec.Cluster.ID != node.ClusterID) {
-		return refuse(fmt.Sprintf("node %s responded, but the agent at %s belongs to another node, %s", node.Node, r.socket, agent.Node), "Specify the agent's socket with -agent-socket.")
+		return command.Refuse(fmt.Sprintf("node %s responded, but the agent at %s belongs to another node, %s", node.Node, r.socket, agent.Node), "Specify the agent's socket with -agent-socket.")
 	}
 	return nil
 }
@@ -172,8 +163,7 @@ func (r *recovery) checkLocalNode(ctx context.Context, node *api.NodeStores, pat
 func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RaftServer, answers map[string]uint64) (peers []survivor, lost []string, voters int) {
 	fmt.Fprintf(r.Env.Stdout, "The partition %s of the cluster %s has no leader. %s has its log up to entry %d, %d of them applied, and %d keys.\n\n",
 		p.Name, node.Cluster, node.Node, p.LastIndex, p.AppliedIndex, p.Keys)
-	w := command.NewTable(r.Env.Stdout)
-	w.Row("SERVER", "ADDRESS", "VOTES", "ANSWERS")
+	w := command.NewTable(r.Env.Stdout, "SERVER", "ADDRESS", "VOTES", "ANSWERS")
 	word := map[bool]string{true: "yes", false: "no"}
 	for _, s := range servers {
 		there := answers[s.ID] > 0

@@ -39,7 +39,7 @@ It also repairs a server that is quarantined because its data differs from the m
 
 It is refused while an engine has the store open, or if the others have no leader: in that case, see
 holdfast operator recover. Delete the renamed directory once the server votes again.`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		r := reset{}
 		r.Define(env, flags)
 		flags.StringVar(&r.dir, "dir", units.DefaultDir, "the agent's `directory`, if the node has an agent")
@@ -59,10 +59,6 @@ type reset struct {
 	approved bool
 }
 
-func refuseReset(why, next string) error {
-	return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
-}
-
 func (r *reset) run(ctx context.Context, path string) error {
 	id, err := store.Read(path)
 	var lock *store.Lock
@@ -70,10 +66,10 @@ func (r *reset) run(ctx context.Context, path string) error {
 		lock, err = store.LockDir(path)
 	}
 	if errors.Is(err, store.ErrLocked) {
-		return refuseReset(err.Error(), "Stop the engine, if it cannot be used: sudo systemctl stop holdfast-engine.")
+		return command.Refuse(err.Error(), "Stop the engine, if it cannot be used: sudo systemctl stop holdfast-engine.")
 	}
 	if err != nil {
-		return refuseReset(err.Error(), "Specify the directory that contains "+store.FileName+".")
+		return command.Refuse(err.Error(), "Specify the directory that contains "+store.FileName+".")
 	}
 	defer func() { _ = lock.Close() }() // the lock moves with the renamed directory
 	others, err := r.checkQuorum(ctx, id)
@@ -88,7 +84,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 		}
 	}
 	if err := os.Rename(path, aside); err != nil {
-		return refuseReset(err.Error(), "If it is a mount point, attach a blank disk to the server, and apply the cluster or run `holdfast agent replace-store`.")
+		return command.Refuse(err.Error(), "If it is a mount point, attach a blank disk to the server, and apply the cluster or run `holdfast agent replace-store`.")
 	}
 	if _, err := os.Stat(r.dir); err != nil { // the node has no agent
 		fmt.Fprintln(r.Env.Stdout, "Start the engine as usual: it recreates the store. holdfast status shows when the server becomes a voter.")
@@ -127,7 +123,7 @@ func (r *reset) checkQuorum(ctx context.Context, id store.Identity) (remainingCl
 	defer done()
 	s, err := c.Stores(ctx)
 	if err != nil {
-		return remainingCluster{}, refuseReset("no other server responds: "+err.Error(), "Specify one with -http-addr. If a majority is lost, see `holdfast operator recover`.")
+		return remainingCluster{}, command.Refuse("no other server responds: "+err.Error(), "Specify one with -http-addr. If a majority is lost, see `holdfast operator recover`.")
 	}
 	return checkRemainingCluster(s, id)
 }
@@ -135,7 +131,7 @@ func (r *reset) checkQuorum(ctx context.Context, id store.Identity) (remainingCl
 // checkRemainingCluster performs that check on another server's status. id is empty if the store's identity file is corrupt.
 func checkRemainingCluster(s api.NodeStores, id store.Identity) (remainingCluster, error) {
 	if id.ClusterID != "" && id.ClusterID != s.ClusterID {
-		return remainingCluster{}, refuseReset(fmt.Sprintf("the store belongs to the cluster %s (%s), but %s (%s) responds at this address", id.Cluster, id.ClusterID, s.Cluster, s.ClusterID),
+		return remainingCluster{}, command.Refuse(fmt.Sprintf("the store belongs to the cluster %s (%s), but %s (%s) responds at this address", id.Cluster, id.ClusterID, s.Cluster, s.ClusterID),
 			"Specify a server of the store's cluster with -http-addr.")
 	}
 	node := id.Node
@@ -150,10 +146,10 @@ func checkRemainingCluster(s api.NodeStores, id store.Identity) (remainingCluste
 	}
 	switch {
 	case s.Node == node:
-		return remainingCluster{}, refuseReset("node "+node+" responds at this address: its engine is running", "Specify another server with -http-addr.")
+		return remainingCluster{}, command.Refuse("node "+node+" responds at this address: its engine is running", "Specify another server with -http-addr.")
 	case len(leaderless) > 0 || leader == "":
 		slices.Sort(leaderless)
-		return remainingCluster{}, refuseReset("the other servers have no leader for "+strings.Join(leaderless, ", "), "Bring another server back first, or see `holdfast operator recover`.")
+		return remainingCluster{}, command.Refuse("the other servers have no leader for "+strings.Join(leaderless, ", "), "Bring another server back first, or see `holdfast operator recover`.")
 	}
 	return remainingCluster{s, leader}, nil
 }

@@ -27,11 +27,10 @@ var settingsGetCommand = command.Command{
 
   $ holdfast settings get
   $ holdfast settings get storage.max_sync_duration`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
-		return func(ctx context.Context, args []string) error { return settingsGet(ctx, &t, args, *asJSON) }
+		return func(ctx context.Context, args []string) error { return settingsGet(ctx, t, args, *asJSON) }
 	},
 }
 
@@ -62,8 +61,7 @@ func settingsGet(ctx context.Context, t *command.Target, args []string, asJSON b
 	if asJSON {
 		return command.PrintJSON(t.Env.Stdout, s)
 	}
-	w := command.NewTable(t.Env.Stdout)
-	w.Row("SETTING", "VALUE", "ORIGIN")
+	w := command.NewTable(t.Env.Stdout, "SETTING", "VALUE", "ORIGIN")
 	for _, name := range slices.Sorted(maps.Keys(s.Settings)) {
 		origin := "default"
 		if slices.Contains(s.Set, name) {
@@ -82,11 +80,10 @@ shows the change as drift.
 
   $ holdfast settings set storage.max_sync_duration 40s
   $ holdfast settings set -default storage.max_sync_duration`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		reset := flags.Bool("default", false, "reset the setting to its default")
-		return func(ctx context.Context, args []string) error { return settingsSet(ctx, &t, args, *reset) }
+		return func(ctx context.Context, args []string) error { return settingsSet(ctx, t, args, *reset) }
 	},
 }
 

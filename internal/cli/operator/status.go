@@ -43,15 +43,11 @@ The command fails if no node responds, or if any node reports that the servers' 
   $ holdfast status
   $ holdfast status -http-addr 127.0.0.2:8500 -json
   $ HOLDFAST_HTTP_ADDR=127.0.0.1:8500,127.0.0.2:8500 holdfast status`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		var t command.Target
-		t.Define(env, flags)
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		t := command.NewTarget(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
 		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the socket of this machine's agent")
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
+		return command.WithoutArgs(func(ctx context.Context) error {
 			cfg, err := t.Config()
 			if err != nil {
 				return err
@@ -83,7 +79,7 @@ The command fails if no node responds, or if any node reports that the servers' 
 				return err
 			}
 			return cmp.Or(rates.print(env.Stdout), checkReplicas(nodes))
-		}
+		})
 	},
 }
 
@@ -263,8 +259,7 @@ func responses(nodes []nodeStatus) (all []*api.NodeStores) {
 }
 
 func printStatus(out io.Writer, nodes []nodeStatus) error {
-	w := command.NewTable(out)
-	w.Row("NODE", "HTTP", "STORE", "DEVICE", "BACKEND", "FAILOVER", "PARTITION", "STATE", "LEADER", "TERM", "INDEX", "KEYS")
+	w := command.NewTable(out, "NODE", "HTTP", "STORE", "DEVICE", "BACKEND", "FAILOVER", "PARTITION", "STATE", "LEADER", "TERM", "INDEX", "KEYS")
 	for _, n := range nodes {
 		if n.NodeStores == nil {
 			w.Printf("%s\t%s\t-\t-\t-\t-\t-\tunreachable\t-\t-\t-\t-\n", command.OrDash(n.Name), n.Address)

@@ -30,15 +30,10 @@ var snapshotListCommand = command.Command{
 ` + backupsHelp + `
   $ holdfast snapshot list
   $ holdfast snapshot list -from s3://backups/orders -credentials-file aws.credentials`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o backupFiles
 		o.define(env, flags)
-		return func(ctx context.Context, args []string) error {
-			if err := command.NoArgs(args); err != nil {
-				return err
-			}
-			return o.list(ctx)
-		}
+		return command.WithoutArgs(o.list)
 	},
 }
 
@@ -51,7 +46,7 @@ written and verified. An encrypted backup stays encrypted, and is verified only 
 ` + backupsHelp + `
   $ holdfast snapshot fetch backup.snap && holdfast snapshot restore backup.snap
   $ holdfast snapshot fetch orders-6f2d1c9e-91b04c7a-20261222T120000Z.snap backup.snap`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o backupFiles
 		o.define(env, flags)
 		o.identity.define(flags)
@@ -110,8 +105,7 @@ func (o *backupFiles) list(ctx context.Context) error {
 	if o.json {
 		return command.PrintJSON(o.Env.Stdout, append([]api.BackupFile{}, all...))
 	}
-	w := command.NewTable(o.Env.Stdout)
-	w.Row("NAME", "BEGUN", "SIZE")
+	w := command.NewTable(o.Env.Stdout, "NAME", "BEGUN", "SIZE")
 	for _, f := range all {
 		w.Printf("%s\t%s\t%s\n", f.Name, f.At.Format(time.RFC3339), command.FormatBytes(f.SizeBytes))
 	}

@@ -26,7 +26,7 @@ var snapshotInspectCommand = command.Command{
   $ holdfast snapshot inspect backup.snap
   $ holdfast snapshot inspect -kvdetails backup.snap   (size by key prefix)
   $ holdfast snapshot inspect -kvdetails -kvdepth 3 -kvfilter config/ backup.snap`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		o := snapshotInspect{env: env}
 		flags.BoolVar(&o.details, "kvdetails", false, "also show keys and bytes by prefix")
 		flags.IntVar(&o.depth, "kvdepth", 2, "with -kvdetails: `number` of /-separated key segments to group by")

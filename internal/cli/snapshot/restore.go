@@ -38,7 +38,7 @@ An encrypted file is decrypted here, in memory: the servers never receive the id
   $ holdfast snapshot restore backup.snap
   $ holdfast snapshot restore -partition p2 backup.snap
   $ holdfast snapshot restore -other-cluster -keep-acls production.snap`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o snapshotRestore
 		o.Define(env, flags)
 		flags.StringVar(&o.Partition, "partition", "", "`name` of the partition to restore (default: all in FILE)")
@@ -48,7 +48,7 @@ An encrypted file is decrypted here, in memory: the servers never receive the id
 		flags.BoolVar(&o.dryRun, "dry-run", false, "check that FILE can be restored and print the effects on tokens and locks, without restoring")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		o.identity.define(flags)
-		return o.run
+		return command.WithArg("FILE", o.run)
 	},
 }
 
@@ -58,16 +58,13 @@ type snapshotRestore struct {
 	identity                                        identityFile
 }
 
-func (o *snapshotRestore) run(ctx context.Context, args []string) error {
-	if len(args) != 1 {
-		return command.Usage("expected one FILE, got %d", len(args))
-	}
+func (o *snapshotRestore) run(ctx context.Context, file string) error {
 	c, _, done, err := o.Client(ctx)
 	if err != nil {
 		return err
 	}
 	defer done()
-	f, err := os.Open(args[0])
+	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
@@ -85,7 +82,7 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 	fmt.Fprintln(o.Env.Stderr, strings.Join(effects, "\n"))
 	err = c.RestoreSnapshot(ctx, plain, plain.Size(), what)
 	if errors.Is(err, api.ErrOutcomeUnknown) {
-		return fmt.Errorf("the connection to the node was lost, so the cluster may have either the old keys or those of %s: %w", args[0], err)
+		return fmt.Errorf("the connection to the node was lost, so the cluster may have either the old keys or those of %s: %w", file, err)
 	}
 	if err != nil {
 		return err

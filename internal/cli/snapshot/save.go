@@ -33,14 +33,14 @@ read it. It is not encrypted unless you specify an age recipient.
   $ holdfast snapshot save -stale backup.snap   (the node's own data, even without a leader)
   $ holdfast snapshot save -partition p2 backup-p2.snap
   $ holdfast snapshot save -recipients-file recipients.txt backup.snap.age`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o snapshotSave
 		o.Define(env, flags)
 		flags.StringVar(&o.Partition, "partition", "", "`name` of the partition to save (default: all)")
 		flags.BoolVar(&o.stale, "stale", false, "save the queried node's data, even if it is not the leader, and report its staleness")
 		o.recipients.define(flags)
 		flags.BoolVar(&o.json, "json", false, "print JSON")
-		return o.run
+		return command.WithArg("FILE", o.run)
 	},
 }
 
@@ -50,10 +50,7 @@ type snapshotSave struct {
 	recipients  recipientFlags
 }
 
-func (o *snapshotSave) run(ctx context.Context, args []string) error {
-	if len(args) != 1 {
-		return command.Usage("expected one FILE, got %d", len(args))
-	}
+func (o *snapshotSave) run(ctx context.Context, file string) error {
 	recipients, err := o.recipients.read()
 	if err != nil {
 		return err
@@ -68,7 +65,7 @@ func (o *snapshotSave) run(ctx context.Context, args []string) error {
 		read.Consistency = api.Stale
 	}
 	m, err := untilInterrupted(ctx, func(ctx context.Context) (*node.ArchiveMeta, error) {
-		return node.SaveEncryptedArchive(ctx, args[0], recipients, func(w io.Writer) error { return c.SaveSnapshot(ctx, w, read) })
+		return node.SaveEncryptedArchive(ctx, file, recipients, func(w io.Writer) error { return c.SaveSnapshot(ctx, w, read) })
 	})
 	if err != nil {
 		return err

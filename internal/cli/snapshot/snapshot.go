@@ -34,7 +34,7 @@ var snapshotVerifyCommand = command.Command{
 corrupt or incomplete.
 
   $ holdfast snapshot verify backup.snap`,
-	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		asJSON := flags.Bool("json", false, "print JSON")
 		var identity identityFile
 		identity.define(flags)
