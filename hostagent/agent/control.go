@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Start implements agentapi.Backend.
@@ -134,8 +135,6 @@ func (a *Agent) awaitEngine(ctx context.Context, before int) error {
 		}
 		return &agentapi.Error{What: "the engine has not started yet", Why: err.Error(), Next: "The agent continues; GET /v1/status shows its progress."}
 	}
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		a.mu.Lock()
 		spec, hash := a.mu.spec, a.mu.hash
@@ -143,9 +142,7 @@ func (a *Agent) awaitEngine(ctx context.Context, before int) error {
 		if e, _ := a.engine(ctx, spec, hash); e.State != agentapi.EngineStarting {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			return nil // the status reports that the engine is starting
 		}
 	}

@@ -68,14 +68,12 @@ func (c *convergence) status() *agentapi.Converging {
 
 // takeTurn waits for exclusive permission to change the node. The returned function releases it.
 func (a *Agent) takeTurn(ctx context.Context) (give func(), err error) {
-	timer := time.NewTimer(turnBound)
-	defer timer.Stop()
 	select {
 	case <-a.turn:
 		return func() { a.turn <- struct{}{} }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-timer.C:
+	case <-time.After(turnBound):
 		why := "an earlier request is in progress"
 		if c := a.currentConvergence(); c != nil {
 			if doing := c.status().Doing; doing.Text != "" {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 )
 
 func twoStores() *agentapi.Spec {
@@ -129,14 +130,14 @@ func TestReadJSON(t *testing.T) {
 	for _, tc := range []struct {
 		name, text string
 		found      bool
-		says       string
+		err        error
 	}{
-		{"good", `{"format": 1, "stores": []}`, true, ""},
-		{"missing", "", false, ""},
-		{"cut", `{"format": 1, "sto`, false, "rename it"},
-		{"empty", " ", false, "rename it"},
-		{"later", `{"format": 2}`, false, "has format 2, but this binary supports 1"},
-		{"no format", `{}`, false, "has format 0"},
+		{"good", `{"format": 1, "stores": []}`, true, nil},
+		{"missing", "", false, nil},
+		{"cut", `{"format": 1, "sto`, false, record.ErrMalformed},
+		{"empty", " ", false, record.ErrMalformed},
+		{"later", `{"format": 2}`, false, record.ErrVersion},
+		{"no format", `{}`, false, record.ErrVersion},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "stores.json")
@@ -147,11 +148,11 @@ func TestReadJSON(t *testing.T) {
 			}
 			var rec storesRecord
 			found, err := nodedir.ReadJSON(path, &rec, &rec.Format)
-			if found != tc.found || (err != nil) != (tc.says != "") {
+			if found != tc.found || !errors.Is(err, tc.err) {
 				t.Fatalf("found %v, %v", found, err)
 			}
-			if e, ok := errors.AsType[*agentapi.Error](err); tc.says != "" && (!ok || !strings.Contains(e.Why+e.Next, tc.says) || !strings.Contains(e.Why, path)) {
-				t.Errorf("%v, want %s and %q", err, path, tc.says)
+			if e, ok := errors.AsType[*agentapi.Error](err); err != nil && (!ok || e.Next == "" || !strings.Contains(e.Why, path)) {
+				t.Errorf("%v, want %s and a next step", err, path)
 			}
 		})
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Timeouts for disk operations.
@@ -184,16 +185,12 @@ func waitForMounts(ctx context.Context, sys units.System, s disk.Spec) {
 	if len(argv) == 4 {
 		return
 	}
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
 		out, err := sys.Run(ctx, argv...)
 		if err != nil || !hasPendingJob(out) {
 			return // the mount step reports any failure
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, time.Second) {
 			return
 		}
 	}

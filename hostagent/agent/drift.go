@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // reloadBound is how long a convergence waits for an engine to report a reloaded configuration.
@@ -123,13 +124,9 @@ func (a *Agent) currentDrift(ctx context.Context, spec *agentapi.Spec) drift {
 func (a *Agent) awaitReload(ctx context.Context, spec *agentapi.Spec) {
 	ctx, cancel := context.WithTimeout(ctx, reloadBound)
 	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
 	for len(a.currentDrift(ctx, spec).reload) > 0 {
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 20*time.Millisecond) {
 			return
-		case <-tick.C:
 		}
 	}
 }

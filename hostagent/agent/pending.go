@@ -49,12 +49,10 @@ func (a *Agent) awaitRequestedConvergence(ctx context.Context) {
 	if !a.opts.Systemd || c == nil {
 		return // outside systemd mode, convergences are requested only with a spec
 	}
-	timer := time.NewTimer(convergenceWait)
-	defer timer.Stop()
 	select {
 	case <-c.ended:
 	case <-ctx.Done():
-	case <-timer.C:
+	case <-time.After(convergenceWait):
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // The agent repeats the convergence while a possibly transient problem persists, and when one of the node's mounts
@@ -17,11 +18,10 @@ import (
 
 // convergenceBackoff returns the backoff after the n-th consecutive incomplete convergence.
 func convergenceBackoff(n int) time.Duration {
-	d := time.Duration(0)
-	for ; n > 1 && d < maxRetryInterval; n-- {
-		d = max(2*d, retryInterval)
+	if n <= 1 {
+		return 0
 	}
-	return min(d, maxRetryInterval)
+	return retry.Backoff{Min: retryInterval, Max: maxRetryInterval}.Delay(n - 1)
 }
 
 // dueLocked reports whether an unrequested convergence is due. unmounted indicates that a mount is missing.

@@ -43,12 +43,10 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 		return res, err
 	}
 	c := a.converge(true)
-	answer := time.NewTimer(convergenceWait)
-	defer answer.Stop()
 	select {
 	case <-c.ended:
 		res.Problems, res.Operations = c.problems, c.status().Done
-	case <-answer.C:
+	case <-time.After(convergenceWait):
 		res.Converging = true
 	case <-ctx.Done():
 		return res, ctx.Err()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
@@ -53,13 +54,8 @@ func (k keys) verify(ctx context.Context, read list, acknowledged map[int][]pace
 		} else if n.Error == "" && n.Keys == 0 { // an earlier result is more informative
 			n.Error = err.Error()
 		}
-		if err == nil && found.Missing == 0 || ctx.Err() != nil {
+		if err == nil && found.Missing == 0 || !retry.Sleep(ctx, verifyPause) {
 			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(verifyPause):
 		}
 	}
 }

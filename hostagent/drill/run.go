@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Options configures a drill.
@@ -175,8 +176,8 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 	go func() { told <- s.reportSeconds(telling, began, load, w, p) }()
 
 	err = s.stall(ctx, thawer, dirs, r)
-	if err == nil {
-		err = sleep(ctx, s.options.After)
+	if err == nil && !retry.Sleep(ctx, s.options.After) {
+		err = ctx.Err()
 	}
 	grace := s.options.Duration + answerBound
 	if err != nil {
@@ -191,7 +192,9 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 	if !w.allOnPrimary() {
 		p.Note("waiting for the logs to fail back to their primary disks")
 		for until := time.Now().Add(failbackTimeout); !w.allOnPrimary() && time.Now().Before(until) && err == nil; {
-			err = sleep(ctx, watchEvery)
+			if !retry.Sleep(ctx, watchEvery) {
+				err = ctx.Err()
+			}
 		}
 	}
 	s.summarize(r)
@@ -206,8 +209,8 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 
 // stall hangs the disks after the warm-up, and returns when all are thawed.
 func (s *session) stall(ctx context.Context, thawer *stall.Thawer, dirs []*os.File, r *Result) error {
-	if err := sleep(ctx, s.options.Warmup); err != nil {
-		return err
+	if !retry.Sleep(ctx, s.options.Warmup) {
+		return ctx.Err()
 	}
 	s.mu.Lock()
 	s.mu.began = time.Now()
@@ -358,15 +361,4 @@ func (s *session) close(ctx context.Context, p Progress, r *Result, err error) e
 		err = ErrLost
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

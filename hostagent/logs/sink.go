@@ -221,11 +221,9 @@ func (s *sink) pause(d time.Duration) {
 		<-s.wake
 		return
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-s.wake:
-	case <-timer.C:
+	case <-time.After(d):
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Host provisions one host. Its directory, mode 0700, holds the record. Safe for
@@ -269,8 +270,8 @@ func (r *run) put(s *Step, d Decision, state string, disk *Disk) error {
 }
 
 func (r *run) step(ctx context.Context, s *Step, d Decision) error {
-	if err := sleep(ctx, s.PauseBefore); err != nil {
-		return &StepError{Step: s.Name, Err: err}
+	if !retry.Sleep(ctx, s.PauseBefore) {
+		return &StepError{Step: s.Name, Err: context.Cause(ctx)}
 	}
 	if err := r.put(s, d, Started, nil); err != nil {
 		return err
@@ -307,8 +308,8 @@ func (r *run) attempts(ctx context.Context, s *Step, d Decision) (*Disk, int, er
 			return nil, n, err
 		}
 		r.report(Event{Kind: EventRetry, Decision: d, Attempt: n, Wait: s.backoff(n), Err: err})
-		if serr := sleep(ctx, s.backoff(n)); serr != nil {
-			return nil, n, errors.Join(serr, err)
+		if !retry.Sleep(ctx, s.backoff(n)) {
+			return nil, n, errors.Join(context.Cause(ctx), err)
 		}
 	}
 }
@@ -318,18 +319,4 @@ func (h *Host) do(ctx context.Context, s *Step, g runInputs) (*Disk, error) {
 		return writeFile(s, g.key)
 	}
 	return nil, runShell(ctx, h.node, s, g)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return context.Cause(ctx)
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

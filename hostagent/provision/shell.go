@@ -113,12 +113,10 @@ func wait(ctx context.Context, cmd *exec.Cmd, valid []int, out *output) error {
 }
 
 func within(c <-chan struct{}, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
 	case <-c:
 		return true
-	case <-t.C:
+	case <-time.After(d):
 		return false
 	}
 }

@@ -4,6 +4,7 @@
 package provision
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Step is one provisioning action. Exactly one of File and Shell is set.
@@ -115,23 +117,11 @@ func (s *Step) appliesTo(node string) bool {
 	return (len(s.Only) == 0 || slices.Contains(s.Only, node)) && !slices.Contains(s.Except, node)
 }
 
-func (s *Step) timeout() time.Duration {
-	if s.Timeout == 0 {
-		return DefaultTimeout
-	}
-	return s.Timeout
-}
+func (s *Step) timeout() time.Duration { return cmp.Or(s.Timeout, DefaultTimeout) }
 
 // backoff returns the delay after the n-th failed attempt.
 func (s *Step) backoff(n int) time.Duration {
-	d := s.Backoff
-	if d == 0 {
-		d = DefaultBackoff
-	}
-	for ; n > 1 && d < MaxBackoff; n-- {
-		d *= 2
-	}
-	return min(d, MaxBackoff)
+	return retry.Backoff{Min: cmp.Or(s.Backoff, DefaultBackoff), Max: MaxBackoff}.Delay(n)
 }
 
 func (f *File) mode() fs.FileMode {

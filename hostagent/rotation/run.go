@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
@@ -150,7 +151,7 @@ func export(ctx context.Context, from Agent, server, recipient string) (agentapi
 func await(ctx context.Context, n Agent) error {
 	bounded, cancel := context.WithTimeout(ctx, awaitBound)
 	defer cancel()
-	next := awaitFirst
+	backoff := retry.Backoff{Min: awaitFirst, Max: awaitMaxInterval}
 	behind := "it was not queried"
 	for {
 		p, err := n.PKI(bounded)
@@ -162,10 +163,7 @@ func await(ctx context.Context, n Agent) error {
 		case bounded.Err() == nil:
 			return err
 		}
-		select {
-		case <-time.After(next):
-			next = min(2*next, awaitMaxInterval)
-		case <-bounded.Done():
+		if !backoff.Wait(bounded) {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

@@ -3,7 +3,11 @@
 
 package supervise
 
-import "time"
+import (
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
 
 // Restart backoff.
 const (
@@ -58,17 +62,11 @@ func decide(f facts) (action, time.Time) {
 	if !f.wanted || !f.ready {
 		return rest, time.Time{}
 	}
-	if at := f.exited.Add(delay(f.failures)); f.failures > 0 && f.now.Before(at) {
+	if at := f.exited.Add(backoff.Delay(f.failures)); f.failures > 0 && f.now.Before(at) {
 		return rest, at
 	}
 	return launch, time.Time{}
 }
 
-// delay returns the backoff after the n-th consecutive exit.
-func delay(n int) time.Duration {
-	d := FirstDelay
-	for ; n > 1 && d < LastDelay; n-- {
-		d *= 2
-	}
-	return min(d, LastDelay)
-}
+// backoff is the delay after consecutive exits.
+var backoff = retry.Backoff{Min: FirstDelay, Max: LastDelay}

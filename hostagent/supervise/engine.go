@@ -4,7 +4,6 @@
 package supervise
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -215,29 +215,18 @@ func (e *Engine) search() (Info, *Pidfd, error) {
 
 // record reads engine-process.json. It returns nil if the file does not exist.
 func (e *Engine) record() (*processRecord, error) {
-	path := filepath.Join(e.Dir, processFile)
-	b, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
 	var rec processRecord
-	if err := json.Unmarshal(b, &rec); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	if rec.Format != format {
-		return nil, fmt.Errorf("%s has format %d, but this binary supports %d", path, rec.Format, format)
+	if found, err := record.Read(filepath.Join(e.Dir, processFile), &rec, &rec.Format, format); !found {
+		return nil, err
 	}
 	return &rec, nil
 }
 
 // SaveWanted implements Launcher.
-func (e *Engine) SaveWanted(running bool) error { return record{e.Dir}.save(running) }
+func (e *Engine) SaveWanted(running bool) error { return saveWanted(e.Dir, running) }
 
 // LoadWanted implements Launcher.
-func (e *Engine) LoadWanted() (bool, error) { return record{e.Dir}.load() }
+func (e *Engine) LoadWanted() (bool, error) { return loadWanted(e.Dir) }
 
 // process implements Process.
 type process struct {

@@ -217,7 +217,7 @@ func (s *Supervisor) reap() {
 		}
 		s.mu.f.failures++
 		s.mu.f.exited = time.Now()
-		s.log.Warn("the engine exited", "pid", p.Info().PID, "exit", s.mu.lastExit, "again_in", delay(s.mu.f.failures))
+		s.log.Warn("the engine exited", "pid", p.Info().PID, "exit", s.mu.lastExit, "again_in", backoff.Delay(s.mu.f.failures))
 	}
 	s.changedLocked()
 }

@@ -33,10 +33,10 @@ type Runner interface {
 // Unit supervises an engine that runs as a systemd unit. It requests starts, stops and restarts, but only observes
 // crashes, because systemd restarts the engine automatically. Its methods are safe for concurrent use.
 type Unit struct {
-	name   string
-	wanted record
-	run    Runner
-	log    hclog.Logger
+	name string
+	dir  string // contains wanted.json
+	run  Runner
+	log  hclog.Logger
 	// cgroup lists the processes of a cgroup, including those that systemd has abandoned.
 	cgroup func(group string) []int
 
@@ -67,9 +67,9 @@ type watched struct {
 // NewUnit loads the desired state from dir and polls the unit once. Supervision starts with Run. The unit does not have
 // to exist.
 func NewUnit(ctx context.Context, name, dir string, run Runner, log hclog.Logger) (*Unit, error) {
-	u := &Unit{name: name, wanted: record{dir}, run: run, log: log, wake: make(chan struct{}, 1), cgroup: func(group string) []int { return processesOf(hierarchies, group) }}
+	u := &Unit{name: name, dir: dir, run: run, log: log, wake: make(chan struct{}, 1), cgroup: func(group string) []int { return processesOf(hierarchies, group) }}
 	u.mu.changed = make(chan struct{})
-	wanted, err := u.wanted.load()
+	wanted, err := loadWanted(u.dir)
 	if err != nil {
 		return nil, err
 	}
@@ -380,7 +380,7 @@ func (u *Unit) stopped() bool {
 }
 
 func (u *Unit) want(running, replace bool) error {
-	if err := u.wanted.save(running); err != nil {
+	if err := saveWanted(u.dir, running); err != nil {
 		return fmt.Errorf("record the requested state: %w", err)
 	}
 	u.mu.Lock()

@@ -4,14 +4,12 @@
 package supervise
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 )
 
 const wantedFile = "wanted.json"
@@ -21,36 +19,26 @@ type wantedRecord struct {
 	Wanted string `json:"wanted"` // running | stopped
 }
 
-// record is wanted.json in a directory.
-type record struct{ dir string }
-
-func (r record) path() string { return filepath.Join(r.dir, wantedFile) }
-
-// save persists the desired state.
-func (r record) save(running bool) error {
+// saveWanted persists the desired state in dir.
+func saveWanted(dir string, running bool) error {
 	w := wantedRecord{format, agentapi.EngineRunning}
 	if !running {
 		w.Wanted = agentapi.EngineStopped
 	}
-	return atomicfile.WriteJSON(r.path(), w)
+	return atomicfile.WriteJSON(filepath.Join(dir, wantedFile), w)
 }
 
-// load returns the desired state, or true if it was never saved.
-func (r record) load() (bool, error) {
-	path := r.path()
-	b, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return true, nil
-	}
-	if err != nil {
-		return false, err
-	}
+// loadWanted returns the desired state, or true if it was never saved.
+func loadWanted(dir string) (running bool, err error) {
+	path := filepath.Join(dir, wantedFile)
 	var w wantedRecord
-	if err := json.Unmarshal(b, &w); err != nil {
-		return false, fmt.Errorf("%s: %w", path, err)
+	switch found, err := record.Read(path, &w, &w.Format, format); {
+	case err != nil:
+		return false, err
+	case !found, w.Wanted == agentapi.EngineRunning:
+		return true, nil
+	case w.Wanted == agentapi.EngineStopped:
+		return false, nil
 	}
-	if w.Format != format || w.Wanted != agentapi.EngineRunning && w.Wanted != agentapi.EngineStopped {
-		return false, fmt.Errorf("%s has format %d and requests %q, which this binary does not support", path, w.Format, w.Wanted)
-	}
-	return w.Wanted == agentapi.EngineRunning, nil
+	return false, fmt.Errorf("%s requests %q, which this binary does not support", path, w.Wanted)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // DefaultToOwnerToken makes the target use the owner token of the agent at socket, and reports whether it does.
@@ -35,15 +36,11 @@ func (t *Target) DefaultToOwnerToken(ctx context.Context, socket string) bool {
 func AwaitOwnerToken(ctx context.Context, c *api.Client, partition string) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		if _, err := c.RaftConfiguration(ctx, partition); err == nil {
 			return
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 250*time.Millisecond) {
 			return
 		}
 	}

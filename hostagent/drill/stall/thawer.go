@@ -89,14 +89,12 @@ func Attach(conn *os.File) (*Thawer, error) {
 	t := &Thawer{wire: w, gone: make(chan struct{}), up: make(chan struct{})}
 	t.mu.hangs = map[int]*Hang{}
 	t.wg.Go(t.receive)
-	timer := time.NewTimer(readyBound)
-	defer timer.Stop()
 	select {
 	case <-t.up:
 		return t, nil
 	case <-t.gone:
 		err = ErrNoThawer
-	case <-timer.C:
+	case <-time.After(readyBound):
 		err = fmt.Errorf("the thawer did not respond within %v", readyBound)
 	}
 	return nil, errors.Join(err, t.Close())

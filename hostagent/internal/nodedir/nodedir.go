@@ -8,18 +8,16 @@
 package nodedir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 )
 
 // Names in the node directory. Package uninstall lists those that a removal deletes.
@@ -79,51 +77,28 @@ type processRecord struct {
 // ReadJSON reads one of the agent's records into v and checks its format version. found is false if the file does not
 // exist.
 func ReadJSON(path string, v any, version *int) (found bool, err error) {
-	b, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
+	switch found, err = record.Read(path, v, version, Format); {
+	case errors.Is(err, record.ErrMalformed):
+		return false, &agentapi.Error{What: "the agent cannot read its saved state", Why: err.Error(), Next: "Restore the file, or rename it and send the spec again.", Err: err}
+	case errors.Is(err, record.ErrVersion):
+		return false, &agentapi.Error{What: "the agent cannot read the state of another version", Why: err.Error(), Next: "Use the holdfast binary that wrote it, or a newer one.", Err: err}
 	}
-	if err != nil {
-		return false, err
-	}
-	if err := json.Unmarshal(b, v); err != nil {
-		return false, &agentapi.Error{What: "the agent cannot read its saved state", Why: fmt.Sprintf("%s: %v", path, err),
-			Next: "Restore the file, or rename it and send the spec again."}
-	}
-	if *version != Format {
-		return false, &agentapi.Error{What: "the agent cannot read the state of another version", Why: fmt.Sprintf("%s has format %d, but this binary supports %d", path, *version, Format),
-			Next: "Use the holdfast binary that wrote it, or a newer one."}
-	}
-	return true, nil
+	return found, err
 }
 
-// errLocked is returned while another agent holds the directory's lock.
-var errLocked = errors.New("another agent has locked it")
-
-// Unlock releases the lock explicitly. Closing the file is not enough while a forked child has not called exec yet.
-func Unlock(f *os.File) error { return errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_UN), f.Close()) }
-
-// Lock keeps other agents out of dir until the file is closed.
+// Lock keeps other agents out of dir until the file is passed to record.Unlock.
 func Lock(dir string) (*os.File, error) {
-	path := filepath.Join(dir, LockFile)
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
+	f, err := record.Lock(filepath.Join(dir, LockFile))
+	if !errors.Is(err, record.ErrLocked) {
+		return f, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		_ = f.Close() // nothing was written
-		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("lock %s: %w", path, err)
-		}
-		var other processRecord
-		who := ""
-		if ok, err := ReadJSON(filepath.Join(dir, ProcessFile), &other, &other.Format); ok && err == nil {
-			who = fmt.Sprintf(", pid %d on %s", other.PID, other.Socket)
-		}
-		return nil, &agentapi.Error{What: "the agent cannot start on " + dir, Why: errLocked.Error() + who,
-			Next: "Use that agent, or stop it first; its engine keeps running."}
+	var other processRecord
+	who := ""
+	if ok, err := ReadJSON(filepath.Join(dir, ProcessFile), &other, &other.Format); ok && err == nil {
+		who = fmt.Sprintf(", pid %d on %s", other.PID, other.Socket)
 	}
-	return f, nil
+	return nil, &agentapi.Error{What: "the agent cannot start on " + dir, Why: "another agent has locked it" + who,
+		Next: "Use that agent, or stop it first; its engine keeps running."}
 }
 
 // WriteProcess records the calling process as the agent of dir.

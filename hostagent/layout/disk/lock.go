@@ -13,7 +13,8 @@ import (
 	"strconv"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // LockName is the lock file's name in the state directory.
@@ -39,7 +40,7 @@ func lock(ctx context.Context, dir string) (*os.File, error) {
 	if err := flock(ctx, f, forkMax); err != nil {
 		pid, _ := os.ReadFile(f.Name()) // only for the message
 		_ = f.Close()                   // the locking error is reported instead
-		if errors.Is(err, unix.EWOULDBLOCK) {
+		if errors.Is(err, record.ErrLocked) {
 			return nil, fmt.Errorf("%w: %s is locked by process %s; wait until it finishes", ErrBusy, f.Name(), bytes.TrimSpace(pid))
 		}
 		return nil, fmt.Errorf("locking %s: %w", f.Name(), err)
@@ -63,7 +64,7 @@ const deviceMax = 30 * time.Second
 // lockDevice locks a device for one tool, until f is closed.
 func lockDevice(ctx context.Context, f *os.File) error {
 	switch err := flock(ctx, f, deviceMax); {
-	case errors.Is(err, unix.EWOULDBLOCK):
+	case errors.Is(err, record.ErrLocked):
 		return fmt.Errorf("%w: %s has been locked for %s; lslocks shows the holder", ErrBusy, f.Name(), deviceMax)
 	case err != nil:
 		return fmt.Errorf("locking %s: %w", f.Name(), err)
@@ -71,17 +72,13 @@ func lockDevice(ctx context.Context, f *os.File) error {
 	return nil
 }
 
-// flock locks f exclusively. It returns EWOULDBLOCK if the lock is still held after the timeout.
+// flock locks f exclusively. It returns record.ErrLocked if the lock is still held after the timeout.
 func flock(ctx context.Context, f *os.File, timeout time.Duration) error {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	for deadline := time.Now().Add(timeout); ; {
-		if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(deadline) {
+		if err := record.TryLock(f); !errors.Is(err, record.ErrLocked) || time.Now().After(deadline) {
 			return err
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			return context.Cause(ctx)
 		}
 	}

@@ -236,12 +236,10 @@ func (c *commandConn) Read(b []byte) (int, error) {
 func (c *commandConn) Write(b []byte) (int, error) {
 	n, err := c.Writer.Write(b)
 	if err != nil && !c.got.Load() {
-		timer := time.NewTimer(2 * exitGracePeriod)
-		defer timer.Stop()
 		select {
 		case <-c.reaped:
 			return n, c.exitError(err)
-		case <-timer.C: // no concurrent Read
+		case <-time.After(2 * exitGracePeriod): // no concurrent Read
 		}
 	}
 	return n, err

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // installWait is how long to wait for a new agent to respond. It allows for a busy machine.
@@ -162,16 +163,12 @@ func (i *installation) awaitAgent(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, installWait)
 	defer cancel()
 	client := agentapi.NewClient(units.DefaultSocket)
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		_, err := client.Status(ctx)
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 200*time.Millisecond) {
 			log, _ := i.sys.Run(context.WithoutCancel(ctx), "journalctl", "--no-pager", "--lines=10", "--output=cat", "--unit="+units.AgentUnit)
 			return &agentapi.Error{What: fmt.Sprintf("the agent did not respond within %v", installWait), Why: fmt.Sprintf("%v; last lines of its log:\n%s", err, strings.TrimSpace(log)),
 				Next: "Fix the error in its log, and run this command again to resume."}

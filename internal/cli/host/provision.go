@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 var provisionCommand = command.Command{
@@ -184,8 +185,6 @@ const problemGracePeriod = 30 * time.Second
 
 // follow reports the agent's progress until the engine runs with the spec.
 func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say func(string)) (agentapi.Status, error) {
-	tick := time.NewTicker(300 * time.Millisecond)
-	defer tick.Stop()
 	f := progressTracker{report: say, problems: map[string]bool{}}
 	for {
 		st, err := client.Status(ctx)
@@ -197,9 +196,7 @@ func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say 
 		case ctx.Err() == nil && !errors.Is(err, agentapi.ErrUnreachable): // an unreachable agent may be restarting
 			return st, err
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 300*time.Millisecond) {
 			return st, unfinished(f.last, fmt.Sprintf("the machine does not match the spec after %v", p.wait))
 		}
 	}

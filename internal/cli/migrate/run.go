@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Options configure a migration.
@@ -127,8 +128,8 @@ func (r *runner) persist(ctx context.Context) error {
 			return err
 		}
 		r.progress("Retrying: %v", err)
-		if err := sleep(ctx, retryDelay, nil); err != nil {
-			return err
+		if !retry.Sleep(ctx, retryDelay) {
+			return ctx.Err()
 		}
 	}
 }
@@ -188,8 +189,8 @@ func (r *runner) follow(ctx context.Context) error {
 		r.cutover = r.Follow()
 	}
 	for rest := r.Quiet; ; {
-		if err := sleep(ctx, rest, r.cutover); err != nil {
-			return err
+		if !retry.SleepOrWake(ctx, rest, r.cutover) {
+			return ctx.Err()
 		}
 		select {
 		case <-r.cutover:
@@ -263,8 +264,8 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 			return "the keys of the target differ from those that were written", r.loadKeys(ctx)
 		}
 	}
-	if err := sleep(ctx, r.Quiet-time.Since(start), nil); err != nil {
-		return "", err
+	if !retry.Sleep(ctx, r.Quiet-time.Since(start)) {
+		return "", ctx.Err()
 	}
 	seen := r.source.Index() // the next read shows everything up to it
 	tables, err := r.source.Tables(ctx)
@@ -290,16 +291,4 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 		return "keys of the source are still being written", nil
 	}
 	return "", err
-}
-
-// sleep waits for a duration, or until wake is closed.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

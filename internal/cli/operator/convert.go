@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 var convertLogCommand = command.Command{
@@ -114,13 +115,8 @@ func awaitFailback(ctx context.Context, progress io.Writer, check func() (why st
 	if failsBack {
 		fmt.Fprintf(progress, "Waiting up to %v for a failback: %s\n", plan.FailbackTime, why)
 	}
-	for failsBack {
-		select {
-		case <-time.After(time.Second):
-			why, failsBack = check()
-		case <-ctx.Done():
-			return why
-		}
+	for failsBack && retry.Sleep(ctx, time.Second) {
+		why, failsBack = check()
 	}
 	return why
 }

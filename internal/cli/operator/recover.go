@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 var operatorRecoverCommand = command.Command{
@@ -194,8 +195,6 @@ func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeSto
 	}
 	ctx, cancel := context.WithTimeout(ctx, recoverTime)
 	defer cancel()
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
 	for last := errNoLeaderYet; ; {
 		now, err := c.Stores(ctx)
 		for _, s := range now.Stores {
@@ -212,9 +211,7 @@ func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeSto
 		if err != nil && ctx.Err() == nil {
 			last = err
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 500*time.Millisecond) {
 			return &agentapi.Error{What: "there is no leader yet", Why: last.Error(), Next: "Check that all survivors are running. `holdfast status` and the engine's log show what the recovery is waiting for."}
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // resolverFiles are the files whose modification time Go's resolver checks.
@@ -36,13 +38,8 @@ func Keep(ctx context.Context) {
 	open.refresh(ctx)
 	go func() {
 		defer open.close()
-		for {
-			select {
-			case <-time.After(refreshInterval):
-				open.refresh(ctx)
-			case <-ctx.Done():
-				return
-			}
+		for retry.Sleep(ctx, refreshInterval) {
+			open.refresh(ctx)
 		}
 	}()
 }
