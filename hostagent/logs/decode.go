@@ -4,6 +4,7 @@
 package logs
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -34,64 +35,33 @@ func (c *Config) decode(root textfile.Value, base string) error {
 	if err != nil {
 		return err
 	}
-	files := func(at string, n textfile.Value) error {
-		return named(at, n, func(name, at string, n textfile.Value) error {
-			f := file
-			f.Name = "file-groups." + name
-			if err := f.read(at, n, base); err != nil {
-				return err
-			}
-			c.Files = append(c.Files, f.settled())
-			return nil
-		})
-	}
-	groups := false
 	err = mapping("sinks", sinks, keys{
-		"file-groups": func(at string, n textfile.Value) error { groups = true; return files(at, n) },
-		"stderr":      func(at string, n textfile.Value) error { return mapping(at, n, c.Stderr.keys(fileBuffering)) },
-		"syslog-servers": func(at string, n textfile.Value) error {
-			return named(at, n, func(name, at string, n textfile.Value) error {
-				s := syslog
-				s.Name = "syslog-servers." + name
-				if err := s.read(at, n); err != nil {
-					return err
-				}
-				c.Syslog = append(c.Syslog, s)
-				return s.check(at, n)
-			})
-		},
-		"http-servers": func(at string, n textfile.Value) error {
-			return named(at, n, func(name, at string, n textfile.Value) error {
-				h := http
-				h.Name = "http-servers." + name
-				if err := h.read(at, n); err != nil {
-					return err
-				}
-				c.HTTP = append(c.HTTP, h)
-				return h.check(at, n)
-			})
-		},
-		"fluent-servers": func(at string, n textfile.Value) error {
-			return named(at, n, func(name, at string, n textfile.Value) error {
-				f := fluent
-				f.Name = "fluent-servers." + name
-				if err := f.read(at, n); err != nil {
-					return err
-				}
-				c.Fluent = append(c.Fluent, f)
-				return f.check(at, n)
-			})
-		},
+		"stderr": func(at string, n textfile.Value) error { return mapping(at, n, c.Stderr.keys(fileBuffering)) },
+		"file-groups": named(&c.Files, file, func(f *File, at string, n textfile.Value) error {
+			f.Name = sinkName(at)
+			return f.read(at, n, base)
+		}),
+		"syslog-servers": named(&c.Syslog, syslog, (*Syslog).readServer),
+		"http-servers":   named(&c.HTTP, http, (*HTTP).readServer),
+		"fluent-servers": named(&c.Fluent, fluent, (*Fluent).readServer),
 	})
 	if err != nil {
 		return err
 	}
-	if !groups { // as in CockroachDB; "file-groups: {}" disables files
+	if _, ok := sinks.Find("file-groups"); !ok { // as in CockroachDB; "file-groups: {}" disables files
 		file.Name = "file-groups." + defaultGroup
-		c.Files = append(c.Files, file.settled())
+		c.Files = append(c.Files, file)
+	}
+	for i, f := range c.Files {
+		if f.BufferedWrite { // the older name of buffering
+			c.Files[i].Buffering = Buffering{fileBuffering.MaxStaleness, fileBuffering.FlushTriggerSize, unbufferedSize}
+		}
 	}
 	return c.distinct()
 }
+
+// sinkName returns the Name of the sink at a path in the document.
+func sinkName(at string) string { return strings.TrimPrefix(at, "sinks.") }
 
 // distinct rejects two groups that write the same file.
 func (c *Config) distinct() error {
@@ -141,14 +111,6 @@ func (f *File) read(at string, n textfile.Value, base string) error {
 	return nil
 }
 
-// settled returns the group with buffered-writes converted to Buffering.
-func (f File) settled() File {
-	if f.BufferedWrite {
-		f.Buffering = Buffering{fileBuffering.MaxStaleness, fileBuffering.FlushTriggerSize, unbufferedSize}
-	}
-	return f
-}
-
 func (s *Syslog) read(at string, n textfile.Value) error {
 	k := s.keys(serverBuffering)
 	k["net"] = oneOf(&s.Net, "udp", "udp4", "udp6", "tcp", "tcp4", "tcp6", "unix")
@@ -157,12 +119,14 @@ func (s *Syslog) read(at string, n textfile.Value) error {
 	return mapping(at, n, k)
 }
 
-func (s *Syslog) check(at string, n textfile.Value) error {
+// readServer is like read, but for a server instead of the defaults, so it checks the address.
+func (s *Syslog) readServer(at string, n textfile.Value) error {
+	s.Name = sinkName(at)
+	if err := s.read(at, n); err != nil {
+		return err
+	}
 	if s.Net == "unix" {
-		if s.Address == "" {
-			s.Address = "/dev/log"
-		}
-		if !filepath.IsAbs(s.Address) {
+		if s.Address = cmp.Or(s.Address, "/dev/log"); !filepath.IsAbs(s.Address) {
 			return wrong(n, at, fmt.Sprintf("address %q is not the path of a socket", s.Address), "Use an absolute path; /dev/log is the local syslog socket.")
 		}
 		return nil
@@ -180,7 +144,12 @@ func (h *HTTP) read(at string, n textfile.Value) error {
 	return mapping(at, n, k)
 }
 
-func (h *HTTP) check(at string, n textfile.Value) error {
+// readServer is like read, but for a server instead of the defaults, so it requires an address.
+func (h *HTTP) readServer(at string, n textfile.Value) error {
+	h.Name = sinkName(at)
+	if err := h.read(at, n); err != nil {
+		return err
+	}
 	if why := serverURL(h.Address); why != "" {
 		return wrong(n, at, why, "Use a URL such as address: https://logs.example.com/path.")
 	}
@@ -195,4 +164,11 @@ func (f *Fluent) read(at string, n textfile.Value) error {
 	return mapping(at, n, k)
 }
 
-func (f *Fluent) check(at string, n textfile.Value) error { return hostPort(at, n, f.Address) }
+// readServer is like read, but for a server instead of the defaults, so it requires an address.
+func (f *Fluent) readServer(at string, n textfile.Value) error {
+	f.Name = sinkName(at)
+	if err := f.read(at, n); err != nil {
+		return err
+	}
+	return hostPort(at, n, f.Address)
+}

@@ -166,19 +166,24 @@ func pairs(at string, n textfile.Value) (textfile.Object, error) {
 	return all, nil
 }
 
-// named reads a mapping of names to sinks, in the order of the names.
-func named(at string, n textfile.Value, read func(name, at string, n textfile.Value) error) error {
-	all, err := pairs(at, n)
-	if err != nil {
-		return err
-	}
-	for _, p := range slices.SortedFunc(slices.Values(all), func(a, b textfile.Member) int { return strings.Compare(a.Key, b.Key) }) {
-		if !nameRE.MatchString(p.Key) {
-			return wrongKey(p, at, "not a valid name", "Use up to 40 letters, digits, dashes and underscores.")
-		}
-		if err := read(p.Key, textfile.Join(at, p.Key), p.Value); err != nil {
+// named returns a reader for a mapping of names to sinks. It reads each sink over a copy of defaults, and appends the
+// sinks to *to in the order of their names.
+func named[T any](to *[]T, defaults T, read func(sink *T, at string, n textfile.Value) error) valueReader {
+	return func(at string, n textfile.Value) error {
+		all, err := pairs(at, n)
+		if err != nil {
 			return err
 		}
+		for _, p := range slices.SortedFunc(slices.Values(all), func(a, b textfile.Member) int { return strings.Compare(a.Key, b.Key) }) {
+			if !nameRE.MatchString(p.Key) {
+				return wrongKey(p, at, "not a valid name", "Use up to 40 letters, digits, dashes and underscores.")
+			}
+			sink := defaults
+			if err := read(&sink, textfile.Join(at, p.Key), p.Value); err != nil {
+				return err
+			}
+			*to = append(*to, sink)
+		}
+		return nil
 	}
-	return nil
 }
