@@ -52,7 +52,7 @@ var queryListCommand = command.Command{
 			all, _, err := c.Queries(ctx, api.Read{Partition: t.Partition})
 			return all, err
 		}, func(out io.Writer, all []api.PreparedQuery) error {
-			w := command.NewTable(out, "NAME", "ID", "SERVICE", "ENDS WITH SESSION")
+			w := command.NewTable(out, "NAME", "ID", "SERVICE", "SESSION")
 			for i := range all {
 				q := &all[i]
 				name := q.Name

@@ -91,7 +91,7 @@ func (c *clusterNodes) tlsStatus(ctx context.Context) ([]nodeTLS, error) {
 
 func printTLS(out io.Writer, nodes []nodeTLS) error {
 	short := func(fingerprint string) string { return fingerprint[:min(len(fingerprint), 8)] }
-	w := command.NewTable(out, "NODE", "CAS", "CA KEY", "CA EXPIRES", "CERTIFICATE", "BY", "EXPIRES", "PROBLEM")
+	w := command.NewTable(out, "NODE", "CAS", "CA KEY", "CA EXPIRES", "CERTIFICATE", "ISSUER", "EXPIRES", "PROBLEM")
 	for _, n := range nodes {
 		if n.PKI == nil {
 			w.Printf("%s\t-\t-\t-\t-\t-\t-\t%s\n", n.Name, n.Error)

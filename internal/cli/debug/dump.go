@@ -84,7 +84,7 @@ func dumpLog(ctx context.Context, env *command.Env, path string, from, to uint64
 	lines := json.NewEncoder(env.Stdout)
 	lines.SetEscapeHTML(false)
 	if !asJSON {
-		w.Row("INDEX", "TERM", "TYPE", "BYTES", "WHAT")
+		w.Row("INDEX", "TERM", "TYPE", "BYTES", "SUMMARY")
 	}
 	for i := max(from, first); i <= min(to, last); i++ {
 		if err := ctx.Err(); err != nil {

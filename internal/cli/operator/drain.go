@@ -45,11 +45,11 @@ this automatically. Without -for or -cancel, it shows what the load balancer's h
 			change, done := func(ctx context.Context, c *api.Client) error { return c.Drain(ctx, *duration) }, "The node is draining for "+duration.String()
 			switch {
 			case *duration != 0 && *cancel:
-				return command.Usage("-for and -cancel exclude each other")
+				return command.Usage("-for and -cancel are mutually exclusive")
 			case *duration < 0 || *duration > api.MaxDrain:
 				return command.Usage("-for must be positive and at most 24h")
 			case len(t.Addrs()) > 1:
-				return command.Usage("name one node with -http-addr: the one to drain")
+				return command.Usage("specify exactly one node with -http-addr: the node to drain")
 			case *cancel:
 				change, done = func(ctx context.Context, c *api.Client) error { return c.CancelDrain(ctx) }, "The node is not draining"
 			case *duration == 0:

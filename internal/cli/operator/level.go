@@ -58,7 +58,7 @@ func levels(ctx context.Context, c *api.Client, raise bool) (map[string]api.Leve
 }
 
 func printLevels(out io.Writer, all map[string]api.Level) error {
-	w := command.NewTable(out, "PARTITION", "LEVEL", "SERVER", "KNOWS")
+	w := command.NewTable(out, "PARTITION", "LEVEL", "SERVER", "SUPPORTS")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		level := "unknown"
 		if l := all[name].Level; l > 0 {

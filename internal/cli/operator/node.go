@@ -100,7 +100,7 @@ func allLive(nodes []nodeLive) error {
 }
 
 func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
-	w := command.NewTable(out, "NODE", "ADDRESS", "HTTP", "LIVE", "STARTED", "UP", "VERSION", "ROLE", "LEADER", "VOTER", "BEHIND", "LOG ON", "SWITCHES", "LAST CONTACT")
+	w := command.NewTable(out, "NODE", "ADDRESS", "HTTP", "LIVE", "STARTED", "UP", "VERSION", "ROLE", "LEADER", "VOTER", "BEHIND", "LOG DISK", "SWITCHES", "LAST CONTACT")
 	for _, n := range nodes {
 		live := "yes"
 		if !n.Live {

@@ -164,7 +164,7 @@ func (r *recovery) checkLocalNode(ctx context.Context, node *api.NodeStores, pat
 func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RaftServer, answers map[string]uint64) (peers []survivor, lost []string, voters int) {
 	fmt.Fprintf(r.Env.Stdout, "The partition %s of the cluster %s has no leader. %s has its log up to entry %d, %d of them applied, and %d keys.\n\n",
 		p.Name, node.Cluster, node.Node, p.LastIndex, p.AppliedIndex, p.Keys)
-	w := command.NewTable(r.Env.Stdout, "SERVER", "ADDRESS", "VOTES", "ANSWERS")
+	w := command.NewTable(r.Env.Stdout, "SERVER", "ADDRESS", "VOTER", "RESPONDS")
 	word := map[bool]string{true: "yes", false: "no"}
 	for _, s := range servers {
 		there := answers[s.ID] > 0

@@ -105,7 +105,7 @@ func (o *backupFiles) list(ctx context.Context) error {
 	if o.json {
 		return command.PrintJSON(o.Env.Stdout, append([]api.BackupFile{}, all...))
 	}
-	w := command.NewTable(o.Env.Stdout, "NAME", "BEGUN", "SIZE")
+	w := command.NewTable(o.Env.Stdout, "NAME", "STARTED", "SIZE")
 	for _, f := range all {
 		w.Printf("%s\t%s\t%s\n", f.Name, f.At.Format(time.RFC3339), command.FormatBytes(f.SizeBytes))
 	}
