@@ -48,7 +48,7 @@ func engine(h *Host) string {
 	u.set("Wants", "network-online.target")
 	u.set("After", "network-online.target")
 	if len(h.Stores) > 0 {
-		u.comment("A store that is not mounted is not started on, and what it was is not made anew.")
+		u.comment("The engine must not start while a store is unmounted, or it could create an empty one.")
 	}
 	var stores []string
 	for _, d := range h.Stores {
@@ -56,11 +56,11 @@ func engine(h *Host) string {
 	}
 	u.words("RequiresMountsFor", stores)
 	if h.Side != nil && h.Side.UUID != "" {
-		u.comment("The side is waited for and not required: an engine serves without it, and says so.")
+		u.comment("Wait for the side disk, but do not require it: the engine serves without it, and reports that.")
 		u.set("Wants", MountName(h.Side.Path))
 		u.set("After", MountName(h.Side.Path))
 	}
-	u.comment("Never gives up: a disk may be away for an hour and come back.")
+	u.comment("Restart without a limit: a disk may be unavailable for an hour and then return.")
 	u.set("StartLimitIntervalSec", "0")
 
 	u.section("Service")
@@ -71,14 +71,14 @@ func engine(h *Host) string {
 	// restart.
 	u.words("ExecStart", []string{word(h.Engine), "engine", "-config-file", argument(h.Config)})
 	if h.Engine != h.Binary {
-		u.comment("Whoever restarts the engine by hand after an upgrade gets the new program; a crash brings the old one back.")
+		u.comment("After an upgrade, a manual restart uses the new binary, and a restart after a crash uses the old one.")
 		u.words("ExecStopPost", []string{"+-" + word(h.Binary), "agent", "upgrade-engine"})
 	}
 	u.set("ExecReload", "/bin/kill -HUP $MAINPID")
-	u.comment("0 is a stop or a leave that somebody asked for. 2 and 78 are a command line and a\nconfiguration that the next start would refuse too. All else is worth another start,\nalso SIGKILL and a store that is still locked by a predecessor whom a disk holds.")
+	u.comment("Status 0 is a requested stop or leave. 2 and 78 mean an invalid command line or\nconfiguration, which a restart does not fix. Any other exit causes a restart, including\nSIGKILL and a store that is locked by a previous process that is blocked on a disk.")
 	u.set("Restart", "on-failure")
 	u.set("RestartPreventExitStatus", fmt.Sprintf("%d %d", exitUsage, exitConfig))
-	u.comment("Clean ends for systemd, and none for an engine: it was told to read its configuration\nbefore it listened for that, or lost who read its output.")
+	u.comment("systemd treats these signals as clean exits. For the engine they are failures: a reload\nbefore it handles SIGHUP, or the loss of the process that reads its output.")
 	u.set("RestartForceExitStatus", "SIGHUP SIGPIPE")
 	if h.Systemd >= restartStepsSystemd {
 		u.set("RestartSec", "1s")
@@ -88,15 +88,15 @@ func engine(h *Host) string {
 		u.comment("RestartSteps needs systemd 254.")
 		u.set("RestartSec", "5s")
 	}
-	u.comment("An engine stops within 10 s by itself, or a disk hangs and SIGKILL is right.")
+	u.comment("The engine stops within 10 s unless a disk hangs, in which case it must be killed.")
 	u.set("TimeoutStopSec", "15s")
 	u.set("KillMode", "mixed")
 	u.set("OOMScoreAdjust", "-900")
 	u.set("LimitNOFILE", "65536")
-	u.comment("The engine locks its program in memory and is never swapped, so it serves while the boot disk stalls.")
+	u.comment("The engine locks its binary in memory and is never swapped, so it serves while the boot disk stalls.")
 	u.set("LimitMEMLOCK", "256M")
 	u.set("MemorySwapMax", "0")
-	u.comment("A core would have all keys in it, and fill the disk.")
+	u.comment("A core dump would contain all keys, and could fill the disk.")
 	u.set("LimitCORE", "0")
 	u.set("IOAccounting", "yes")
 	u.set("MemoryAccounting", "yes")
@@ -125,7 +125,7 @@ const previousPath = unitDir + EngineUnit + ".d/50-holdfast-previous.conf"
 // previous returns the drop-in that gives the engine access to side directories that are not drained yet.
 func previous(h *Host) string {
 	var u unitText
-	u.comment("Until an engine has drained them: it does not start where it cannot.")
+	u.comment("The engine does not start without access to previous side directories, until it has drained them.")
 	u.section("Unit")
 	var writable []string
 	for _, d := range h.Previous {
@@ -146,7 +146,7 @@ func optional(path string) string { return `"-` + strings.TrimPrefix(word(path),
 // harden adds the engine's sandbox. ProcSubset is not restricted, because the engine reads its mounts, locks and cgroup
 // from /proc and /sys.
 func harden(u *unitText, h *Host) {
-	u.comment("The whole of the host is read-only but for these.")
+	u.comment("The file system is read-only, except for these paths.")
 	u.set("ProtectSystem", "strict")
 	var writable []string
 	for _, d := range h.Stores {
@@ -206,14 +206,14 @@ func agent(h *Host) string {
 	u.set("Restart", "always")
 	u.set("RestartSec", "1s")
 	u.set("RestartPreventExitStatus", fmt.Sprint(exitUsage))
-	u.comment("Whatever lives beside the agent in its cgroup outlives it, an engine above all.")
+	u.comment("Other processes in the agent's cgroup, such as an engine, keep running when it stops.")
 	u.set("KillMode", "process")
 	u.set("OOMPolicy", "continue")
 	u.set("OOMScoreAdjust", "-500")
 	u.set("LimitNOFILE", "65536")
 	u.set("LimitCORE", "0")
 	u.set("SyslogIdentifier", "holdfast-agent")
-	u.comment("For the directories above mount points, which an engine has to pass, and for what\nprovisioning steps make. The agent's own files name their modes.")
+	u.comment("For the parents of mount points, which the engine must traverse, and for files that\nprovisioning steps create. The agent sets the modes of its own files explicitly.")
 	u.set("UMask", "0022")
 
 	u.section("Install")
