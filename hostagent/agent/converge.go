@@ -276,8 +276,8 @@ func (a *Agent) measureLocked(ctx context.Context, c *convergence, spec *agentap
 
 // directoriesLocked creates the store and side directories concurrently, so that a hung disk does not delay the others.
 // ids holds the store IDs in order, with "" for a store that has a problem.
-func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at nodedir.EngineFiles, anew bool) (ids []string, problems []agentapi.Problem) {
-	ws := desiredDirectories(spec, stores, anew)
+func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at nodedir.EngineFiles, recreate bool) (ids []string, problems []agentapi.Problem) {
+	ws := desiredDirectories(spec, stores, recreate)
 	ids, errs := make([]string, len(ws)), make([]error, len(ws))
 	var wg sync.WaitGroup
 	for i, w := range ws {

@@ -99,7 +99,7 @@ func (a *Agent) replaceDamaged(spec *agentapi.Spec, stores storesRecord) error {
 	}
 	all := desiredDirectories(spec, stores, true)
 	w := all[slices.IndexFunc(all, func(w layout.Want) bool { return w.Path == path })] // compatible has checked that the path is in the spec
-	w.Anew, w.Owner = true, at.Owner()
+	w.Recreate, w.Owner = true, at.Owner()
 	return a.disks.Do(path, diskBound, func() error {
 		f, err := layout.Look(w)
 		switch {

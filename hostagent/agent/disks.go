@@ -34,12 +34,12 @@ const (
 // allDisksKey is the key that serializes the operations that involve all disks.
 const allDisksKey = "the node's disks"
 
-// diskSpec converts the disks of a node spec to a disk.Spec. uid and gid identify the engine's user. anew allows lost
+// diskSpec converts the disks of a node spec to a disk.Spec. uid and gid identify the engine's user. recreate allows lost
 // stores to be recreated.
 //
 // The file systems of stores are labeled hf-data1, hf-data2 and so on, and a store's identity file names its owner. A
 // side disk has no identity file, so its label is specific to the node.
-func diskSpec(spec *agentapi.Spec, stores storesRecord, uid, gid int, anew bool) disk.Spec {
+func diskSpec(spec *agentapi.Spec, stores storesRecord, uid, gid int, recreate bool) disk.Spec {
 	s := disk.Spec{Disks: []disk.Disk{}}
 	add := func(field, path, label string, want *agentapi.Disk, id *store.Identity) *disk.Disk {
 		if want == nil {
@@ -71,7 +71,7 @@ func diskSpec(spec *agentapi.Spec, stores storesRecord, uid, gid int, anew bool)
 	}
 	for i, st := range spec.Stores {
 		d := add(fmt.Sprintf("stores.%d", i), st.Path, fmt.Sprintf("hf-data%d", i+1), st.Disk, identity(spec, stores, i))
-		d.Anew, d.Otherwise = mayReplace(spec, i, anew)
+		d.Recreate, d.Otherwise = mayReplace(spec, i, recreate)
 	}
 	if spec.SideDisk != nil {
 		add(sideField, spec.SideDisk.Path, sideLabel(spec.Cluster.ID, spec.Node), spec.SideDisk.Disk, nil)

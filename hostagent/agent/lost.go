@@ -43,8 +43,8 @@ func identity(spec *agentapi.Spec, stores storesRecord, i int) *store.Identity {
 }
 
 // mayReplace reports whether the i-th store may be recreated if it is lost, and returns advice for the operator in case
-// it may not. anew indicates that the sender of the spec allows it.
-func mayReplace(spec *agentapi.Spec, i int, anew bool) (ok bool, otherwise string) {
+// it may not. recreate indicates that the sender of the spec allows it.
+func mayReplace(spec *agentapi.Spec, i int, recreate bool) (ok bool, otherwise string) {
 	st := spec.Stores[i]
 	switch {
 	case !othersVote(spec):
@@ -54,7 +54,7 @@ func mayReplace(spec *agentapi.Spec, i int, anew bool) (ok bool, otherwise strin
 	case st.Disk == nil && st.Device == "":
 		return false, "Mount its disk. If the disk is lost, run `holdfast agent replace-store " + st.Path + "` on the node: the store is recreated, and the server joins its cluster as a new member."
 	}
-	return anew, "Attach its disk. If the disk is lost, apply the cluster again, one node at a time: the store is recreated, and the server joins its cluster as a new member."
+	return recreate, "Attach its disk. If the disk is lost, apply the cluster again, one node at a time: the store is recreated, and the server joins its cluster as a new member."
 }
 
 // onLocalSSD reports whether a store is on a disk that is blank after a machine stop.
@@ -82,8 +82,8 @@ func lostStore(spec *agentapi.Spec, field string) agentapi.Operation {
 
 // lostDirectories returns operations for the lost stores that are not on a disk that the agent manages. It returns an
 // error only for a refusal, not for an unresponsive disk.
-func (a *Agent) lostDirectories(spec *agentapi.Spec, stores storesRecord, anew bool) (ops []agentapi.Operation, err error) {
-	for _, w := range desiredDirectories(spec, stores, anew) {
+func (a *Agent) lostDirectories(spec *agentapi.Spec, stores storesRecord, recreate bool) (ops []agentapi.Operation, err error) {
+	for _, w := range desiredDirectories(spec, stores, recreate) {
 		if w.Mount != "" {
 			continue // the disk plan covers it, whether mounted or not
 		}
@@ -134,7 +134,7 @@ func ReplaceStore(opts Options, path string) (id string, err error) {
 		if err != nil {
 			return "", err
 		}
-		w.Anew, w.Owner = true, at.Owner()
+		w.Recreate, w.Owner = true, at.Owner()
 		step, err := layout.Decide(w, f)
 		if err != nil {
 			return "", err

@@ -506,13 +506,13 @@ func TestCertificates(t *testing.T) {
 	if was.Certificate == nil || !slices.Equal(was.Certificate.Hosts, []string{"127.0.0.1", "::1", "a", "a." + n.spec.Cluster.ID + ".holdfast", "localhost"}) || was.Rotation != "1" || was.Behind != "" {
 		t.Fatalf("%+v", was)
 	}
-	again := func(what string, change func(*agentapi.Spec), anew bool) {
+	again := func(what string, change func(*agentapi.Spec), reissued bool) {
 		t.Helper()
 		if res := n.put(n.changed(change)); len(res.Problems) > 0 {
 			t.Fatalf("%s: %+v", what, res.Problems)
 		}
 		is := s.collect()["a"]
-		if (is.Certificate.Fingerprint != was.Certificate.Fingerprint) != anew {
+		if (is.Certificate.Fingerprint != was.Certificate.Fingerprint) != reissued {
 			t.Errorf("%s: certificate %+v, was %+v", what, is.Certificate, was.Certificate)
 		}
 		was = is

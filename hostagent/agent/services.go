@@ -154,7 +154,7 @@ func serviceOperations(actions []units.Action) []agentapi.Operation {
 
 // operations returns, in order, what would be done on the machine for a spec after its provisioning steps, and the
 // problems that would prevent it. If the spec must be rejected, err is an *agentapi.Error.
-func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores storesRecord, anew bool) (ops []agentapi.Operation, problems []agentapi.Problem, err error) {
+func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores storesRecord, recreate bool) (ops []agentapi.Operation, problems []agentapi.Problem, err error) {
 	var mounts []disk.Mount
 	if a.opts.Systemd {
 		at, err := a.place()
@@ -162,7 +162,7 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 			return nil, nil, err
 		}
 		// If the user does not exist yet, any IDs will do: its directories have to be created in any case.
-		s := diskSpec(spec, stores, max(at.UID, 0), max(at.GID, 0), anew)
+		s := diskSpec(spec, stores, max(at.UID, 0), max(at.GID, 0), recreate)
 		if len(s.Disks) > 0 {
 			plan, err := a.planDisks(ctx, s)
 			sure := slices.DeleteFunc(disk.Refusals(err), func(r *disk.Refusal) bool { return r.Unsure })

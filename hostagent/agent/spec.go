@@ -85,12 +85,12 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	}
 	// A foreign directory or disk is a reason to reject the spec. An unresponsive disk is not, because that is a
 	// problem of the node.
-	anew := dryRun || spec.ReplaceLost
-	ops, problems, err := a.operations(ctx, spec, stores, anew)
+	recreate := dryRun || spec.ReplaceLost
+	ops, problems, err := a.operations(ctx, spec, stores, recreate)
 	if err != nil {
 		return agentapi.SpecResult{}, err
 	}
-	lost, err := a.lostDirectories(spec, stores, anew)
+	lost, err := a.lostDirectories(spec, stores, recreate)
 	if err != nil {
 		return agentapi.SpecResult{}, err
 	}
@@ -205,8 +205,8 @@ func compatible(current, spec *agentapi.Spec, stores storesRecord) error {
 // sideField is the attribute of a node's side disk.
 const sideField = "side_disk"
 
-// desiredDirectories lists the directories of a spec. anew allows lost stores to be recreated.
-func desiredDirectories(spec *agentapi.Spec, stores storesRecord, anew bool) []layout.Want {
+// desiredDirectories lists the directories of a spec. recreate allows lost stores to be recreated.
+func desiredDirectories(spec *agentapi.Spec, stores storesRecord, recreate bool) []layout.Want {
 	var ws []layout.Want
 	mount := func(d *agentapi.Disk) string {
 		if d == nil {
@@ -216,7 +216,7 @@ func desiredDirectories(spec *agentapi.Spec, stores storesRecord, anew bool) []l
 	}
 	for i, st := range spec.Stores {
 		w := layout.Want{Field: fmt.Sprintf("stores.%d", i), Path: st.Path, Device: st.Device, Mount: mount(st.Disk), Store: identity(spec, stores, i)}
-		w.Anew, w.Otherwise = mayReplace(spec, i, anew)
+		w.Recreate, w.Otherwise = mayReplace(spec, i, recreate)
 		ws = append(ws, w)
 	}
 	if spec.SideDisk != nil {

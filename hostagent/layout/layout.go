@@ -31,11 +31,15 @@ type Want struct {
 	// Store is the expected identity of the store, or nil for the side disk. Its StoreID is the recorded ID, or empty
 	// if no store has been recorded yet.
 	Store *store.Identity
-	// Anew allows a new store to replace the recorded one if its directory is missing or empty. If Anew is false, that
+	// Recreate allows a new store to replace the recorded one if its directory is missing or empty. If Recreate is false, that
 	// case is refused, and the field Otherwise holds the advice for the operator.
-	Anew      bool
+	Recreate  bool
 	Otherwise string
+	// Deprecated: Use Recreate, which has the same effect.
+	Anew bool
 }
+
+func (w Want) mayRecreate() bool { return w.Recreate || w.Anew }
 
 // Owner is a user and a group.
 type Owner struct{ UID, GID int }
@@ -142,7 +146,7 @@ func Decide(w Want, f Found) (Step, error) {
 			next = "Restore holdfast-store.json from a copy; do not create a new one next to an existing log."
 		}
 		return refuse("path", f.StoreErr.Error(), next)
-	case w.Store.StoreID != "" && w.Anew:
+	case w.Store.StoreID != "" && w.mayRecreate():
 		return Replace, nil
 	case w.Store.StoreID != "":
 		return refuse("path", fmt.Sprintf("store %s was here, but is now missing or empty: its disk is not mounted, or was wiped", w.Store.StoreID), w.Otherwise)

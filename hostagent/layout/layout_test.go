@@ -25,7 +25,7 @@ func TestDecide(t *testing.T) {
 	ours := store.Identity{Cluster: "orders", ClusterID: "c1", Node: "a", NodeID: "n1", StoreID: "s1"}
 	other := func(edit func(*store.Identity)) Found { id := ours; edit(&id); return Found{Store: &id} }
 	onDevice := func(w Want) Want { w.Device = "/dev/sdb"; return w }
-	anew := func(w Want) Want { w.Anew = true; return w }
+	recreate := func(w Want) Want { w.Recreate = true; return w }
 	onMount := func(w Want) Want { w.Mount = "/data"; return w }
 	for _, tc := range []struct {
 		name string
@@ -40,9 +40,10 @@ func TestDecide(t *testing.T) {
 		{"ours, created but not yet recorded", want(""), Found{Store: &ours}, Use, ""},
 		{"lost its identity", want("s1"), Found{StoreErr: store.ErrNoIdentity}, Use, "store s1 was here"},
 		{"lost altogether", want("s1"), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Use, "store s1 was here"},
-		{"lost, may be recreated", anew(want("s1")), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Replace, ""},
-		{"not mounted, may be recreated", anew(onDevice(want("s1"))), Found{Mount: "8:1", Device: "8:16", StoreErr: store.ErrNoIdentity}, Use, "it is on device 8:1"},
-		{"foreign files, may be recreated", anew(want("s1")), Found{StoreErr: store.ErrForeign}, Use, "does not belong to this store"},
+		{"lost, may be recreated", recreate(want("s1")), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Replace, ""},
+		{"lost, may be recreated by the deprecated field", func() Want { w := want("s1"); w.Anew = true; return w }(), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Replace, ""},
+		{"not mounted, may be recreated", recreate(onDevice(want("s1"))), Found{Mount: "8:1", Device: "8:16", StoreErr: store.ErrNoIdentity}, Use, "it is on device 8:1"},
+		{"foreign files, may be recreated", recreate(want("s1")), Found{StoreErr: store.ErrForeign}, Use, "does not belong to this store"},
 		{"recreated but not yet recorded", want("s0"), other(func(i *store.Identity) { i.Replaces = "s0" }), Use, ""},
 		{"another store", want("s2"), Found{Store: &ours}, Use, `has store id "s1", but this node has "s2"`},
 		{"another cluster", want(""), other(func(i *store.Identity) { i.ClusterID = "c9" }), Use, `cluster id "c9", but this node has "c1"`},
@@ -98,7 +99,7 @@ func TestApply(t *testing.T) {
 	if _, err := os.Stat(w.Path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the directory was created despite the refusal: %v", err)
 	}
-	w.Anew, w.Store.Bootstrapped = true, []string{"default"}
+	w.Recreate, w.Store.Bootstrapped = true, []string{"default"}
 	next, err := Apply(w)
 	if err != nil || next == id {
 		t.Fatal(next, err)

@@ -392,7 +392,7 @@ func (p Plan) text(w io.Writer) error {
 }
 
 // The store of a local SSD is recreated on a blank local SSD, but never on another kind of blank disk.
-func TestLocalSSDAnew(t *testing.T) {
+func TestLocalSSDIsRecreated(t *testing.T) {
 	for _, tc := range []struct {
 		model   string
 		content Content
@@ -407,7 +407,7 @@ func TestLocalSSDAnew(t *testing.T) {
 		{refused: "stores.0.local_ssd"},
 	} {
 		b := newBench()
-		b.spec.Disks[0].Store.StoreID, b.spec.Disks[0].LocalSSD, b.spec.Disks[0].Anew = "s1", true, true
+		b.spec.Disks[0].Store.StoreID, b.spec.Disks[0].LocalSSD, b.spec.Disks[0].Recreate = "s1", true, true
 		b.dev("sdb").Model = tc.model
 		b.machine.Content["sdb"] = tc.content
 		plan, err := Make(b.spec, b.machine, func() string { return "u-new" })

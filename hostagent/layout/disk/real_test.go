@@ -443,7 +443,7 @@ func TestLostStore(t *testing.T) {
 	id.StoreID = "s1"
 	d.Store = &id
 	r.refused(l, d, "stores.0.store.store_id (%s): want s1, found no file system, which would be reformatted")
-	d.Anew = true
+	d.Recreate = true
 	stop := errors.New("killed")
 	r.host.do = func(ctx context.Context, sys *system, s Step) error {
 		if s.Do == MountFS {

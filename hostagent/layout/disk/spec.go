@@ -43,10 +43,12 @@ type Disk struct {
 	Made bool `json:"made,omitempty"`
 	// LocalSSD refuses any device that is not a local SSD, because only local SSDs may be reformatted automatically.
 	LocalSSD bool `json:"local_ssd,omitempty"`
-	// Anew allows the file system of a lost store to be recreated if the device is blank or its file system is
-	// incomplete. If Anew is false, that case is refused, and the field Otherwise holds the advice for the operator.
-	Anew      bool   `json:"anew,omitempty"`
+	// Recreate allows the file system of a lost store to be recreated if the device is blank or its file system is
+	// incomplete. If Recreate is false, that case is refused, and the field Otherwise holds the advice for the operator.
+	Recreate  bool   `json:"recreate,omitempty"`
 	Otherwise string `json:"otherwise,omitempty"`
+	// Deprecated: Use Recreate, which has the same effect.
+	Anew bool `json:"anew,omitempty"`
 	// Directories are created below the mount point, in this order.
 	Directories []Directory `json:"directories,omitempty"`
 	// Store is the identity that the store in StoreDir must have, or nil for a disk without a store. Empty fields match
@@ -54,6 +56,8 @@ type Disk struct {
 	Store    *store.Identity `json:"store,omitempty"`
 	StoreDir string          `json:"store_dir,omitempty"`
 }
+
+func (d Disk) mayRecreate() bool { return d.Recreate || d.Anew }
 
 // Match selects a device. Exactly one device must satisfy all fields that are set.
 type Match struct {
