@@ -22,8 +22,8 @@ type growthRow struct {
 }
 
 func (r *growthReport) writeText(w io.Writer) error {
-	fmt.Fprintf(w, "1 node; Linux %s, %d processors for the node and the load alike\n", r.Machine.Kernel, r.Machine.Processors)
-	fmt.Fprint(w, "Memory is the most that the process had. A start ends when the node answers with the last key.\n\n")
+	fmt.Fprintf(w, "1 node; Linux %s, %d CPUs shared by the node and the load\n", r.Machine.Kernel, r.Machine.Processors)
+	fmt.Fprint(w, "Memory is the peak of the process. A start is complete when the node returns the last key.\n\n")
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "grows\tkeys\tbytes\twrites\tclients\twrites/s\tp50\t÷ append\tp99\tmax\tCPU/write\tmemory\tdisk\tstart\tits memory\t")
 	for _, row := range r.Rows {

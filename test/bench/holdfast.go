@@ -119,14 +119,14 @@ func holdfastLeader(ctx context.Context, endpoints []string) (int, error) {
 func position(endpoints []string, address string) (int, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return 0, fmt.Errorf("no leader: %q is no address", address)
+		return 0, fmt.Errorf("no leader: %q is not an address", address)
 	}
 	for i, e := range endpoints {
 		if h, _, err := net.SplitHostPort(e); err == nil && h == host {
 			return i, nil
 		}
 	}
-	return 0, fmt.Errorf("the leader %s is none of %v", address, endpoints)
+	return 0, fmt.Errorf("the leader %s is not one of %v", address, endpoints)
 }
 
 // kv is one load client for Holdfast. Like etcd's client, it sends operations to the nodes round-robin.

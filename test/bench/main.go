@@ -170,7 +170,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.StringVar(&o.chart, "chart", "", "with -scenario, also draw the write latency over time into this SVG `file`")
 	stalls := f.String("scenario", "", "measure stalls instead: `names` of scenarios with commas, or all; see -list")
 	systems := f.String("systems", "all", "the scenarios' systems: comma-separated `names` of "+strings.Join(stallSystems, ", "))
-	grows := f.String("growth", "", "measure instead how one node bears more: `names` of keys, values, connections and log with commas, or all")
+	grows := f.String("growth", "", "measure instead how one node scales: `names` of keys, values, connections and log with commas, or all")
 	list := f.Bool("list", false, "list the scenarios and rows, and exit")
 	brief := f.Bool("short", false, "the scenarios' short form, each below a minute for a system")
 	f.Float64Var(&o.rate, "rate", 200, "the scenarios' `writes` per second of all clients")
@@ -212,19 +212,19 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	}
 	switch {
 	case o.target != "all" && o.target != "leader":
-		return o, fmt.Errorf("-target %s: write all or leader", o.target)
+		return o, fmt.Errorf("-target %s: use all or leader", o.target)
 	case len(o.growths) > 0 && (o.peers || len(o.scenarios) > 0):
-		return o, errors.New("-growth measures one node alone: leave out -peers and -scenario")
+		return o, errors.New("-growth measures a single node: omit -peers and -scenario")
 	case len(o.topology.rows) > 0 && len(o.growths)+len(o.scenarios) > 0:
 		return o, errors.New("-topology and -rows cannot be combined with -growth or -scenario")
 	case o.rounds < 1 || o.runs < 1:
 		return o, fmt.Errorf("-rounds %d, -runs %d: use 1 or more", o.rounds, o.runs)
 	case o.duration <= 0 || o.warmup < 0:
-		return o, fmt.Errorf("-duration %v, -warmup %v: write positive times", o.duration, o.warmup)
+		return o, fmt.Errorf("-duration %v, -warmup %v: use positive durations", o.duration, o.warmup)
 	case !(o.rate > 0) || o.clients < 1:
-		return o, fmt.Errorf("-rate %v, -clients %d: write positive numbers", o.rate, o.clients)
+		return o, fmt.Errorf("-rate %v, -clients %d: use positive numbers", o.rate, o.clients)
 	case o.keys < 1 || o.valueSize < 1:
-		return o, fmt.Errorf("-keys %d, -value-size %d: write positive numbers", o.keys, o.valueSize)
+		return o, fmt.Errorf("-keys %d, -value-size %d: use positive numbers", o.keys, o.valueSize)
 	case len(o.writers)+len(o.readers) == 0:
 		return o, errors.New("nothing to measure: -writers and -readers are empty")
 	}
@@ -246,7 +246,7 @@ func choose[T any](option, list string, all []T, name func(T) string) (some []T,
 	for word := range strings.SplitSeq(list, ",") {
 		i := slices.Index(names, strings.TrimSpace(word))
 		if i < 0 {
-			return nil, fmt.Errorf("%s: %q is none of all, %s", option, word, strings.Join(names, ", "))
+			return nil, fmt.Errorf("%s: %q is not one of all, %s", option, word, strings.Join(names, ", "))
 		}
 		some = append(some, all[i])
 	}
@@ -261,7 +261,7 @@ func numbers(name, list string) ([]int, error) {
 		}
 		n, err := strconv.Atoi(word)
 		if err != nil || n < 1 {
-			return nil, fmt.Errorf("%s: %q is no number of clients", name, word)
+			return nil, fmt.Errorf("%s: %q is not a number of clients", name, word)
 		}
 		out = append(out, n)
 	}

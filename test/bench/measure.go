@@ -77,7 +77,7 @@ func measure(ctx context.Context, o options) (*report, error) {
 	all := kinds(o)
 	perRound := rawDuration + time.Duration(len(all)*len(systems))*(o.warmup+o.duration+500*time.Millisecond)
 	expected := time.Duration(o.rounds)*perRound + 15*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*expected+time.Minute, fmt.Errorf("it took more than twice the %v that it should", expected))
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*expected+time.Minute, fmt.Errorf("it took more than twice the expected %v", expected))
 	defer cancel()
 	progress("%d rounds of %d cells for %d systems: about %v", o.rounds, len(all), len(systems), expected.Round(time.Second))
 

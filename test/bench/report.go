@@ -138,9 +138,9 @@ func (r *report) writeText(w io.Writer) error {
 		r.Setup.Disks, r.Setup.ValueSize, r.Setup.Keys, r.Setup.Backend, map[string]string{"all": "all nodes", "leader": "the leader"}[r.Setup.Target],
 		map[bool]string{true: " by net/http"}[r.Setup.Plain])
 	fmt.Fprintf(w, "medians of %d rounds of %v after %v of warm-up, max the worst of them; ratios are medians of each round's ratio\n", r.Setup.Rounds, r.Setup.Duration, r.Setup.Warmup)
-	fmt.Fprintf(w, "Linux %s, %d processors for the nodes and the load alike\n\n", r.Machine.Kernel, r.Machine.Processors)
+	fmt.Fprintf(w, "Linux %s, %d CPUs shared by the nodes and the load\n\n", r.Machine.Kernel, r.Machine.Processors)
 	together := median(r.Raw, func(b raw) time.Duration { return b.Together.P50 })
-	fmt.Fprintf(w, "bare disk, append %d bytes and fdatasync: p50 %s in a zeroed file, %s in an allocated one, %s on the disks of all nodes at once\n\n",
+	fmt.Fprintf(w, "bare disk, append %d bytes and fdatasync: p50 %s in a zeroed file, %s in an allocated one, %s on the disks of all nodes concurrently\n\n",
 		r.Setup.ValueSize, short(zeroed), short(allocated), short(together))
 
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -160,12 +160,12 @@ func (r *report) writeText(w io.Writer) error {
 	}
 	for _, system := range []string{ours, peers} {
 		if one, ok := r.summarize(kind{Operation: "put", Clients: 1}, system); ok && zeroed > 0 && allocated > 0 && together > 0 {
-			fmt.Fprintf(w, "\n%s: p50 of one client is %.1f times the bare append in a zeroed file, %.1f times in an allocated one, %.1f times that on all disks at once",
+			fmt.Fprintf(w, "\n%s: p50 of one client is %.1f times the bare append in a zeroed file, %.1f times in an allocated one, %.1f times that on all disks concurrently",
 				system, float64(one.p50)/float64(zeroed), float64(one.p50)/float64(allocated), float64(one.p50)/float64(together))
 		}
 	}
 	if slices.ContainsFunc(r.Cells, func(c cell) bool { return c.System == peers && c.Operation == "get" }) {
-		fmt.Fprint(w, "\nholdfast's default read is Consul's, from the leader under its lease; etcd has none like it: its linearizable one stands beside both")
+		fmt.Fprint(w, "\nholdfast's default read is Consul's, from the leader under its lease; etcd has no equivalent, so its linearizable read is compared with both")
 	}
 	_, err := fmt.Fprintln(w)
 	return err

@@ -93,9 +93,9 @@ func scenarios(short bool) []scenario {
 			stalls: every(count(12, 5), 5*time.Second, 200*time.Millisecond), after: 5 * time.Second, victim: "leader", variants: []string{ours, disabled}},
 		{name: "both", title: fmt.Sprintf("both disks of the leader hang for %v (the one disk, where there is no side disk)", pick(15*time.Second, 5*time.Second)),
 			stalls: every(1, 0, pick(15*time.Second, 5*time.Second)), after: 10 * time.Second, victim: "leader", both: true, variants: all},
-		{name: "healthy", title: "disks that are well, with failover and without, in turn",
+		{name: "healthy", title: "healthy disks, alternately with and without failover",
 			pairs: count(12, 3), window: pick(5*time.Second, 2*time.Second), variants: []string{ours, disabled}},
-		{name: "steady", title: "a steady load on disks that are well: hedges",
+		{name: "steady", title: "a steady load on healthy disks: hedges",
 			window: pick(10*time.Minute, 20*time.Second), variants: []string{ours}},
 	}
 }

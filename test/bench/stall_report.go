@@ -89,8 +89,8 @@ func (r *stallReport) healthy(ctx context.Context, o options, s scenario, work s
 func (r *stallReport) writeText(w io.Writer) error {
 	fmt.Fprintf(w, "3 nodes, log store %s, each disk an ext4 on a loop device; %d clients, %v writes of %d bytes per second through all nodes\n",
 		r.Setup.Backend, r.Setup.Clients, r.Setup.Rate, r.Setup.ValueSize)
-	fmt.Fprintf(w, "A latency counts from when the write was due. Linux %s, %d processors and one disk for the nodes and the load alike.\n", r.Machine.Kernel, r.Machine.Processors)
-	fmt.Fprintln(w, "The bare disk is one append and fdatasync every 50ms beside all that, on a disk that nobody hangs: what it shows is the machine's.")
+	fmt.Fprintf(w, "A latency counts from when the write was due. Linux %s, %d CPUs and one disk shared by the nodes and the load.\n", r.Machine.Kernel, r.Machine.Processors)
+	fmt.Fprintln(w, "The bare disk is one append and fdatasync every 50ms during the run, on a disk that is not stalled: it shows the machine's own latency.")
 	fmt.Fprintln(w, "Figures are medians of the runs, except that lost writes are their sum. Remarks describe the run with the median worst write.")
 	if r.Setup.InMemory {
 		fmt.Fprintln(w, "The disks are in memory, which hides the latency of a real disk. Set -dir to a directory on one.")
@@ -216,7 +216,7 @@ func (o outcome) kept(node string) string {
 			return fmt.Sprintf("%d of %d acknowledged keys", k.Keys, o.All.Acknowledged)
 		}
 	}
-	return "keys that nobody read"
+	return "unverified keys"
 }
 
 func orBack(state string) string {

@@ -40,11 +40,11 @@ func parseFault(text string) (emulator.Fault, error) {
 	}
 	f, ok := effects[parts[2]]
 	if !ok {
-		return emulator.Fault{}, fmt.Errorf("effect %q is none of %s", parts[2], strings.Join(effectNames(), ", "))
+		return emulator.Fault{}, fmt.Errorf("effect %q is not one of %s", parts[2], strings.Join(effectNames(), ", "))
 	}
 	call, err := strconv.Atoi(parts[1])
 	if err != nil || call < 0 {
-		return emulator.Fault{}, fmt.Errorf("%q is no number of a call", parts[1])
+		return emulator.Fault{}, fmt.Errorf("%q is not a call number", parts[1])
 	}
 	f.Call = call
 	if f.Method = parts[0]; f.Method != "" && !strings.HasPrefix(f.Method, "compute.") {

@@ -61,26 +61,26 @@ func run(ctx context.Context, args []string, out, messages io.Writer) error {
 	flags := flag.NewFlagSet("gcefake", flag.ContinueOnError)
 	flags.SetOutput(messages)
 	flags.Usage = func() {
-		fmt.Fprint(messages, "gcefake [FLAGS] [-- COMMAND ARGUMENTS]\n\nServes an emulated project of Google's; with a command, until that ends, which finds it by HOLDFAST_GCE_ENDPOINT.\n\n")
+		fmt.Fprint(messages, "gcefake [FLAGS] [-- COMMAND ARGUMENTS]\n\nServes an emulated Google Cloud project. With a command, it runs until the command exits, and passes its address in HOLDFAST_GCE_ENDPOINT.\n\n")
 		flags.PrintDefaults()
 	}
-	listen := flags.String("listen", "127.0.0.1:8090", "loopback address to serve on; port 0 is a free one")
+	listen := flags.String("listen", "127.0.0.1:8090", "loopback address to serve on; port 0 selects a free port")
 	kind := flags.String("machines", "none", "what instances are: none (records), containers or guests (as root; Debian with systemd, in containers or by QEMU, in a network of their own)")
-	pidFile := flags.String("pid", "", "file for the process whose network containers are in: nsenter --net --target PID COMMAND")
+	pidFile := flags.String("pid", "", "file for the ID of the process whose network namespace has the containers: nsenter --net --target PID COMMAND")
 	quiet := flags.Bool("quiet", false, "do not write a line for every call")
 	flags.StringVar(&c.Project, "project", "holdfast-test", "the project's ID")
 	flags.Func("zones", "the project's zones, separated by commas (two in each of three regions)", func(text string) error {
 		c.Zones = strings.Split(text, ",")
 		return nil
 	})
-	flags.Func("policies", "constraints of an organisation that are in force, separated by commas, as "+emulator.RequireOSLogin, func(text string) error {
+	flags.Func("policies", "comma-separated organization policy constraints to enforce, such as "+emulator.RequireOSLogin, func(text string) error {
 		c.Policies = strings.Split(text, ",")
 		return nil
 	})
-	flags.DurationVar(&c.Delay, "delay", 2*time.Second, "from an operation's acceptance until it is DONE")
-	flags.DurationVar(&c.Latency, "latency", 0, "before every answer")
+	flags.DurationVar(&c.Delay, "delay", 2*time.Second, "time from an operation's acceptance until it is DONE")
+	flags.DurationVar(&c.Latency, "latency", 0, "delay before every response")
 	flags.StringVar(&c.Token, "token", "", "bearer token that every request must carry")
-	flags.BoolVar(&c.WithoutDefaultNetwork, "no-default-network", false, "leave out the network that a new project has")
+	flags.BoolVar(&c.WithoutDefaultNetwork, "no-default-network", false, "omit the default network of a new project")
 	flags.Func("fault", "METHOD:CALL:EFFECT, as instances.insert:1:exhausted; may be repeated (effects: "+strings.Join(effectNames(), ", ")+")", func(text string) error {
 		f, err := parseFault(text)
 		faults = append(faults, f)

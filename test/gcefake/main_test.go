@@ -64,7 +64,7 @@ func TestRunRefuses(t *testing.T) {
 		{[]string{"-zones", "us-east4-a,us-east4-a"}, "named twice"},
 		{[]string{"-delay", "-1s"}, "may be negative"},
 		{[]string{"-fault", "disks.make:1:503"}, "no method compute.disks.make"},
-		{[]string{"-fault", "disks.insert:1:fire"}, `effect "fire" is none of`},
+		{[]string{"-fault", "disks.insert:1:fire"}, `effect "fire" is not one of`},
 		{[]string{"-fault", "disks.insert:503"}, "is not METHOD:CALL:EFFECT"},
 		{[]string{"serve"}, `unexpected argument "serve"`},
 	} {

@@ -85,7 +85,7 @@ type Client interface {
 func Key(i int) string { return fmt.Sprintf("bench/%08d", i) }
 
 // ErrSpec is returned for a cell that cannot be run.
-var ErrSpec = errors.New("load: the cell makes no sense")
+var ErrSpec = errors.New("load: invalid cell")
 
 // Run runs a cell. client returns the client that the i-th goroutine uses; it
 // may return the same one to several.

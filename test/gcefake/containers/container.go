@@ -215,7 +215,7 @@ func (k *container) release() error {
 	return err
 }
 
-var errNoLeader = errors.New("its systemd does not run yet, or no more")
+var errNoLeader = errors.New("its systemd is not running")
 
 // kill kills a process and waits up to 10 seconds for it to exit.
 func kill(pid int) {

@@ -71,7 +71,7 @@ func (c *Containers) Close() error {
 	return errors.Join(append(errs, c.files.Close())...)
 }
 
-var errImage = errors.New("machines of this kind begin as projects/debian-cloud/global/images/family/debian-12, or as an image of such a one's disk")
+var errImage = errors.New("machines of this kind boot from projects/debian-cloud/global/images/family/debian-12, or from an image derived from it")
 
 // imagePath returns the directory of a custom image. It holds the source disk's changes to the base image.
 func (c *Containers) imagePath(link string) string {

@@ -117,7 +117,7 @@ func (c *bodyCheck) object(where string, object map[string]any, s *schema) {
 // checkString validates text against the enum, pattern and format of a field or parameter.
 func (d *Document) checkString(where string, s *schema, text string) []Violation {
 	if len(s.Enum) > 0 && !slices.Contains(s.Enum, text) {
-		return []Violation{{where, fmt.Sprintf("%q is none of %s", text, strings.Join(s.Enum, ", "))}}
+		return []Violation{{where, fmt.Sprintf("%q is not one of %s", text, strings.Join(s.Enum, ", "))}}
 	}
 	if s.Pattern != "" {
 		ok, err := d.matches(s.Pattern, text)

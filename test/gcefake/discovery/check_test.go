@@ -81,8 +81,8 @@ func TestCheck(t *testing.T) {
 		{"unknown field", "disks.insert", "", `{"name":"d","size":"100"}`, "body.size: no such field"},
 		{"snake case", "disks.insert", "", `{"name":"d","size_gb":"100"}`, "body.size_gb: no such field; the name is sizeGb"},
 		{"unknown field deep within", "instances.insert", "", `{"name":"a","disks":[{},{"initializeParams":{"diskSizeGB":"20"}}]}`, "body.disks[1].initializeParams.diskSizeGB: no such field; the name is diskSizeGb"},
-		{"wrong enum", "instances.insert", "", `{"name":"a","scheduling":{"onHostMaintenance":"STAY"}}`, `body.scheduling.onHostMaintenance: "STAY" is none of MIGRATE, TERMINATE`},
-		{"enum in lower case", "firewalls.insert", "", `{"name":"f","direction":"ingress"}`, `body.direction: "ingress" is none of EGRESS, INGRESS`},
+		{"wrong enum", "instances.insert", "", `{"name":"a","scheduling":{"onHostMaintenance":"STAY"}}`, `body.scheduling.onHostMaintenance: "STAY" is not one of MIGRATE, TERMINATE`},
+		{"enum in lower case", "firewalls.insert", "", `{"name":"f","direction":"ingress"}`, `body.direction: "ingress" is not one of EGRESS, INGRESS`},
 		{"int64 as a number", "disks.insert", "", `{"name":"d","sizeGb":100}`, "body.sizeGb: wants a string (int64), is a number"},
 		{"invalid int64", "disks.insert", "", `{"name":"d","sizeGb":"100GB"}`, `body.sizeGb: "100GB" is no int64`},
 		{"int32 as a string", "firewalls.insert", "", `{"name":"f","priority":"900"}`, "body.priority: wants a number (int32), is a string"},
@@ -113,7 +113,7 @@ func TestCheck(t *testing.T) {
 		{"boolean parameter", "instances.stop", "discardLocalSsd=yes", "", `query.discardLocalSsd: "yes" is neither true nor false`},
 		{"number parameter", "disks.list", "maxResults=many", "", `query.maxResults: "many" is no uint32`},
 		{"negative number", "disks.list", "maxResults=-1", "", `query.maxResults: "-1" is no uint32`},
-		{"enum of a parameter", "instances.list", "view=ALL", "", `query.view: "ALL" is none of`},
+		{"enum of a parameter", "instances.list", "view=ALL", "", `query.view: "ALL" is not one of`},
 		{"int64 of a parameter", "instances.getSerialPortOutput", "start=x", "", `query.start: "x" is no int64`},
 		{"mask in snake case", "disks.update", "updateMask=provisioned_iops", `{"name":"d"}`, "query.updateMask"},
 	} {
@@ -136,7 +136,7 @@ func TestCheckResponse(t *testing.T) {
 	doc := shared(t)
 	m := doc.Method("compute.disks.get")
 	only(t, doc.CheckResponse(m, []byte(`{"kind":"compute#disk","id":"1","status":"READY","sizeGb":"10"}`)), "")
-	only(t, doc.CheckResponse(m, []byte(`{"status":"GONE"}`)), `body.status: "GONE" is none of`)
+	only(t, doc.CheckResponse(m, []byte(`{"status":"GONE"}`)), `body.status: "GONE" is not one of`)
 	only(t, doc.CheckResponse(m, []byte(`{"sizeGB":"10"}`)), "body.sizeGB: no such field")
 }
 

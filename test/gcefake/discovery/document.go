@@ -104,7 +104,7 @@ func Parse(data []byte) (*Document, error) {
 		return nil, fmt.Errorf("reading the discovery document: %w", err)
 	}
 	if raw.BasePath == "" || len(raw.Resources) == 0 || len(raw.Schemas) == 0 {
-		return nil, fmt.Errorf("this is no discovery document: no basePath, resources or schemas")
+		return nil, fmt.Errorf("not a discovery document: no basePath, resources or schemas")
 	}
 	d := &Document{
 		Revision: raw.Revision, base: raw.BasePath, global: raw.Parameters, schemas: raw.Schemas,

@@ -72,7 +72,7 @@ func (d *Document) checkParam(where string, p *schema, text string) []Violation 
 		}
 	case "number":
 		if _, err := strconv.ParseFloat(text, 64); err != nil {
-			return []Violation{{where, fmt.Sprintf("%q is no number", text)}}
+			return []Violation{{where, fmt.Sprintf("%q is not a number", text)}}
 		}
 	case "string":
 		return d.checkString(where, p, text)

@@ -296,7 +296,7 @@ func (s *Server) diskLocked(d *computepb.Disk) Disk {
 func cloneDisk(d *computepb.Disk) (*computepb.Disk, error) {
 	c, ok := proto.Clone(d).(*computepb.Disk)
 	if !ok {
-		return nil, fmt.Errorf("a copy of %T is none", d)
+		return nil, fmt.Errorf("a copy of %T has another type", d)
 	}
 	return c, nil
 }

@@ -104,7 +104,7 @@ func (f comparison) compare(value any) (bool, error) {
 	if a, err := strconv.ParseFloat(text, 64); err == nil {
 		b, err := strconv.ParseFloat(f.literal, 64)
 		if err != nil {
-			return false, fmt.Errorf("%q is no number", f.literal)
+			return false, fmt.Errorf("%q is not a number", f.literal)
 		}
 		order = int(max(-1, min(1, a-b)))
 		if a != b && order == 0 {
@@ -230,7 +230,7 @@ func (p *filterParser) term() (filter, error) {
 	switch op {
 	case "=", "!=", "<", "<=", ">", ">=", ":", "eq", "ne":
 	default:
-		return nil, fmt.Errorf("after %q, %q is no comparison", field, op)
+		return nil, fmt.Errorf("after %q, %q is not a comparison", field, op)
 	}
 	if literal == "" || strings.ContainsAny(literal[:1], "=<>:()") {
 		return nil, fmt.Errorf("%s %s lacks a value", field, op)

@@ -180,7 +180,7 @@ func patchFirewall(s *Server, r *request) (answer, error) {
 	}
 	next, ok := proto.Clone(f).(*computepb.Firewall)
 	if !ok {
-		return nil, fmt.Errorf("a copy of %T is none", f)
+		return nil, fmt.Errorf("a copy of %T has another type", f)
 	}
 	overwrite(next, patch)
 	if err := checkFirewall(next); err != nil {

@@ -59,7 +59,7 @@ func parseRef(project, text string) (ref, error) {
 		}
 		_, after, ok := strings.Cut(u.Path, "/compute/v1/")
 		if !ok {
-			return ref{}, fmt.Errorf("%q is no URL of the API's version 1", text)
+			return ref{}, fmt.Errorf("%q is not a URL of version 1 of the API", text)
 		}
 		path = after
 	}
@@ -75,11 +75,11 @@ func parseRef(project, text string) (ref, error) {
 		r.scope, parts = parts[0]+"/"+parts[1], parts[2:]
 	case (parts[0] == "zones" || parts[0] == "regions") && len(parts) == 2:
 	default:
-		return ref{}, fmt.Errorf("%q is no URL of a resource", text)
+		return ref{}, fmt.Errorf("%q is not the URL of a resource", text)
 	}
 	r.collection, r.name = parts[0], strings.Join(parts[1:], "/")
 	if r.name == "" || strings.HasSuffix(r.name, "/") || r.project == "" {
-		return ref{}, fmt.Errorf("%q is no URL of a resource", text)
+		return ref{}, fmt.Errorf("%q is not the URL of a resource", text)
 	}
 	return r, nil
 }

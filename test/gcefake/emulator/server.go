@@ -223,7 +223,7 @@ func (s *Server) answer(hr *http.Request, r *request, call *Call) ([]byte, error
 		return nil, err
 	}
 	if wrong := s.config.Document.CheckResponse(r.method, out); len(wrong) > 0 {
-		return nil, fmt.Errorf("the emulator's own answer to %s does not fit the document: %v", r.method.ID, wrong)
+		return nil, fmt.Errorf("the emulator's response to %s does not match the discovery document: %v", r.method.ID, wrong)
 	}
 	return out, nil
 }

@@ -20,7 +20,7 @@ func TestResponsesAreValidated(t *testing.T) {
 		return &computepb.Project{DefaultNetworkTier: new("FREE")}, nil
 	}
 	_, err := c.projects.Get(t.Context(), &computepb.GetProjectRequest{Project: project})
-	refused(t, err, 500, "internalError", `body.defaultNetworkTier: "FREE" is none of`)
+	refused(t, err, 500, "internalError", `body.defaultNetworkTier: "FREE" is not one of`)
 }
 
 // TestLatency checks that a response is delayed by Config.Latency.

@@ -81,7 +81,7 @@ func (g *Guests) CreateDisk(_ context.Context, d emulator.Disk) error {
 	return nil
 }
 
-var errNoImages = errors.New("no images are made of machines of this kind")
+var errNoImages = errors.New("images cannot be created from machines of this kind")
 
 // CreateImage implements emulator.Machines.
 func (*Guests) CreateImage(context.Context, string, emulator.Disk) error { return errNoImages }
@@ -139,7 +139,7 @@ func (g *Guests) Start(ctx context.Context, m emulator.Machine) error {
 
 var (
 	errBoot   = errors.New("the first disk has no image to boot from")
-	errNoSSDs = errors.New("machines of this kind have no local SSDs: containers have")
+	errNoSSDs = errors.New("machines of this kind have no local SSDs: use containers")
 )
 
 // get returns an instance's guest, creating it on the first start.

@@ -105,7 +105,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.Method != http.MethodGet {
-		http.Error(w, "only guest attributes are written", http.StatusMethodNotAllowed)
+		http.Error(w, "only guest attributes are writable", http.StatusMethodNotAllowed)
 		return
 	}
 	if account, ok := strings.CutSuffix(path, "/token"); ok && strings.HasPrefix(path, "instance/service-accounts/") {
@@ -327,6 +327,6 @@ func (s *Server) attributes(w http.ResponseWriter, r *http.Request, address neti
 		}
 		_, _ = io.WriteString(w, value) // the client reports a short response
 	default:
-		http.Error(w, "guest attributes are read and put", http.StatusMethodNotAllowed)
+		http.Error(w, "guest attributes support only GET and PUT", http.StatusMethodNotAllowed)
 	}
 }

@@ -46,7 +46,7 @@ const (
 )
 
 // ErrMissing is returned if the host lacks a prerequisite, such as root privileges.
-var ErrMissing = errors.New("machines of an emulated cloud need more")
+var ErrMissing = errors.New("the emulated machines have unmet requirements")
 
 // Inside reports whether this process runs inside a world.
 func Inside() bool { return os.Getenv(inside) != "" && os.Getpid() == 1 }
@@ -121,7 +121,7 @@ var dirs = scratch.Kind{Prefix: "holdfast-gce-", Release: func(dir string) (err 
 // Open sets up the world's mounts, network and metadata server. Call it once, in the inner process.
 func Open() (*World, error) {
 	if !Inside() {
-		return nil, errors.New("the program has not entered")
+		return nil, errors.New("the process has not entered its namespaces")
 	}
 	// The namespace starts with a copy of each of the host's mounts, and a copy keeps its device in use. As a
 	// slave it follows the host's unmounts where the host's mounts are shared; its own mounts stay inside.
