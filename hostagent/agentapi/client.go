@@ -1,6 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package agentapi defines the host agent's API, which is JSON over HTTP on a Unix socket. It contains the wire types,
+// the handler, and the client that the provider and the command line use.
+//
+//	GET  /v1/status          Status
+//	PUT  /v1/spec            Spec → SpecResult (?dry_run=1: nothing is changed)
+//	GET  /v1/devices         the devices of the node
+//	POST /v1/engine/start    Status (also /stop, /restart and /convert)
+//
+// Every response with a status of 400 or above carries an Error. The package has no dependencies outside the standard
+// library and this module.
 package agentapi
 
 import (
@@ -188,4 +198,23 @@ func refusal(method, path, status string, body []byte) *Error {
 		}
 	}
 	return &e
+}
+
+// EngineTokenFile is the file, next to the engine's configuration, that holds the token of the machine's owner.
+const EngineTokenFile = "acl-token"
+
+// EngineToken is a token that grants all permissions, but only on this node's engine.
+type EngineToken struct {
+	Token string `json:"token"`
+}
+
+// Owner is a Backend that provides its engine's EngineToken.
+type Owner interface {
+	// EngineToken returns the token, creating it if necessary.
+	EngineToken(ctx context.Context) (EngineToken, error)
+}
+
+// EngineToken returns the token that grants all permissions on the node's engine. It never appears in a status or plan.
+func (c *Client) EngineToken(ctx context.Context) (EngineToken, error) {
+	return call[EngineToken](ctx, c, http.MethodGet, "/v1/engine/token", nil)
 }

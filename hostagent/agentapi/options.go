@@ -3,7 +3,13 @@
 
 package agentapi
 
-import "github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+import (
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+)
 
 // Options are the engine options that a cluster declares for all of its nodes. This struct is their only definition:
 // the node spec, the engine's configuration file, the cluster file, the Terraform schema, validation and drift are
@@ -106,3 +112,95 @@ const (
 // GossipKeySecret is the name of the gossip key in Secrets. Unlike other secrets, the agent stores it, because the
 // engine needs it at every start.
 const GossipKeySecret = "holdfast:gossip_key"
+
+// DNSConfig is Consul's dns_config block.
+type DNSConfig struct {
+	AllowStale  *bool             `json:"allow_stale,omitempty" tfsdk:"allow_stale" default:"true" doc:"Answer from the state of any server. With 'false', every query needs the leader."`
+	MaxStale    string            `json:"max_stale,omitempty" tfsdk:"max_stale" is:"ttl" doc:"Ask the leader once a server has not heard from it for this long."`
+	NodeTTL     string            `json:"node_ttl,omitempty" tfsdk:"node_ttl" default:"0s" is:"ttl" doc:"TTL of node records."`
+	ServiceTTL  map[string]string `json:"service_ttl,omitempty" tfsdk:"service_ttl" is:"ttl" doc:"TTL of service records, by service name or by a prefix that ends in '*'."`
+	OnlyPassing *bool             `json:"only_passing,omitempty" tfsdk:"only_passing" default:"false" doc:"Also omit instances with a warning."`
+
+	UDPAnswerLimit     int   `json:"udp_answer_limit,omitempty" tfsdk:"udp_answer_limit" default:"3" min:"1" doc:"Number of instances in a UDP response without EDNS."`
+	EnableTruncate     *bool `json:"enable_truncate,omitempty" tfsdk:"enable_truncate" default:"false" doc:"Mark such a response as truncated if there are more, so that the client retries over TCP."`
+	ARecordLimit       int   `json:"a_record_limit,omitempty" tfsdk:"a_record_limit" min:"1" doc:"Maximum number of A or AAAA records for a service."`
+	DisableCompression *bool `json:"disable_compression,omitempty" tfsdk:"disable_compression" default:"false" doc:"Do not compress names."`
+	NodeMetaTXT        *bool `json:"enable_additional_node_meta_txt,omitempty" tfsdk:"enable_additional_node_meta_txt" default:"true" doc:"Add node metadata to responses as TXT records."`
+
+	RecursorTimeout  string `json:"recursor_timeout,omitempty" tfsdk:"recursor_timeout" default:"2s" is:"duration" doc:"Timeout for one recursor."`
+	RecursorStrategy string `json:"recursor_strategy,omitempty" tfsdk:"recursor_strategy" default:"sequential" oneof:"sequential random" doc:"Order in which recursors are tried."`
+
+	SOA DNSSOA `json:"soa,omitzero" tfsdk:"soa" doc:"Times in the SOA record, in seconds."`
+}
+
+// DNSSOA is the soa block of dns_config.
+type DNSSOA struct {
+	Refresh int `json:"refresh,omitempty" tfsdk:"refresh" default:"3600" min:"1" max:"2147483647" doc:"Refresh interval."`
+	Retry   int `json:"retry,omitempty" tfsdk:"retry" default:"600" min:"1" max:"2147483647" doc:"Retry interval."`
+	Expire  int `json:"expire,omitempty" tfsdk:"expire" default:"86400" min:"1" max:"2147483647" doc:"Expiry."`
+	MinTTL  int `json:"min_ttl,omitempty" tfsdk:"min_ttl" min:"1" max:"2147483647" doc:"How long resolvers may cache a negative response. By default they may not."`
+}
+
+func isTTL(v string) bool {
+	d, err := time.ParseDuration(v)
+	return err == nil && d >= 0
+}
+
+func isRecursor(v string) bool {
+	_, err := netip.ParseAddr(strings.Trim(v, "[]"))
+	return err == nil || isHostPort(v) || CheckHost(v) == nil
+}
+
+// Limits is the limits block of Options. Keys that Consul has keep their name and meaning.
+type Limits struct {
+	Memory    string `json:"memory,omitempty" tfsdk:"memory" is:"memory" on:"servers" doc:"Memory that the engine of a server may use, from which its other limits are derived. By default, the limit of its cgroup or the memory of its machine."`
+	DataQuota string `json:"data_quota,omitempty" tfsdk:"data_quota" is:"quota" on:"servers" doc:"Size of the data in memory at which writes that add data are refused. By default, half of what 'memory' exceeds 256 MiB by."`
+
+	HTTPMaxConns          int    `json:"http_max_conns,omitempty" tfsdk:"http_max_conns" min:"16" doc:"Maximum number of HTTP connections of a node, including those from client nodes. By default, and at most, what its file descriptors allow."`
+	HTTPMaxConnsPerClient int    `json:"http_max_conns_per_client,omitempty" tfsdk:"http_max_conns_per_client" min:"1" doc:"Maximum number of HTTP connections from one IP address to a node. Unlimited by default."`
+	HTTPBodyTimeout       string `json:"http_body_timeout,omitempty" tfsdk:"http_body_timeout" default:"30s" is:"duration" min:"1s" doc:"Time in which a client must send a request body, or each 64 KiB of a snapshot."`
+
+	FilterMaxCost int    `json:"filter_max_cost,omitempty" tfsdk:"filter_max_cost" default:"2000" min:"1" max:"1000000" doc:"Average number of steps that '?filter' may take per element of a response. A step is about one comparison."`
+	ServerChecks  string `json:"server_checks,omitempty" tfsdk:"server_checks" default:"all" oneof:"all ttl" on:"servers" doc:"Health checks that can be registered with a server. 'ttl' forbids HTTP and TCP checks, with which a client can send requests from the server and read the responses."`
+
+	RequestLimits RequestLimits `json:"request_limits,omitzero" tfsdk:"request_limits" on:"servers" doc:"Rate limits of each server, in requests per second. A rate that is omitted is unlimited."`
+}
+
+// RequestLimits is Consul's limits.request_limits, with additional rates for each client.
+type RequestLimits struct {
+	Mode            string `json:"mode,omitempty" tfsdk:"mode" default:"disabled" oneof:"disabled permissive enforcing" doc:"'enforcing' refuses requests above a rate with status 429, and 'permissive' only counts and logs them."`
+	ReadRate        int    `json:"read_rate,omitempty" tfsdk:"read_rate" min:"1" doc:"Reads of all clients together."`
+	WriteRate       int    `json:"write_rate,omitempty" tfsdk:"write_rate" min:"1" doc:"Writes of all clients together."`
+	ClientReadRate  int    `json:"client_read_rate,omitempty" tfsdk:"client_read_rate" min:"1" doc:"Reads of one token. Requests without a token are counted by IP address or client node."`
+	ClientWriteRate int    `json:"client_write_rate,omitempty" tfsdk:"client_write_rate" min:"1" doc:"Writes of one token. Requests without a token are counted by IP address or client node."`
+}
+
+// The modes of RequestLimits in which the rates apply.
+const (
+	PermissiveMode = "permissive"
+	EnforcingMode  = "enforcing"
+)
+
+// sizeFrom returns a check for sizes of at least the given number of bytes.
+func sizeFrom(least int64) func(string) bool {
+	return func(v string) bool {
+		size, err := ParseSize(v)
+		return err == nil && size >= least
+	}
+}
+
+// AutoEncrypt is the part of Consul's auto_encrypt block that applies to servers.
+type AutoEncrypt struct {
+	AllowTLS *bool  `json:"allow_tls,omitempty" tfsdk:"allow_tls" default:"false" doc:"Issue certificates to client nodes that present a token with the 'enroll' permission. Requires ACLs and the built-in CA, whose key the engine then reads."`
+	CertTTL  string `json:"cert_ttl,omitempty" tfsdk:"cert_ttl" default:"72h" is:"duration" min:"1h" doc:"Lifetime of these certificates. Nodes renew them in its last third."`
+}
+
+// Allowed reports whether AllowTLS is true.
+func (a AutoEncrypt) Allowed() bool { return a.AllowTLS != nil && *a.AllowTLS }
+
+func (s *Spec) checkAutoEncrypt() *Error {
+	if s.AutoEncrypt.Allowed() && (s.TLS == nil || s.TLS.ExternalCA != "") {
+		return bad("auto_encrypt.allow_tls", "true", "servers can issue certificates only with the cluster's own CA", "Enable tls without an external CA, or omit auto_encrypt.")
+	}
+	return nil
+}

@@ -6,8 +6,10 @@ package agentapi
 import (
 	"cmp"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net"
 	"net/netip"
 	"net/url"
@@ -239,4 +241,58 @@ func (s *Spec) checkOptions() *Error {
 		return all[0]
 	}
 	return cmp.Or(CheckDNSPort(s.Ports), s.checkBalancer(), CheckLocality("locality", s.Locality), CheckLocality("default_locality", s.DefaultLocality))
+}
+
+// plaintextProblems returns an error for each listener without TLS that is beyond loopback without the opt-in.
+func (o Options) plaintextProblems() (all []*Error) {
+	if o.AllowPlaintext != nil && *o.AllowPlaintext {
+		return nil
+	}
+	for _, l := range [][2]string{{"addresses.dns", o.Addresses.DNS}, {"addresses.http", o.Addresses.HTTP}} {
+		if net.ParseIP(l[1]) != nil && !isLoopback(l[1]) {
+			all = append(all, bad(l[0], l[1], "not a loopback address, and the listener has no TLS", "Omit it, or set allow_plaintext = true."))
+		}
+	}
+	return all
+}
+
+// Consul's limits on node metadata.
+const maxMetaPairs, maxMetaValue = 64, 512
+
+var metaKeyRE = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,128}$`)
+
+func checkNodeMeta(meta map[string]string) *Error {
+	if len(meta) > maxMetaPairs {
+		return bad("node_meta", len(meta), "too many pairs", "Use 64 at most.")
+	}
+	for _, key := range slices.Sorted(maps.Keys(meta)) {
+		if !metaKeyRE.MatchString(key) || strings.HasPrefix(key, "consul-") || len(meta[key]) > maxMetaValue {
+			return bad("node_meta", key, "not a valid pair",
+				"Use a key of up to 128 letters, digits, dashes and underscores that does not start with consul-, and a value of up to 512 bytes.")
+		}
+	}
+	return nil
+}
+
+var units = map[string]float64{
+	"": 1, "b": 1,
+	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
+	"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
+}
+
+var errSize = errors.New("not a size")
+
+// ParseSize parses a size in bytes, such as 256KiB, 1.5MiB, 10MB or 4096. KiB is 1024 bytes and KB is 1000. Units are
+// case-insensitive.
+func ParseSize(s string) (int64, error) {
+	number := strings.TrimRightFunc(s, func(r rune) bool { return r < '0' || r > '9' })
+	unit, ok := units[strings.ToLower(strings.TrimSpace(s[len(number):]))]
+	if !ok || number == "" || strings.Trim(number, "0123456789.") != "" {
+		return 0, fmt.Errorf("%q: %w", s, errSize)
+	}
+	n, err := strconv.ParseFloat(number, 64)
+	if err != nil || n*unit >= math.MaxInt64 {
+		return 0, fmt.Errorf("%q: %w", s, errSize)
+	}
+	return int64(n * unit), nil
 }

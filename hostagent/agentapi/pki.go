@@ -3,7 +3,11 @@
 
 package agentapi
 
-import "time"
+import (
+	"context"
+	"net/http"
+	"time"
+)
 
 // PKI is the state of a node's certificates. It contains no secrets.
 type PKI struct {
@@ -84,4 +88,26 @@ const SealedCAKey = "ca_key"
 // Recipients is the body of POST /v1/pki/export.
 type Recipients struct {
 	Recipients []string `json:"recipients"`
+}
+
+// ClientSigner is a Backend that issues the certificates of API clients.
+type ClientSigner interface {
+	SignClientCertificate(ctx context.Context, r ClientCertificateRequest) (ClientCertificate, error)
+}
+
+// ClientCertificateRequest is the body of POST /v1/pki/client.
+type ClientCertificateRequest struct {
+	Request string `json:"request"` // PKCS #10, PEM; only its public key is used
+	Name    string `json:"name"`
+	TTL     string `json:"ttl"` // a Go duration; the certificate expires with the CA at the latest
+}
+
+// ClientCertificate is the response to a ClientCertificateRequest.
+type ClientCertificate struct {
+	Certificate string `json:"certificate"` // PEM
+}
+
+// SignClientCertificate makes a server issue an API client's certificate with the newest CA.
+func (c *Client) SignClientCertificate(ctx context.Context, r ClientCertificateRequest) (ClientCertificate, error) {
+	return call[ClientCertificate](ctx, c, http.MethodPost, "/v1/pki/client", r)
 }

@@ -7,6 +7,8 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"math/bits"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -148,4 +150,75 @@ func bit(b bool) string {
 		return "1"
 	}
 	return "0"
+}
+
+// Node is a device in the tree, with its partitions and holders as children.
+type Node struct {
+	Device *Device
+	// Parent is the parent device at this position in the tree, or nil for a root.
+	Parent   *Device
+	Children []Node
+}
+
+// Tree arranges devices as lsblk prints them. The children of a device are its partitions and holders, in the order of
+// devices. A device with several parents (a RAID array, a multipath map) appears under each of them. The roots are the
+// devices without parents.
+func Tree(devices []Device) []Node {
+	position := make(map[string]int, len(devices))
+	for i := range devices {
+		position[devices[i].KName] = i
+	}
+	var roots []Node
+	for i := range devices {
+		if len(devices[i].Parents) == 0 {
+			roots = append(roots, buildNode(devices, position, i, nil, nil))
+		}
+	}
+	return roots
+}
+
+// buildNode builds the subtree of one device. above holds its ancestors, to break the cycles that sysfs can show while a
+// device stack is being rebuilt.
+func buildNode(devices []Device, position map[string]int, at int, parent *Device, above []int) Node {
+	d := &devices[at]
+	n := Node{Device: d, Parent: parent}
+	above = append(slices.Clone(above), at)
+	var below []int
+	for _, name := range slices.Concat(d.Partitions, d.Holders) {
+		if i, ok := position[name]; ok && !slices.Contains(above, i) {
+			below = append(below, i)
+		}
+	}
+	slices.Sort(below)
+	for _, i := range slices.Compact(below) {
+		n.Children = append(n.Children, buildNode(devices, position, i, d, above))
+	}
+	return n
+}
+
+// HumanSize formats a size as lsblk does: "64M", "54.7M", "0B". The fraction is truncated to thousandths and then
+// rounded to tenths, so one byte less than 1 MiB is "1024K".
+func HumanSize(bytes uint64) string {
+	shift, suffix := 0, byte('B')
+	for _, s := range []byte("KMGTPE") {
+		if bytes>>(shift+10) == 0 {
+			break
+		}
+		shift += 10
+		suffix = s
+	}
+	if shift == 0 {
+		return fmt.Sprintf("%d%c", bytes, suffix)
+	}
+	whole, rest := bytes>>shift, bytes&(1<<shift-1)
+	hi, lo := bits.Mul64(rest, 1000) // the product can exceed 64 bits for exbibytes
+	thousandths, _ := bits.Div64(hi, lo, 1<<shift)
+	tenths := (thousandths + 50) / 100
+	if tenths == 10 {
+		whole, tenths = whole+1, 0
+	}
+	if tenths == 0 {
+		return fmt.Sprintf("%d%c", whole, suffix)
+	}
+	return fmt.Sprintf("%d.%d%c", whole, tenths, suffix)
 }

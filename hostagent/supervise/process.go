@@ -5,9 +5,12 @@ package supervise
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -194,4 +197,62 @@ func killPending(status []byte) bool {
 		}
 	}
 	return false
+}
+
+// hierarchies lists the possible roots of systemd's cgroups: cgroup v2, the v2 hierarchy in hybrid mode, and systemd's
+// v1 hierarchy.
+var hierarchies = []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"}
+
+// Processes returns the PIDs in a service's cgroup, including killed processes that systemd has abandoned because they
+// are blocked on disk I/O.
+func Processes(ctx context.Context, run Runner, name string) ([]int, error) {
+	out, err := run.Run(ctx, "systemctl", "show", "--property=ControlGroup", "--", name)
+	if err != nil {
+		return nil, err
+	}
+	u, err := parseUnit(out)
+	if err != nil {
+		return nil, err
+	}
+	return processesOf(hierarchies, groupOf(u, name)), nil
+}
+
+// groupOf returns a unit's cgroup. systemd may no longer report the cgroup of an abandoned unit.
+func groupOf(u unitState, name string) string {
+	if u.group != "" {
+		return u.group
+	}
+	return "/system.slice/" + name
+}
+
+func processesOf(hierarchies []string, group string) []int {
+	var pids []int
+	for _, h := range hierarchies {
+		b, err := os.ReadFile(filepath.Join(h, group, "cgroup.procs"))
+		if err != nil {
+			continue // not in this hierarchy
+		}
+		for _, word := range strings.Fields(string(b)) {
+			if pid, err := strconv.Atoi(word); err == nil && !slices.Contains(pids, pid) {
+				pids = append(pids, pid)
+			}
+		}
+	}
+	return pids
+}
+
+// CloseOnExec sets close-on-exec on the descriptors that this process inherited. Its children outlive it, and would
+// otherwise keep its parent's locks or pipes open. Go sets the flag only on descriptors that it opens itself.
+func CloseOnExec() error {
+	open, err := os.ReadDir("/proc/self/fd")
+	if err != nil {
+		return err
+	}
+	const standard = 2 // the standard streams are set explicitly for each child
+	for _, entry := range open {
+		if fd, err := strconv.Atoi(entry.Name()); err == nil && fd > standard {
+			syscall.CloseOnExec(fd)
+		}
+	}
+	return nil
 }

@@ -7,11 +7,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 )
 
 // Process is one engine, our child or an adopted one.
@@ -328,4 +333,35 @@ func (s *Supervisor) changedLocked() {
 	case s.wake <- struct{}{}:
 	default:
 	}
+}
+
+const wantedFile = "wanted.json"
+
+type wantedRecord struct {
+	Format int    `json:"format"`
+	Wanted string `json:"wanted"` // running | stopped
+}
+
+// saveWanted persists the desired state in dir.
+func saveWanted(dir string, running bool) error {
+	w := wantedRecord{format, agentapi.EngineRunning}
+	if !running {
+		w.Wanted = agentapi.EngineStopped
+	}
+	return atomicfile.WriteJSON(filepath.Join(dir, wantedFile), w)
+}
+
+// loadWanted returns the desired state, or true if it was never saved.
+func loadWanted(dir string) (running bool, err error) {
+	path := filepath.Join(dir, wantedFile)
+	var w wantedRecord
+	switch found, err := record.Read(path, &w, &w.Format, format); {
+	case err != nil:
+		return false, err
+	case !found, w.Wanted == agentapi.EngineRunning:
+		return true, nil
+	case w.Wanted == agentapi.EngineStopped:
+		return false, nil
+	}
+	return false, fmt.Errorf("%s requests %q, which this binary does not support", path, w.Wanted)
 }

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -204,4 +205,46 @@ func parseShow(out string) (map[string]UnitState, error) {
 		}
 	}
 	return units, nil
+}
+
+// Version returns the version of systemd.
+func Version(ctx context.Context, sys System) (int, error) {
+	out, err := sys.Run(ctx, "systemctl", "--version")
+	if err != nil {
+		return 0, err
+	}
+	return parseVersion(out)
+}
+
+// parseVersion reads "systemd 252 (252.38-1~deb12u1)" and a line of features.
+func parseVersion(out string) (int, error) {
+	words := strings.Fields(out)
+	if len(words) > 1 && words[0] == "systemd" {
+		number, _, _ := strings.Cut(words[1], ".")
+		number, _, _ = strings.Cut(number, "~") // 257~rc1
+		if n, err := strconv.Atoi(number); err == nil {
+			return n, nil
+		}
+	}
+	return 0, fmt.Errorf("cannot parse the output of systemctl --version: %q", strings.TrimSpace(out))
+}
+
+// EngineLogDir holds the engine's log files.
+const EngineLogDir = logDir
+
+var execStartRE = regexp.MustCompile(`(?m)^\s*ExecStart\s*=`)
+
+// EngineOverrides returns the drop-ins that replace the engine's command line, on the machine whose file system is at
+// root. The agent never writes or removes them.
+func EngineOverrides(root string) []string {
+	var found []string
+	for _, dir := range []string{unitDir, "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"} {
+		paths, _ := filepath.Glob(filepath.Join(root, dir, EngineUnit+".d", "*.conf")) // the pattern is valid
+		for _, path := range paths {
+			if text, err := os.ReadFile(path); err == nil && execStartRE.Match(text) {
+				found = append(found, path)
+			}
+		}
+	}
+	return found
 }

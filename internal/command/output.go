@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // output wraps standard output and records the first write error, so that a command whose output was lost cannot
@@ -76,4 +78,15 @@ func (env *Env) RawStdout() io.Writer {
 		return o.Writer
 	}
 	return env.Stdout
+}
+
+// PrintHealth writes the status of a cluster, and a paragraph for each finding.
+func PrintHealth(out io.Writer, v health.Verdict) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nhealth: %s, failure tolerance %d\n", v.Status, v.FailureTolerance)
+	for _, f := range v.Findings {
+		fmt.Fprintf(&b, "\n%s: %s\n", f.Severity, f)
+	}
+	_, err := io.WriteString(out, printable.Text(b.String()))
+	return err
 }

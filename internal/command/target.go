@@ -5,15 +5,20 @@ package command
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"flag"
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // DefaultHTTPAddr is the default address of an engine's HTTP API.
@@ -153,4 +158,122 @@ func PrintJSON(w io.Writer, v any) error {
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
+}
+
+// Call runs do with a client and a context from Client, and then releases both.
+func (t *Target) Call(ctx context.Context, do func(context.Context, *api.Client) error) error {
+	c, ctx, done, err := t.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return do(ctx, c)
+}
+
+// Action returns the action of a command that takes no arguments and calls the API.
+func (t *Target) Action(do func(context.Context, *api.Client) error) Action {
+	return WithoutArgs(func(ctx context.Context) error { return t.Call(ctx, do) })
+}
+
+// Show defines -json, and returns the action of a command that takes no arguments and prints the result of request,
+// either as JSON or with printText.
+func Show[T any](t *Target, flags *flag.FlagSet, request func(context.Context, *api.Client) (T, error), printText func(io.Writer, T) error) Action {
+	asJSON := flags.Bool("json", false, "print JSON")
+	return t.Action(func(ctx context.Context, c *api.Client) error {
+		v, err := request(ctx, c)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return PrintJSON(t.Env.Stdout, v)
+		}
+		return printText(t.Env.Stdout, v)
+	})
+}
+
+// defaultHTTPSAddr is the default address of an engine's HTTPS API.
+const defaultHTTPSAddr = "https://127.0.0.1:8501"
+
+// clientCerts holds the TLS flags: the trusted CA, the client certificate and key, and the expected server name.
+type clientCerts struct{ ca, cert, key, serverName string }
+
+func (c *clientCerts) define(env *Env, flags *flag.FlagSet) {
+	flags.StringVar(&c.ca, "ca-file", env.Getenv("HOLDFAST_CACERT"), "the cluster's `ca.crt`; enables HTTPS. HOLDFAST_CACERT")
+	flags.StringVar(&c.cert, "client-cert", env.Getenv("HOLDFAST_CLIENT_CERT"), "client certificate, `client.NAME.crt`. HOLDFAST_CLIENT_CERT")
+	flags.StringVar(&c.key, "client-key", env.Getenv("HOLDFAST_CLIENT_KEY"), "client key, `client.NAME.key`. HOLDFAST_CLIENT_KEY")
+	flags.StringVar(&c.serverName, "tls-server-name", env.Getenv("HOLDFAST_TLS_SERVER_NAME"), "`name` to verify in the node's certificate, instead of the address. HOLDFAST_TLS_SERVER_NAME")
+}
+
+func (c *clientCerts) given() bool { return c.ca != "" || c.cert != "" || c.key != "" }
+
+// config returns the TLS configuration, or nil if no TLS flag is set.
+func (c *clientCerts) config() (*tls.Config, error) {
+	if !c.given() && c.serverName == "" {
+		return nil, nil
+	}
+	cfg := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: c.serverName}
+	switch {
+	case (c.cert == "") != (c.key == ""):
+		return nil, Usage("-client-cert and -client-key must be specified together")
+	case c.cert != "" && c.ca == "":
+		return nil, Usage("-client-cert requires -ca-file, the cluster's ca.crt")
+	case c.cert != "":
+		b, err := pki.Scope{}.Load(pki.Paths{CA: c.ca, Cert: c.cert, Key: c.key}, pki.Identity{}, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		cfg.RootCAs, cfg.Certificates = b.Pool(), []tls.Certificate{b.Certificate()}
+	case c.ca != "":
+		trust, err := pki.LoadTrust(c.ca, "", time.Now())
+		if err != nil {
+			return nil, err
+		}
+		cfg.RootCAs = trust.Pool()
+	}
+	return cfg, nil
+}
+
+// DefaultToOwnerToken makes the target use the owner token of the agent at socket, and reports whether it does.
+// It does not if the user gave a token, if an address may be another machine's, or if the agent does not provide one.
+func (t *Target) DefaultToOwnerToken(ctx context.Context, socket string) bool {
+	if header, err := t.consul.header(t.Env); err != nil || header.Get("X-Consul-Token") != "" || !allLocal(t.Addrs()) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	defer cancel()
+	owner, err := agentapi.NewClient(socket).EngineToken(ctx)
+	if err != nil {
+		return false
+	}
+	t.ownerToken = owner.Token
+	return true
+}
+
+// AwaitOwnerToken waits briefly until the engine accepts the token. The agent may have just created it, and the
+// engine reads the file at most once a second. The requests that follow report any error.
+func AwaitOwnerToken(ctx context.Context, c *api.Client, partition string) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	for {
+		if _, err := c.RaftConfiguration(ctx, partition); err == nil {
+			return
+		}
+		if !retry.Sleep(ctx, 250*time.Millisecond) {
+			return
+		}
+	}
+}
+
+// allLocal reports whether every address is a loopback address or the Unix socket.
+func allLocal(addrs []string) bool {
+	for _, addr := range addrs {
+		if !strings.Contains(addr, "://") {
+			addr = "http://" + addr
+		}
+		u, err := url.Parse(addr)
+		if err != nil || u.Host != socketAddress && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+			return false
+		}
+	}
+	return true
 }

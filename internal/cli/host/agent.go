@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
 var agentCommand = command.Command{
@@ -97,4 +98,59 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options, logFile
 	}()
 	opts.Version, opts.Logger, opts.LogProblems = env.Version, sinks.Logger(), sinks
 	return agent.Run(ctx, opts)
+}
+
+var agentReplaceStoreCommand = command.Command{
+	Synopsis: "Recreate a lost store in its directory",
+	Usage:    "[-dir DIR] PATH",
+	Help: `Creates an empty store in the directory PATH to replace a lost one. The server rejoins as a new
+member, replicates the data from the others, and then becomes a voter.
+
+Use it for a store whose disk the agent does not manage: the agent cannot tell a lost disk from an
+unmounted one. Acknowledged writes are on the other servers. It is refused if none of them is a
+voter, or if the directory is not empty. Run it on one node at a time, and wait until holdfast node
+status shows the server as a voter.
+
+  $ sudo holdfast agent replace-store /srv/holdfast/data1/store`,
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		dir := flags.String("dir", units.DefaultDir, "the node's `directory`")
+		return func(_ context.Context, args []string) error {
+			if len(args) != 1 || !filepath.IsAbs(args[0]) {
+				return command.Usage("expected one absolute PATH")
+			}
+			opts := agent.Options{Dir: *dir, Systemd: *dir == units.DefaultDir, Logger: hclog.NewNullLogger()}
+			id, err := agent.ReplaceStore(opts, filepath.Clean(args[0]))
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(env.Stdout, "Created the store %s. The agent starts the engine with it within seconds.\n", id)
+			return nil
+		}
+	},
+}
+
+var agentUpgradeEngineCommand = command.Command{
+	Synopsis: "Use this binary when the engine next starts",
+	Usage:    "",
+	Help: `After an upgrade, an engine keeps using its previous binary, even after a crash, until it is
+restarted deliberately. holdfast-engine.service runs this command when the engine stops, so that
+"systemctl restart holdfast-engine" switches to the new binary. It does nothing after a crash, which
+systemd reports in SERVICE_RESULT. A binary that failed to start is not tried again.
+
+  $ sudo holdfast agent upgrade-engine`,
+	Define: func(env *command.Env, _ *flag.FlagSet) command.Action {
+		return command.WithoutArgs(func(context.Context) error {
+			if result := env.Getenv("SERVICE_RESULT"); result != "" && result != "success" {
+				return nil
+			}
+			if err := needRoot("upgrading the engine binary"); err != nil {
+				return err
+			}
+			own, err := os.Executable()
+			if err != nil {
+				return err
+			}
+			return enginebinary.New(own, filepath.Dir(own)).Offer()
+		})
+	},
 }

@@ -5,6 +5,7 @@
 package build
 
 import (
+	"cmp"
 	"regexp"
 	"runtime/debug"
 	"strings"
@@ -34,4 +35,14 @@ func choose(linked, module string) string {
 		return development
 	}
 	return strings.TrimPrefix(module, "v") // as releases name it
+}
+
+// ConsulVersion is the release of Consul whose HTTP API Holdfast implements. It is reported in the fields by which
+// Consul's clients decide which features to use.
+const ConsulVersion = "1.22.0"
+
+// InstallHint returns instructions for obtaining the holdfast binary for arch, a GOARCH value. An empty arch means amd64.
+func InstallHint(arch string) string {
+	return "Get holdfast for Linux from https://github.com/holdfastdb/terraform-provider-holdfast/releases, or build it in the source: " +
+		"CGO_ENABLED=0 GOOS=linux GOARCH=" + cmp.Or(arch, "amd64") + " go build -o holdfast ./cmd/holdfast."
 }

@@ -152,3 +152,77 @@ func (g group) member(n *Node) []Finding {
 	}
 	return []Finding{f}
 }
+
+// MaxLag is how many log entries a server may lack and still count as caught up.
+const MaxLag = 256
+
+// CaughtUp reports whether a server at index is within MaxLag of the commit index.
+func CaughtUp(index, commit uint64) bool { return commit <= index+MaxLag }
+
+// FailureTolerance returns how many more healthy voters a raft group can lose and keep its quorum.
+func FailureTolerance(voters, healthy int) int { return max(healthy-(voters/2+1), 0) }
+
+// Follower is a leader's view of another server.
+type Follower struct {
+	// Silent is the time since its last acknowledgement, and Index the last entry that it acknowledged.
+	Silent time.Duration
+	Index  uint64
+	// Diverged is true if its data differs from the leader's.
+	Diverged bool
+	// Blocking is true if it lacks entries that the leader has long been unable to commit. The commit index then stands
+	// still, so the distance to it means nothing.
+	Blocking bool
+}
+
+// Healthy reports whether the leader can rely on the server for its quorum.
+func (f Follower) Healthy(commit uint64, maxSilence time.Duration) bool {
+	return f.Silent <= maxSilence && CaughtUp(f.Index, commit) && !f.Diverged && !f.Blocking
+}
+
+const (
+	// dispensableLag is how many committed entries a server may lack and still count as caught up.
+	dispensableLag = 250
+	// dispensableSilence is how recently it must have heard from its leader.
+	dispensableSilence = 5 * time.Second
+)
+
+// Dispensable reports whether a server may exit because of its stalled data disk: in every partition, a majority of the
+// voters must be other servers that follow a leader, are caught up, and write to a healthy data disk. voters has their
+// names by partition, and others the reports that were just received. A missing report counts against the exit.
+//
+// A server that is about to exit is on its side disk, so no two of them count on each other.
+func Dispensable(self *api.NodeStores, voters map[string][]string, others map[string]*api.NodeStores) bool {
+	for i := range self.Stores {
+		for j := range self.Stores[i].Partitions {
+			own := &self.Stores[i].Partitions[j]
+			healthy := 0
+			for _, name := range voters[own.Name] {
+				if r := others[name]; name != self.Node && r != nil && sustains(r, own) {
+					healthy++
+				}
+			}
+			if healthy <= len(voters[own.Name])/2 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// sustains reports whether a server can be part of a partition's quorum indefinitely. One bad data disk rules out all of its
+// partitions, because it may make the server exit.
+func sustains(r *api.NodeStores, own *api.Partition) bool {
+	member := false
+	for i := range r.Stores {
+		s := &r.Stores[i]
+		if f := &s.Failover; f.Active == api.Secondary || f.PrimaryError != "" || time.Duration(f.HungNS) >= lateCall {
+			return false
+		}
+		member = member || slices.ContainsFunc(s.Partitions, func(p api.Partition) bool {
+			state, _ := p.Verdict()
+			return p.Name == own.Name && state == api.PartitionServing && p.LastIndex+dispensableLag >= own.CommitIndex &&
+				p.LastContactMS >= 0 && p.LastContactMS < dispensableSilence.Milliseconds()
+		})
+	}
+	return member
+}

@@ -1,11 +1,22 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package health decides whether a cluster is healthy. [Judge] turns observations of nodes into a [Verdict]: the
+// leaders, the failure tolerance, and a [Finding] with a remedy for each problem.
+//
+// Plans, rollout gates, the data source, the command line, the console and the host agent all use these rules, and
+// autopilot shares those for replication. They differ only in what they can observe: the console and the
+// command line see engines, and a plan also sees host agents.
+//
+// The package is pure. It performs no I/O and reads no clock, and it links only the API's types. It relies on no
+// field that released engines omit: their problems have no kind, and are reported as [Other].
 package health
 
 import (
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 // DefaultPartition is the partition that every cluster has.
@@ -122,4 +133,53 @@ func (n *Node) knowsLeaders(leaders map[string]string) bool {
 		}
 	}
 	return !n.Leaderless
+}
+
+// Role is a node's part in the cluster.
+type Role int
+
+// The roles.
+const (
+	Voter Role = iota
+	NonVoter
+	Client
+)
+
+// EngineState is the observed state of a node's engine.
+type EngineState int
+
+// The states of an engine.
+const (
+	Unknown      EngineState = iota // the node could not be observed, so its engine may be running
+	Running                         // its API responds
+	Starting                        // its process has not opened the API yet
+	Unresponsive                    // its API accepts connections and does not respond
+	Stopped                         // it has no process, and has not failed
+	Exited                          // it exited unexpectedly
+	Held                            // it was killed, and is blocked in the kernel
+)
+
+// Node is the observation of one node.
+type Node struct {
+	Name   string
+	Role   Role
+	Engine EngineState
+	// Reason explains an engine that is Unknown or has Exited.
+	Reason string
+	// Report is the engine's own status. It is nil unless the engine is Running.
+	Report *api.NodeStores
+	// Leaderless is true for a client that is known to reach no leader.
+	Leaderless bool
+	// Host holds the findings of the node's host agent. Those that repeat the Report are ignored.
+	Host []Finding
+}
+
+// partition returns the node's view of the named partition.
+func (n *Node) partition(name string) (api.Partition, bool) {
+	for _, p := range n.Report.Partitions() {
+		if p.Name == name {
+			return p, true
+		}
+	}
+	return api.Partition{}, false
 }

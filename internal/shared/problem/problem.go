@@ -93,3 +93,40 @@ func From(what string, err error, next string) Error {
 	}
 	return p
 }
+
+// Detail returns the cause and the remedy of p as paragraphs. Terraform shows them below the title.
+func Detail(p Error) string {
+	why := strings.TrimSpace(p.Problem().Why)
+	if why != "" && !strings.HasSuffix(why, ".") && !strings.Contains(why, "\n") {
+		why += "."
+	}
+	return strings.TrimSpace(why + "\n\n" + p.Next)
+}
+
+// Text formats p for a terminal, after a severity such as "Error" or "Warning". The cause and the remedy are
+// indented below the title. Without a title, the cause takes its place.
+func Text(severity string, p Error) string {
+	if p.What == "" {
+		return strings.TrimSpace(severity+": "+p.Problem().Why+"\n"+p.Next) + "\n"
+	}
+	var b strings.Builder
+	b.WriteString(severity + ": " + p.What + "\n")
+	for line := range strings.SplitSeq(Detail(p), "\n") {
+		if line != "" {
+			b.WriteString("  " + line + "\n")
+		}
+	}
+	return b.String()
+}
+
+// ErrNoAnswer matches errors that mean only that the target did not respond. The target may respond later, so a plan
+// reports such errors as warnings and does not fail.
+var ErrNoAnswer = errors.New("no response")
+
+// NoAnswer returns an error that has the given text and matches ErrNoAnswer.
+func NoAnswer(text string) error { return &noAnswerError{text} }
+
+type noAnswerError struct{ text string }
+
+func (s *noAnswerError) Error() string        { return s.text }
+func (s *noAnswerError) Is(target error) bool { return target == ErrNoAnswer }
