@@ -11,7 +11,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/file"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
@@ -62,9 +61,6 @@ func (o *fileOptions) read(args []string) (*manage.Cluster, []problem.Error, err
 	}
 	if err != nil {
 		return nil, nil, err
-	}
-	if f.Spec.Cloud != nil {
-		return nil, nil, &agentapi.Error{What: args[0] + ": gce is set", Why: "this command does not create machines on Compute Engine", Next: "Use Terraform, or use ssh for existing machines."}
 	}
 	c := &manage.Cluster{Want: f.Spec, Binary: f.Spec.Binary, Secrets: f.Secrets, Certificates: f.Certificates, Open: o.access.open(), Create: f.Create, Update: f.Update, Delete: f.Delete}
 	if c.Binary == "" {
