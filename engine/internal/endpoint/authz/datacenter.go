@@ -194,7 +194,7 @@ func mayAll(id *acl.Identity, access acl.Access, resources ...acl.Resource) erro
 func forwardTxn(id *acl.Identity, f *forwarded) error {
 	var ops []request.TxnOp
 	if err := json.Unmarshal(f.txn, &ops); err != nil {
-		return request.TxnSyntaxError(err)
+		return request.BadRequest("Failed to parse body: %v", err)
 	}
 	for _, o := range ops {
 		var verb kv.Verb

@@ -32,7 +32,7 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 	}
 	var ops []request.TxnOp
 	if err := e.node.DecodeCompatibly(body, &ops); err != nil {
-		return request.TxnSyntaxError(err)
+		return request.BadRequest("Failed to parse body: %v", err)
 	}
 	if len(ops) > kv.MaxTxnOps {
 		return request.Error(http.StatusRequestEntityTooLarge, fmt.Sprintf("Transaction contains too many operations (%d > %d)", len(ops), kv.MaxTxnOps))

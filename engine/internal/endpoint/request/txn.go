@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
@@ -45,11 +44,6 @@ type TxnOp struct {
 			Scope
 		}
 	}
-}
-
-// TxnSyntaxError returns the response for a body that is not a list of TxnOp. It names that type as earlier releases did.
-func TxnSyntaxError(err error) error {
-	return BadRequest("Failed to parse body: %s", strings.NewReplacer("request.TxnOp", "httpapi.txnOp", "TxnOp", "txnOp").Replace(err.Error()))
 }
 
 // Scopes returns the scope of each part that the operation has. A valid operation has one.
