@@ -20,7 +20,7 @@ import (
 var errBootstrapRestricted = fmt.Errorf("%w: ACL bootstrap requires a server's owner token, because %s is true: "+
 	"run holdfast acl bootstrap as root on a server, or add a holdfast_acl_token with the policy global-management", acl.ErrDenied, kv.SettingRestrictBootstrap)
 
-// Bootstrap is bootstrap for the clients that the cluster's settings allow to create the first management token.
+// Bootstrap creates the first management token, if the cluster's settings allow the client to do so.
 func (e *Endpoints) Bootstrap(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	if on, _ := e.guard.Access.On(); !on { // first, because the settings that enable ACLs may also restrict the bootstrap
 		return authz.ErrACLsOff

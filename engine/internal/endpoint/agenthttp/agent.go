@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package agenthttp serves what a node knows by itself or from gossip: /v1/agent, /v1/event, /v1/coordinate and
+// Package agenthttp serves a node's local state and gossip data: /v1/agent, /v1/event, /v1/coordinate and
 // /debug/pprof.
 package agenthttp
 

@@ -96,7 +96,7 @@ func (needs Right) access(r *http.Request) acl.Access {
 	return acl.Write
 }
 
-// An Await says which requests of a route wait until the node knows whether ACLs are enabled. The routes that diagnose
+// An Await specifies which requests of a route wait until the node knows whether ACLs are enabled. The routes that diagnose
 // and recover a cluster without a leader must not wait.
 type Await byte
 
@@ -114,7 +114,7 @@ const (
 	// AwaitIfUninformed delays writes while the node has no record of the ACL settings, because it later writes them into
 	// the catalog without a token.
 	AwaitIfUninformed
-	// AwaitNever leaves any waiting to the access to the data.
+	// AwaitNever delays no request. The Guard still waits when the handler reads or writes data.
 	AwaitNever
 )
 

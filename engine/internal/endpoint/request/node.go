@@ -58,7 +58,7 @@ type Times struct {
 	Wait, MaxWait time.Duration // default and maximum wait of a blocking query; 5 and 10 min by default
 }
 
-// WithDefaults returns t with the defaults of its zero fields.
+// WithDefaults returns t with its zero fields set to their defaults.
 func (t Times) WithDefaults() Times {
 	return Times{cmp.Or(t.SessionTTLMin, 10*time.Second), cmp.Or(t.Wait, 5*time.Minute), cmp.Or(t.MaxWait, 10*time.Minute)}
 }
