@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // EngineUnresponsive is the state that Settled gives an engine whose API accepts connections and does not respond.
@@ -39,9 +40,7 @@ func Settled(ctx context.Context, p platform.Platform, names []string) Nodes {
 	probes, first := nodes.probe(probing, p), maps.Clone(nodes)
 
 	for again := nodes.unsettled(); len(again) > 0 && time.Now().Before(deadline); again = nodes.unsettled() {
-		select {
-		case <-time.After(settlingEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, settlingEvery) {
 			return nodes
 		}
 		fresh := Agents(ctx, p, again)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
@@ -113,10 +114,8 @@ func (w *Apply) awaitLease(ctx context.Context, agent *agentapi.Client, me *agen
 			told = now.ID
 			w.Step("waiting for another apply: %s is changing the cluster", now.By)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, leasePollInterval) {
 			return fmt.Errorf("another apply is in progress, by %s: %w", now.By, context.Cause(ctx))
-		case <-time.After(leasePollInterval):
 		}
 	}
 }

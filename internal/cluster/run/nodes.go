@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // putSpecs sends every node its spec and starts stopped engines. Nodes are handled concurrently, so a failing node does
@@ -145,10 +146,8 @@ func (w *Apply) retryUnreachable(ctx context.Context, ask func() error) error {
 		if !errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil || time.Since(start) >= w.gracePeriod(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, w.pollInterval()) {
 			return err
-		case <-time.After(w.pollInterval()):
 		}
 	}
 }

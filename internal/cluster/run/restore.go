@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // CheckSnapshot validates a value of restore_from. It verifies a file completely. Of a backup destination it checks only
@@ -125,9 +126,7 @@ func (w *Apply) resend(ctx context.Context, restore func() error) error {
 			return err
 		}
 		w.Step("retry the restore: %v", err)
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, time.Second) {
 			return err
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // A new cluster accepts no clients until an apply opens it: putSpecs marks its stores, restore loads the data, and
@@ -69,9 +69,7 @@ func (w *Apply) open(ctx context.Context, closed observe.Nodes, setup api.Setup,
 		if closed = observe.Agents(ctx, w.Platform, closed.Names()).AwaitingSetup(); len(closed) == 0 {
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(w.pollInterval()):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, w.pollInterval()) {
 			return fmt.Errorf("nodes %s do not accept clients yet: %w", strings.Join(closed.Names(), ", "), context.Cause(ctx))
 		}
 	}

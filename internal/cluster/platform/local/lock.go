@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // lockWait is how long one run waits for another in the same directory.
@@ -47,10 +48,8 @@ func (l *Local) lock(ctx context.Context, say say) (unlock func() error, err err
 			return nil, &problem.Cause{What: "cannot work on " + l.dir, Err: fmt.Errorf("%w: pid %s, for at least %s", errBusy, holder, lockWait),
 				Next: "Wait for that process to exit, or stop it, and try again."}
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			return nil, ctx.Err()
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 var (
@@ -185,10 +186,8 @@ func pollUntil(ctx context.Context, bound time.Duration, gone func() (bool, erro
 		if ok || err != nil || time.Now().After(deadline) {
 			return ok, err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 5*time.Millisecond) {
 			return false, ctx.Err()
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // step is the stage at which a login attempt failed.
@@ -110,9 +111,7 @@ func (h *Host) dial(ctx context.Context, boot time.Duration) (*connection, error
 			return nil, h.explain(errors.Join(err, unasked))
 		}
 		h.cfg.Progress(fmt.Sprintf("waiting for %s: %v", h.cfg.target(), err))
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pause) {
 			return nil, h.explain(fmt.Errorf("%w: %w", ended(ctx), err))
 		}
 		pause = min(2*pause, longestPause)

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // running is the state of a running command.
@@ -109,9 +110,7 @@ func (r *running) open(ctx context.Context) (*ssh.Session, error) {
 		if alone && try >= 6 || time.Since(began) > sessionBound {
 			return nil, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pause) {
 			return nil, errKilled
 		}
 		pause = min(2*pause, time.Second)
