@@ -55,11 +55,11 @@ func (f Facts) Check(address string, r Requirements) []error {
 		problem("cannot be a node", fmt.Errorf("%w: %s, but %d is required", ErrSystemd, is, r.Systemd), "Use a newer release of its distribution.")
 	}
 	if off := f.Clock.Abs() - f.ClockError; r.MaxClockSkew > 0 && off > r.MaxClockSkew {
-		direction := "ahead"
+		direction := "ahead of"
 		if f.Clock < 0 {
 			direction = "behind"
 		}
-		problem("has a different time", fmt.Errorf("%w: %v %s of this machine's, and the limit is %v", ErrClock, f.Clock.Abs().Round(time.Second), direction, r.MaxClockSkew),
+		problem("has a different time", fmt.Errorf("%w: %v %s this machine's, and the limit is %v", ErrClock, f.Clock.Abs().Round(time.Second), direction, r.MaxClockSkew),
 			"Synchronize both clocks with NTP (timedatectl set-ntp true), and check which one is wrong (timedatectl).")
 	}
 	if f.Free < r.Free {
