@@ -13,6 +13,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -142,4 +144,84 @@ func (o Log) spec() agentapi.Log {
 // LogOf converts an agent's log settings to their configuration.
 func LogOf(l agentapi.Log) Log {
 	return Log{Level: l.Level, Buffering: (*Buffering)(l.Buffering)}
+}
+
+// store returns the node's own device for store i, or nil.
+func (n Node) store(i int) *Device {
+	if i < len(n.Stores) {
+		return &n.Stores[i]
+	}
+	return nil
+}
+
+// device returns the device for this disk on one node. The node's settings override the cluster's.
+func (o Disk) device(own *Device) platform.Device {
+	match, wipe := o.Match, o.Wipe
+	if own != nil {
+		match, wipe = cmp.Or(own.Match, match), cmp.Or(own.Wipe, wipe)
+	}
+	var d platform.Device
+	if match != nil {
+		d.Match = match.spec()
+	}
+	if wipe != nil {
+		d.Wipe = &agentapi.DiskContent{Type: wipe.Type, UUID: wipe.UUID}
+	}
+	return d
+}
+
+func (o Match) spec() agentapi.DiskMatch {
+	return agentapi.DiskMatch{Name: deref(o.Name), Serial: deref(o.Serial), WWN: deref(o.WWN), ByID: deref(o.ByID), SizeBytes: deref(o.SizeBytes)}
+}
+
+// DeviceOf converts a disk's selection to a node's configuration. It returns nil if match and wipe are both empty.
+func DeviceOf(match agentapi.DiskMatch, wipe *agentapi.DiskContent) *Device {
+	var o Device
+	if match != (agentapi.DiskMatch{}) {
+		o.Match = &Match{Name: nilIfEqual(match.Name, ""), Serial: nilIfEqual(match.Serial, ""), WWN: nilIfEqual(match.WWN, ""), ByID: nilIfEqual(match.ByID, ""), SizeBytes: nilIfEqual(match.SizeBytes, 0)}
+	}
+	if wipe != nil {
+		o.Wipe = &Wipe{Type: wipe.Type, UUID: wipe.UUID}
+	}
+	if o == (Device{}) {
+		return nil
+	}
+	return &o
+}
+
+// Machines returns the description of the cluster's Compute Engine machines.
+func (o GCE) Machines(nodes map[string]Node, stores []Store, side Disk) *machines.Cluster {
+	m := &machines.Cluster{
+		Nodes: map[string]machines.Node{}, Zones: o.Zones, Network: deref(o.Network), MachineType: deref(o.MachineType), Image: o.Image,
+		BootDisk: deref(o.BootDiskType), BootSizeGB: deref(o.BootDiskGB),
+		ServiceAccount: deref(o.ServiceAccount), Scopes: o.Scopes, Labels: o.Labels, Tags: o.Tags, External: o.External,
+		SSHRanges: o.SSHRanges, ByServiceAccount: o.ByServiceAccount, User: o.User, PublicKey: deref(o.PublicKey), OSLogin: deref(o.OSLogin),
+		SideDisk: side.Kind(),
+
+		Clients:        machines.Sources{Ranges: o.ClientRanges, Tags: o.ClientTags},
+		DNS:            machines.Sources{Ranges: o.DNSRanges, Tags: o.DNSTags},
+		Datacenters:    machines.Sources{Ranges: o.DatacenterRanges, Tags: o.DatacenterTags},
+		InstanceGroups: o.InstanceGroups,
+	}
+	m.NoOSLogin, m.BlockProjectKeys = o.OSLogin != nil && !*o.OSLogin, o.BlockProjectKeys
+	m.UnmanagedFirewall = o.ManageFirewall != nil && !*o.ManageFirewall
+	for _, s := range stores {
+		m.Stores = append(m.Stores, s.Disk.Kind())
+	}
+	for name, n := range nodes {
+		m.Nodes[name] = machines.Node{Zone: deref(n.Zone), Subnetwork: deref(n.Subnetwork), MachineType: deref(n.MachineType), Image: deref(n.Image),
+			DataDisk: deref(n.DataDiskType),
+			Address:  spec.Normal(deref(n.ClusterAddress))}
+	}
+	return m
+}
+
+// Kind returns the type and provisioned performance of the disk.
+func (o Disk) Kind() machines.Disk {
+	return machines.Disk{Type: cmp.Or(deref(o.Type), DiskType), IOPS: deref(o.IOPS), ThroughputMiBs: deref(o.Throughput)}
+}
+
+// DiskOf is the inverse of [Disk.Kind].
+func DiskOf(sizeGB int64, k machines.Disk) Disk {
+	return Disk{SizeGB: sizeGB, Type: nilIfEqual(k.Type, DiskType), IOPS: nilIfEqual(k.IOPS, 0), Throughput: nilIfEqual(k.ThroughputMiBs, 0)}
 }

@@ -7,9 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -116,4 +119,68 @@ func (ns Nodes) Linearizable(ctx context.Context, p platform.Platform) error {
 		}
 	}
 	return nil
+}
+
+// AwaitingSetup returns the servers that accept no clients until the cluster's restore and ACL setup are complete.
+func (ns Nodes) AwaitingSetup() Nodes {
+	closed := maps.Clone(ns)
+	maps.DeleteFunc(closed, func(_ string, n Node) bool {
+		return n.Status.Engine.Stores == nil || !n.Status.Engine.Stores.SetupPending
+	})
+	return closed
+}
+
+// BootstrapOpen reports whether the cluster is known to allow ACL bootstrap. settings are those that it has.
+func (ns Nodes) BootstrapOpen(ctx context.Context, p platform.Platform, settings map[string]string) bool {
+	if settings["acl.enabled"] != "true" || ns.Leader() == "" {
+		return false
+	}
+	setup, err := ns.Setup(ctx, p)
+	return err == nil && setup.ACLBootstrapOpen
+}
+
+// Setup returns the state of the cluster's setup as the leader has it.
+func (ns Nodes) Setup(ctx context.Context, p platform.Platform) (api.Setup, error) {
+	ctx, cancel := context.WithTimeout(ctx, AgentTimeout)
+	defer cancel()
+	c, err := ns.Client(p)
+	if err != nil {
+		return api.Setup{}, err
+	}
+	defer c.Close()
+	return c.Setup(ctx)
+}
+
+// tokens caches the local token of each node's engine, which grants the machine's owner full access. Each agent is
+// queried once.
+type tokens struct {
+	p  platform.Platform
+	mu sync.Mutex
+	of map[string]string // by node
+}
+
+// tokenTime limits the request for a token. If it fails, the API request is sent without a token and the engine reports
+// the missing permission.
+const tokenTime = 5 * time.Second
+
+// add sets the token of the request's target node on r.
+func (t *tokens) add(r *http.Request) {
+	node := r.URL.Hostname()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	secret, asked := t.of[node]
+	if !asked {
+		ctx, cancel := context.WithTimeout(r.Context(), tokenTime)
+		defer cancel()
+		if answer, err := t.p.Node(node).Agent().EngineToken(ctx); err == nil {
+			secret = answer.Token
+		}
+		if t.of == nil {
+			t.of = map[string]string{}
+		}
+		t.of[node] = secret
+	}
+	if secret != "" {
+		r.Header.Set("X-Consul-Token", secret)
+	}
 }

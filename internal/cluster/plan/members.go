@@ -5,6 +5,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -100,4 +101,74 @@ func voters(d spec.Cluster) (n int) {
 		}
 	}
 	return n
+}
+
+// A client holds no data and has no vote, so it can join, leave or restart at any time without a health check.
+
+// clients returns the sorted names of the client nodes of d.
+func clients(d spec.Cluster) []string {
+	return slices.DeleteFunc(d.Names(), func(name string) bool { return !d.Nodes[name].Client })
+}
+
+// servers filters names in place, keeping the servers of d.
+func servers(d spec.Cluster, names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return d.Nodes[name].Client })
+}
+
+// checkRoleChanges refuses to turn a client into a server or a server into a client. A server must leave the cluster with its
+// data, and a new server must join with empty disks.
+func checkRoleChanges(old, want spec.Cluster) []problem.Error {
+	var all []problem.Error
+	for _, name := range want.Names() {
+		was, there := old.Nodes[name]
+		is := want.Nodes[name]
+		if !there || was.Client == is.Client {
+			continue
+		}
+		why := "it would lose its vote and its data, which the other servers must agree to first"
+		if was.Client {
+			why = "it has no disks, and must join as a server with empty ones"
+		}
+		at := "nodes." + name + ".server"
+		all = append(all, problem.Error{Field: at, What: "A node cannot change between server and client", Why: fmt.Sprintf("%s: %t → %t: %s", at, !was.Client, !is.Client, why),
+			Next: fmt.Sprintf("Remove node %s and apply; then add it with server = %t, and apply again. Nothing was changed.", name, !is.Client)})
+	}
+	return all
+}
+
+// Moves returns the sorted names of the servers whose cluster address changes.
+func Moves(old, want spec.Cluster) []string {
+	var names []string
+	for _, name := range want.Names() {
+		was, there := old.Location.Machines[name]
+		if is, stays := want.Location.Machines[name]; there && stays && was.Cluster() != is.Cluster() {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// mayMove refuses to move several servers in one apply. Their old addresses may already be unreachable, and the other
+// servers must keep a quorum.
+func mayMove(old, want spec.Cluster) *problem.Error {
+	names := Moves(old, want)
+	if len(names) < 2 {
+		return nil
+	}
+	return &problem.Error{Field: "nodes." + names[1] + ".cluster_address", What: "Several servers would move in one apply",
+		Why:  fmt.Sprintf("%s get new addresses, and the other servers could lose their quorum meanwhile", strings.Join(names, ", ")),
+		Next: "Change one address per apply. If only the SSH address of a machine has changed, set cluster_address to the old one, which the other servers keep using."}
+}
+
+// moveNotice returns the plan's warning about a server whose address changes, or nil.
+func moveNotice(old, want spec.Cluster) *problem.Error {
+	names := Moves(old, want)
+	if len(names) != 1 {
+		return nil
+	}
+	name := names[0]
+	from, to := old.Location.Machines[name].Cluster(), want.Location.Machines[name].Cluster()
+	return &problem.Error{Field: "nodes." + name + ".cluster_address", What: "A server moves to another address",
+		Why:  fmt.Sprintf("%s: %s → %s. The server keeps its identity and data: its engine restarts at the new address while the others serve, and they find it without a restart.", name, from, to),
+		Next: "Clients that use the old address need the new one."}
 }

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package spec defines the desired state of a cluster: its location, nodes, disks, ports and settings, with all
+// defaults applied. It validates that state and derives each node's agent spec from it.
 package spec
 
 import (
@@ -273,3 +275,6 @@ func (d Cluster) Endpoints(machines map[string]platform.Machine) map[string]stri
 	}
 	return all
 }
+
+// NeedsSetup reports whether a new cluster must refuse clients until it is restored and has its ACL settings.
+func (c Cluster) NeedsSetup() bool { return c.RestoreFrom != "" || c.Settings[SettingACL] == "true" }

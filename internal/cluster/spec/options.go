@@ -5,6 +5,7 @@ package spec
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -97,4 +98,61 @@ func (d Cluster) ZoneLocality(name string) string {
 		return ""
 	}
 	return LocalityOfZone(d.Cloud.Nodes[name].Zone)
+}
+
+// unmatchedPreference returns an error if no voter is in the preferred locality. A voter whose zone is not chosen yet may be.
+func unmatchedPreference(d Cluster) *problem.Error {
+	policy := d.Options.LeaderPlacement
+	if policy.PreferredLocality == "" {
+		return nil
+	}
+	var found []string
+	for _, name := range d.Servers() {
+		if !d.Nodes[name].Voter {
+			continue
+		}
+		locality := cmp.Or(d.Nodes[name].Locality, d.ZoneLocality(name))
+		if policy.Prefers(locality) || locality == "" && d.Cloud != nil {
+			return nil
+		}
+		found = append(found, name+": "+cmp.Or(locality, "none"))
+	}
+	return &problem.Error{Field: "leader_placement.preferred_locality", What: "No voter is in the preferred locality",
+		Why:  fmt.Sprintf("leader_placement.preferred_locality = %q matches the locality of no voter (%s)", policy.PreferredLocality, strings.Join(found, "; ")),
+		Next: "Use KEY=VALUE pairs from the locality of a voter, or set locality in nodes."}
+}
+
+// LocalityOfZone returns the locality of a Compute Engine zone, or "" if it is not the name of one.
+func LocalityOfZone(zone string) string {
+	i := strings.LastIndexByte(zone, '-')
+	if i < 0 {
+		return ""
+	}
+	return "region=" + zone[:i] + ",zone=" + zone
+}
+
+// HasOwnCA reports whether the nodes issue their certificates themselves.
+func (d Cluster) HasOwnCA() bool { return d.TLS != nil && d.TLS.ExternalCA == "" }
+
+// ExternalCA returns the value of agentapi.TLS.ExternalCA for CAs in PEM.
+func ExternalCA(cas string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(cas))) }
+
+// CheckCertificates checks that tls_certificates, whose keys are given, fits the cluster. The agents check the content.
+func CheckCertificates(d Cluster, given []string) (all []problem.Error) {
+	add := func(field, why, next string) {
+		all = append(all, problem.Error{Field: field, What: "Invalid settings for an external CA", Why: why, Next: next})
+	}
+	if d.TLS == nil || d.HasOwnCA() {
+		if len(given) > 0 {
+			add("tls_certificates", "tls_certificates is set without tls.ca_certificates", "Set both, or neither.")
+		}
+		return all
+	}
+	if missing := slices.DeleteFunc(d.Names(), func(name string) bool { return slices.Contains(given, name) }); len(missing) > 0 {
+		add("tls_certificates", "tls_certificates has no entry for "+strings.Join(missing, ", "), "With tls.ca_certificates, every node needs a certificate and private_key.")
+	}
+	if len(d.TLS.Hosts) > 0 || d.CARotation != "" {
+		add("tls", "tls.hosts and tls.ca_rotation apply only to the cluster's own CA", "Remove them, and put the host names into the certificates.")
+	}
+	return all
 }

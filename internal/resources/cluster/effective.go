@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/types"
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 const (
@@ -272,4 +274,84 @@ func nonNil[T any](s []T) []T {
 		return []T{}
 	}
 	return s
+}
+
+// runningSpec returns the agent's spec with the values that the engine runs with. Where that spec itself differs from
+// want, its value is kept: that is the drift which an apply has to repair, and restart_required has the engine's value.
+func runningSpec(st agentapi.Status, want *agentapi.Spec) *agentapi.Spec {
+	running := *st.Spec
+	var drifted []agentapi.Change
+	if want != nil {
+		drifted = agentapi.Diff(st.Spec, want)
+	}
+	for _, c := range st.Engine.RestartRequired {
+		if !slices.ContainsFunc(drifted, func(d agentapi.Change) bool { return d.Attribute == c.Attribute }) {
+			setRunning(&running, c.Attribute, c.From)
+		}
+	}
+	for _, o := range st.Engine.Overridden {
+		setRunning(&running, o.Attribute, o.Actual)
+	}
+	return &running
+}
+
+// setRunning sets an attribute of s, if effective has a field for it.
+func setRunning(s *agentapi.Spec, attribute, value string) {
+	switch log := &s.RaftLogStore; attribute {
+	case "wal_failover.mode":
+		s.WALFailover.Mode = value
+	case "raft_logstore.backend":
+		log.Backend = value
+	case "raft_logstore.disable_log_cache":
+		log.DisableLogCache = value == "true"
+	case "raft_logstore.verification.enabled":
+		log.Verification.Enabled = value == "true"
+	case "raft_logstore.verification.interval":
+		log.Verification.Interval = value
+	case "raft_logstore.boltdb.no_freelist_sync":
+		log.BoltDB.NoFreelistSync = value == "true"
+	case "raft_logstore.wal.segment_size_mb":
+		log.WAL.SegmentSizeMB, _ = strconv.Atoi(value) // the engine formatted a number
+	}
+}
+
+// platformLines formats a platform's steps as lines of the "pending" attribute.
+func platformLines(l spec.Location, steps []platform.Step) []string {
+	all := []string{}
+	for _, s := range steps {
+		all = append(all, plan.PlatformPrefix(l)+s.Text)
+	}
+	return all
+}
+
+// withPlatformSteps returns n with its pending platform steps replaced by would. Platform steps come before the agent's operations.
+func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
+	own := slices.DeleteFunc(slices.Clone(n.Pending), func(l string) bool {
+		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix)
+	})
+	n.Pending = slices.Concat(would, own)
+	return n
+}
+
+// upgraded returns n with a pending upgrade if the node runs a binary whose SHA-256 sum is not program. An unreachable
+// node is returned unchanged.
+func (n effectiveNode) upgraded(now observe.Node, program string) effectiveNode {
+	if !now.Reachable() {
+		return n
+	}
+	n.Pending = slices.DeleteFunc(slices.Clone(n.Pending), plan.IsUpgrade)
+	if line := plan.Upgrade(now.Status, program); line != "" {
+		n.Pending = append([]string{line}, n.Pending...)
+	}
+	n.Pending = nonNil(n.Pending)
+	return n
+}
+
+// binarySum returns the SHA-256 sum of the binary that the nodes should run, or "" if it is unknown.
+func (r *Resource) binarySum(d spec.Cluster) string {
+	path, err := r.env.FindBinary(d.Binary)
+	if err != nil {
+		return "" // the plan reports a missing binary
+	}
+	return build.Sum(path)
 }

@@ -6,7 +6,11 @@
 package diags
 
 import (
+	"strconv"
+	"strings"
+
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -26,4 +30,31 @@ func withPath(p problem.Error, d diag.Diagnostic) diag.Diagnostic {
 		return d
 	}
 	return diag.WithPath(attributePath(p.Field), d)
+}
+
+// mapAttributes lists the map attributes. The path segment after one of them is a map key.
+var mapAttributes = map[string]bool{"nodes": true, "effective": true, "settings": true, "provision_secrets": true,
+	"vars": true, "secret_vars": true, "env": true, "secret_env": true}
+
+// attributePath parses a dotted path such as "nodes.a.raft_logstore.backend" or "stores.0.disk". Everything after
+// "settings" is a single key, which may contain dots.
+func attributePath(at string) path.Path {
+	p := path.Empty()
+	words := strings.Split(at, ".")
+	inMap := false // the next word is a key
+	for i, word := range words {
+		n, err := strconv.Atoi(word)
+		switch {
+		case inMap && words[i-1] == "settings":
+			return p.AtMapKey(strings.Join(words[i:], "."))
+		case inMap:
+			p = p.AtMapKey(word)
+		case i > 0 && err == nil:
+			p = p.AtListIndex(n)
+		default:
+			p = p.AtName(word)
+		}
+		inMap = !inMap && mapAttributes[word]
+	}
+	return p
 }

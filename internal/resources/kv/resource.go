@@ -1,18 +1,30 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package kv implements the resource holdfast_kv, which manages one key. It reaches the cluster either through the
+// nodes' communicators or directly with the provider's certificate and token.
+//
+// Every write is a check-and-set on the modify index in the state, so it never overwrites another client's later write.
+// If the response to a write is lost, the key is read back: either the write took effect, or it is reported as an
+// error. An unresponsive cluster causes only a warning during a refresh, so that a plan to repair the cluster can still
+// succeed.
+//
+// In a cluster that was created from a snapshot, a resource adopts its restored key (adopt.go).
 package kv
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
+	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -248,4 +260,36 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 func unavailable(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
 	return ok && e.Status >= http.StatusInternalServerError
+}
+
+// The state has neither a write-only value nor a hash of it, which would reveal a short one. Drift shows in modify_index.
+
+// foreignVersion is the value_wo_version of a value that Terraform has not written. No configuration has it.
+const foreignVersion = 0
+
+// writeOnlyImport starts the ID of an import that must not read the value into the state.
+const writeOnlyImport = "write-only:"
+
+func (m *model) writeOnly() bool { return !m.ValueWOVersion.IsNull() }
+
+// readWriteOnly adds the values that only the configuration has. The framework removes them from the state.
+func (m *model) readWriteOnly(ctx context.Context, config tfsdk.Config, ds *diag.Diagnostics) {
+	ds.Append(config.GetAttribute(ctx, path.Root("value_wo"), &m.ValueWO)...)
+	ds.Append(config.GetAttribute(ctx, path.Root("value_base64_wo"), &m.ValueBase64WO)...)
+}
+
+// keepValue makes an update write the stored value again unless value_wo_version has changed: an ephemeral value may be
+// different in every run. The update's check-and-set detects a concurrent write.
+func (r *Resource) keepValue(ctx context.Context, m, was *model) error {
+	if !m.writeOnly() || !m.ValueWOVersion.Equal(was.ValueWOVersion) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	pair, err := r.get(ctx, m)
+	if err != nil {
+		return err
+	}
+	m.ValueWO, m.ValueBase64WO = types.StringNull(), types.StringValue(base64.StdEncoding.EncodeToString(pair.Value))
+	return nil
 }

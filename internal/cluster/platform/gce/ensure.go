@@ -268,3 +268,65 @@ func (p *Platform) remove(ctx context.Context, id, node string) error {
 }
 
 var errProtected = errors.New("it is protected from deletion")
+
+// progress reports steps to the caller of the current operation. It serializes calls to the callback.
+type progress struct {
+	mu     sync.Mutex
+	report func(string) // nil discards the steps
+}
+
+// to sends steps to f until stop is called.
+func (p *progress) to(f func(string)) (stop func()) {
+	set := func(f func(string)) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.report = f
+	}
+	set(f)
+	return func() { set(nil) }
+}
+
+func (p *progress) step(format string, args ...any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.report != nil {
+		p.report(fmt.Sprintf(format, args...))
+	}
+}
+
+// placed returns a platform in which every node of c has a zone, and the nodes whose zone is uncertain.
+func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform, unsure []string, err error) {
+	if !p.cfg.LeavesOpen(c) {
+		return p, nil, nil
+	}
+	have, err := p.client.Observe(ctx, p.cfg)
+	if err != nil {
+		return nil, nil, compute.WithAdvice("the project cannot be inspected", err)
+	}
+	zones, unsure := p.cfg.Locate(c, have.Of(c.ID))
+	at = &Platform{site: p.site, cfg: p.cfg, hasMachines: p.hasMachines, progress: p.progress}
+	at.cfg.Nodes = map[string]Node{}
+	for name, n := range p.cfg.Nodes {
+		n.Zone = cmp.Or(n.Zone, zones[name])
+		at.cfg.Nodes[name] = n
+	}
+	return at, unsure, at.cfg.Validate() // disk names can collide once nodes share a zone
+}
+
+// Places implements platform.Placer.
+func (p *Platform) Places(ctx context.Context, c platform.Cluster) (map[string]string, error) {
+	if err := p.checkCluster(c); err != nil {
+		return nil, err
+	}
+	at, unsure, err := p.placed(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	zones := map[string]string{}
+	for _, n := range c.Nodes {
+		if !slices.Contains(unsure, n.Name) {
+			zones[n.Name] = at.cfg.Nodes[n.Name].Zone
+		}
+	}
+	return zones, nil
+}

@@ -1,6 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package compute makes the calls to Google's APIs for package gce. Client.Observe reads a cluster's resources into the
+// types of package model, and Client.Act executes one action of a plan.
+//
+// Calls are retried after temporary errors. A mutation keeps its request ID, so a lost response creates no duplicate, and
+// returns when its operation has finished. A failure is an *Error with one of the classes of package model.
+//
+// The package does not decide what to change. It deletes an instance or a disk only with a model.Grant (deletion.go).
 package compute
 
 import (
@@ -255,3 +262,42 @@ func (c *Client) Mutate(ctx context.Context, call, name string, begin func(ctx c
 
 // ErrClosed is returned after Close.
 var ErrClosed = errors.New("the platform is closed")
+
+// probeTimeout is the least time that an attempt gets, and all that a call gets during an outage.
+const probeTimeout = 5 * time.Second
+
+// outage records that the API has failed for a whole retry period. A plan consists of several calls in sequence, and
+// only the first should wait that long. The zero value is ready, and safe for concurrent use.
+type outage struct {
+	mu struct {
+		sync.Mutex
+		responded time.Time // the last response that was not a temporary failure
+		until     time.Time // calls are not retried before this
+	}
+}
+
+// deadline returns when a call that starts now stops retrying.
+func (o *outage) deadline(now time.Time, retryFor time.Duration) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if now.Before(o.mu.until) {
+		return now
+	}
+	return now.Add(retryFor)
+}
+
+// responded ends an outage.
+func (o *outage) responded(now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.mu.responded, o.mu.until = now, time.Time{}
+}
+
+// exhausted records a call that has given up. It is an outage unless another call got a response meanwhile.
+func (o *outage) exhausted(began, now time.Time, retryFor time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.responded.Before(began) {
+		o.mu.until = now.Add(retryFor)
+	}
+}
