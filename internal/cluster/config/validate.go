@@ -195,20 +195,34 @@ func (v *validator) checkSecrets() {
 }
 
 // checkBackup applies the engine's own check. Its messages reveal neither a password in the destination nor a secret
-// key among the recipients.
+// key among the recipients. It checks the known values even if others are unknown, because a plan would show and store
+// such a secret.
 func (v *validator) checkBackup(meant spec.Cluster) {
-	if v.Backup == nil || !v.known("backup") {
+	if v.Backup == nil {
 		return
 	}
-	if err := backupcrypt.CheckRecipients(v.Backup.Recipients); err != nil {
+	var recipients []string
+	for i, recipient := range v.Backup.Recipients {
+		if v.known("backup.recipients." + strconv.Itoa(i)) {
+			recipients = append(recipients, recipient)
+		}
+	}
+	if err := backupcrypt.CheckRecipients(recipients); err != nil {
 		v.refuse("backup.recipients", "Invalid recipients", "backup.recipients: "+err.Error(), "Generate a key pair with age-keygen.")
-	} else if e := meant.Backup.WithDefaults().Validate(); e != nil {
+	}
+	b := meant.Backup.WithDefaults()
+	b.Recipients = "" // checked above
+	if !v.known("backup.destination") {
+		b.Destination = "file:///backup" // the other attributes have valid defaults
+	}
+	if e := b.Validate(); e != nil {
 		v.refuse(e.Field, "Invalid backup", fmt.Sprintf("%s = %q: %s", e.Field, fmt.Sprint(e.Value), e.Why), e.Next)
 	}
 }
 
 func (v *validator) checkProvision(meant spec.Cluster) {
 	if !v.known("provision") {
+		v.errs = append(v.errs, steps.Unparsable(meant.Provision)...)
 		return
 	}
 	var nodes, secrets []string // nil skips a check

@@ -160,9 +160,26 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 	if err == nil {
 		err = provision.Validate(checked)
 	}
+	return append(all, problemsOf(steps, err)...)
+}
+
+// Unparsable reports the first duration or file mode that cannot be parsed. Unlike Problems, it accepts steps whose
+// other values are missing because they are not known yet.
+func Unparsable(steps []agentapi.Step) []problem.Error {
+	var parts []agentapi.Step
+	for _, s := range steps {
+		parts = append(parts, agentapi.Step{Name: s.Name, PauseBefore: s.PauseBefore, Timeout: s.Timeout, Backoff: s.Backoff,
+			File: &agentapi.FileStep{Mode: deref(s.File).Mode}})
+	}
+	_, err := provision.FromSpec(parts, nil)
+	return problemsOf(steps, err)
+}
+
+// problemsOf converts an error of package provision to a problem at the index of its step. It returns nil for a nil error.
+func problemsOf(steps []agentapi.Step, err error) []problem.Error {
 	refused, ok := errors.AsType[*agentapi.Error](err)
 	if !ok {
-		return all
+		return nil
 	}
 	at := refused.Field
 	for i, s := range slices.Backward(steps) { // a duplicate name is reported at the later step
@@ -171,7 +188,7 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 			break
 		}
 	}
-	return append(all, problem.Error{Field: at, What: "Invalid provisioning step", Why: refused.Why, Next: refused.Next})
+	return []problem.Error{{Field: at, What: "Invalid provisioning step", Why: refused.Why, Next: refused.Next}}
 }
 
 func deref[T any](p *T) T {

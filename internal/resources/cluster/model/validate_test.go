@@ -122,3 +122,21 @@ func TestUnknownValuesCauseNoDiagnostics(t *testing.T) {
 		each("", tree)
 	}
 }
+
+// TestUnknownValuesHideNoErrors checks that an invalid value is refused before the plan although a value next to it is unknown.
+func TestUnknownValuesHideNoErrors(t *testing.T) {
+	const valid = `"name": "orders", "ssh": {"user": "ops"}, "nodes": {"a": {"address": "10.0.0.1"}}, `
+	for _, tc := range []struct{ text, unknown, want string }{
+		{`"backup": {"destination": "x", "recipients": ["AGE-SECRET-KEY-1HIDDEN"]}`, "backup.destination", "backup.recipients"},
+		{`"backup": {"destination": "gs://b", "recipients": ["x", "AGE-SECRET-KEY-1HIDDEN"]}`, "backup.recipients.0", "backup.recipients"},
+		{`"backup": {"destination": "s3://id:HIDDEN@b", "recipients": ["x"]}`, "backup.recipients.0", "backup.destination"},
+		{`"backup": {"destination": "x", "interval": "10s"}`, "backup.destination", "backup.interval"},
+		{`"provision": [{"name": "w", "timeout": "long", "shell": {"script": "x"}}]`, "provision.0.shell.script", "provision[0].timeout"},
+		{`"provision": [{"name": "w", "file": {"path": "/a", "content": "x", "mode": "999"}}]`, "provision.0.file.content", "provision[0].file.mode"},
+	} {
+		ds := validated(t, "{"+valid+tc.text+"}", tc.unknown)
+		if got := pathsOf(ds.Errors()); !slices.Equal(got, []string{tc.want}) || strings.Contains(fmt.Sprint(ds), "HIDDEN") {
+			t.Errorf("%s with unknown %s: %v, want one error at %s without the secret", tc.text, tc.unknown, ds, tc.want)
+		}
+	}
+}
