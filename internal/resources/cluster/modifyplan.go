@@ -117,11 +117,15 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 // planUpdate plans a change whose configuration is fully known, and converts the result to attributes and diagnostics.
 func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Cluster, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
-	t := r.target(c.ID, c.Want)
-	var err error
-	if t.Binary, err = r.env.FindBinary(c.Want.Binary); err != nil && !errors.Is(err, env.ErrUnknown) {
+	binary, err := r.env.FindBinary(c.Want.Binary)
+	if err != nil && !errors.Is(err, env.ErrUnknown) {
 		c.Obstacles = append(c.Obstacles, problem.From("The holdfast binary is missing", err, ""))
 	}
+	var t run.Target // the location of a refused change is not opened, unless the refusal depends on the nodes
+	if c.NeedsNodes() || len(c.Refusals(plan.Observation{}).Errors) == 0 {
+		t = r.target(c.ID, c.Want)
+	}
+	t.Binary = binary
 	var given types.Map
 	var discarded diag.Diagnostics // unknown secrets are omitted from the dry run
 	discarded.Append(req.Config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
