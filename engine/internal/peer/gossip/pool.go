@@ -84,7 +84,8 @@ type Member struct {
 
 // A view is an immutable snapshot of the members.
 type view struct {
-	members []Member // sorted by name
+	members  []Member      // sorted by name
+	outdated chan struct{} // closed when the next view is published
 }
 
 // addressTag holds the address of a member that advertises a host name, because memberlist carries only IP addresses.
@@ -129,7 +130,7 @@ func Start(cfg Config) *Pool {
 	}
 	p := &Pool{cfg: cfg, log: cfg.Logger, started: time.Now(), serfEvents: make(chan serf.Event, 256), dirty: make(chan struct{}, 1), leaving: make(chan struct{}), stop: make(chan struct{})}
 	p.events.changed = make(chan struct{})
-	p.view.Store(&view{[]Member{{Name: cfg.Node, Address: cfg.Address, Tags: cfg.Tags, Status: Alive}}})
+	p.view.Store(&view{[]Member{{Name: cfg.Node, Address: cfg.Address, Tags: cfg.Tags, Status: Alive}}, make(chan struct{})})
 	p.wg.Go(p.run)
 	return p
 }
@@ -225,10 +226,14 @@ func (p *Pool) randomMembers() (seeds []Seed) {
 
 // missing returns the seeds that are not known members. Serf itself reconnects to failed members.
 func (p *Pool) missing(seeds []Seed) []Seed {
-	members := p.Members()
-	return slices.DeleteFunc(seeds, func(s Seed) bool {
-		return slices.ContainsFunc(members, func(m Member) bool { return m.Address == s.Address || s.Name != "" && m.Name == s.Name })
-	})
+	if len(seeds) == 0 {
+		return seeds
+	}
+	names, addresses := map[string]bool{}, map[string]bool{}
+	for _, m := range p.Members() {
+		names[m.Name], addresses[m.Address] = true, true
+	}
+	return slices.DeleteFunc(seeds, func(s Seed) bool { return addresses[s.Address] || s.Name != "" && names[s.Name] })
 }
 
 func (p *Pool) join(seeds []Seed) (int, error) {
@@ -306,16 +311,34 @@ func (p *Pool) serfConfig(t *transport) *serf.Config {
 	return c
 }
 
+// membersPerPoll is how many members are copied from serf per probe interval while none changes. A larger pool is polled
+// less often, so that the cost of an idle node does not depend on the size of the pool.
+const membersPerPoll = 500
+
+// refreshIntervals returns how often a pool is polled, and the least time between the views that events cause. The latter
+// is 0 for a small pool, and lets the events of a mass failure share a view in a large one.
+func refreshIntervals(members int, probe time.Duration) (poll, gap time.Duration) {
+	n := time.Duration(members / membersPerPoll)
+	return (n + 1) * probe, n * probe / 100
+}
+
 // listen processes serf's events. It also polls the members, because some changes produce no event: a refuted leave and
 // a prune.
 func (p *Pool) listen() {
-	tick := time.NewTicker(p.cfg.Probe)
-	defer tick.Stop()
-	for {
+	refresh := time.NewTimer(0)
+	defer refresh.Stop()
+	var earliest time.Time // of the next update
+	update := func() {
 		p.refreshView()
+		p.expireReaped()
+		poll, gap := refreshIntervals(len(p.Members()), p.cfg.Probe)
+		earliest = time.Now().Add(gap)
+		refresh.Reset(poll)
+	}
+	for {
 		select {
-		case <-tick.C:
-			p.expireReaped()
+		case <-refresh.C:
+			update()
 		case e := <-p.serfEvents:
 			switch e := e.(type) {
 			case serf.UserEvent:
@@ -323,6 +346,11 @@ func (p *Pool) listen() {
 				p.external.receive(&e)
 			case serf.MemberEvent:
 				p.noteReaped(e)
+				if wait := time.Until(earliest); wait > 0 {
+					refresh.Reset(wait)
+				} else {
+					update()
+				}
 			}
 		case <-p.stop:
 			return
@@ -346,7 +374,7 @@ func (p *Pool) refreshView() {
 	if reflect.DeepEqual(members, p.view.Load().members) {
 		return
 	}
-	p.view.Store(&view{members})
+	close(p.view.Swap(&view{members, make(chan struct{})}).outdated)
 	select {
 	case p.dirty <- struct{}{}:
 	default:
@@ -390,8 +418,11 @@ func (p *Pool) saveMembers() {
 	}
 }
 
-// Members returns all known members, including this node, sorted by name.
+// Members returns all known members, including this node, sorted by name. It returns the same slice until one changes.
 func (p *Pool) Members() []Member { return p.view.Load().members }
+
+// Changed returns a channel that is closed when Members next changes.
+func (p *Pool) Changed() <-chan struct{} { return p.view.Load().outdated }
 
 // Coordinates returns network coordinates by node name: this node's, those of the members that it has probed, and those
 // set with SetCoordinate.

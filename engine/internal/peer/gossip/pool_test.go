@@ -128,3 +128,28 @@ func TestPrune(t *testing.T) {
 		}
 	})
 }
+
+func TestChanged(t *testing.T) {
+	onLAN(t, func(t *testing.T, l *lan) {
+		a := l.start("a", "consul")
+		time.Sleep(10 * time.Second)
+		members, changed := a.Members(), a.Changed()
+		time.Sleep(10 * time.Second)
+		if a.Changed() != changed || &a.Members()[0] != &members[0] {
+			t.Error("an idle pool has published a new view")
+		}
+		l.start("c", "node")
+		<-changed
+		if len(a.Members()) != 2 {
+			t.Errorf("after the change, the members are %v", a.Members())
+		}
+	})
+}
+
+func TestRefreshIntervals(t *testing.T) {
+	for members, want := range map[int][2]time.Duration{1: {time.Second, 0}, 499: {time.Second, 0}, 10_000: {21 * time.Second, 200 * time.Millisecond}} {
+		if poll, gap := refreshIntervals(members, time.Second); poll != want[0] || gap != want[1] {
+			t.Errorf("%d members: %v and %v, want %v", members, poll, gap, want)
+		}
+	}
+}
