@@ -4,7 +4,7 @@
 package catalog
 
 import (
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -13,75 +13,62 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// gossipView is what the reaper needs of gossip.
-type gossipView interface {
-	Members() []gossip.Member
-	Reaped(name string) bool
-	SettleTime() time.Duration
-}
-
 // reapAfter is how many settle times a node stays in the catalog without being a member. It is critical after the first.
 const reapAfter = 3
 
 // reaper handles nodes that are in the catalog but unknown to gossip, which keeps failed members only in memory: nodes that died while
 // the servers were down, were pruned, or came with a restored snapshot.
 type reaper struct {
-	since map[string]time.Time // when each was first found missing
+	missing map[string]absence // by nodeKey
 }
 
-// due returns the commands that mark or remove such nodes.
-func (r *reaper) due(now time.Time, catalog kv.Catalog, servers []contract.Member, pool gossipView) []kv.Command {
-	before := r.since
-	r.since = map[string]time.Time{}
-	status := map[string]gossip.Status{}
-	for _, m := range pool.Members() {
-		status[strings.ToLower(m.Name)] = m.Status
-	}
-	alive, gossiping := 0, 0
-	for _, s := range servers {
-		name := strings.ToLower(s.Node)
-		if s.Alive {
-			alive++
-			if status[name] == gossip.Alive {
-				gossiping++
-			}
-		}
-		if s.Alive || !pool.Reaped(s.Node) {
-			status[name] = gossip.Alive // raft decides about its health
-		}
-	}
-	if 2*gossiping <= alive {
-		return nil // this server is cut off from gossip, for example by a wrong key
-	}
-	var cmds []kv.Command
-	add := func(cmd kv.Command, err error) {
-		if err == nil {
-			cmds = append(cmds, cmd)
-		}
-	}
+// An absence describes a node that gossip does not know.
+type absence struct {
+	name  string
+	since time.Time // when it was first found missing
+	next  time.Time // when it is to be marked or removed
+}
+
+// examine plans to mark or remove a node that gossip does not know, if its time has come.
+func (r *reaper) examine(p *plan, now time.Time, key string, pool gossipView) {
+	catalog := p.state.Catalog()
 	passing := ClientRegistration(&gossip.Member{Status: gossip.Alive}, "").Check
 	critical := ClientRegistration(&gossip.Member{Status: gossip.Failed}, "").Check
-	for _, node := range catalog.Nodes() {
-		name := node.Node
-		if status[strings.ToLower(name)] != gossip.None {
-			continue
-		}
-		check, _ := SerfHealth(catalog.ChecksOf(name))
-		if check.Output != passing.Output && check.Output != critical.Output {
-			continue // an external node: no leader wrote its check
-		}
-		since, ok := before[name]
-		if !ok {
-			since = now
-		}
-		r.since[name] = since
-		switch missing := now.Sub(since); {
-		case pool.Reaped(name), missing >= reapAfter*pool.SettleTime():
-			add(kv.Deregister(&api.CatalogDeregistration{Node: name}))
-		case missing >= pool.SettleTime() && check.Status != api.HealthCritical:
-			check = *critical
-			add(kv.Register(&api.CatalogRegistration{Node: name, SkipNodeUpdate: true, Check: &check}))
+	check, _ := catalog.CheckOf(key, contract.SerfHealth)
+	if check.CheckID != contract.SerfHealth || check.Output != passing.Output && check.Output != critical.Output {
+		r.forget(key) // it is gone, or an external node: no leader wrote its check
+		return
+	}
+	node, _ := catalog.Node(key)
+	a, ok := r.missing[key]
+	if a.name = node.Node; !ok {
+		a.since = now
+	}
+	mark, remove := a.since.Add(pool.SettleTime()), a.since.Add(reapAfter*pool.SettleTime())
+	switch a.next = remove; {
+	case pool.Reaped(a.name), !now.Before(remove):
+		p.deregister(a.name)
+	case now.Before(mark):
+		a.next = mark
+	case check.Status != api.HealthCritical:
+		p.add(kv.Register(&api.CatalogRegistration{Node: a.name, SkipNodeUpdate: true, Check: critical}))
+	}
+	if r.missing == nil {
+		r.missing = map[string]absence{}
+	}
+	r.missing[key] = a
+}
+
+// forget discards what is known about a node that is not missing.
+func (r *reaper) forget(key string) { delete(r.missing, key) }
+
+// overdue returns the keys of the missing nodes that must be examined again.
+func (r *reaper) overdue(now time.Time, pool gossipView) (keys []string) {
+	for key, a := range r.missing {
+		if !now.Before(a.next) || pool.Reaped(a.name) {
+			keys = append(keys, key)
 		}
 	}
-	return cmds
+	slices.Sort(keys)
+	return keys
 }

@@ -18,16 +18,15 @@ import (
 
 type fixedMembership struct{ alive, reaped string }
 
-func (f fixedMembership) Members() (all []gossip.Member) {
+func (f fixedMembership) pool() *fakePool {
+	p := &fakePool{reaped: f.reaped}
 	for name := range strings.FieldsSeq(f.alive) {
-		all = append(all, gossip.Member{Name: name, Status: gossip.Alive})
+		p.members = append(p.members, gossip.Member{Name: name, Status: gossip.Alive, Tags: map[string]string{"role": "consul"}})
 	}
-	return all
+	return p
 }
-func (f fixedMembership) Reaped(name string) bool { return name == f.reaped }
-func (fixedMembership) SettleTime() time.Duration { return 45 * time.Second }
 
-func machineWith(t *testing.T, all ...api.CatalogRegistration) *kv.StateMachine {
+func machineWith(t testing.TB, all ...api.CatalogRegistration) *kv.StateMachine {
 	t.Helper()
 	m := kv.New()
 	for _, r := range all {
@@ -49,7 +48,7 @@ func TestReaper(t *testing.T) {
 	m := machineWith(t, client("dead"), client("Late"), client("pruned"), api.CatalogRegistration{Node: "db", Address: "x"},
 		api.CatalogRegistration{Node: "external", Address: "x", Check: &api.HealthCheck{CheckID: contract.SerfHealth, Name: "own", Status: api.HealthPassing}})
 	servers := []contract.Member{{Node: "a", Alive: true}, {Node: "b", Alive: true}, {Node: "c"}}
-	r, start := &reaper{}, time.Now()
+	c, start := newCluster(t, m, servers), time.Now()
 	for _, step := range []struct {
 		second int
 		pool   fixedMembership
@@ -62,9 +61,8 @@ func TestReaper(t *testing.T) {
 		{134, fixedMembership{alive: "a b Late"}, "db= dead=critical external=passing Late=passing"},
 		{135, fixedMembership{alive: "a b"}, "db= external=passing Late=passing"},
 	} {
-		if _, err := m.Apply(kv.AppendBatch(nil, r.due(start.Add(time.Duration(step.second)*time.Second), m.Catalog(), servers, step.pool)...)); err != nil {
-			t.Fatal(err)
-		}
+		c.pool = step.pool.pool()
+		c.settle(start.Add(time.Duration(step.second) * time.Second))
 		var got []string
 		for _, n := range m.Catalog().Nodes() {
 			check, _ := SerfHealth(m.Catalog().ChecksOf(n.Node))

@@ -44,13 +44,12 @@ type Registrar struct {
 	opts    Options
 
 	missing map[string]time.Time // since when a node of the catalog has had no server; for run only
-	reaper  reaper               // for run only
 
 	mu     sync.Mutex       // held while legacy changes
 	legacy *kv.StateMachine // stands in for the catalog while the format level has none
 }
 
-// registrarTick is the longest interval between reconciliations. One that finds no change writes nothing.
+// registrarTick is the interval at which the leader checks the servers, the catalog's changes and its deadlines.
 const registrarTick = time.Second
 
 // NewRegistrar returns the catalog of a replica. The caller must install its Hooks.
@@ -81,36 +80,62 @@ func (r *Registrar) Read(ctx context.Context, c contract.Consistency) (kv.Catalo
 func (r *Registrar) run(ctx context.Context, l feature.Leader) {
 	tick := time.NewTicker(registrarTick)
 	defer tick.Stop()
-	for {
+	nodes := newReconciler(r.opts.Datacenter)
+	for ticked := true; ; {
+		var pool gossipView
+		var gossiped <-chan struct{}
+		if p := r.opts.Gossip(); p != nil {
+			pool, gossiped = p, p.Changed()
+		}
+		var resume <-chan time.Time
 		members, changed := r.opts.Servers.LastKnown()
 		if members.Index > 0 && members.Term == l.Term() && r.supported() {
-			if cmds := r.reconcile(l, time.Now(), members.Servers); len(cmds) > 0 {
-				if err := l.Propose(ctx, cmds...); err != nil { // the next round retries
-					r.opts.Logger.Debug("not all servers are registered in the catalog yet", "error", err)
-				}
+			start := time.Now()
+			if err := r.reconcile(ctx, l, nodes, members.Servers, pool, ticked); err != nil { // the next round retries
+				r.opts.Logger.Debug("not all nodes are registered in the catalog yet", "error", err)
+			} else if len(nodes.queue) > 0 {
+				resume = time.After(time.Since(start)) // other writes get at least half of the time
 			}
 		}
 		select {
 		case <-changed:
+			ticked = false
+		case <-gossiped:
+			ticked = false
+		case <-resume:
+			ticked = false
 		case <-tick.C:
+			ticked = true
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// reconcile returns the commands that bring the catalog up to date with raft and gossip.
-func (r *Registrar) reconcile(l feature.Leader, now time.Time, servers []contract.Member) []kv.Command {
-	catalog := r.replica.State().Catalog()
-	servers = confirmedServers(catalog, servers, func(node string) bool {
+// reconcile brings the servers and one batch of other nodes up to date, with at most one log entry. pool may be nil.
+func (r *Registrar) reconcile(ctx context.Context, l feature.Leader, nodes *reconciler, servers []contract.Member, pool gossipView, ticked bool) error {
+	now, state := time.Now(), r.replica.State()
+	servers = confirmedServers(state.Catalog(), servers, func(node string) bool {
 		at, _ := l.LastContact(node)
 		return now.Sub(at) <= contract.FailAfter
 	})
-	pool := r.opts.Gossip()
-	if pool == nil {
-		return r.due(r.replica.State(), servers, nil, r.gracePeriod(now))
+	var keys []string
+	var cmds []kv.Command
+	if pool != nil {
+		nodes.observe(state.Catalog(), servers, pool)
+		if ticked {
+			nodes.tick(now, state.Catalog())
+		}
+		keys, cmds = nodes.next(now, state)
 	}
-	return append(r.due(r.replica.State(), servers, pool.Members(), r.gracePeriod(now)), r.reaper.due(now, catalog, servers, pool)...)
+	if cmds = append(r.due(state, servers, nodes.left, r.gracePeriod(now)), cmds...); len(cmds) == 0 {
+		return nil
+	}
+	err := l.Propose(ctx, cmds...)
+	if err != nil {
+		nodes.enqueue(keys...)
+	}
+	return err
 }
 
 // confirmedServers corrects a new leader's assumption that every server is alive: until it hears from one, a server that has left
@@ -143,77 +168,57 @@ func SerfHealth(checks []api.HealthCheck) (api.HealthCheck, bool) {
 	return api.HealthCheck{}, false
 }
 
-// due returns the commands that register the servers and gossip members in the catalog of m, and deregister those that have
-// left. A server that leaves gracefully is deregistered with its services and checks, although it stays in the raft
-// configuration. A failed one stays registered with a critical check.
+// A plan collects the commands that would change the catalog of a state.
+type plan struct {
+	state *kv.StateMachine
+	cmds  []kv.Command
+}
+
+func (p *plan) add(cmd kv.Command, err error) {
+	if err == nil && p.state.Changes(&cmd) {
+		p.cmds = append(p.cmds, cmd)
+	}
+}
+
+func (p *plan) register(reg api.CatalogRegistration) {
+	was, _ := p.state.Catalog().Node(reg.Node)
+	for name, value := range was.Meta {
+		if !strings.HasPrefix(name, servicedef.ReservedMeta) { // the node syncs its node_meta itself
+			reg.NodeMeta[name] = value
+		}
+	}
+	p.add(kv.Register(&reg))
+}
+
+func (p *plan) deregister(node string) { p.add(kv.Deregister(&api.CatalogDeregistration{Node: node})) }
+
+// withoutLeft returns the servers other than those that have left gracefully.
+func withoutLeft(servers []contract.Member, left func(node string) bool) []contract.Member {
+	return slices.DeleteFunc(slices.Clone(servers), func(s contract.Member) bool { return !s.Alive && left(s.Node) })
+}
+
+// due returns the commands that register the servers in the catalog of m, and deregister former ones. A server that leaves
+// gracefully is deregistered with its services and checks, although it stays in the raft configuration. A failed one stays
+// registered with a critical check.
 //
-// inGrace reports whether a node whose server disappeared for another reason stays for now. It may be nil.
-func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, members []gossip.Member, inGrace func(node string) bool) []kv.Command {
-	left := func(node string) bool {
-		return slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Name == node && m.Status == gossip.Left })
-	}
-	servers = slices.DeleteFunc(slices.Clone(servers), func(s contract.Member) bool { return !s.Alive && left(s.Node) })
-	var cmds []kv.Command
-	add := func(cmd kv.Command, err error) {
-		if err == nil && m.Changes(&cmd) {
-			cmds = append(cmds, cmd)
-		}
-	}
-	register := func(reg api.CatalogRegistration) {
-		was, _ := m.Catalog().Node(reg.Node)
-		for name, value := range was.Meta {
-			if !strings.HasPrefix(name, servicedef.ReservedMeta) { // the node syncs its node_meta itself
-				reg.NodeMeta[name] = value
-			}
-		}
-		add(kv.Register(&reg))
-	}
+// left reports whether a node has left gossip, and inGrace whether a node whose server disappeared for another reason stays
+// for now.
+func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, left, inGrace func(node string) bool) []kv.Command {
+	servers = withoutLeft(servers, left)
+	p := plan{state: m}
 	for i := range servers {
-		register(servers[i].Registration(r.opts.Datacenter))
-	}
-	for i := range members {
-		if members[i].Tags["role"] == "consul" || usurps(m.Catalog(), &members[i], servers) {
-			continue
-		}
-		switch reg := ClientRegistration(&members[i], r.opts.Datacenter); members[i].Status {
-		case gossip.Alive:
-			register(reg)
-		case gossip.Failed:
-			if _, ok := m.Catalog().Node(reg.Node); ok { // another leader may have reaped it
-				register(reg)
-			}
-		case gossip.Left:
-			add(kv.Deregister(&api.CatalogDeregistration{Node: members[i].Name}))
-		}
+		p.register(servers[i].Registration(r.opts.Datacenter))
 	}
 	for _, e := range m.Catalog().Service(contract.ServersName) {
 		node := e.Node.Node
-		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) && (inGrace == nil || left(node) || !inGrace(node)) {
-			add(kv.Deregister(&api.CatalogDeregistration{Node: e.Node.Node}))
+		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) && (left(node) || !inGrace(node)) {
+			p.deregister(node)
 		}
 	}
-	return cmds
+	return p.cmds
 }
 
-// usurps reports whether a gossip member claims the name of a server, or the ID of another node that has not failed. Registering it
-// would replace that node in the catalog. A renamed node is registered once its old name has failed or left.
-func usurps(catalog kv.Catalog, m *gossip.Member, servers []contract.Member) bool {
-	id := m.Tags["id"]
-	if slices.ContainsFunc(servers, func(s contract.Member) bool {
-		return strings.EqualFold(s.Node, m.Name) || id != "" && strings.EqualFold(s.NodeID, id)
-	}) {
-		return true
-	}
-	if id == "" || m.Status == gossip.Left {
-		return false
-	}
-	owner, taken := catalog.Node(id)
-	if !taken || strings.EqualFold(owner.Node, m.Name) {
-		return false
-	}
-	check, _ := SerfHealth(catalog.ChecksOf(owner.Node))
-	return check.Status != api.HealthCritical
-}
+func never(string) bool { return false }
 
 // removeAfter is how long a node may lack a server before it is deregistered, with its sessions. A lost store is replaced
 // by removing its server and adding a new one on the same node.
@@ -237,7 +242,7 @@ func (r *Registrar) gracePeriod(now time.Time) func(node string) bool {
 func (r *Registrar) standIn(servers []contract.Member) *kv.StateMachine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if cmds := r.due(r.legacy, servers, nil, nil); len(cmds) > 0 {
+	if cmds := r.due(r.legacy, servers, never, never); len(cmds) > 0 {
 		_, _ = r.legacy.Apply(kv.AppendBatch(nil, cmds...)) // built by this binary, so valid
 	}
 	return r.legacy

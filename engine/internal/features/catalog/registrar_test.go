@@ -38,7 +38,7 @@ func TestRegistrar(t *testing.T) {
 		{[]contract.Member{server("a", true), server("b", false)}, 1, "a=passing b=critical other="},
 		{[]contract.Member{server("a", true)}, 1, "a=passing other="},
 	} {
-		cmds := r.due(m, step.servers, nil, nil)
+		cmds := r.due(m, step.servers, never, never)
 		if len(cmds) != step.writes {
 			t.Errorf("%d commands for %s, want %d", len(cmds), step.want, step.writes)
 		}
@@ -94,16 +94,14 @@ func TestGossipDoesNotUsurp(t *testing.T) {
 		{"a live node's ID", gossip.Alive, member("new", webID, gossip.Alive), false},
 		{"a renamed node", gossip.Failed, member("new", webID, gossip.Alive), true},
 	} {
-		r, m := &Registrar{opts: Options{Datacenter: "dc1"}}, kv.New()
+		c := newCluster(t, machineWith(t, servers[0].Registration("dc1")), servers)
 		for _, status := range []gossip.Status{gossip.Alive, tc.web} {
-			if cmds := r.due(m, servers, []gossip.Member{member("web", webID, status)}, nil); len(cmds) > 0 {
-				if _, err := m.Apply(kv.AppendBatch(nil, cmds...)); err != nil {
-					t.Fatal(err)
-				}
-			}
+			c.pool.members = []gossip.Member{member("web", webID, status)}
+			c.settle(time.Now())
 		}
-		if cmds := r.due(m, servers, []gossip.Member{tc.claim}, nil); len(cmds) > 0 != tc.applied {
-			t.Errorf("%s: %d commands", tc.name, len(cmds))
+		c.pool.members = []gossip.Member{tc.claim}
+		if _, writes := c.settle(time.Now()); writes > 0 != tc.applied {
+			t.Errorf("%s: %d commands", tc.name, writes)
 		}
 	}
 }
