@@ -4,6 +4,8 @@
 package bootstrap
 
 import (
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,14 +20,18 @@ type Differences struct {
 	mu       sync.Mutex
 	since    map[string]time.Time // by api.Problem.What
 	reported []api.Problem
+
+	// servers are the members that say they are servers, until outdated is closed. Both are for Compare only.
+	servers  []gossip.Member
+	outdated <-chan struct{}
 }
 
 // reportAfter is how long a difference must last to be reported.
 const reportAfter = time.Minute
 
-// Compare records the differences that exist now.
+// Compare records the differences that exist now. It must not be called concurrently.
 func (d *Differences) Compare(config api.RaftConfiguration, pool *gossip.Pool, now time.Time) {
-	d.update(api.Differences(config.Servers, membersOf(pool)), now)
+	d.update(api.Differences(config.Servers, d.membersOf(pool, config.Servers)), now)
 }
 
 func (d *Differences) update(found []api.Problem, now time.Time) {
@@ -52,10 +58,30 @@ func (d *Differences) Problems() []api.Problem {
 	return d.reported
 }
 
-func membersOf(pool *gossip.Pool) (all []api.Member) {
-	for _, m := range pool.Members() {
+// membersOf returns the members that are servers in gossip or in raft. It visits the others only after gossip has changed.
+func (d *Differences) membersOf(pool *gossip.Pool, peers []api.RaftServer) (all []api.Member) {
+	changed := pool.Changed()
+	members := pool.Members()
+	if changed != d.outdated {
+		d.outdated, d.servers = changed, nil
+		for _, m := range members {
+			if isServer(&m) {
+				d.servers = append(d.servers, m)
+			}
+		}
+	}
+	relevant := slices.Clip(d.servers)
+	for _, peer := range peers {
+		at, found := slices.BinarySearchFunc(members, peer.Node, func(m gossip.Member, name string) int { return strings.Compare(m.Name, name) })
+		if found && !isServer(&members[at]) {
+			relevant = append(relevant, members[at])
+		}
+	}
+	for _, m := range relevant {
 		host, port := contract.SplitAddress(m.Address)
 		all = append(all, api.Member{Name: m.Name, Addr: host, Port: port, Tags: m.Tags, Status: int(m.Status), Source: "gossip"})
 	}
 	return all
 }
+
+func isServer(m *gossip.Member) bool { return (&api.Member{Tags: m.Tags}).Server() }

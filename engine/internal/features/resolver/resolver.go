@@ -4,6 +4,7 @@
 package resolver
 
 import (
+	"bytes"
 	"context"
 	"os"
 	"path/filepath"
@@ -249,6 +250,9 @@ func (a *Resolver) expire(ctx context.Context, _ feature.Leader) {
 		}
 		var ops []kv.TxnOp
 		for _, o := range a.state().Objects(kv.ACL, acl.TokenPrefix) {
+			if !bytes.Contains(o.JSON, []byte(`"ExpirationTime"`)) { // most tokens have none, and need no decoding
+				continue
+			}
 			t := acl.Decode[api.ACLToken](&o)
 			if t.ExpirationTime != nil && time.Now().After(*t.ExpirationTime) && len(ops) < maxExpirations {
 				ops = append(ops, kv.ACL.Delete(o.Name))

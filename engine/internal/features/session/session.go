@@ -15,7 +15,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -125,7 +124,10 @@ func (m *Manager) expireSessions(ctx context.Context, l feature.Leader) {
 // lastSeen returns when a node was last known to be alive, or zero for an unknown node.
 func (m *Manager) lastSeen(l feature.Leader, node string) time.Time {
 	at, isServer := l.LastContact(node)
-	if !isServer && slices.ContainsFunc(m.replica.State().Catalog().ChecksOf(node), func(c api.HealthCheck) bool { return c.CheckID == contract.SerfHealth }) {
+	if isServer {
+		return at
+	}
+	if _, ok := m.replica.State().Catalog().CheckOf(node, contract.SerfHealth); ok {
 		return time.Now() // the state machine invalidates its sessions when that check fails
 	}
 	return at
