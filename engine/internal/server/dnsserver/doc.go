@@ -16,6 +16,6 @@
 //
 // NXDOMAIN means that nothing exists at or below a name (RFC 8020). If the catalog cannot be read, the response is SERVFAIL.
 //
-// A query passes through parse.go (what the name means), lookup.go and zone.go (what the Source has), records.go (its
-// records) and fit.go (how many of them the response holds).
+// A query passes through parse.go (what the name means), lookup.go and zone.go (what the Source has), service.go (a
+// sample of the instances), records.go (their records) and fit.go (how many of them the response holds).
 package dnsserver

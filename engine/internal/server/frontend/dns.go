@@ -108,8 +108,8 @@ func (c localCatalog) HasNodeBelow(_ context.Context, domain string) (bool, erro
 	return false, nil
 }
 
-func (c localCatalog) Service(_ context.Context, name string) (*dnsserver.Service, error) {
-	return dnsserver.NewService(c.view.Service(name)), nil
+func (c localCatalog) Service(ctx context.Context, name string) (*dnsserver.Service, error) {
+	return visibleService(ctx, c.source.f.cache, c.view, name)
 }
 
 // ServicesAt hides the same instances as acl.View.Services.
