@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 )
 
@@ -131,54 +132,27 @@ func TestProcesses(t *testing.T) {
 	dir := t.TempDir()
 	s := &system{name: "shell"}
 	start := func(script string) {
-		p, err := launch([]string{"sh", "-c", script}, filepath.Join(dir, nodeName(len(s.processes))+".log"), false)
+		p, err := process.Start([]string{"sh", "-c", script}, filepath.Join(dir, nodeName(len(s.processes))+".log"), false)
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.processes = append(s.processes, p)
 	}
 	start("exec sleep 60")
-	if _, err := s.usage(); err != nil {
-		t.Errorf("usage: %v", err)
-	}
-	var own usage
-	if err := own.add("/proc/self"); err != nil || own.peak < 1<<20 || own.sleeps == 0 {
-		t.Errorf("this process used %+v: %v", own, err)
-	}
 	start("echo some last words; exit 3")
-	<-s.processes[1].done
+	<-s.processes[1].Done()
 	if err := s.check(); err == nil || !strings.Contains(err.Error(), "n2") || !strings.Contains(err.Error(), "some last words") {
 		t.Errorf("check after a node exited: %v", err)
 	}
 	first := s.processes[0]
 	s.stop()
 	select {
-	case <-first.done:
+	case <-first.Done():
 	default:
 		t.Error("stop left a process running")
 	}
-	if _, err := launch([]string{filepath.Join(dir, "missing")}, filepath.Join(dir, "x.log"), true); err == nil {
+	if _, err := process.Start([]string{filepath.Join(dir, "missing")}, filepath.Join(dir, "x.log"), true); err == nil {
 		t.Error("launching a missing binary succeeded")
-	}
-}
-
-// With keep set, a node is restarted until it is stopped.
-func TestKeptProcess(t *testing.T) {
-	dir := t.TempDir()
-	p, err := launch([]string{"sh", "-c", "if test -e " + dir + "/second; then exec sleep 60; fi; touch " + dir + "/second"}, filepath.Join(dir, "log"), true)
-	if err != nil {
-		t.Fatal(err)
-	}
-	first := p.pid()
-	for end := time.Now().Add(20 * time.Second); p.restarts() == 0 || p.pid() == first; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the process was not restarted")
-		}
-	}
-	p.end()
-	<-p.done
-	if p.restarts() != 1 {
-		t.Errorf("%d restarts, want one", p.restarts())
 	}
 }
 

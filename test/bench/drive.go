@@ -174,7 +174,7 @@ func runScenario(ctx context.Context, o options, s scenario, sys *system, thawer
 		return nil, err
 	}
 	for _, p := range sys.processes {
-		out.Restarts += p.restarts()
+		out.Restarts += p.Restarts()
 	}
 	sys.account(ctx, out)
 	out.analyse(r.Result)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
@@ -105,11 +106,11 @@ func grow(ctx context.Context, o options, work string, j job) (g grown, err erro
 	if g.Write.Errors > 0 {
 		return g, fmt.Errorf("%d writes failed, first: %s\n%s", g.Write.Errors, g.Write.FirstError, s.logs())
 	}
-	used, err := s.usage()
+	used, err := process.Total(s.processes...)
 	if err != nil {
 		return g, err
 	}
-	g.Memory = used.peak
+	g.Memory = used.Peak
 	s.halt()
 	if g.Disk, err = bytesIn(s.disks[0]); err != nil {
 		return g, err
@@ -122,8 +123,8 @@ func grow(ctx context.Context, o options, work string, j job) (g grown, err erro
 		return g, err
 	}
 	g.Start = time.Since(began)
-	used, err = s.usage()
-	g.StartMemory = used.peak
+	used, err = process.Total(s.processes...)
+	g.StartMemory = used.Peak
 	return g, err
 }
 

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 )
 
@@ -38,7 +39,7 @@ type system struct {
 
 	disks     []string
 	sides     []string // empty unless withSides is set
-	processes []*process
+	processes []*process.Process
 }
 
 // sideSize is plenty for the journals of one log.
@@ -85,7 +86,7 @@ func (s *system) launch(o options, work string) error {
 		if err != nil {
 			return err
 		}
-		p, err := launch(argv, filepath.Join(work, s.name+"-"+nodeName(i)+".log"), len(o.scenarios) > 0)
+		p, err := process.Start(argv, filepath.Join(work, s.name+"-"+nodeName(i)+".log"), len(o.scenarios) > 0)
 		if err != nil {
 			return fmt.Errorf("starting %s %s: %w", s.name, nodeName(i), err)
 		}
@@ -121,10 +122,8 @@ func (s *system) awaitLeader(ctx context.Context) error {
 // check returns an error if a node has exited.
 func (s *system) check() error {
 	for i, p := range s.processes {
-		select {
-		case <-p.done:
-			return fmt.Errorf("%s %s ended: %w\n%s", s.name, nodeName(i), errors.Join(p.err, errors.New("nobody asked it to")), tail(p.log))
-		default:
+		if err := p.Exited(); err != nil {
+			return fmt.Errorf("%s %s: %w", s.name, nodeName(i), err)
 		}
 	}
 	return nil
@@ -133,7 +132,7 @@ func (s *system) check() error {
 func (s *system) logs() string {
 	var b strings.Builder
 	for i, p := range s.processes {
-		fmt.Fprintf(&b, "--- %s %s\n%s", s.name, nodeName(i), tail(p.log))
+		fmt.Fprintf(&b, "--- %s %s\n%s", s.name, nodeName(i), p.Tail())
 	}
 	return b.String()
 }
@@ -141,16 +140,15 @@ func (s *system) logs() string {
 // halt stops the nodes, and kills those that still run after 5 seconds.
 func (s *system) halt() {
 	for _, p := range s.processes {
-		p.end()
+		p.Stop()
 	}
 	patience, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	for _, p := range s.processes {
 		select {
-		case <-p.done:
+		case <-p.Done():
 		case <-patience.Done():
-			p.kill()
-			<-p.done
+			p.Kill()
 		}
 	}
 	s.processes = nil
@@ -184,7 +182,7 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 	if err != nil {
 		return cell{}, err
 	}
-	before, err := s.usage()
+	before, err := process.Total(s.processes...)
 	if err != nil {
 		return cell{}, err
 	}
@@ -198,15 +196,15 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 	if err := s.check(); err != nil {
 		return cell{}, err
 	}
-	after, err := s.usage()
+	after, err := process.Total(s.processes...)
 	if err != nil {
 		return cell{}, err
 	}
 	c := cell{System: s.name, Operation: spec.Operation, Consistency: spec.Consistency, Clients: spec.Clients, Result: r}
 	// CPU time covers the whole run including the warm-up, so estimate the number of operations for the same period.
 	if total := r.Throughput * time.Since(began).Seconds(); total > 0 {
-		c.NodeCPU = time.Duration(float64(after.cpu-before.cpu) / total)
-		c.WakeUps = float64(after.sleeps-before.sleeps) / total
+		c.NodeCPU = time.Duration(float64(after.CPU-before.CPU) / total)
+		c.WakeUps = float64(after.Sleeps-before.Sleeps) / total
 		c.LoadCPU = time.Duration(float64(r.CPU) / total)
 	}
 	return c, nil

@@ -50,8 +50,8 @@ type Report struct {
 	Results []Result `json:"rows"`
 }
 
-// median returns the upper median of values, which must not be empty.
-func median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }
+// Median returns the upper median of values, which must not be empty.
+func Median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 func newSeries(samples []Sample) Series {
 	if len(samples) == 0 {
@@ -61,7 +61,7 @@ func newSeries(samples []Sample) Series {
 	for _, s := range samples {
 		values = append(values, s.Value)
 	}
-	return Series{median(values), samples}
+	return Series{Median(values), samples}
 }
 
 // failure returns the first failure of the runs.
@@ -73,22 +73,29 @@ func (s Series) failure() string {
 }
 
 func newResult(row Row, holdfast, peer []Sample) Result {
-	r := Result{Row: row, Holdfast: newSeries(holdfast), Peer: newSeries(peer), Verdict: Missed}
+	r := Result{Row: row, Holdfast: newSeries(holdfast), Peer: newSeries(peer)}
 	if r.Peer.Median > 0 {
 		r.Ratio = new(r.Holdfast.Median / r.Peer.Median)
 	}
-	value := &r.Holdfast.Median
-	if row.Target.Relative {
-		value = r.Ratio
-	}
-	switch t := row.Target; {
-	case r.Holdfast.failure() != "":
-	case value == nil:
-		r.Verdict = Unknown
-	case t.AtLeast && *value >= t.Bound, !t.AtLeast && *value <= t.Bound:
-		r.Verdict = Met
-	}
+	r.Verdict = row.Target.Judge(r.Holdfast.Median, r.Ratio, r.Holdfast.failure() != "")
 	return r
+}
+
+// Judge returns the verdict on Holdfast's median. ratio is nil without a figure for the peer. A failure misses any target.
+func (t Target) Judge(median float64, ratio *float64, failed bool) Verdict {
+	value := &median
+	if t.Relative {
+		value = ratio
+	}
+	switch {
+	case failed:
+		return Missed
+	case value == nil:
+		return Unknown
+	case t.AtLeast && *value >= t.Bound, !t.AtLeast && *value <= t.Bound:
+		return Met
+	}
+	return Missed
 }
 
 func (u Unit) format(v float64) string {

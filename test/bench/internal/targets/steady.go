@@ -98,5 +98,5 @@ func medianVisibility(ctx context.Context, c *cluster.Cluster, follower int, dur
 		}
 		all = append(all, d)
 	}
-	return median(all), nil
+	return Median(all), nil
 }

@@ -1,11 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package main
+// Package process runs the nodes that a benchmark measures, and reads their resource usage from the kernel.
+package process
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
@@ -14,15 +17,15 @@ import (
 	"time"
 )
 
-// process is a running node. It is killed when the benchmark exits.
+// Process is a running node. It is killed when the benchmark exits.
 //
 // One goroutine starts the process and waits for it. The goroutine returns when the process has exited and will not be
 // restarted.
-type process struct {
+type Process struct {
 	argv []string
 	log  string
 	done chan struct{} // closed after the final exit
-	stop chan struct{} // closed by end
+	stop chan struct{} // closed by Stop
 	err  error         // set before done is closed
 	mu   struct {
 		sync.Mutex
@@ -32,19 +35,19 @@ type process struct {
 	}
 }
 
-var errStopping = errors.New("it is to end")
+var errStopping = errors.New("the process is stopping")
 
 // restartPause equals the host agent's initial restart delay.
 const restartPause = time.Second
 
-// launch starts a process. If keep is set, the process is restarted when it exits, as under a host agent. An engine
+// Start starts a process. If keep is set, the process is restarted when it exits, as under a host agent. An engine
 // exits if its disk hangs for too long.
-func launch(argv []string, logFile string, keep bool) (*process, error) {
+func Start(argv []string, logFile string, keep bool) (*Process, error) {
 	out, err := os.Create(logFile)
 	if err != nil {
 		return nil, err
 	}
-	p := &process{argv: argv, log: logFile, done: make(chan struct{}), stop: make(chan struct{})}
+	p := &Process{argv: argv, log: logFile, done: make(chan struct{}), stop: make(chan struct{})}
 	started := make(chan error) // from the goroutine below, once
 	go func() {
 		defer func() { _ = out.Close() }() // the process has its own descriptor
@@ -70,7 +73,7 @@ func launch(argv []string, logFile string, keep bool) (*process, error) {
 	return p, nil
 }
 
-func (p *process) start(out *os.File) (*exec.Cmd, error) {
+func (p *Process) start(out *os.File) (*exec.Cmd, error) {
 	cmd := exec.Command(p.argv[0], p.argv[1:]...)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
@@ -87,7 +90,7 @@ func (p *process) start(out *os.File) (*exec.Cmd, error) {
 }
 
 // again waits for the restart delay and reports whether the process should be restarted.
-func (p *process) again() bool {
+func (p *Process) again() bool {
 	select {
 	case <-p.stop:
 		return false
@@ -99,38 +102,61 @@ func (p *process) again() bool {
 	return true
 }
 
-// end sends SIGTERM to the process and prevents further restarts.
-func (p *process) end() {
+// Stop sends SIGTERM to the process and prevents further restarts.
+func (p *Process) Stop() { p.stopWith(syscall.SIGTERM) }
+
+func (p *Process) stopWith(signal syscall.Signal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.mu.stopping {
 		p.mu.stopping = true
 		close(p.stop)
 	}
-	_ = p.mu.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
+	_ = p.mu.cmd.Process.Signal(signal) // it may have exited already
 }
 
-func (p *process) kill() {
+// Signal sends a signal to the process, unless it has exited.
+func (p *Process) Signal(signal syscall.Signal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_ = p.mu.cmd.Process.Kill() // it may have exited already
+	_ = p.mu.cmd.Process.Signal(signal) // it may have exited already
 }
 
-func (p *process) pid() int {
+// Kill prevents further restarts, kills the process, and waits until it has exited.
+func (p *Process) Kill() {
+	p.stopWith(syscall.SIGKILL)
+	<-p.done
+}
+
+// Done is closed after the final exit.
+func (p *Process) Done() <-chan struct{} { return p.done }
+
+// Exited returns nil until the final exit, and then an error with the exit status and the end of the log.
+func (p *Process) Exited() error {
+	select {
+	case <-p.done:
+		return fmt.Errorf("the process exited: %w\n%s", cmp.Or(p.err, errors.New("exit status 0")), p.Tail())
+	default:
+		return nil
+	}
+}
+
+func (p *Process) pid() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.cmd.Process.Pid
 }
 
-func (p *process) restarts() int {
+// Restarts returns how often the process was restarted.
+func (p *Process) Restarts() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.restarts
 }
 
-// tail returns the end of a log file.
-func tail(file string) string {
-	data, err := os.ReadFile(file)
+// Tail returns the end of the log.
+func (p *Process) Tail() string {
+	data, err := os.ReadFile(p.log)
 	if err != nil {
 		return err.Error()
 	}
