@@ -8,6 +8,10 @@ bench: build deps ### throughput and latency compared with the raw disk (PEERS=1
 bench-stall: build deps ## as root: client latency and errors during disk stalls, as medians of five runs (PEERS=1: also for etcd; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
 	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -dir /var/tmp -scenario $(or $(SCENARIO),all) $(if $(SHORT),-short) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
+.PHONY: bench-discovery
+bench-discovery: build ## reads, DNS, watches, sessions and keys at 10,000 nodes, compared with the Consul on PATH (BENCH_ARGS="-size 1000 -workloads dns")
+	@cd test/bench && $(GO) run ./discovery -holdfast $(BIN)/holdfast $(BENCH_ARGS)
+
 .PHONY: bench-outage
 bench-outage: build deps ## as root: stall all data and boot disks for 10 minutes under load (BENCH_ARGS="-power-cut 8m")
 	@$(GO) run ./test/outage -binary $(BIN)/holdfast $(BENCH_ARGS)

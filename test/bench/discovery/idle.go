@@ -1,0 +1,51 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
+)
+
+// A role selects a node.
+type role string
+
+const (
+	leaderRole   role = "leader"
+	followerRole role = "follower"
+	clientRole   role = "client node"
+)
+
+// idle measures nodes while no client sends requests.
+func idle(roles ...role) measurement {
+	return func(ctx context.Context, t *trial) error {
+		leader, follower, err := t.roles(ctx)
+		if err != nil {
+			return err
+		}
+		nodes := map[role]*node{leaderRole: leader, followerRole: follower, clientRole: t.plainClient()}
+		usage := func() map[role]process.Usage {
+			all := map[role]process.Usage{}
+			for _, r := range roles {
+				all[r], _ = process.Total(nodes[r].Process) // exited reports a node that has exited
+			}
+			return all
+		}
+		return t.repeat(ctx, func() error {
+			start, before := time.Now(), usage()
+			if err := sleep(ctx, 3*t.duration); err != nil {
+				return err
+			}
+			after, seconds := usage(), time.Since(start).Seconds()
+			for _, r := range roles {
+				t.record(figure{string(r) + ": CPU", perSecondCPU}, milliseconds(after[r].CPU-before[r].CPU)/seconds)
+				t.record(figure{string(r) + ": wake-ups per second", count}, float64(after[r].Sleeps-before[r].Sleeps)/seconds)
+				t.record(figure{string(r) + ": resident memory", megabytes}, float64(after[r].Resident)/1e6)
+			}
+			return nil
+		})
+	}
+}

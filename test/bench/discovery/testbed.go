@@ -1,0 +1,275 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cluster"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
+)
+
+const (
+	serverCount = 3
+	// The default ports of both systems.
+	serverPort, httpPort, dnsPort = "8300", "8500", "8600"
+
+	appPolicy = "app"
+	appRules  = `
+node_prefix "" { policy = "read" }
+node_prefix "node-" { policy = "write" }
+service_prefix "" { policy = "read" }
+service_prefix "svc-" { policy = "write" }
+key_prefix "app/" { policy = "write" }
+session_prefix "" { policy = "write" }`
+)
+
+// directories hold the files of clusters. The next run removes one that was left after SIGKILL.
+var directories = scratch.Kind{Prefix: "holdfast-discovery-"}
+
+// A testbed is one cluster of a system, and the data that workloads have loaded into it.
+type testbed struct {
+	options
+	system system
+	logf   func(format string, args ...any)
+
+	dir              *scratch.Dir
+	network          string // the first three bytes of the nodes' addresses
+	servers, clients []*node
+	http             *http.Client
+	// rootToken sets up and observes the cluster. The load uses appToken.
+	rootToken, appToken string
+
+	background          costs // per second; see calibrate
+	hasCatalog, hasKeys bool
+	sessions            []string
+}
+
+// A node is a server or a client node.
+type node struct {
+	name, ip, dir string
+	server        bool
+	*process.Process
+}
+
+func newTestbed(s system, o options, logf func(string, ...any)) *testbed {
+	return &testbed{
+		options: o, system: s, logf: logf, rootToken: uuid.NewString(), appToken: uuid.NewString(),
+		network: fmt.Sprintf("127.%d.%d", 128+rand.N(127), rand.N(256)),
+		http:    &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.size.Watchers + writers, DisableCompression: true}},
+	}
+}
+
+func (b *testbed) nodes() []*node { return slices.Concat(b.servers, b.clients) }
+
+// plainClient and cachingClient are client nodes without and with dns_config.use_cache.
+func (b *testbed) plainClient() *node   { return b.clients[0] }
+func (b *testbed) cachingClient() *node { return b.clients[1] }
+
+// start returns when all nodes are in the catalog. The caller must call close, even after an error.
+func (b *testbed) start(ctx context.Context, clientNodes int) (err error) {
+	if b.dir, err = directories.Make(); err != nil {
+		return err
+	}
+	if err := b.system.createCA(ctx, b.dir.Path); err != nil {
+		return err
+	}
+	for i := range serverCount {
+		if err := b.add(ctx, &node{name: fmt.Sprint("s", i+1), server: true}, object{"bootstrap_expect": serverCount, "session_ttl_min": "1s"}); err != nil {
+			return err
+		}
+	}
+	if err := b.setUp(ctx, b.servers[0], "/v1/acl/policy", object{"Name": appPolicy, "Rules": appRules}); err != nil {
+		return err
+	}
+	if err := b.createToken(ctx, b.appToken); err != nil {
+		return err
+	}
+	for i := range clientNodes {
+		if err := b.add(ctx, &node{name: fmt.Sprint("c", i+1)}, object{"dns_config": object{"use_cache": i == 1}}); err != nil {
+			return err
+		}
+	}
+	for _, n := range b.nodes() {
+		if err := b.await(ctx, "node "+n.name, func(ctx context.Context) error { return b.registered(ctx, n) }); err != nil {
+			return fmt.Errorf("%w\n%s", err, n.Tail())
+		}
+	}
+	return nil
+}
+
+func (b *testbed) registered(ctx context.Context, n *node) error {
+	var checks []struct{ Status string }
+	err := b.app(n).get(ctx, "/v1/health/node/"+n.name, &checks)
+	if err == nil && (len(checks) == 0 || checks[0].Status != api.HealthPassing) {
+		err = errors.New("the node is not healthy in the catalog")
+	}
+	return err
+}
+
+func (b *testbed) ip(number int) string { return fmt.Sprintf("%s.%d", b.network, number) }
+
+// add configures and starts a node. top holds the settings of its role.
+func (b *testbed) add(ctx context.Context, n *node, top object) error {
+	n.ip, n.dir = b.ip(len(b.nodes())+1), filepath.Join(b.dir.Path, n.name)
+	if err := errors.Join(os.Mkdir(n.dir, 0o700), checkPorts(n.ip)); err != nil {
+		return err
+	}
+	config := &nodeConfig{top: top, tokens: object{"default": b.appToken}, ports: object{"dns": json.Number(dnsPort)}}
+	top["node_name"], top["node_id"], top["server"], top["datacenter"] = n.name, uuid.NewString(), n.server, "dc1"
+	top["bind_addr"], top["client_addr"], top["ports"], top["data_dir"] = n.ip, n.ip, config.ports, n.dataDir()
+	top["retry_join"], top["retry_interval"] = []string{b.ip(1), b.ip(2), b.ip(3)}, "1s"
+	top["performance"] = object{"raft_multiplier": 1}
+	top["acl"] = object{"enabled": true, "default_policy": "deny", "tokens": config.tokens}
+	if err := b.system.configure(ctx, b, n, config); err != nil {
+		return err
+	}
+	text, err := json.Marshal(top)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(n.configFile(), text, 0o600); err != nil {
+		return err
+	}
+	if err := b.launch(n); err != nil {
+		return err
+	}
+	if n.server {
+		b.servers = append(b.servers, n)
+	} else {
+		b.clients = append(b.clients, n)
+	}
+	return nil
+}
+
+// checkPorts keeps the load away from a program that listens on all addresses, such as a developer's own cluster.
+func checkPorts(ip string) error {
+	for _, port := range []string{serverPort, httpPort, dnsPort} {
+		l, err := net.Listen("tcp", net.JoinHostPort(ip, port))
+		if err != nil {
+			return fmt.Errorf("%w: stop the program that uses the port, or run the benchmark in a network namespace", err)
+		}
+		_ = l.Close() // it has no connections
+	}
+	return nil
+}
+
+func (n *node) dataDir() string    { return filepath.Join(n.dir, "data") }
+func (n *node) configFile() string { return filepath.Join(n.dir, "config.json") }
+
+func (b *testbed) launch(n *node) error {
+	p, err := process.Start(b.system.command(n.configFile()), filepath.Join(n.dir, "log"), false)
+	if err != nil {
+		return fmt.Errorf("starting node %s: %w", n.name, err)
+	}
+	n.Process = p
+	return nil
+}
+
+func (b *testbed) createToken(ctx context.Context, secret string) error {
+	return b.setUp(ctx, b.servers[0], "/v1/acl/token", object{"SecretID": secret, "Policies": []object{{"Name": appPolicy}}})
+}
+
+// close kills the nodes and deletes their files.
+func (b *testbed) close() error {
+	for _, n := range b.nodes() {
+		n.Kill()
+	}
+	b.http.CloseIdleConnections()
+	if b.dir == nil {
+		return nil
+	}
+	return b.dir.Remove()
+}
+
+// exited returns an error if a node has exited.
+func (b *testbed) exited() error {
+	for _, n := range b.nodes() {
+		if err := n.Exited(); err != nil {
+			return fmt.Errorf("node %s: %w", n.name, err)
+		}
+	}
+	return nil
+}
+
+// await calls try until it succeeds, a node exits or the timeout expires.
+func (b *testbed) await(ctx context.Context, what string, try func(context.Context) error) error {
+	var exited error
+	_, err := cluster.Poll(ctx, 20*time.Millisecond, b.timeout, func(ctx context.Context) error {
+		if exited = b.exited(); exited != nil {
+			return nil
+		}
+		return try(ctx)
+	})
+	if err = errors.Join(err, exited); err != nil {
+		return fmt.Errorf("waiting for %s: %w", what, err)
+	}
+	return nil
+}
+
+// setUp sends a write that is not measured. It retries, so that it outlasts an election.
+func (b *testbed) setUp(ctx context.Context, n *node, path string, body any) error {
+	return b.await(ctx, "a write", func(ctx context.Context) error { return b.root(n).put(ctx, path, body, nil) })
+}
+
+// roles returns the leader and one follower.
+func (b *testbed) roles(ctx context.Context) (leader, follower *node, err error) {
+	err = b.await(ctx, "a leader", func(ctx context.Context) error {
+		var address string
+		if err := b.root(b.servers[0]).get(ctx, "/v1/status/leader", &address); err != nil {
+			return err
+		}
+		i := slices.IndexFunc(b.servers, func(n *node) bool { return strings.HasPrefix(address, n.ip+":") })
+		if i < 0 {
+			return errors.New("the cluster has no leader")
+		}
+		leader, follower = b.servers[i], b.servers[(i+1)%serverCount]
+		return nil
+	})
+	return leader, follower, err
+}
+
+// term returns the highest raft term of the servers.
+func (b *testbed) term(ctx context.Context) (highest uint64, err error) {
+	for _, n := range b.servers {
+		err = errors.Join(err, b.await(ctx, "the term of "+n.name, func(ctx context.Context) error {
+			term, err := b.system.term(ctx, b.root(n))
+			highest = max(highest, term)
+			return err
+		}))
+	}
+	return highest, err
+}
+
+// replicate returns an index that includes all earlier writes, once every server has applied it.
+func (b *testbed) replicate(ctx context.Context) (index uint64, err error) {
+	path := "/v1/kv/app/replicated/" + uuid.NewString()
+	if err := b.setUp(ctx, b.servers[0], path, nil); err != nil {
+		return 0, err
+	}
+	for _, n := range b.servers {
+		err = errors.Join(err, b.await(ctx, "replication to "+n.name, func(ctx context.Context) error {
+			return b.app(n).send(ctx, http.MethodGet, path+"?stale", nil, func(r response) error {
+				index = r.index
+				return nil
+			})
+		}))
+	}
+	return index, err
+}
