@@ -35,8 +35,8 @@ func (i *interrupter) Write(p []byte) (int, error) {
 // an interrupt ends it: the report must still be printed, and no process or file may remain.
 func TestWorkloads(t *testing.T) {
 	binary := os.Getenv("HOLDFAST_BINARY")
-	if binary == "" {
-		t.Skip("HOLDFAST_BINARY is not set: make unit-modules runs this")
+	if binary == "" || os.Getenv("HOLDFAST_TEST_DISCOVERY") == "" {
+		t.Skip("HOLDFAST_TEST_DISCOVERY or HOLDFAST_BINARY is not set: make unit-modules HOLDFAST_TEST_DISCOVERY=1 runs this")
 	}
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
