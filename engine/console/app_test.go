@@ -243,6 +243,8 @@ func TestBrowserApp(t *testing.T) {
 			p.press("c")
 			p.until(`document.title.includes("test / c") && document.querySelectorAll(".chart canvas").length === 5`)
 			p.check(base)
+			run(p, chromedp.Navigate(base+"/ui/node?node=b"))
+			p.until(`document.title.includes("test / b") && location.hash === "#/node?node=b"`)
 		})
 	}
 

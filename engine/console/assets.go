@@ -4,14 +4,14 @@
 package console
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
-	"fmt"
-	"html/template"
 	"io/fs"
 	"path"
 	"strings"
+	"text/template"
 )
 
 //go:generate ../../scripts/uplot.sh
@@ -19,8 +19,8 @@ import (
 //go:embed assets
 var assetFiles embed.FS
 
-//go:embed templates
-var templateFiles embed.FS
+//go:embed app.html
+var appTemplate string
 
 const assetPath = "/ui/assets/"
 
@@ -66,12 +66,12 @@ func loadAssets() (byName, byURL map[string]*asset) {
 	return byName, byURL
 }
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{
-	"asset": func(name string) (string, error) {
-		a := assets[name]
-		if a == nil {
-			return "", fmt.Errorf("no asset %q", name)
-		}
-		return a.url, nil
-	},
-}).ParseFS(templateFiles, "templates/*.html"))
+// appPage is the application's only page, with the URLs of the assets.
+var appPage = func() []byte {
+	var b bytes.Buffer
+	url := func(name string) string { return assets[name].url }
+	if err := template.Must(template.New("").Funcs(template.FuncMap{"asset": url}).Parse(appTemplate)).Execute(&b, nil); err != nil {
+		panic(err) // the files are part of the binary
+	}
+	return b.Bytes()
+}()

@@ -8,7 +8,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -28,6 +30,7 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -233,7 +236,7 @@ var looks = []struct {
 }
 
 // TestBrowserNode views a real node under load, and then while its data disk hangs. It fails without the policy's
-// style-src, without console.js, and with a table that is too wide.
+// style-src, without charts.js, and with a table that is too wide.
 func TestBrowserNode(t *testing.T) {
 	ctx := browser(t)
 	// The load of the browser must not cause an election.
@@ -263,17 +266,17 @@ func TestBrowserNode(t *testing.T) {
 	for _, look := range looks {
 		t.Run(look.name, func(t *testing.T) {
 			p := open(t, ctx, url+"/ui/node", look.width, look.height, look.scheme)
-			p.until(`document.querySelector("#chart-throughput .legend b").textContent.endsWith("/s")`)
+			p.until(`document.querySelector("#chart-throughput .legend b")?.textContent.endsWith("/s") === true`)
 			p.until(`document.querySelectorAll(".chart canvas").length === 5`)
 			p.lines(5)
-			p.until(`document.title === "○ test / ` + leader + `: healthy"`)
+			p.until(`document.title === "test / ` + leader + `: healthy · Holdfast"`)
 			p.check(url)
 			p.keep("node-" + look.name)
 		})
 	}
 	t.Run("stall", func(t *testing.T) {
 		p := open(t, ctx, url+"/ui/node", 1280, 900, "light")
-		p.until(`document.querySelector(".badge").textContent.endsWith("data disk")`)
+		p.until(`document.querySelector(".store .badge")?.textContent.endsWith("data disk") === true`)
 		// A busy machine may have caused switches of its own, so the chart is compared with the node's count.
 		var switches uint64
 		awaitSwitch := func() {
@@ -289,12 +292,12 @@ func TestBrowserNode(t *testing.T) {
 			})
 		}
 		c.Data(leader).Freeze()
-		p.until(`document.title === "● test / ` + leader + `: failed over" && document.querySelector(".badge").textContent.endsWith("side disk")`)
+		p.until(`document.title === "test / ` + leader + `: failed over · Holdfast" && document.querySelector(".store .badge")?.textContent.endsWith("side disk")`)
 		awaitSwitch()
 		p.check(url)
 		p.keep("node-stall")
 		c.Data(leader).Thaw()
-		p.until(`document.title === "○ test / ` + leader + `: healthy"`)
+		p.until(`document.title === "test / ` + leader + `: healthy · Holdfast"`)
 		awaitSwitch()
 		p.check(url)
 	})
@@ -339,8 +342,49 @@ func TestBrowserStates(t *testing.T) {
 	}
 }
 
-// TestBrowserUnreachable checks that the page reports since when its node is unreachable, recovers when the node
-// returns, and reloads if the engine has restarted.
+// TestBrowserText compares the text of the node's section in every state with testdata/pages.
+func TestBrowserText(t *testing.T) {
+	ctx := browser(t)
+	var h switchable
+	h.set(console.AtNoon(t, "no-stores"))
+	url := serve(t, &h)
+	p := open(t, ctx, url+"/ui/node", 1280, 900, "light")
+	for _, name := range console.FixtureNames() {
+		h.set(console.AtNoon(t, name))
+		eval[bool](p, "navigate(), true") // a new view, which has only this fixture's data
+		p.shows("Partitions")
+		p.check(url)
+		if eval[bool](p, `document.querySelector("main img, main script") !== null`) {
+			t.Errorf("%s: text became markup", name)
+		}
+		got := eval[string](p, pageText) + "\n"
+		path := filepath.Join("testdata", "pages", name+".txt")
+		if *update {
+			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(string(want), got); diff != "" {
+			t.Errorf("%s (-want +got), rewritten by -update:\n%s", path, diff)
+		}
+	}
+}
+
+var update = flag.Bool("update", false, "rewrite golden files")
+
+// pageText is a script that returns one line for each heading, figure, fact and table row outside the charts, with its
+// warning tones.
+const pageText = `[document.title, ...[...document.querySelectorAll(".title, .verdict, .tile, h2, .store > header, .facts > div, tr, .hint, .empty")]
+	.filter(e => !e.closest("#metrics"))
+	.map(e => e.innerText.trim().replace(/\s*[\n\t]\s*/g, " | ") +
+		[e, ...e.querySelectorAll("*")].flatMap(x => ["warn", "bad"].filter(tone => x.classList.contains(tone))).map(tone => " [" + tone + "]").join(""))].join("\n")`
+
+// TestBrowserUnreachable checks that the page reports when its state is outdated, recovers when the node returns, and
+// discards its samples if the engine has restarted.
 func TestBrowserUnreachable(t *testing.T) {
 	ctx := browser(t)
 	var h switchable
@@ -351,19 +395,22 @@ func TestBrowserUnreachable(t *testing.T) {
 	p.until(`document.querySelectorAll(".chart canvas").length === 5 && document.getElementById("unreachable").hidden`)
 	h.set(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "gone", http.StatusServiceUnavailable) }))
 	p.until(`!document.getElementById("unreachable").hidden`)
-	p.until(`/^Cannot reach node since \d\d:\d\d:\d\d/.test(document.getElementById("unreachable").textContent)`)
-	p.until(`/^● orders . a: cannot reach since \d+ s$/.test(document.title)`)
+	p.until(`/The page shows the state at \d/.test(document.getElementById("unreachable").textContent)`)
+	p.until(`document.title === "Outdated: orders / a: healthy · Holdfast"`)
 	p.until(`document.body.classList.contains("stale")`)
 	p.keep("unreachable")
 	h.set(first)
-	p.until(`document.getElementById("unreachable").hidden && document.title === "○ orders / a: healthy"`)
-	// A change is announced to screen readers once, without a reload.
-	run(p, chromedp.Evaluate[bool](`window.same = true`))
+	p.until(`document.getElementById("unreachable").hidden && document.title === "orders / a: healthy · Holdfast"`)
+	// A change is announced to screen readers, and keeps the charts.
+	run(p, chromedp.Evaluate[bool](`document.querySelector(".chart").kept = true`))
 	h.set(rename(first, console.StartFixture(t, "failed-over")))
-	p.until(`document.getElementById("announce").textContent.includes("writes to the side disk") && window.same`)
-	p.until(`document.querySelector(".badge").textContent.endsWith("side disk") && document.getElementById("icon").href.includes("icon-warn")`)
+	p.until(`document.querySelector(".verdict[role=status]").textContent.includes("writes to the side disk") && document.querySelector(".chart").kept === true`)
+	p.until(`document.querySelector(".store .badge").textContent.endsWith("side disk") && document.getElementById("icon").href.includes("icon-warn")`)
 	h.set(console.StartFixture(t, "no-leader"))
-	p.until(`window.same === undefined && document.title === "● orders / a: no leader"`)
+	p.until(`!document.querySelector(".chart").kept && document.title === "orders / a: no leader · Holdfast"`)
+	// A server of release 0.2.0 responds with rendered HTML instead of its state.
+	h.set(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"boot": "x", "parts": {}}`) }))
+	p.shows("runs an earlier version")
 }
 
 // switchable is a handler that can be replaced while it serves.

@@ -31,7 +31,7 @@ type Console struct {
 	writes  *Latency
 	log     hclog.Logger
 	started time.Time
-	boot    string   // changes when the process restarts, so that pages can reload
+	boot    string   // changes when the process restarts, so that pages discard their samples
 	stores  []string // store IDs, in column order
 
 	stop chan struct{} // closed by Close
@@ -125,11 +125,11 @@ func (c *Console) sameStores(s *api.NodeStores) bool {
 }
 
 // newest returns values from the newest row, for the figures at the top of the page.
-func (c *Console) newest() (applied, writes, p99 float64) {
+func (c *Console) newest() column {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f := c.mu.hist.fine
-	return f.last(colApplied), f.last(colWrites), f.last(colP99)
+	return column{f.last(colApplied), f.last(colWrites), f.last(colP99)}
 }
 
 // rows returns a copy of the rows that are newer than after.

@@ -48,7 +48,7 @@ func (f *fixture) RaftConfiguration(partition string) (api.RaftConfiguration, er
 }
 
 func (f *fixture) PeerContact(partition, server string) time.Time {
-	for _, p := range f.partitions() {
+	for _, p := range f.stores.Partitions() {
 		if p.Name == partition && p.Leader == f.stores.Node && server != f.stores.Node && f.contact > 0 {
 			at := noon
 			if !f.contactAt.IsZero() {
@@ -58,19 +58,6 @@ func (f *fixture) PeerContact(partition, server string) time.Time {
 		}
 	}
 	return time.Time{}
-}
-
-func (f *fixture) partitions() []*api.Partition { return (&state{Stores: f.stores}).partitions() }
-
-// state returns the fixture's state at noon.
-func (f *fixture) state() *state {
-	s := &state{Now: noon, Stores: f.stores, Raft: f.raft, Contact: make(map[[2]string]time.Time), Applied: 201.4, Writes: 67, P99: 6.42}
-	for _, p := range f.partitions() {
-		for _, srv := range f.raft[p.Name].Servers {
-			s.Contact[[2]string{p.Name, srv.ID}] = f.PeerContact(p.Name, srv.ID)
-		}
-	}
-	return s
 }
 
 func nodeStores(node string, stores ...api.Store) api.NodeStores {

@@ -4,19 +4,15 @@
 package console
 
 import (
-	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"strconv"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
-
-// nodePath is the page of one server.
-const nodePath = "/ui/node"
 
 // policy is the Content-Security-Policy of every response.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
@@ -34,13 +30,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch r.URL.Path {
-	case "/ui":
-		c.html(w, "app", nil)
-	case nodePath:
-		if !c.forward(w, r) {
-			p := render(c.collectState())
-			c.html(w, "page", frame{page: p, Boot: c.boot, Icon: "icon-" + string(p.Tone) + ".svg"})
-		}
+	case "/ui", "/ui/node": // router.js turns the second into a route
+		respond(w, "text/html; charset=utf-8", appPage)
 	case "/ui/":
 		http.Redirect(w, r, "/ui", http.StatusMovedPermanently)
 	case "/ui/data":
@@ -60,57 +51,19 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// collectState collects the state to display.
-func (c *Console) collectState() *state {
-	s := &state{Now: time.Now(), Stores: c.source.Stores(), Raft: make(map[string]api.RaftConfiguration), Contact: make(map[[2]string]time.Time)}
-	s.Applied, s.Writes, s.P99 = c.newest()
-	for _, p := range s.partitions() {
-		conf, err := c.source.RaftConfiguration(p.Name)
-		if err != nil {
-			c.log.Debug("the console shows a partition without its configuration", "partition", p.Name, "error", err)
-			continue
-		}
-		s.Raft[p.Name] = conf
-		for _, srv := range conf.Servers {
-			s.Contact[[2]string{p.Name, srv.ID}] = c.source.PeerContact(p.Name, srv.ID)
-		}
-	}
-	return s
+func respond(w http.ResponseWriter, mime string, body []byte) {
+	w.Header().Set("Content-Type", mime)
+	w.Header().Set("Cache-Control", "no-store")
+	_, _ = w.Write(body) // fails only if the client disconnected
 }
-
-// frame is a page with the process-specific data that the full document needs.
-type frame struct {
-	page
-	Boot string
-	Icon string
-}
-
-// html serves a template.
-func (c *Console) html(w http.ResponseWriter, name string, data any) {
-	var b bytes.Buffer
-	if err := templates.ExecuteTemplate(&b, name, data); err != nil {
-		c.fail(w, err)
-		return
-	}
-	h := w.Header()
-	h.Set("Content-Type", "text/html; charset=utf-8")
-	h.Set("Cache-Control", "no-store")
-	_, _ = w.Write(b.Bytes())
-}
-
-// liveParts are the templates that /ui/data renders. Each fills the element whose id is the template's name.
-var liveParts = []string{"head", "tiles", "stores", "nodes", "partitions"}
 
 // dataResponse is the response body of /ui/data.
 type dataResponse struct {
-	// Boot identifies the engine process. If it differs from the page's value, the engine has restarted and the page
-	// reloads.
-	Boot     string `json:"boot"`
-	Title    string `json:"title"`
-	Tone     tone   `json:"tone"`
-	Sentence string `json:"sentence"`
-	// Parts maps element IDs to their HTML.
-	Parts map[string]string `json:"parts"`
+	// Boot identifies the engine process. If it changes, the engine has restarted with a new history.
+	Boot string    `json:"boot"`
+	Node nodeState `json:"node"`
+	// Latest is the newest row of one second, whatever the range: commands applied, writes, and their 99th percentile.
+	Latest column `json:"latest"`
 	// At is the node's current time and Times are the times of the rows, all in Unix milliseconds on the same clock.
 	// StepMS is the interval between rows, and SpanMS is the retention period.
 	At      int64             `json:"at"`
@@ -120,7 +73,7 @@ type dataResponse struct {
 	Columns map[string]column `json:"columns"`
 }
 
-// data responds with the page's live parts and the rows that the caller lacks. The parameters are ?range=10m (default)
+// data responds with the node's state and the rows that the caller lacks. The parameters are ?range=10m (default)
 // or 6h, and ?after=<time of the caller's newest row>.
 func (c *Console) data(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
@@ -141,18 +94,8 @@ func (c *Console) data(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s := c.collectState()
-	p := render(s)
-	a := dataResponse{Boot: c.boot, Title: p.Title, Tone: p.Tone, Sentence: p.Sentence, At: c.clock(s.Now),
-		Parts: make(map[string]string), Columns: make(map[string]column)}
-	for _, name := range liveParts {
-		var b bytes.Buffer
-		if err := templates.ExecuteTemplate(&b, name, p); err != nil {
-			c.fail(w, err)
-			return
-		}
-		a.Parts[name] = b.String()
-	}
+	now := time.Now()
+	a := dataResponse{Boot: c.boot, Node: c.describe(now), Latest: c.newest(), At: c.clock(now), Columns: make(map[string]column)}
 	step, times, cols := c.rows(coarse, after)
 	a.StepMS, a.SpanMS, a.Times = step.Milliseconds(), rows*step.Milliseconds(), times
 	for i, col := range cols {
@@ -160,16 +103,41 @@ func (c *Console) data(w http.ResponseWriter, r *http.Request) {
 	}
 	b, err := json.Marshal(&a)
 	if err != nil {
-		c.fail(w, err)
+		c.log.Error("the console cannot encode its data", "error", err)
+		http.Error(w, "the console cannot encode its data; the engine's log has the details", http.StatusInternalServerError)
 		return
 	}
-	h := w.Header()
-	h.Set("Content-Type", "application/json")
-	h.Set("Cache-Control", "no-store")
-	_, _ = w.Write(b)
+	respond(w, "application/json", b)
 }
 
-func (c *Console) fail(w http.ResponseWriter, err error) {
-	c.log.Error("the console could not be rendered", "error", err)
-	http.Error(w, "the console could not be rendered; the engine's log has the details", http.StatusInternalServerError)
+// Peers reaches the other servers.
+type Peers interface {
+	// Get requests a path, with its query, from the named server.
+	Get(ctx context.Context, server, path string) (*http.Response, error)
+}
+
+// peerTimeout is shorter than the time that node.js waits for a response.
+const peerTimeout = 2500 * time.Millisecond
+
+// forward serves a request whose ?node names another server, and reports whether it was one.
+func (c *Console) forward(w http.ResponseWriter, r *http.Request) bool {
+	query := r.URL.Query()
+	name := query.Get("node")
+	if name == "" || name == c.node || c.peer == nil {
+		return false
+	}
+	query.Del("node") // so that it is forwarded only once
+	ctx, cancel := context.WithTimeout(r.Context(), peerTimeout)
+	defer cancel()
+	resp, err := c.peer.Get(ctx, name, r.URL.Path+"?"+query.Encode())
+	if err != nil {
+		http.Error(w, "the server cannot be reached: "+err.Error(), http.StatusBadGateway)
+		return true
+	}
+	defer resp.Body.Close()
+	w.Header().Set("Content-Type", resp.Header.Get("Content-Type"))
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(resp.StatusCode)
+	_, _ = io.Copy(w, resp.Body) // the page reports an incomplete response
+	return true
 }

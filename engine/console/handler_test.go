@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 func get(h http.Handler, method, target string) *httptest.ResponseRecorder {
@@ -38,7 +40,7 @@ func TestRoutes(t *testing.T) {
 		{"GET", "/ui/data?range=1y", 400, "text/plain; charset=utf-8"},
 		{"GET", "/ui/data?after=yesterday", 400, "text/plain; charset=utf-8"},
 		{"GET", assets["console.css"].url, 200, "text/css; charset=utf-8"},
-		{"GET", assets["console.js"].url, 200, "text/javascript; charset=utf-8"},
+		{"GET", assets["app/node.js"].url, 200, "text/javascript; charset=utf-8"},
 		{"GET", assets["icon-bad.svg"].url, 200, "image/svg+xml"},
 		{"GET", "/ui/assets/console.css", 404, "text/plain; charset=utf-8"},
 		{"GET", "/ui/assets/../console.go", 404, "text/plain; charset=utf-8"},
@@ -73,11 +75,11 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-// TestLinked checks that every asset that a page references is served.
+// TestLinked checks that every asset that the page references is served.
 func TestLinked(t *testing.T) {
 	c := Start(Config{Source: find(t, "healthy-follower")})
 	defer c.Close()
-	page := get(c, "GET", "/ui").Body.String() + get(c, "GET", nodePath).Body.String()
+	page := get(c, "GET", "/ui").Body.String()
 	found := regexp.MustCompile(`/ui/assets/[^"]*`).FindAllString(page, -1)
 	if len(found) < 6 {
 		t.Fatalf("the page references only %v", found)
@@ -100,6 +102,7 @@ func TestData(t *testing.T) {
 		read := func(query string) (a struct {
 			dataResponse
 			Columns map[string][]*float64 `json:"columns"`
+			Latest  []*float64            `json:"latest"`
 		}) {
 			t.Helper()
 			w := get(c, "GET", "/ui/data"+query)
@@ -125,13 +128,8 @@ func TestData(t *testing.T) {
 		if got := a.Columns["p99"]; len(got) != 5 || got[4] != nil {
 			t.Errorf("p99 without writes is %v", got)
 		}
-		if a.Title != "● orders / a: failed over" || a.Tone != toneWarn || !strings.Contains(a.Parts["stores"], "/srv/orders/a/data2") {
-			t.Errorf("%q, %q, %s", a.Title, a.Tone, a.Parts["stores"])
-		}
-		for _, part := range liveParts {
-			if a.Parts[part] == "" {
-				t.Errorf("the part %q is empty", part)
-			}
+		if n := a.Node; n.Verdict.Word != "failed over" || len(n.Stores) != 2 || n.Stores[1].LogState != api.LogFailedOver || len(n.Partitions[1].Servers) != 3 {
+			t.Errorf("the state is %+v", n)
 		}
 		if next := read("?after=" + strconv.FormatInt(a.Times[2], 10)); len(next.Times) != 2 || len(next.Columns["over1"]) != 2 || next.Boot != a.Boot {
 			t.Errorf("after the third row: %v %v", next.Times, next.Columns)
@@ -140,6 +138,17 @@ func TestData(t *testing.T) {
 			t.Errorf("hours: %v, each %d of %d ms", hours.Times, hours.StepMS, hours.SpanMS)
 		}
 	})
+}
+
+// TestDataOmitsConfiguration checks that /ui/data, which needs no token, does not reveal the node's configuration.
+func TestDataOmitsConfiguration(t *testing.T) {
+	f := find(t, "healthy-follower")
+	f.stores.Config = &api.RunningConfig{Files: []string{"private.hcl"}}
+	c := Start(Config{Source: f})
+	defer c.Close()
+	if w := get(c, "GET", "/ui/data"); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "private.hcl") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
 }
 
 // TestOtherStores checks that no rows are added after the node's stores change, because the columns are fixed at

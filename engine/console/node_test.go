@@ -8,14 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestNode checks that a page in a real cluster shows the node's peers and counts its writes. It fails if engine/node
+// TestNode checks that /ui/data in a real cluster has the node's peers and counts its writes. It fails if engine/node
 // does not call Latency.Add.
 func TestNode(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Stores: 2})
@@ -23,15 +22,15 @@ func TestNode(t *testing.T) {
 	c.Leader("p2")
 	follower := c.Follower("default")
 	url := "http://" + c.Node(follower).HTTPAddr()
-	page := fetch(t, url+"/ui/node")
+	data := fetch(t, url+"/ui/data")
 	for _, name := range c.Names() {
-		if !regexp.MustCompile(`<th role="rowheader" scope="row">(<a href="[^"]+">)?` + name).MatchString(page) {
-			t.Errorf("node %s is not on the page", name)
+		if !strings.Contains(data, `"Node":`+quote(name)) {
+			t.Errorf("node %s is missing", name)
 		}
 	}
 	for _, s := range c.Config(follower).Stores {
-		if !strings.Contains(page, "<h3>"+s.Path+"</h3>") {
-			t.Errorf("store %s is not on the page", s.Path)
+		if !strings.Contains(data, `"path":`+quote(s.Path)) {
+			t.Errorf("store %s is missing", s.Path)
 		}
 	}
 	cluster.Eventually(t, "a second with a write through a follower", func() error {

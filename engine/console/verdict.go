@@ -28,9 +28,9 @@ const (
 // verdict is a node's state as one word and as one sentence. Screen readers announce the sentence whenever it changes,
 // so it must not contain constantly changing figures.
 type verdict struct {
-	Tone     tone
-	Word     string
-	Sentence string
+	Tone     tone   `json:"tone"`
+	Word     string `json:"word"`
+	Sentence string `json:"sentence"`
 }
 
 // words holds the labels for findings about the node's partitions and disks. For these findings, the summary is

@@ -159,7 +159,7 @@ func checkQuarantined(t *testing.T, c *Cluster, name, dnsAddress string) {
 			t.Errorf("%s: %d %s", request, status, body)
 		}
 	}
-	for path, want := range map[string]string{"/_status/stores": `these tables differ: keys"`, "/v1/agent/metrics": "Gauges", "/ui/node": "quarantined", "/_status/cluster": `"kind":"quarantined"`} {
+	for path, want := range map[string]string{"/_status/stores": `these tables differ: keys"`, "/v1/agent/metrics": "Gauges", "/ui/data": `"word":"quarantined"`, "/_status/cluster": `"kind":"quarantined"`} {
 		if status, body := c.request(c.Node(name), "GET", path, ""); status != http.StatusOK || !strings.Contains(body, want) {
 			t.Errorf("%s: %d %s", path, status, body)
 		}

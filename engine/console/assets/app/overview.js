@@ -21,7 +21,6 @@
   }
 
   function tiles(c) {
-    const tile = (label, value, detail, tone = "") => h("div", { class: "card tile " + tone }, h("dt", null, label), h("dd", null, h("b", null, value), note(detail)));
     const has = (kind) => c.health.findings.some((f) => f.kind === kind);
     const leaders = Object.values(c.leaders), voters = c.servers.filter((s) => s.voter);
     const share = (d) => d.bytes / (d.quota_bytes || Infinity);
@@ -46,7 +45,7 @@
     };
     const lines = (s, render) => s.disks.length > 0 ? s.disks.map((d) => h("div", null, render(d))) : "–";
     return table({
-      Server: (s) => [s.error ? s.name : h("a", { href: "/ui/node?" + new URLSearchParams({ node: s.name }) }, s.name), note(s.address)],
+      Server: (s) => [s.error ? s.name : link(s.name, "node", { node: s.name }), note(s.address)],
       Status: state,
       Role: (s) => !s.error && Object.values(c.leaders).includes(s.name) ? "leader" : s.voter ? "voter" : "non-voter",
       Version: (s) => s.error ? "–" : [s.version, h("span", { class: "note" }, "started ", ago(s.started_at, c.at))],

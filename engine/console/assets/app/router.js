@@ -10,6 +10,7 @@ let previousRoute = "#/"; // where a login returns to
 function navigate() {
   const [, name, search] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/s);
   const first = currentView === null;
+  currentView?.leave?.();
   const view = currentView = views[Object.hasOwn(views, name) ? name : ""](Object.fromEntries(new URLSearchParams(search)));
   if (name !== "login") previousRoute = location.hash || "#/";
   for (const a of document.querySelectorAll("nav a")) a.setAttribute("aria-current", a.dataset.section === view.section ? "page" : "false");
@@ -48,5 +49,6 @@ function report(view, error) {
   if (icon.getAttribute("href") !== href) icon.setAttribute("href", href);
 }
 
+if (location.pathname === "/ui/node") history.replaceState(null, "", "/ui#/node" + location.search);
 addEventListener("hashchange", navigate);
 navigate();

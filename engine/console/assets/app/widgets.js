@@ -5,7 +5,8 @@
 "use strict";
 
 // views maps a route to a function that takes its parameters and returns
-// {section, title, element, refresh, every}. The router calls refresh once, and repeats it if every is set (in ms).
+// {section, title, element, refresh, every, leave}. The router calls refresh once, and repeats it if every is set (in ms).
+// It calls leave, if that is set, before it shows another view.
 const views = {};
 
 // route returns the URL of a view. Names are parameters, so they may contain any character.
@@ -21,8 +22,24 @@ const mono = (text) => h("span", { class: "mono" }, text);
 const tags = (all) => h("span", null, (all ?? []).map((tag) => h("span", { class: "tag" }, tag)));
 const field = (label, control) => h("label", { class: "field" }, h("span", null, label), control);
 const section = (title, ...children) => h("section", null, h("h2", null, title), children);
+const tile = (label, value, detail, tone = "") => h("div", { class: "card tile " + tone }, h("dt", null, label), h("dd", null, h("b", null, value), note(detail)));
 const count = (n) => n.toLocaleString("en-US");
 const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+// figure formats a measurement with three significant digits, or as a whole number.
+const figure = (v) => (v >= 1000 ? count(Math.round(v)) : String(+v.toPrecision(3)));
+
+// duration formats seconds in one or two units. Days are omitted if the resolution, in seconds, is finer than an hour.
+function duration(seconds, resolution = Infinity) {
+  const two = (unit, name, sub, subName) => {
+    const rest = Math.floor((seconds % unit) / sub);
+    return `${Math.floor(seconds / unit)} ${name}` + (rest > 0 ? ` ${rest} ${subName}` : "");
+  };
+  if (seconds >= 360000 && resolution >= 3600) return two(86400, "d", 3600, "h");
+  if (seconds >= 3600) return two(3600, "h", 60, "min");
+  if (seconds >= 60) return two(60, "min", 1, "s");
+  return seconds > 0 && seconds < 1 ? figure(seconds * 1000) + " ms" : figure(seconds) + " s";
+}
 
 function bytes(n) {
   const power = Math.min(Math.floor(Math.log2(Math.max(n, 1)) / 10), 4);

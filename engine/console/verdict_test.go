@@ -4,12 +4,6 @@
 package console
 
 import (
-	"bytes"
-	"flag"
-	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -17,71 +11,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
-
-var update = flag.Bool("update", false, "rewrite golden files")
-
-// TestPages compares the live parts of the page in every state, and the surrounding frame once, with testdata/pages.
-func TestPages(t *testing.T) {
-	for i, f := range fixtures() {
-		t.Run(f.name, func(t *testing.T) {
-			p := render(f.state())
-			var b bytes.Buffer
-			fmt.Fprintf(&b, "%s\n%s | %s\n", p.Title, p.Tone, p.Sentence)
-			for _, part := range liveParts {
-				fmt.Fprintf(&b, "\n<!-- %s -->\n", part)
-				if err := templates.ExecuteTemplate(&b, part, p); err != nil {
-					t.Fatal(err)
-				}
-				b.WriteByte('\n')
-			}
-			golden(t, f.name, b.Bytes())
-			page := whole(t, f)
-			if i == 0 {
-				golden(t, "frame", regexp.MustCompile(`\.[0-9a-f]{16}\.`).ReplaceAll(page, []byte(".HASH.")))
-			}
-			strict(t, page)
-		})
-	}
-}
-
-func whole(t *testing.T, f *fixture) []byte {
-	t.Helper()
-	var b bytes.Buffer
-	p := render(f.state())
-	if err := templates.ExecuteTemplate(&b, "page", frame{page: p, Boot: "boot", Icon: "icon-" + string(p.Tone) + ".svg"}); err != nil {
-		t.Fatal(err)
-	}
-	return b.Bytes()
-}
-
-func golden(t *testing.T, name string, got []byte) {
-	t.Helper()
-	path := filepath.Join("testdata", "pages", name+".html")
-	if *update {
-		if err := os.WriteFile(path, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), string(got)); diff != "" {
-		t.Errorf("%s (-want +got), rewritten by -update:\n%s", path, diff)
-	}
-}
-
-// inline matches content that the Content-Security-Policy would block, and values that were not escaped. The fixture
-// "hostile" fails here if a store's path is wrapped in template.HTML.
-var inline = regexp.MustCompile(`(?i)<style|<script>|<[^>]*\s(style|on[a-z]+)=|<img|javascript:|https?://`)
-
-func strict(t *testing.T, page []byte) {
-	t.Helper()
-	if found := inline.FindAll(page, -1); found != nil {
-		t.Errorf("the page holds %q", found)
-	}
-}
 
 // TestJudge checks that the most severe finding determines the verdict.
 func TestJudge(t *testing.T) {
