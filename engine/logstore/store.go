@@ -4,9 +4,17 @@
 package logstore
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"io"
+	"io/fs"
+	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 )
 
 // A Store holds the raft log and the votes of one partition.
@@ -66,3 +74,100 @@ type Store interface {
 	// Failed is closed when the sticky error is set. Nothing is ever sent.
 	Failed() <-chan struct{}
 }
+
+// Backend names an implementation. The names are those of Consul's
+// raft_logstore.backend.
+type Backend string
+
+const (
+	// WAL is raft-wal: segments of a write-ahead log, in wal/.
+	WAL Backend = "wal"
+	// BoltDB is raft-boltdb: one B+tree file, raft.db.
+	BoltDB Backend = "boltdb"
+)
+
+// Default is the backend of a new log if none is configured.
+const Default = WAL
+
+// Backends lists the known backends in the order in which they are shown.
+func Backends() []Backend { return []Backend{WAL, BoltDB} }
+
+// Parse reads a backend's name as a user wrote it. The empty string is the
+// default.
+func Parse(s string) (Backend, error) {
+	if s == "" {
+		return Default, nil
+	}
+	var known []string
+	for _, b := range Backends() {
+		if s == string(b) {
+			return b, nil
+		}
+		known = append(known, fmt.Sprintf("%q", b))
+	}
+	return "", fmt.Errorf("%w %q: use one of %s", ErrUnknownBackend, s, strings.Join(known, ", "))
+}
+
+// String returns the name as it is configured.
+func (b Backend) String() string { return string(b) }
+
+// A Scrubber is a Store that can verify its files while it is in use.
+type Scrubber interface {
+	// Scrub reads the log's files from the disk rather than the page cache and verifies them. It returns a
+	// *vfs.CorruptError for the first damaged file. Damage to deleted entries and unused space is not an error.
+	//
+	// It reads in small steps and calls pace with the size of each. While pace runs, Scrub holds nothing that delays
+	// appends, truncations or Close. An error of pace or ctx stops it and is returned, as is ErrClosed after Close.
+	Scrub(ctx context.Context, pace func(bytes int) error) error
+}
+
+// A BatchSetter is a Store that can store several stable values atomically.
+type BatchSetter interface {
+	// SetAll stores values as Set does and numbers as SetUint64 does, at the cost of a single Set. After a crash,
+	// either all of them are stored or none is.
+	SetAll(values map[string][]byte, numbers map[string]uint64) error
+}
+
+// DroppedTail describes an incomplete last batch that Open removed from a log.
+type DroppedTail = walstore.DroppedTail
+
+// A TailReporter is a Store that reports when Open may have shortened its log.
+//
+// After a crash, a last batch with unwritten sectors is almost always a write that was never acknowledged. It can also be
+// an acknowledged batch of which the disk lost a sector, and the file does not show which. Open removes such a batch
+// and records that durably. The boltdb backend commits atomically and never removes one.
+type TailReporter interface {
+	// DroppedTail returns what was removed since the last ForgetDroppedTail, across restarts. It does no I/O.
+	DroppedTail() (tail DroppedTail, dropped bool)
+
+	// ForgetDroppedTail durably deletes the record. Call it once the log has caught up with a leader's.
+	ForgetDroppedTail() error
+}
+
+var (
+	// ErrUnknownBackend is returned by Parse and Open for a name that is not in Backends.
+	ErrUnknownBackend = errors.New("unknown raft log backend")
+
+	// ErrBothBackends is returned by Detect and Open if a directory holds both raft.db and a log in wal/. The files do
+	// not show which is newer, so an operator must decide.
+	ErrBothBackends = errors.New("two raft logs in one directory")
+
+	// ErrIncomplete is returned by Detect and Open if part of a log is missing or has an impossible size, for example
+	// segments without the database that lists them. Starting with an empty log instead would lose votes and
+	// acknowledged entries.
+	ErrIncomplete = errors.New("incomplete raft log")
+
+	// ErrNoLog is returned by OpenReadOnly for a directory without a log.
+	ErrNoLog = errors.New("no raft log")
+
+	// ErrLocked is returned by Open while another process has the log open, and by OpenReadOnly while an engine has it
+	// open.
+	ErrLocked = errors.New("raft log is in use by another process")
+
+	// ErrClosed is returned by every method after Close.
+	ErrClosed = fs.ErrClosed
+
+	// ErrKeyNotFound is returned by Get and GetUint64 for a key that was never
+	// set. Raft compares the text, so it must stay "not found".
+	ErrKeyNotFound = guard.ErrKeyNotFound
+)

@@ -1,14 +1,25 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package telemetry holds the process's metrics in memory, and serves them in Consul's JSON format and in the
+// Prometheus text format.
+//
+// hashicorp/raft records about twenty metrics per write in the global sink of go-metrics. The sinks of that package
+// build strings and take a global lock each time. This sink finds a metric without allocating and locks only that
+// metric, so that measuring adds no noticeable write latency.
+//
+// The package writes nothing to disk and starts no goroutine. A sample has a count, a sum, a sum of squares, a minimum
+// and a maximum. Some latencies also have a histogram.
 package telemetry
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"time"
 
 	metrics "github.com/hashicorp/go-metrics"
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Interval is the aggregation period of the JSON format, as in Consul.
@@ -235,3 +246,46 @@ func (s *Series) SetBool(b bool) {
 
 // AddDuration adds a sample in milliseconds.
 func (s *Series) AddDuration(d time.Duration) { s.Add(float64(d) / float64(time.Millisecond)) }
+
+// A sample of milliseconds also has a histogram if the catalogue lists its name with this suffix. The histogram is a
+// metric of its own, in seconds, so the sample keeps its name, type and unit.
+const histogramSuffix = ".seconds"
+
+// bounds are the upper bounds of the buckets, in milliseconds.
+var bounds = [...]float64{0.25, 0.5, 1, 2, 3, 5, 7.5, 10, 20, 30, 50, 75, 100, 200, 300, 500, 1000, 2500, 5000, 10000}
+
+// buckets counts measurements by the lowest bound that includes them.
+type buckets [len(bounds)]uint64
+
+// newBuckets returns nil for a sample without a histogram.
+func newBuckets(sample string) *buckets {
+	if !slices.ContainsFunc(catalogue, func(d Description) bool { return d.Name == sample+histogramSuffix }) {
+		return nil
+	}
+	return new(buckets)
+}
+
+func (b *buckets) add(ms float64) {
+	for i, bound := range &bounds {
+		if ms <= bound {
+			b[i]++
+			return
+		}
+	}
+}
+
+// histogram returns the histogram of a series, or nil.
+func (s *Series) histogram(labels, values []string) prometheus.Metric {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.buckets == nil {
+		return nil
+	}
+	cumulative, total := make(map[float64]uint64, len(bounds)), uint64(0)
+	for i, n := range s.mu.buckets {
+		total += n
+		cumulative[bounds[i]/1000] = total
+	}
+	name := s.name + histogramSuffix
+	return prometheus.MustNewConstHistogram(prometheus.NewDesc(promName(name), help(name), labels, nil), s.mu.count, s.mu.sum/1000, cumulative, values...)
+}

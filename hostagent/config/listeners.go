@@ -10,6 +10,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hashicorp/go-sockaddr/template"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // Listeners holds the listeners in addition to Config.HTTPAddress, Config.DNSAddress and TLS.HTTPSAddress, each of
@@ -257,4 +261,85 @@ func (c *Config) publicAddress() string {
 func unspecified(host string) bool {
 	ip := net.ParseIP(host)
 	return ip != nil && ip.IsUnspecified()
+}
+
+// findAddresses resolves Consul's address templates, such as {{ GetPrivateIP }} and {{ GetInterfaceIP "eth0" }}, to
+// addresses of this machine.
+func (f *File) findAddresses() error {
+	type templated struct {
+		key     string
+		address *string
+		several bool
+	}
+	all := []templated{
+		{"bind_addr", &f.BindAddr, false}, {"advertise_addr", &f.AdvertiseAddr, false}, {"client_addr", &f.ClientAddr, true},
+		{"addresses.http", &f.Addresses.HTTP, true}, {"addresses.https", &f.Addresses.HTTPS, true}, {"addresses.dns", &f.Addresses.DNS, true},
+	}
+	for i := range f.RetryJoin {
+		all = append(all, templated{"retry_join", &f.RetryJoin[i], false})
+	}
+	for _, t := range all {
+		if !strings.Contains(*t.address, "{{") {
+			continue
+		}
+		found, err := template.Parse(*t.address)
+		if err != nil {
+			return refuse(t.key, *t.address, err.Error(), "Specify an address of this machine.")
+		}
+		if found = strings.TrimSpace(found); found == "" || !t.several && strings.Contains(found, " ") {
+			return refuse(t.key, *t.address, "not exactly one address of this machine: "+found, "Specify the intended address.")
+		}
+		*t.address = found
+	}
+	return nil
+}
+
+// maxLocality limits the length of a locality, because each server sends it to the leader repeatedly.
+const maxLocality = 256
+
+// locality validates and returns the server's locality.
+func (f *File) locality() (string, error) {
+	if f.Locality == "" {
+		return "", nil
+	}
+	for part := range strings.SplitSeq(f.Locality, ",") {
+		if key, value, ok := strings.Cut(part, "="); !ok || key == "" || value == "" || len(f.Locality) > maxLocality {
+			return "", refuse("locality", f.Locality, "not a comma-separated list of KEY=VALUE pairs", "Use a value such as region=us-east4,zone=us-east4-a, with the widest scope first.")
+		}
+	}
+	return f.Locality, nil
+}
+
+// LoadBalancer is the block load_balancer.
+type LoadBalancer struct {
+	Address    string `json:"address,omitempty"`
+	HealthPort int    `json:"health_port,omitempty"`
+}
+
+// loadBalancer validates the block and copies it to c, whose listeners are set.
+func (f *File) loadBalancer(c *Config) error {
+	lb := agentapi.LoadBalancer{Address: f.LoadBalancer.Address, HealthPort: f.LoadBalancer.HealthPort}
+	if problems := (agentapi.Options{LoadBalancer: lb}).Problems(); len(problems) > 0 {
+		return f.withConfigKeys(problems[0])
+	}
+	ports := c.Ports
+	ports.DNS = f.Ports.DNS
+	if c.TLS != nil {
+		_, port, _ := net.SplitHostPort(c.TLS.HTTPSAddress) // validated
+		ports.HTTPS, _ = strconv.Atoi(port)
+	}
+	if e := lb.Check(ports, c.TLS != nil); e != nil {
+		return f.withConfigKeys(e)
+	}
+	c.LoadBalancer = lb
+	return nil
+}
+
+// dnsOptions validates dns_config, recursors and alt_domain, and sets them in c.
+func (f *File) dnsOptions(c *Config) error {
+	if problems := (agentapi.Options{DNSConfig: f.DNSConfig, Recursors: f.Recursors, AltDomain: f.AltDomain}).Problems(); len(problems) > 0 {
+		return f.withConfigKeys(problems[0])
+	}
+	c.DNSConfig, c.Recursors, c.AltDomain = f.DNSConfig, f.Recursors, f.AltDomain
+	return nil
 }

@@ -4,18 +4,24 @@
 package daemon
 
 import (
+	"crypto/tls"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config {
@@ -91,4 +97,106 @@ func maxSyncDefault(env *command.Env) (time.Duration, error) {
 			Next: "Set it to a duration such as 40s, or unset it.", Field: maxSyncVariable}
 	}
 	return d, nil
+}
+
+// datacenters converts the configuration of other datacenters, and loads their client certificates.
+func datacenters(all []config.OtherDatacenter) (out []node.Datacenter, err error) {
+	for _, d := range all {
+		to := node.Datacenter{Name: d.Name, Addresses: d.Addresses}
+		if d.CAFile != "" || d.CertFile != "" || d.KeyFile != "" {
+			b, err := pki.Scope{}.Load(pki.Paths{CA: d.CAFile, Cert: d.CertFile, Key: d.KeyFile}, pki.Identity{}, time.Now())
+			if err != nil {
+				return nil, &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("other_datacenters %q: %v", d.Name, err),
+					Next: "Set ca_file, cert_file and key_file to client credentials of that cluster: run holdfast cert create-client there.", Field: "other_datacenters"}
+			}
+			to.TLS = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: b.Pool(), Certificates: []tls.Certificate{b.Certificate()}}
+		}
+		out = append(out, to)
+	}
+	return out, nil
+}
+
+// dnsOptions converts dns_config, recursors and alt_domain for the engine.
+func dnsOptions(c *config.Config) node.DNSOptions {
+	duration := func(text string) time.Duration {
+		d, _ := time.ParseDuration(text) // validated; 0 if it is not set
+		return d
+	}
+	is := func(b *bool, value bool) bool { return b != nil && *b == value }
+	seconds := func(n int) time.Duration { return time.Duration(n) * time.Second }
+	d := &c.DNSConfig
+	o := node.DNSOptions{
+		AltDomain: c.AltDomain, Recursors: c.Recursors, RecursorTimeout: duration(d.RecursorTimeout), RandomRecursors: d.RecursorStrategy == "random",
+		NodeTTL: duration(d.NodeTTL), ServiceTTL: map[string]time.Duration{}, OnlyPassing: is(d.OnlyPassing, true),
+		UDPAnswerLimit: d.UDPAnswerLimit, EnableTruncate: is(d.EnableTruncate, true), ARecordLimit: d.ARecordLimit,
+		DisableCompression: is(d.DisableCompression, true), OmitNodeMeta: is(d.NodeMetaTXT, false),
+	}
+	o.Freshness.Leader, o.Freshness.MaxStale = is(d.AllowStale, false), duration(d.MaxStale)
+	o.SOA.Refresh, o.SOA.Retry, o.SOA.Expire, o.SOA.MinTTL = seconds(d.SOA.Refresh), seconds(d.SOA.Retry), seconds(d.SOA.Expire), seconds(d.SOA.MinTTL)
+	for service, ttl := range d.ServiceTTL {
+		o.ServiceTTL[service] = duration(ttl)
+	}
+	return o
+}
+
+// configuredMemory is the source of a limit that the configuration sets.
+const configuredMemory memlimit.Source = "limits.memory"
+
+// leastShare is the least memory that a server assumes when it shares a machine.
+const leastShare = 512 << 20
+
+// memoryOf returns the memory that an engine may use. Servers with loopback addresses are all on this machine, and each
+// has a copy of the data, so they divide its memory.
+func memoryOf(spec *agentapi.Spec, detected memlimit.Limit) memlimit.Limit {
+	if size, err := agentapi.ParseSize(spec.Limits.Memory); err == nil {
+		return memlimit.Limit{Bytes: size, Source: configuredMemory}
+	}
+	var local int64
+	for _, s := range spec.Servers {
+		if address, err := netip.ParseAddrPort(s.Address); err == nil && address.Addr().IsLoopback() {
+			local++
+		}
+	}
+	if detected.Source == memlimit.Machine && local > 1 {
+		detected.Bytes = max(detected.Bytes/local, min(detected.Bytes, leastShare))
+	}
+	return detected
+}
+
+// limitsOf converts a validated limits block.
+func limitsOf(l agentapi.Limits, memory int64) node.Limits {
+	out := node.Limits{Memory: memory, MaxConns: l.HTTPMaxConns, MaxConnsPerClient: l.HTTPMaxConnsPerClient}
+	out.DataQuota, _ = agentapi.ParseSize(l.DataQuota)         // 0 if it is omitted
+	out.BodyTimeout, _ = time.ParseDuration(l.HTTPBodyTimeout) // likewise
+	if r := l.RequestLimits; r.Mode == agentapi.EnforcingMode || r.Mode == agentapi.PermissiveMode {
+		out.Read, out.Write = node.Rate{Total: r.ReadRate, PerClient: r.ClientReadRate}, node.Rate{Total: r.WriteRate, PerClient: r.ClientWriteRate}
+		out.Permissive = r.Mode == agentapi.PermissiveMode
+	}
+	return out.WithDefaults()
+}
+
+func restrictionsOf(c *config.Config) httpapi.Restrictions {
+	a := &c.Access
+	return httpapi.Restrictions{
+		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost, EnableDebug: a.EnableDebug,
+		ACL: httpapi.ACLConfig{
+			Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
+			InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,
+			AgentToken: a.Tokens.Agent, RegistrationToken: a.Tokens.Registration, PersistTokens: a.PersistTokens, EnableKeyListPolicy: a.KeyListPolicy,
+		},
+	}
+}
+
+// unenforcedKeys describes the security keys that an engine on loopback starts without, and the misspelled ones that an
+// upgraded engine starts with.
+func unenforcedKeys(c *config.Config) (all []api.Problem) {
+	for _, u := range c.Unenforced {
+		all = append(all, api.Problem{Kind: string(health.Unenforced), What: "the security setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next})
+	}
+	for _, u := range c.Misspelled {
+		all = append(all, api.Problem{
+			Kind: string(health.Unenforced), What: "the setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next + ", and restart the engine",
+		})
+	}
+	return all
 }

@@ -14,7 +14,7 @@
 //
 // Every entry has a checksum (entry.go), and every commit records which entries exist (runs.go) and a checksum of terms
 // and votes (package boltfile). raft-boltdb ignores all three. Open adds them to whatever raft-boltdb has written
-// (protect.go). Before that, only damage to the structure or the encoding can be detected.
+// (reader.protect). Before that, only damage to the structure or the encoding can be detected.
 //
 // The store neither retries nor reopens itself. After an error it rejects writes; logstore.Store explains why.
 package boltstore

@@ -4,6 +4,7 @@
 package boltstore
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -214,4 +215,38 @@ func (s *Store) Close() error {
 		return nil
 	}
 	return s.log.Close()
+}
+
+// scrubStep is roughly how many bytes a scrub reads within one transaction.
+const scrubStep = 128 << 10
+
+// Scrub implements logstore.Scrubber. It covers the entries that the log has when it starts.
+func (s *Store) Scrub(ctx context.Context, pace func(bytes int) error) error {
+	last, err := s.LastIndex()
+	if err != nil {
+		return err
+	}
+	if err := guard.Step(ctx, s.Guard, pace, s.log.db.Scrub); err != nil {
+		return err
+	}
+	from, more := uint64(0), true
+	entries := func(v *boltfile.View, bytes func() int) error {
+		more = false
+		return s.log.walk(v, from, last, func(index, term uint64, value []byte) error {
+			if _, err := s.log.verify(v, index, term, value); err != nil {
+				return err
+			}
+			if bytes() >= scrubStep && index < last {
+				from, more = index+1, true
+				return boltfile.SkipRest
+			}
+			return nil
+		})
+	}
+	for more {
+		if err := guard.Step(ctx, s.Guard, pace, func() (int, error) { return s.log.db.ScrubView(entries) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }

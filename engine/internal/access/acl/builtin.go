@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 var builtin = []api.ACLPolicy{
@@ -33,4 +35,40 @@ func uniformPolicy(id, name, description string, access Access) api.ACLPolicy {
 	}
 	// Clients decode the hash as base64. Hexadecimal digits are valid base64 if their number is a multiple of four.
 	return api.ACLPolicy{ID: id, Name: name, Description: description, Rules: b.String(), Hash: HashSecret(b.String())[:32]}
+}
+
+// BootstrapResetIndex reports whether ACL bootstrap is closed, and the index that an operator needs to reopen it. It is
+// closed by its record or, as earlier versions wrote that only at a bootstrap, by any management token.
+func BootstrapResetIndex(c kv.Catalog) (index uint64, closed bool) {
+	if o, ok := c.Object(kv.ACL, BootstrapName); ok {
+		return o.ModifyIndex, true
+	}
+	for _, o := range c.Objects(kv.ACL, TokenPrefix) {
+		t := Decode[api.ACLToken](&o)
+		if Manages(c, &t) && (t.ExpirationTime == nil || time.Now().Before(*t.ExpirationTime)) {
+			return o.ModifyIndex, true
+		}
+	}
+	return 0, false
+}
+
+// Manages reports whether a token has the management policy, directly or through a role.
+func Manages(c kv.Catalog, t *api.ACLToken) bool {
+	return HasManagement(t.Policies) || slices.ContainsFunc(t.Roles, func(l api.ACLLink) bool {
+		role, _ := Role(c, l.ID)
+		return HasManagement(role.Policies)
+	})
+}
+
+// HasManagement reports whether the management policy is among the links.
+func HasManagement(policies []api.ACLLink) bool {
+	return slices.ContainsFunc(policies, func(l api.ACLLink) bool { return l.ID == ManagementID })
+}
+
+// ManagesAlone reports whether a token is a management token, and no other valid token is.
+func ManagesAlone(c kv.Catalog, t *api.ACLToken) bool {
+	return Manages(c, t) && !slices.ContainsFunc(c.Objects(kv.ACL, TokenPrefix), func(o kv.Object) bool {
+		other := Decode[api.ACLToken](&o)
+		return other.AccessorID != t.AccessorID && Manages(c, &other) && (other.ExpirationTime == nil || time.Now().Before(*other.ExpirationTime))
+	})
 }

@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // IDs and names that every cluster has.
@@ -117,3 +120,41 @@ func (i *Identity) CheckEntriesOf(node string, a Access) error {
 
 // OwnerName is the accessor of the owner of a node's machine. Authority does not resolve the owner's token.
 const OwnerName = "owner of the machine"
+
+// CheckAll is MayAll with an error. For a resource without names it is Check.
+func (i *Identity) CheckAll(r Resource, prefix string, a Access) error {
+	switch {
+	case !r.Named():
+		return i.Check(r, "", a)
+	case i.MayAll(r, prefix, a):
+		return nil
+	}
+	return fmt.Errorf("%w (required for every name with this prefix)", i.Denied(r, prefix, a))
+}
+
+// ExpandedToken is the response to /v1/acl/token/self?expanded. It has all that a client node needs to decide as a server does.
+type ExpandedToken struct {
+	api.ACLToken
+	ExpandedPolicies                                           []api.ACLPolicy
+	AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
+	// ExactRules is Mode.Exact. Consul and earlier versions do not send it.
+	ExactRules bool `json:",omitempty"`
+}
+
+// Expand returns a token with its policies in a datacenter, as resolved by a node.
+func Expand(c kv.Catalog, t *api.ACLToken, datacenter, node string, allows bool) ExpandedToken {
+	e := ExpandedToken{
+		ACLToken: *t, ExpandedPolicies: PoliciesOf(c, t, datacenter), ExactRules: modeOf(c.Settings(), allows).Exact,
+		AgentACLDefaultPolicy: "deny", AgentACLDownPolicy: "deny", ResolvedByAgent: node,
+	}
+	if allows {
+		e.AgentACLDefaultPolicy = "allow"
+	}
+	return e
+}
+
+// Identity returns the token's identity. It has no Mode.KeyList, because only servers list keys.
+func (e *ExpandedToken) Identity() *Identity {
+	mode := Mode{Allows: e.AgentACLDefaultPolicy == "allow", Exact: e.ExactRules}
+	return identityOf(&e.ACLToken, e.ExpandedPolicies, mode, new(Authority).mergeLocked)
+}

@@ -3,7 +3,13 @@
 
 package acl
 
-import "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+import (
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+)
 
 // Rule types. They are defined in package aclrules so that the provider can validate a policy without importing the
 // engine.
@@ -41,3 +47,17 @@ const (
 
 // Parse reads the rules of a policy.
 func Parse(text string) ([]Rule, error) { return aclrules.Parse(text) }
+
+// LogWarnings logs the first of a policy's rules that is unlikely to do what its author meant.
+func LogWarnings(log hclog.Logger, p *api.ACLPolicy) {
+	if warnings := aclrules.Warnings(p.Rules); len(warnings) > 0 {
+		log.Warn("an ACL policy has rules with an asterisk in the name", "policy", p.Name, "rules", len(warnings), "first", warnings[0])
+	}
+}
+
+// LogAllWarnings is LogWarnings for every stored policy, which an earlier version, a restore or a migration may have written.
+func LogAllWarnings(log hclog.Logger, c kv.Catalog) {
+	for _, o := range c.Objects(kv.ACL, PolicyPrefix) {
+		LogWarnings(log, new(Decode[api.ACLPolicy](&o)))
+	}
+}

@@ -1,6 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package admission decides which requests a node accepts, so that no client can exhaust it or starve the others.
+// docs/reference/limits.md describes the limits for users.
+//
+//	connection  package frontend counts it, and records its decision in a Conn
+//	request     Controller.Handler: request rates, blocking queries, memory for bodies
+//	write       Controller.Write: each client's share of the writes in flight
+//	command     Quota, on the leader: the size of the data
+//
+// Requests pass the same steps whether they come from an application, a client node or another datacenter. Every
+// decision is made before the raft log, so servers with different limits still have identical data.
 package admission
 
 import (
@@ -103,3 +113,48 @@ func (c *Controller) Problem(now time.Time) *api.Problem {
 }
 
 func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
+
+// Limits are the configurable limits of a node. The zero value imposes none, other than those that follow from the limit
+// of open files, and the default BodyTimeout.
+type Limits struct {
+	// Memory is how many bytes the node may use. It determines the default of DataQuota and MaxConns, and the size of
+	// buffers. It is not detected here, because one process may run several nodes.
+	Memory int64
+	// DataQuota is the size of the data, in bytes, at which a leader refuses to add more.
+	DataQuota int64
+	// MaxConns limits all HTTP connections, and MaxConnsPerClient those from one IP address.
+	MaxConns, MaxConnsPerClient int
+	// BodyTimeout is how long a client may take to send a request; 30 s by default.
+	BodyTimeout time.Duration
+
+	// Read and Write limit request rates. With Permissive, requests above a rate are counted but not refused.
+	Read, Write Rate
+	Permissive  bool
+}
+
+// A Rate is a limit in requests per second. Zero is unlimited.
+type Rate struct{ Total, PerClient int }
+
+// DefaultBodyTimeout is the default of Limits.BodyTimeout.
+const DefaultBodyTimeout = 30 * time.Second
+
+const (
+	// baseMemory is what a busy server needs in addition to its data.
+	baseMemory = 256 << 20
+	// connMemory is approximately what a connection with a blocking query occupies.
+	connMemory = 32 << 10
+)
+
+// WithDefaults returns l with the limits that derive from Memory.
+func (l Limits) WithDefaults() Limits {
+	if l.DataQuota == 0 {
+		l.DataQuota = max((l.Memory-baseMemory)/2, l.Memory/8) // a restore holds the old data and the new
+	}
+	if l.MaxConns == 0 {
+		l.MaxConns = int(l.Memory / connMemory)
+	}
+	if l.BodyTimeout == 0 {
+		l.BodyTimeout = DefaultBodyTimeout
+	}
+	return l
+}

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
@@ -122,4 +124,91 @@ func BodyError(err error) (status int, text string) {
 		return http.StatusRequestTimeout, "the request body did not arrive in time. Send it faster, or raise limits.http_body_timeout"
 	}
 	return http.StatusBadRequest, fmt.Sprintf("the request body could not be read: %v", err)
+}
+
+// A Limit names what a request exceeded. It is a label of the metric http.requests.limited.
+type Limit string
+
+// The limits that are answered with status 429.
+const (
+	MaxConns          Limit = "http_max_conns"
+	MaxConnsPerClient Limit = "http_max_conns_per_client"
+	BlockingQueries   Limit = "blocking_queries"
+	RequestBodies     Limit = "request_bodies"
+	WriteQueue        Limit = "write_queue"
+	ReadRate          Limit = "read_rate"
+	WriteRate         Limit = "write_rate"
+	ClientReadRate    Limit = "client_read_rate"
+	ClientWriteRate   Limit = "client_write_rate"
+)
+
+// RaiseMaxConns is the remedy for MaxConns.
+const RaiseMaxConns = "Raise the limit of open files (ulimit -n, LimitNOFILE of systemd) or limits.http_max_conns, or have clients share connections"
+
+// A Refusal is the error for a request that exceeded a limit. The request had no effect, and may be retried.
+type Refusal struct {
+	Limit Limit
+	Why   string // a clause with the value of the limit
+	Next  string // how to raise or avoid it
+}
+
+// Error implements error.
+func (r *Refusal) Error() string { return fmt.Sprintf("too many requests: %s. %s", r.Why, r.Next) }
+
+// Respond writes the refusal as status 429. Every limit recovers continuously, so clients may retry after a second.
+func (r *Refusal) Respond(w http.ResponseWriter) {
+	h, text := w.Header(), r.Error()
+	h.Set("Retry-After", "1")
+	h.Set("Content-Type", "text/plain; charset=utf-8")
+	h.Set("Content-Length", strconv.Itoa(len(text)))
+	h.Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(http.StatusTooManyRequests)
+	_, _ = w.Write([]byte(text)) // the client may have disconnected
+}
+
+// A budget divides a resource among clients. One client may take 7/8 of it; the rest is for clients that hold little.
+type budget struct {
+	capacity int64
+	refusal  *Refusal
+
+	mu struct {
+		sync.Mutex
+		total int64
+		held  map[Client]int64 // Invariant: the values are positive, and their sum is total
+	}
+}
+
+// newBudget returns nil if the capacity is 0, which means unlimited.
+func newBudget(capacity int64, refusal *Refusal) *budget {
+	if capacity == 0 {
+		return nil
+	}
+	b := &budget{capacity: capacity, refusal: refusal}
+	b.mu.held = map[Client]int64{}
+	return b
+}
+
+// take reserves n units if they are available to the client.
+func (b *budget) take(client Client, n int64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	held, limit := b.mu.held[client], b.capacity
+	if held > 0 && held+n > b.capacity/64 {
+		limit -= limit / 8
+	}
+	if b.mu.total+n > limit {
+		return false
+	}
+	b.mu.total += n
+	b.mu.held[client] += n
+	return true
+}
+
+func (b *budget) release(client Client, n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mu.total -= n
+	if b.mu.held[client] -= n; b.mu.held[client] == 0 {
+		delete(b.mu.held, client)
+	}
 }

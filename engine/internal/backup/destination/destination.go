@@ -14,6 +14,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -54,4 +55,13 @@ func Open(ctx context.Context, b options.Backup) (Store, error) {
 	default:
 		return directory(d.Path), nil
 	}
+}
+
+// SaveArchive atomically replaces a file with the archive that fill writes, after verify has read it back from the disk.
+func SaveArchive(ctx context.Context, name string, verify func(io.Reader) (*backup.Meta, error), fill func(io.Writer) error) (m *backup.Meta, err error) {
+	err = WriteFile(ctx, name, fill, func(r io.Reader) error {
+		m, err = verify(r)
+		return err
+	})
+	return m, err
 }

@@ -3,7 +3,15 @@
 
 package contract
 
-import "time"
+import (
+	"net"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+)
 
 // Members are the servers of a partition, as its leader sees them.
 type Members struct {
@@ -34,4 +42,57 @@ type Member struct {
 	Since               time.Time
 	Silent              time.Duration // since its latest acknowledgement
 	LastTerm, LastIndex uint64        // of its log; 0 if the leader does not know them yet
+}
+
+// SerfHealth is the ID of the health check that reports whether a node is alive.
+const SerfHealth = "serfHealth"
+
+// ServersName is the name of the service that all servers provide, and its ID on every node.
+const ServersName = "consul"
+
+// Registration returns the catalog entry of a server: its node, its serfHealth check and its service.
+func (m *Member) Registration(datacenter string) api.CatalogRegistration {
+	host, port := SplitAddress(m.Address)
+	r := NodeRegistration(m.Node, m.NodeID, host, datacenter, m.Alive)
+	r.Service = &api.NodeService{
+		ID: ServersName, Service: ServersName, Port: port,
+		Meta: map[string]string{"version": build.ConsulVersion, "holdfast_version": m.Version, "raft_version": "3", "non_voter": strconv.FormatBool(!m.Voter)},
+	}
+	return r
+}
+
+// NodeRegistration returns the catalog entry of a node with its serfHealth check.
+func NodeRegistration(node, id, host, datacenter string, alive bool) api.CatalogRegistration {
+	r := api.CatalogRegistration{
+		ID: id, Node: node, Address: host, Datacenter: datacenter,
+		TaggedAddresses: map[string]string{"lan": host, "wan": host},
+		NodeMeta:        NodeMeta(),
+		Check:           &api.HealthCheck{CheckID: SerfHealth, Name: "Serf Health Status", Status: api.HealthPassing, Output: "Agent alive and reachable"},
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		family := "ipv4"
+		if ip.Is6() {
+			family = "ipv6"
+		}
+		r.TaggedAddresses["lan_"+family], r.TaggedAddresses["wan_"+family] = host, host
+	}
+	if !alive {
+		r.Check.Status, r.Check.Output = api.HealthCritical, "Agent not live or unreachable"
+	}
+	return r
+}
+
+// SplitAddress splits host:port. The port is 0 if it is missing.
+func SplitAddress(address string) (host string, port int) {
+	host, text, err := net.SplitHostPort(address)
+	if err != nil {
+		return address, 0
+	}
+	port, _ = strconv.Atoi(text) // 0 for a named port
+	return host, port
+}
+
+// NodeMeta returns the metadata of a node. Clients compare its version with Consul's releases.
+func NodeMeta() map[string]string {
+	return map[string]string{"consul-network-segment": "", "consul-version": build.ConsulVersion}
 }

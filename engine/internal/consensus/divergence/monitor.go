@@ -1,9 +1,20 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package divergence decides whether the replicas of a partition differ. It has no clock, no
+// goroutines and no I/O.
+//
+// The leader appends a marker to the log. Each server that applies it hashes its state at that
+// index and exchanges the resulting [Digest] with every other server. Each server's [Monitor]
+// reaches its own conclusion, so the leader is checked like any other server.
+//
+// A server has diverged if a majority of all voters share a digest that differs from its own.
+// Unreachable voters and those that run an older version count toward the total, so the servers
+// that remain after a [Quarantine] are always a quorum.
 package divergence
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -243,4 +254,32 @@ func (m *Monitor) Status() Status {
 	}
 	slices.Sort(s.Matching)
 	return s
+}
+
+const quarantineVersion = 1
+
+// Quarantine records that a server's state differs from the majority's. It is immutable.
+type Quarantine struct {
+	Version  int    `json:"version"`
+	Own      Digest `json:"own"`
+	Majority Digest `json:"majority"`
+	// SupportedLevel is the newest format level of the binary that computed Own. 0.2.0 omits it.
+	SupportedLevel uint64 `json:"supported_level,omitempty"`
+}
+
+// Difference describes what differs.
+func (q *Quarantine) Difference() Difference {
+	return Difference{Index: q.Own.Index, Tables: q.Own.Diff(&q.Majority), Diverged: true}
+}
+
+// ParseQuarantine decodes the JSON encoding of a Quarantine.
+func ParseQuarantine(data []byte) (*Quarantine, error) {
+	var q Quarantine
+	if err := json.Unmarshal(data, &q); err != nil {
+		return nil, err
+	}
+	if q.Version != quarantineVersion {
+		return nil, fmt.Errorf("unsupported version %d: this binary supports version %d", q.Version, quarantineVersion)
+	}
+	return &q, nil
 }

@@ -1,6 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package raftlog contains the layers between raft and its log and snapshot stores.
+//
+// Guard corrects raft where its memory and its log disagree, and intercepts corrupt entries. Checkpoints
+// verifies the log against the leader's. Snapshots verifies the files of snapshots. Compactor limits the log in bytes,
+// writes and restores snapshots, and refuses new data before the disk is full.
 package raftlog
 
 import (
@@ -14,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // Raft compacts its log by the number of entries, but an entry may hold 1 MiB. The compactor also limits the log in bytes.
@@ -238,4 +244,17 @@ func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now 
 	}
 	c.next = now.Add(fullSnapshotInterval)
 	return true
+}
+
+// Metrics records a log store's metrics under a prefix.
+type Metrics string
+
+// IncrementCounter implements logstore.Metrics.
+func (s Metrics) IncrementCounter(name string, delta uint64) {
+	telemetry.Process().Counter(string(s) + name).Add(float64(delta))
+}
+
+// SetGauge implements logstore.Metrics.
+func (s Metrics) SetGauge(name string, val uint64) {
+	telemetry.Process().Gauge(string(s) + name).Set(float64(val))
 }

@@ -1,6 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package stores manages the disks of a server: it locks the stores, opens their side disks, and opens each store's raft
+// log behind a failover log. It applies the cluster's storage settings to all logs, and caches them for the next start.
+//
+// A store holds its identity (package store) and raft/<partition>/. A side disk, or another store, holds the log's journal
+// in side/<store>/<partition>/. Status and metrics come from memory, so they are available while every disk hangs.
 package stores
 
 import (
@@ -13,11 +18,16 @@ import (
 	"regexp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // ErrOrder means that a store holds the log of another partition than its position selects. Starting anyway would
@@ -172,4 +182,85 @@ func (s *openStore) describeDevice() string {
 		return "device unknown"
 	}
 	return s.mount.Device() + " on " + s.mount.Point
+}
+
+// Store is one store of the node.
+type Store struct {
+	Path string
+	// ID must match the identity file. If it is empty, the file's ID is used.
+	ID    string
+	Attrs []string
+}
+
+// Failover is wal_failover: where a store's log writes while its disk hangs.
+type Failover struct {
+	Mode string // side-disk | among-stores | disabled
+	Path string // for side-disk: an existing directory on a separate disk
+	// PrevPaths are directories that logs failed over to before. Their journals are replayed at the start, and not used
+	// afterwards.
+	PrevPaths []string
+	// JournalFileSize and JournalBudget limit a log's journal on the side disk, in bytes. 0 selects the default file
+	// size of package failover, and a journal that may fill the side disk up to a reserve.
+	JournalFileSize, JournalBudget int64
+}
+
+// Options configure a Set.
+type Options struct {
+	Cluster, ClusterID, Node, NodeID string
+	Stores                           []Store
+	Failover                         Failover
+	LogStore                         options.RaftLogStore
+	ConvertLog                       bool
+	// MaxSyncDefault is storage.max_sync_duration while the cluster does not set it; 0 selects the built-in default.
+	MaxSyncDefault time.Duration
+	OpenTimeout    time.Duration
+	Disks          Disks
+	// Fatal is called when a disk has hung for too long. The node must exit.
+	Fatal func(error)
+	// Dispensable reports whether the other servers are known to keep a healthy quorum without this one. Until then, a log
+	// continues on its side disk beyond storage.max_sync_duration. It may block until ctx is done.
+	Dispensable func(ctx context.Context) bool
+	Logger      hclog.Logger
+}
+
+// Disks opens the files of a node's logs. Implementations are safe for concurrent use.
+type Disks interface {
+	// FS returns the file system of dir, which is on a store or a side disk.
+	FS(dir string) vfs.FS
+	// OpenLog opens the log in dir, as logstore.Open does.
+	OpenLog(dir string, o logstore.Options) (s logstore.Store, warning string, err error)
+}
+
+// A Converter is a Disks that can move a log to another backend.
+type Converter interface {
+	// ConvertLog moves the log in dir, as logstore.Convert does.
+	ConvertLog(ctx context.Context, dir string, o logstore.Options) (logstore.Conversion, error)
+}
+
+// OSDisks are the disks of the operating system.
+type OSDisks struct{}
+
+// FS implements Disks.
+func (OSDisks) FS(string) vfs.FS { return vfs.OS{} }
+
+// OpenLog implements Disks.
+func (OSDisks) OpenLog(dir string, o logstore.Options) (logstore.Store, string, error) {
+	return logstore.Open(dir, o)
+}
+
+// ConvertLog implements Converter.
+func (OSDisks) ConvertLog(ctx context.Context, dir string, o logstore.Options) (logstore.Conversion, error) {
+	return logstore.Convert(ctx, dir, o)
+}
+
+// sizer is implemented by Disks that report their own sizes.
+type sizer interface {
+	// Size returns the capacity and free space of dir's disk, in bytes.
+	Size(dir string) (total, free int64, err error)
+}
+
+func statfs(dir string) (total, free int64, err error) {
+	var fs unix.Statfs_t
+	err = unix.Statfs(dir, &fs)
+	return int64(fs.Blocks) * fs.Bsize, int64(fs.Bavail) * fs.Bsize, err
 }

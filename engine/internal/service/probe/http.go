@@ -6,6 +6,7 @@ package probe
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -59,4 +60,43 @@ func (p Prober) httpRequest(ctx context.Context, c *servicedef.Check) (status, o
 		return api.HealthWarning, output
 	}
 	return api.HealthCritical, output
+}
+
+// net/http cannot send a PING frame on request. A frame is (RFC 9113, 4.1):
+//
+//	3 length │ 1 type │ 1 flags │ 4 stream │ payload
+const (
+	h2Preface  = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+	h2Settings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+	h2Request  = "\x00\x00\x08\x06\x00\x00\x00\x00\x00holdfast"
+	h2Ack      = "\x00\x00\x08\x06\x01\x00\x00\x00\x00" // the header of the response
+
+	h2MaxFrame = 16 << 10
+)
+
+func (p Prober) h2Ping(ctx context.Context, c *servicedef.Check) error {
+	var config *tls.Config
+	if c.H2PingUseTLS == nil || *c.H2PingUseTLS {
+		config = tlsConfig(c, "h2")
+	}
+	conn, err := p.dial(ctx, "tcp", c.H2PING, config)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	if _, err := io.WriteString(conn, h2Preface+h2Settings+h2Request); err != nil {
+		return err
+	}
+	for header := make([]byte, len(h2Ack)); ; {
+		if _, err := io.ReadFull(conn, header); err != nil || string(header) == h2Ack {
+			return err
+		}
+		length := int64(header[0])<<16 | int64(header[1])<<8 | int64(header[2])
+		if length > h2MaxFrame {
+			return errors.New("the response is not HTTP/2")
+		}
+		if _, err := io.CopyN(io.Discard, conn, length); err != nil {
+			return err
+		}
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // Times holds Consul's timing options. Zero values select the engine's defaults.
@@ -61,4 +63,61 @@ func (f *File) warnAboutDeadServers(c *Config) {
 	if clean := f.Autopilot.CleanupDeadServers; clean != nil && *clean {
 		c.Warnings = append(c.Warnings, "autopilot.cleanup_dead_servers: a server that stays unresponsive is demoted to a non-voter until it returns, and is never removed")
 	}
+}
+
+// Snapshots are Consul's raft_snapshot_threshold, raft_snapshot_interval and
+// raft_trailing_logs. Zero is the engine's default.
+type Snapshots struct {
+	Threshold uint64        `json:",omitempty"` // entries
+	Interval  time.Duration `json:",omitempty"`
+	Trailing  uint64        `json:",omitempty"` // entries
+}
+
+// minSnapshotInterval is the shortest snapshot interval that raft accepts.
+const minSnapshotInterval = 5 * time.Millisecond
+
+func (f *File) snapshots() (Snapshots, error) {
+	refuse := func(key string, value any, next string) (Snapshots, error) {
+		return Snapshots{}, &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("%s = %v", key, value), Next: next, Field: key}
+	}
+	if f.RaftSnapshotThreshold < 0 {
+		return refuse("raft_snapshot_threshold", f.RaftSnapshotThreshold, "Specify a number of log entries, such as 16384, or omit it.")
+	}
+	if f.RaftTrailingLogs < 0 {
+		return refuse("raft_trailing_logs", f.RaftTrailingLogs, "Specify a number of log entries, such as 10240, or omit it.")
+	}
+	s := Snapshots{Threshold: uint64(f.RaftSnapshotThreshold), Trailing: uint64(f.RaftTrailingLogs)}
+	if f.RaftSnapshotInterval != "" {
+		d, err := time.ParseDuration(f.RaftSnapshotInterval)
+		if err != nil || d < minSnapshotInterval {
+			return refuse("raft_snapshot_interval", f.RaftSnapshotInterval, "Specify a duration, such as 30s, or omit it.")
+		}
+		s.Interval = d
+	}
+	return s, nil
+}
+
+// limits validates the limits block and stores it in the spec.
+func (f *File) limits(c *Config) error {
+	o := agentapi.Options{Limits: f.Limits}
+	rates := &o.Limits.RequestLimits
+	for _, n := range []*int{&o.Limits.HTTPMaxConnsPerClient, &rates.ReadRate, &rates.WriteRate} {
+		*n = max(*n, 0) // in Consul, -1 means unlimited
+	}
+	if c.Client != nil {
+		o = o.ForClient()
+	}
+	if problems := o.Problems(); len(problems) > 0 {
+		return f.withConfigKeys(problems[0])
+	}
+	if rates.Mode == "" && *rates != (agentapi.RequestLimits{}) {
+		c.Warnings = append(c.Warnings, `limits.request_limits has no effect without mode = "enforcing" or "permissive"`)
+	}
+	if c.Client == nil && rates.Mode != agentapi.EnforcingMode && rates.Mode != agentapi.PermissiveMode {
+		for _, rate := range []string{"read_rate", "write_rate", "client_read_rate", "client_write_rate"} {
+			c.ignore(`its mode is neither "enforcing" nor "permissive"`, "limits.request_limits."+rate)
+		}
+	}
+	c.Limits = o.Limits
+	return nil
 }
