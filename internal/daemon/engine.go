@@ -42,12 +42,11 @@ key that cannot be enforced prevents startup, unless the engine listens on loopb
 The flags of "consul agent" set the same keys as in Consul, and override files. Those that are not
 listed below, such as -ui and -log-file, are accepted without effect. Keys:
 
-  node_name, cluster { name, id }, datacenter, bind_addr, advertise_addr, client_addr,
+  node_name, cluster { name, id }, bind_addr, advertise_addr, client_addr, locality
   http_hosts = ["name" …]            allowed host names of the plain HTTP API
-  addresses { http, https, dns }     several separated by spaces; unix://PATH with unix_sockets
+  unix_sockets                       for addresses of the form unix://PATH
   ports { server, http, https, dns, serf_lan }   -1 disables a listener
-  allow_plaintext = true             allow listeners without TLS on addresses other than loopback
-  service, services, check, checks, watches, node_meta, enable_local_script_checks, pid_file
+  service, services, check, checks, watches, enable_local_script_checks, pid_file
   server, bootstrap, bootstrap_expect,
   retry_join = ["host:port" …]       every server, or some of them with bootstrap_expect
   servers [{ name, address, voter }]  the same with names
@@ -56,24 +55,22 @@ listed below, such as -ui and -log-file, are accepted without effect. Keys:
     verification { enabled, interval }, boltdb { no_freelist_sync }, wal { segment_size_mb } }
   convert_log = true                 see below
   wal_failover = "among-stores" | "path=P" | "disabled", each with any number of ",prev_path=Q"
-  certs_dir, or ca_file, cert_file and key_file; verify_incoming, verify_incoming_https
+  certs_dir, or ca_file, cert_file and key_file; verify_incoming_https
   acl { enabled, default_policy, down_policy, tokens { initial_management, default, dns, agent_recovery } }
-  auto_encrypt { tls, token_file, allow_tls, cert_ttl }, advertise_reconnect_timeout
+  auto_encrypt { tls, token_file }, advertise_reconnect_timeout                for client nodes
   http_config { block_endpoints, allow_write_http_from }
-  enable_debug = true                serve /debug/pprof/ even if ACLs are disabled
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
     retain_age, credentials_file, recipients }   scheduled backups
   log_level, log_config_file
-  raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs
-  performance { raft_multiplier, rpc_hold_timeout, http_fast_path }
-  limits { memory, data_quota, http_max_conns, http_max_conns_per_client, http_body_timeout,
-    filter_max_cost, server_checks,
-    request_limits { mode, read_rate, write_rate, client_read_rate, client_write_rate } }
-  load_balancer { health_port, address }
-  leader_placement { mode = "auto"|"off", preferred_locality }, locality
-  session_ttl_min, default_query_time, max_query_time
   leave_on_terminate, skip_leave_on_interrupt = false, rejoin_after_leave      see below
-  encrypt, retry_interval, reconnect_timeout                                   gossip options
+  encrypt                                                                      the gossip key
+
+These keys are also attributes of holdfast_cluster:
+
+` + optionsHelp() + `
+
+An address may list several, separated by spaces. allow_plaintext = true allows listeners without
+TLS on addresses other than loopback. enable_debug = true serves /debug/pprof/ even if ACLs are disabled.
 
 An existing log keeps its backend, regardless of raft_logstore.backend. With -convert-log or
 convert_log = true, the engine converts it before serving, which takes about a second. Restart one

@@ -6,8 +6,11 @@ package daemon
 import (
 	"errors"
 	"flag"
+	"reflect"
 	"strconv"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // A flagKind is how the values of a flag become that of its key.
@@ -110,4 +113,47 @@ func defineConsulFlags(flags *flag.FlagSet) map[string]any {
 		})
 	}
 	return tree
+}
+
+// optionsHelp lists the keys of agentapi.Options that the engine reads: first the plain ones, then one block per line.
+func optionsHelp() string {
+	var plain, lines []string
+	for _, key := range optionKeys(reflect.TypeFor[agentapi.Options]()) {
+		if strings.Contains(key, "{") {
+			lines = append(lines, wrapKeys(key))
+		} else {
+			plain = append(plain, key)
+		}
+	}
+	return wrapKeys(strings.Join(plain, ", ")) + "\n" + strings.Join(lines, "\n")
+}
+
+// optionKeys returns the keys of a struct of options. A block is followed by its own keys.
+func optionKeys(t reflect.Type) (keys []string) {
+	for f := range t.Fields() {
+		key := f.Tag.Get("tfsdk")
+		switch {
+		case f.Tag.Get("on") == "agent":
+			continue
+		case f.Type.Kind() == reflect.Struct:
+			key += " { " + strings.Join(optionKeys(f.Type), ", ") + " }"
+		case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
+			key += " [{ " + strings.Join(optionKeys(f.Type.Elem()), ", ") + " }]"
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// wrapKeys indents a list of keys, and breaks it after commas to fit the width of the help.
+func wrapKeys(list string) string {
+	const width = 100
+	text := "  "
+	for part := range strings.SplitAfterSeq(list, ", ") {
+		if len(text)-strings.LastIndexByte(text, '\n')+len(part) > width {
+			text = strings.TrimSuffix(text, " ") + "\n    "
+		}
+		text += part
+	}
+	return text
 }

@@ -1,0 +1,61 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"reflect"
+	"regexp"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+)
+
+// An option without code of its own reaches the node through Config.Options alone. config.TestPlainOptions covers the way
+// from a spec to the configuration. This test fails if nodeConfig omits the assignment.
+func TestOptionsReachTheNode(t *testing.T) {
+	c := &config.Config{Spec: new(agentapi.Spec)}
+	fill(reflect.ValueOf(&c.Options).Elem())
+	if diff := cmp.Diff(c.Options, nodeConfig(c, "test", nil).Options); diff != "" {
+		t.Errorf("-configured +passed to the node:\n%s", diff)
+	}
+}
+
+// fill sets every field to a value other than its zero value.
+func fill(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Struct:
+		for _, field := range v.Fields() {
+			fill(field)
+		}
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+	case reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+	case reflect.String:
+		v.SetString("1")
+	default:
+		v.SetInt(1)
+	}
+}
+
+func TestHelpListsOptions(t *testing.T) {
+	var check func(reflect.Type)
+	check = func(block reflect.Type) {
+		for f := range block.Fields() {
+			key, read := f.Tag.Get("tfsdk"), f.Tag.Get("on") != "agent"
+			if listed := regexp.MustCompile(`\b` + key + `\b`).MatchString(engineCommand.Help); listed != read {
+				t.Errorf("%s: listed = %t, but read by the engine = %t", key, listed, read)
+			}
+			if read && f.Type.Kind() == reflect.Struct {
+				check(f.Type)
+			}
+		}
+	}
+	check(reflect.TypeFor[agentapi.Options]())
+}
