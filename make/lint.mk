@@ -18,7 +18,8 @@ $(BIN)/tfplugindocs: tools/go.mod tools/go.sum
 	cd tools && $(GO) build -o $@ github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs
 
 .PHONY: generate
-generate: build terraform $(BIN)/tfplugindocs ### generate docs/ from the schema, templates, examples and command help
+generate: build terraform $(BIN)/tfplugindocs ### generate docs/ from the schema, templates, examples and command help, and the fields of new options
+	@$(GO) test -count=1 -run Generated ./internal/resources/cluster/model -update
 	@scripts/docs.sh "$(TERRAFORM)" $(BIN)/tfplugindocs
 	@$(GO) test -count=1 -run Generated ./docs/reference -update
 

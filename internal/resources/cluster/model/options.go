@@ -20,36 +20,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// optionValues holds the attributes of agentapi.Options, which may be unknown. The framework requires a field for each.
-type optionValues struct {
-	Datacenter            types.String `tfsdk:"datacenter"`
-	OtherDatacenters      types.List   `tfsdk:"other_datacenters"`
-	Domain                types.String `tfsdk:"domain"`
-	Addresses             types.Object `tfsdk:"addresses"`
-	AllowPlaintext        types.Bool   `tfsdk:"allow_plaintext"`
-	NodeMeta              types.Map    `tfsdk:"node_meta"`
-	VerifyIncoming        types.Bool   `tfsdk:"verify_incoming"`
-	Performance           types.Object `tfsdk:"performance"`
-	Limits                types.Object `tfsdk:"limits"`
-	LoadBalancer          types.Object `tfsdk:"load_balancer"`
-	LeaderPlacement       types.Object `tfsdk:"leader_placement"`
-	AltDomain             types.String `tfsdk:"alt_domain"`
-	Recursors             types.List   `tfsdk:"recursors"`
-	DNSConfig             types.Object `tfsdk:"dns_config"`
-	RaftSnapshotThreshold types.Int64  `tfsdk:"raft_snapshot_threshold"`
-	RaftSnapshotInterval  types.String `tfsdk:"raft_snapshot_interval"`
-	RaftTrailingLogs      types.Int64  `tfsdk:"raft_trailing_logs"`
-	SessionTTLMin         types.String `tfsdk:"session_ttl_min"`
-	DefaultQueryTime      types.String `tfsdk:"default_query_time"`
-	MaxQueryTime          types.String `tfsdk:"max_query_time"`
-	RetryInterval         types.String `tfsdk:"retry_interval"`
-	ReconnectTimeout      types.String `tfsdk:"reconnect_timeout"`
-	GossipKeyVersion      types.String `tfsdk:"gossip_key_version"`
-	AutoEncrypt           types.Object `tfsdk:"auto_encrypt"`
-	EnableDebug           types.Bool   `tfsdk:"enable_debug"`
-	LogSinks              types.List   `tfsdk:"log_sinks"`
-}
-
 var optionsType = schema.SingleNestedAttribute{Attributes: optionAttributes()}.GetType().(types.ObjectType) //nolint:forcetypeassert // it is an object
 
 // options returns the options that are fully known, and whether all are.
