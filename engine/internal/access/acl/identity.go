@@ -57,7 +57,7 @@ func (i *Identity) May(r Resource, name string, a Access) bool {
 		return true
 	}
 	is := i.rules.access(r, name)
-	if is == Unsaid {
+	if is == Unspecified {
 		is = i.defaultAccess(r)
 	}
 	return is >= a

@@ -21,11 +21,11 @@ type (
 
 // Access levels.
 const (
-	Unsaid = aclrules.Unspecified
-	Deny   = aclrules.Deny
-	Read   = aclrules.Read
-	List   = aclrules.List
-	Write  = aclrules.Write
+	Unspecified = aclrules.Unspecified
+	Deny        = aclrules.Deny
+	Read        = aclrules.Read
+	List        = aclrules.List
+	Write       = aclrules.Write
 )
 
 // Resources that rules apply to.

@@ -74,7 +74,7 @@ func (s *Set) comparesSpelling(r Resource, name, folded string) bool {
 	return s.mode.Exact && (name != folded || s.spelled[r] != s.folded[r])
 }
 
-// access returns what the rules grant for a name, or Unsaid if the default policy decides.
+// access returns what the rules grant for a name, or Unspecified if the default policy decides.
 func (s *Set) access(r Resource, name string) Access {
 	if !r.Named() {
 		return s.whole[r]
@@ -85,7 +85,7 @@ func (s *Set) access(r Resource, name string) Access {
 		return a
 	}
 	spelled := s.spelled[r].access(name)
-	if spelled == Unsaid && s.mode.Allows && r != Enroll {
+	if spelled == Unspecified && s.mode.Allows && r != Enroll {
 		return a // the default grants everything, so it restricts nothing
 	}
 	return min(a, spelled) // a rule that matches the spelling also matches when folded

@@ -44,9 +44,9 @@ type Options struct {
 	Issuer Issuer
 	// Cluster returns the nodes of the cluster, from a state as recent as the leader's.
 	Cluster func(context.Context) (Cluster, error)
-	// Who resolves a token. The identity is nil while ACLs are disabled.
-	Who    func(ctx context.Context, secret string) (*acl.Identity, error)
-	Logger hclog.Logger
+	// ResolveToken resolves a token. The identity is nil while ACLs are disabled.
+	ResolveToken func(ctx context.Context, secret string) (*acl.Identity, error)
+	Logger       hclog.Logger
 }
 
 const (
@@ -148,7 +148,7 @@ func (s *Service) issue(ctx context.Context, req enrollproto.Request, from strin
 
 func (s *Service) authorize(ctx context.Context, req enrollproto.Request) (*acl.Identity, error) {
 	const newToken = "Create a token with an enroll_prefix rule, and write its secret to auto_encrypt.token_file."
-	id, err := s.opts.Who(ctx, req.Token)
+	id, err := s.opts.ResolveToken(ctx, req.Token)
 	switch {
 	case errors.Is(err, acl.ErrUnknown):
 		return nil, &enrollproto.Refusal{Why: "the token does not exist or has expired", Next: newToken}

@@ -106,3 +106,8 @@ func permissionsFor(catalog kv.Catalog, ops []kv.TxnOp, presented bool) (needed 
 func degrades(was, next string) bool {
 	return next == api.HealthCritical || was == api.HealthPassing && next == api.HealthWarning
 }
+
+// ResolveToken implements localstate.ACLs. It is Who, whose name the released httpapi.Access requires.
+func (a *Resolver) ResolveToken(ctx context.Context, secret string) (*acl.Identity, error) {
+	return a.Who(ctx, secret)
+}

@@ -58,7 +58,7 @@ func (a serviceACLs) Enforcement() acl.Enforcement {
 	return e
 }
 
-// Who implements localstate.ACLs. Like the servers, it knows nothing of this node's owner and recovery tokens.
-func (a serviceACLs) Who(ctx context.Context, secret string) (*acl.Identity, error) {
+// ResolveToken implements localstate.ACLs. Like the servers, it knows nothing of this node's owner and recovery tokens.
+func (a serviceACLs) ResolveToken(ctx context.Context, secret string) (*acl.Identity, error) {
 	return a.tokens.lookUp(ctx, secret)
 }

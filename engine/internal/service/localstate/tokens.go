@@ -21,7 +21,7 @@ import (
 type ACLs interface {
 	// Enforcement must not block.
 	Enforcement() acl.Enforcement
-	Who(ctx context.Context, secret string) (*acl.Identity, error)
+	ResolveToken(ctx context.Context, secret string) (*acl.Identity, error)
 }
 
 // A token is the secret with which an entry is written to the catalog. source describes where it was configured, for
@@ -146,7 +146,7 @@ func (a *Agent) findUnpermitted() (map[key]denial, error) {
 	a.mu.Unlock()
 	for secret, entries := range bySecret {
 		ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
-		id, err := a.cfg.ACLs.Who(ctx, secret)
+		id, err := a.cfg.ACLs.ResolveToken(ctx, secret)
 		cancel()
 		if err != nil && !acl.Refused(err) {
 			return nil, err

@@ -107,7 +107,7 @@ type oneToken struct{ settings kv.Settings }
 
 func (c oneToken) Enforcement() acl.Enforcement { return acl.EnforcementOf(c.settings) }
 
-func (oneToken) Who(_ context.Context, secret string) (*acl.Identity, error) {
+func (oneToken) ResolveToken(_ context.Context, secret string) (*acl.Identity, error) {
 	if secret != "valid" {
 		return nil, acl.ErrUnknown
 	}
@@ -169,15 +169,15 @@ func TestRefusedChecksReturnWithTheirService(t *testing.T) {
 	})
 }
 
-// countedLookups counts the calls of Who.
+// countedLookups counts the calls of ResolveToken.
 type countedLookups struct {
 	oneToken
 	calls *atomic.Int32
 }
 
-func (c countedLookups) Who(ctx context.Context, secret string) (*acl.Identity, error) {
+func (c countedLookups) ResolveToken(ctx context.Context, secret string) (*acl.Identity, error) {
 	c.calls.Add(1)
-	return c.oneToken.Who(ctx, secret)
+	return c.oneToken.ResolveToken(ctx, secret)
 }
 
 // After an upgrade, every node of a cluster may have services without a token, for as long as they run.
