@@ -31,7 +31,10 @@ type tokenCache struct {
 	// node is this node's name, and config its acl block.
 	node   string
 	config acl.Config
-	mu     struct {
+	// lookups are the checks in progress for lookUp, and confirmations those for Exists, by the hash of the secret.
+	lookups, confirmations flights[*acl.Identity]
+
+	mu struct {
 		sync.Mutex
 		mode   aclMode
 		seen   [aclOff]time.Time   // when a server last reported each stricter mode
@@ -123,9 +126,10 @@ func (a *tokenCache) learn(ctx context.Context) {
 	}
 }
 
-// Expire makes the next use of a token consult the servers.
+// Expire makes the next use of a token consult the servers, with a check that starts after this call.
 func (a *tokenCache) Expire(secret string) {
 	hash := acl.HashSecret(secret)
+	a.lookups.forget(hash)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if was, ok := a.mu.known[hash]; ok {
@@ -142,9 +146,13 @@ func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
 	if exists || off {
 		return exists
 	}
-	ctx, cancel := context.WithTimeout(ctx, tokenTime)
-	defer cancel()
-	if id, _, _ := resolveToken(ctx, a.relay, "cluster", secret); id == nil { // the request itself reports the error
+	id, _, _ := a.confirmations.do(ctx, hash, func(ctx context.Context) (*acl.Identity, error) {
+		ctx, cancel := context.WithTimeout(ctx, tokenTime)
+		defer cancel()
+		id, _, err := resolveToken(ctx, a.relay, "cluster", secret)
+		return id, err
+	})
+	if id == nil { // the request itself reports the error
 		return false
 	}
 	a.mu.Lock()
@@ -156,7 +164,7 @@ func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
 	return true
 }
 
-// lookUp returns a token's identity from the cache or the servers.
+// lookUp returns a token's identity from the cache or the servers. Concurrent callers share one check.
 func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, error) {
 	hash, timeout := acl.HashSecret(secret), peernet.HandshakeTimeout
 	a.mu.Lock()
@@ -168,6 +176,16 @@ func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, 
 	if known && time.Now().Before(was.until) && !was.id.Expired(time.Now()) {
 		return was.id, nil
 	}
+	check := func(ctx context.Context) (*acl.Identity, error) { return a.check(ctx, secret, timeout) }
+	id, joined, err := a.lookups.do(ctx, hash, check)
+	if joined && errors.Is(err, acl.ErrUnknown) { // the token may have been created since that check started
+		id, _, err = a.lookups.do(ctx, hash, check)
+	}
+	return id, err
+}
+
+// check resolves a token at the servers, and applies the down policy if none responds in time.
+func (a *tokenCache) check(ctx context.Context, secret string, timeout time.Duration) (*acl.Identity, error) {
 	bound, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	id, err := a.resolve(bound, secret, true)
@@ -176,7 +194,8 @@ func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, 
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch was, known = a.mu.known[hash]; {
+	hash := acl.HashSecret(secret)
+	switch was, known := a.mu.known[hash]; {
 	case errors.Is(err, acl.ErrUnknown), errors.Is(err, contract.ErrSetupPending):
 		delete(a.mu.known, hash)
 		return nil, err

@@ -1,0 +1,154 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+const checkTime = 100 * time.Millisecond
+
+// slowTokens is a server that decides about a token when the check arrives, and responds after checkTime. A token's
+// accessor is its secret.
+type slowTokens struct {
+	missing          atomic.Bool // no token exists
+	checks, canceled atomic.Int32
+}
+
+// RoundTrip implements http.RoundTripper.
+func (s *slowTokens) RoundTrip(req *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	if req.URL.Path != "/v1/acl/token/self" {
+		return w.Result(), nil
+	}
+	s.checks.Add(1)
+	if s.missing.Load() {
+		w.WriteHeader(http.StatusForbidden)
+	}
+	if !retry.Sleep(req.Context(), checkTime) {
+		s.canceled.Add(1)
+		return nil, req.Context().Err()
+	}
+	fmt.Fprintf(w, `{"AccessorID": %q, "AgentACLDefaultPolicy": "deny"}`, req.Header.Get("X-Consul-Token"))
+	return w.Result(), nil
+}
+
+func withSlowTokens(t *testing.T, test func(*testing.T, *slowTokens, *tokenCache)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowTokens{}
+		test(t, s, &tokenCache{relay: &relay.Relay{
+			Context: t.Context(), Servers: func() []string { return []string{"a"} }, Transport: s, Window: 7 * time.Second, Logger: hclog.NewNullLogger(),
+		}})
+	})
+}
+
+// startCheck returns once a check of the token is in flight. The channel receives its error.
+func startCheck(ctx context.Context, a *tokenCache) <-chan error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := a.Who(ctx, "token")
+		done <- err
+	}()
+	synctest.Wait()
+	return done
+}
+
+// The test fails if flights.do never joins a call.
+func TestTokenChecksAreCoalesced(t *testing.T) {
+	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+		concurrently := func(what string, want int32, ok func(secret string) bool) {
+			t.Helper()
+			var wg sync.WaitGroup
+			for i := range 200 {
+				wg.Go(func() {
+					if secret := fmt.Sprint("token-", i%2); !ok(secret) {
+						t.Errorf("%s: the result for %s is wrong", what, secret)
+					}
+				})
+			}
+			wg.Wait()
+			if got := s.checks.Swap(0); got != want {
+				t.Errorf("%s: the server received %d checks of two tokens, want %d", what, got, want)
+			}
+			time.Sleep(tokenTime)
+		}
+		resolves := func(secret string) bool {
+			id, err := a.Who(t.Context(), secret)
+			return err == nil && id.Accessor == secret
+		}
+		concurrently("first use", 2, resolves)
+		concurrently("expired entries", 2, resolves)
+		concurrently("admission", 2, func(secret string) bool { return a.Exists(t.Context(), secret) })
+		s.missing.Store(true)
+		concurrently("deleted tokens", 4, func(secret string) bool {
+			_, err := a.Who(t.Context(), secret)
+			return errors.Is(err, acl.ErrUnknown)
+		})
+	})
+}
+
+// The test fails without flights.forget.
+func TestWriteDoesNotShareAnEarlierTokenCheck(t *testing.T) {
+	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+		read := startCheck(t.Context(), a)
+		s.missing.Store(true)
+		a.Expire("token")
+		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
+			t.Errorf("the deleted token resolves with the error %v", err)
+		}
+		<-read
+	})
+}
+
+// The test fails if lookUp accepts the refusal of a check that it joined.
+func TestNewTokenIsNotRefusedByAnEarlierCheck(t *testing.T) {
+	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+		s.missing.Store(true)
+		early := startCheck(t.Context(), a)
+		s.missing.Store(false)
+		if _, err := a.Who(t.Context(), "token"); err != nil {
+			t.Error(err)
+		}
+		<-early
+	})
+}
+
+func TestTokenCheckLastsAsLongAsItsCallers(t *testing.T) {
+	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+		ctx, cancel := context.WithCancel(t.Context())
+		leaves, stays := startCheck(ctx, a), startCheck(t.Context(), a)
+		cancel()
+		if left, stayed := <-leaves, <-stays; !errors.Is(left, context.Canceled) || stayed != nil {
+			t.Errorf("the caller that left got %v, and the other one %v", left, stayed)
+		}
+
+		time.Sleep(tokenTime)
+		s.missing.Store(true)
+		ctx, cancel = context.WithCancel(t.Context())
+		leaves = startCheck(ctx, a)
+		cancel()
+		<-leaves
+		if synctest.Wait(); s.canceled.Load() != 1 {
+			t.Errorf("%d checks were canceled, want the one without callers", s.canceled.Load())
+		}
+		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
+			t.Errorf("after a canceled check, the deleted token resolves with the error %v", err)
+		}
+	})
+}
