@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -132,6 +133,8 @@ func TestFailover(t *testing.T) {
 		{name: "watch, cut off with an older server", request: watch, a: stuck, at: 60 * s, then: server(404, "", hangs), b: hangs, want: textNoLeader, within: 70 * s},
 		{name: "watch, one partition leaderless", request: watch, a: server(503, "x", after(6*s, noLeader)), b: server(503, "x", hangs), want: textNoLeader, within: 6 * s},
 		{name: "watch, always declined", request: watch, a: healthy(after(s, responds(503, ""))), b: refuses, want: textNoLeader, within: 10 * s},
+		{name: "watch, connection breaks late", request: watch, a: healthy(after(60*s, breaks)), b: refuses, at: 59 * s, then: healthy(after(s, responds(200, "a"))), want: "a", within: 62 * s},
+		{name: "watch, one connection lost", request: watch, a: stuck, b: good, want: "b", within: 340 * s},
 		{name: "stale watch without a leader", request: watch + "&stale", a: server(503, "", blocks), b: refuses, want: "unchanged", within: 300 * s},
 		{name: "slow restore", request: "PUT /v1/snapshot", a: healthy(after(600*s, responds(200, "a"))), b: good, want: "a", within: 600 * s},
 
@@ -234,7 +237,7 @@ func TestMembers(t *testing.T) {
 				n.Store(name, b)
 			}
 			time.Sleep(20 * time.Second)
-			if diff := cmp.Diff(step.want, m.List()); diff != "" || m.Ready() != step.ready {
+			if diff := cmp.Diff(step.want, slices.Sorted(slices.Values(m.List()))); diff != "" || m.Ready() != step.ready {
 				t.Errorf("%s: ready is %v; members (-want +got):\n%s", step.name, m.Ready(), diff)
 			}
 		}

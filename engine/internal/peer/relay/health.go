@@ -70,8 +70,10 @@ func (r *Relay) Ready(ctx context.Context) bool {
 func (r *Relay) choose(ctx context.Context, excluded []string) (server string, best health) {
 	servers := slices.DeleteFunc(slices.Clone(r.Servers()), func(s string) bool { return slices.Contains(excluded, s) })
 	r.mu.Lock()
-	if i := slices.Index(servers, r.mu.current); i > 0 {
-		servers[0], servers[i] = servers[i], servers[0]
+	was := r.mu.current
+	if i := slices.Index(servers, was); i > 0 {
+		copy(servers[1:], servers[:i])
+		servers[0] = was
 	}
 	r.mu.Unlock()
 	for _, s := range servers { // start the probes together, so that their timeouts do not add up
@@ -84,13 +86,20 @@ func (r *Relay) choose(ctx context.Context, excluded []string) (server string, b
 			server, best = s, h
 		}
 		if best == ready {
-			r.mu.Lock()
-			r.mu.current = server
-			r.mu.Unlock()
+			r.replace(was, server)
 			break
 		}
 	}
 	return server, best
+}
+
+// replace makes a server the current one, unless the current one is no longer was.
+func (r *Relay) replace(was, server string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.mu.current == was {
+		r.mu.current = server
+	}
 }
 
 // probed returns a recent result for a server, and waits for a probe if necessary.

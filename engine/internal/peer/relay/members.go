@@ -24,6 +24,8 @@ const (
 // configured address at first, and from the servers on the list afterwards.
 type Members struct {
 	Relay *Relay
+	// Node is this node's name, which determines the order of the list.
+	Node string
 	// Seeds returns the configured addresses.
 	Seeds func(context.Context) []string
 	// Gossiped returns the node names, by address, of the live nodes that claim to be servers.
@@ -35,7 +37,7 @@ type Members struct {
 	names   map[string]string // of the members, by address; used by Run only
 }
 
-// List returns the members' addresses.
+// List returns the members' addresses, in this node's order of preference.
 func (m *Members) List() []string {
 	if list := m.list.Load(); list != nil {
 		return *list
@@ -46,8 +48,11 @@ func (m *Members) List() []string {
 // Ready reports whether a member was ready at the last check. It does not block.
 func (m *Members) Ready() bool { return m.ready.Load() }
 
-// Run keeps the list current until ctx is canceled.
+// Run keeps the list current, and the relay on a preferred server, until ctx is canceled.
 func (m *Members) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { m.Relay.rebalance(ctx) })
 	var read, searched time.Time
 	for backoff := pause; ctx.Err() == nil; {
 		m.learnNames()
@@ -123,7 +128,7 @@ func (m *Members) peers(ctx context.Context, server string) (peers []string) {
 		m.Relay.Logger.Debug("cannot read the raft configuration", "server", server, "error", err)
 		return nil
 	}
-	return peers
+	return ranked(m.Node, peers)
 }
 
 // Leader returns the address of a server that has applied every write acknowledged before the call. It retries until ctx is canceled.

@@ -50,19 +50,19 @@ func (r *Relay) testPath(server string, previous error) error {
 }
 
 // Problems reports the failing links from a client node to its servers.
-func (m *Members) Problems(node string) (found []api.Problem) {
+func (m *Members) Problems() (found []api.Problem) {
 	const next = "Check the routes, MTU, firewall rules and certificates between them"
 	m.Relay.mu.Lock()
 	defer m.Relay.mu.Unlock()
 	for _, server := range slices.Sorted(maps.Keys(m.Relay.mu.probes)) {
 		if p := m.Relay.mu.probes[server]; p.pathErr != nil && time.Since(p.at) < 2*probeTTL {
 			found = append(found, api.Problem{
-				What: fmt.Sprintf("the link from node %s to the server at %s fails", node, server), Why: p.pathErr.Error(), Next: next, Failing: !m.Ready(),
+				What: fmt.Sprintf("the link from node %s to the server at %s fails", m.Node, server), Why: p.pathErr.Error(), Next: next, Failing: !m.Ready(),
 			})
 		}
 	}
 	if !m.reached.Load() {
-		found = append(found, api.Problem{What: fmt.Sprintf("the links from node %s to all servers fail", node), Why: "no server responds", Next: next, Failing: true})
+		found = append(found, api.Problem{What: fmt.Sprintf("the links from node %s to all servers fail", m.Node), Why: "no server responds", Next: next, Failing: true})
 	}
 	for i := range found {
 		found[i].Kind = string(verdict.LinkFailed)

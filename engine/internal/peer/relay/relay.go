@@ -5,6 +5,7 @@
 //
 // The relay probes the server that it uses (health.go), and moves requests to another one when that server becomes unresponsive, loses
 // its leader or is no longer ready (send.go). A write is sent again only if it has a number, by which the cluster applies it once.
+// Each client node prefers the servers in its own order, and returns to a preferred one that has recovered (spread.go).
 //
 // A write has one of three outcomes: its result, an error that means nothing was written, or "the outcome of the write is unknown".
 // Once an attempt may have been applied, only the result stored in the log replaces the third (protocol.go).
@@ -30,7 +31,7 @@ const writeTime = 5 * time.Minute
 
 // Relay is an http.Handler and an http.RoundTripper. Set all fields before its first use.
 //
-// Goroutines: at most one probe per server, and one watchdog per slow request. All exit when Context is canceled.
+// Goroutines: at most one probe and one monitor per server, and one watchdog per slow request. All exit when Context is canceled.
 type Relay struct {
 	// Context is canceled when the node stops.
 	Context context.Context
@@ -55,8 +56,9 @@ type Relay struct {
 
 	mu struct {
 		sync.Mutex
-		current string // the server that was chosen last
-		probes  map[string]*probe
+		current  string // the server that was chosen last
+		probes   map[string]*probe
+		monitors map[string]*monitor
 	}
 }
 

@@ -121,7 +121,14 @@ func (q *request) timeout(window time.Duration) time.Duration {
 	return d
 }
 
-func (q *request) markServed() { q.served.Store(int64(time.Since(q.started))) }
+// markServed records that a server was working on the request at a time, unless a later one is recorded.
+func (q *request) markServed(at time.Time) {
+	for next := int64(at.Sub(q.started)); ; {
+		if last := q.served.Load(); last >= next || q.served.CompareAndSwap(last, next) {
+			return
+		}
+	}
+}
 
 // unserved is how long no server has been known to work on the request.
 func (q *request) unserved() time.Duration {
@@ -149,7 +156,7 @@ type stream struct {
 func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.from.Read(b)
 	if n > 0 {
-		s.req.markServed()
+		s.req.markServed(time.Now())
 	}
 	return n, err
 }

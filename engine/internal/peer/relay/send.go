@@ -23,7 +23,7 @@ import (
 const (
 	// pause separates two rounds in which no server served a request.
 	pause = 100 * time.Millisecond
-	// watchInterval is how often a request in flight checks the health of its server.
+	// watchInterval is how often the health of a server with requests in flight is checked.
 	watchInterval = 500 * time.Millisecond
 )
 
@@ -124,8 +124,9 @@ type attempt struct {
 	server   string
 	declined []string
 
-	connected atomic.Bool // the server may have received the request
-	streaming atomic.Bool // the caller has the response, so the request can no longer move
+	connected atomic.Bool             // the server may have received the request
+	streaming atomic.Bool             // the caller has the response, so the request can no longer move
+	monitor   atomic.Pointer[monitor] // the last one on which it waited, or nil
 }
 
 // run returns the response and, unless that is a stream, a copy of its body.
@@ -135,6 +136,7 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	watchdog := time.AfterFunc(watchInterval, func() { abandon(a.watch(ctx)) })
 	finish := func() {
 		watchdog.Stop()
+		a.markMonitored() // the watchdog would do that after send has decided whether to retry
 		unlink()
 		abandon(nil)
 	}
@@ -167,21 +169,26 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 // watch returns why the attempt is to be abandoned, or nil when it is complete.
 func (a *attempt) watch(ctx context.Context) error {
 	r, req, sent := a.relay, a.req, time.Now()
-	for ; ctx.Err() == nil; retry.Sleep(ctx, watchInterval) {
+	for ctx.Err() == nil && r.Context.Err() == nil {
 		h := r.probed(ctx, a.server).health
 		waiting := !a.streaming.Load()
 		// Without a leader, a server rejects other requests in time, but older versions never end a blocking query.
 		serving := h > leaderless || h == leaderless && (!req.blocking || req.stale || !waiting)
+		// A server that looks healthy but declines again and again must not keep the window open.
+		served := serving && (!slices.Contains(a.declined, a.server) || time.Since(sent) > 2*r.Window)
+		var deadline time.Time
+		if waiting && !req.traits.Has(trait.Archive) {
+			deadline = sent.Add(req.timeout(r.Window))
+		}
 		switch {
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // the attempt is complete
 		case !serving && req.unserved() >= r.Window:
 			return fmt.Errorf("it is %v", h)
-		case waiting && !req.traits.Has(trait.Archive) && time.Since(sent) >= req.timeout(r.Window):
+		case !deadline.IsZero() && !time.Now().Before(deadline):
 			return errors.New("it did not respond in time")
-		case serving && (!slices.Contains(a.declined, a.server) || time.Since(sent) > 2*r.Window):
-			// A server that looks healthy but declines again and again must not keep the window open.
-			req.markServed()
+		case served:
+			req.markServed(time.Now())
 		}
 		if h != ready && waiting && req.repeatable {
 			_, other := r.choose(ctx, append([]string{a.server}, a.declined...))
@@ -189,6 +196,37 @@ func (a *attempt) watch(ctx context.Context) error {
 				return fmt.Errorf("it is %v", h)
 			}
 		}
+		if h == ready && served {
+			a.waitWhileReady(ctx, deadline)
+		} else {
+			retry.Sleep(ctx, watchInterval)
+		}
 	}
 	return nil
+}
+
+// waitWhileReady returns when the server is no longer ready, when ctx is canceled, or at the deadline unless that is zero.
+func (a *attempt) waitWhileReady(ctx context.Context, deadline time.Time) {
+	m, leave := a.relay.joinMonitor(a.server)
+	defer leave()
+	a.monitor.Store(m)
+	var expired <-chan time.Time
+	if !deadline.IsZero() {
+		expired = time.After(time.Until(deadline))
+	}
+	select {
+	case <-m.done:
+	case <-expired:
+	case <-ctx.Done():
+	}
+	a.markMonitored()
+}
+
+// markMonitored counts the request as served for as long as the monitor found its server ready.
+func (a *attempt) markMonitored() {
+	if m := a.monitor.Load(); m != nil {
+		if at := m.readyAt.Load(); at != nil {
+			a.req.markServed(*at)
+		}
+	}
 }

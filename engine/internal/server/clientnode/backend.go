@@ -56,7 +56,7 @@ func (c *Client) Stores() api.NodeStores {
 		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: append(c.front.Problems(time.Now()), c.access.problems()...),
 	}
 	out.LoadBalancer, out.Unauthenticated = c.front.BalancerStatus(), c.front.Unauthenticated()
-	out.Problems = slices.Concat(out.Problems, c.nameProblems(), c.services.Problems(), c.servers.Problems(c.cfg.Node))
+	out.Problems = slices.Concat(out.Problems, c.nameProblems(), c.services.Problems(), c.servers.Problems())
 	if c.cfg.RunningConfig != nil {
 		out.Config = c.cfg.RunningConfig()
 	}

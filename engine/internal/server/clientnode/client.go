@@ -106,7 +106,7 @@ func (c *Client) start() error {
 		return err
 	}
 	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
-	c.servers = &relay.Members{Seeds: c.seeds, Gossiped: c.gossipedServers}
+	c.servers = &relay.Members{Node: c.cfg.Node, Seeds: c.seeds, Gossiped: c.gossipedServers}
 	recoveries := &lineageFilter{log: c.log}
 	transport := func(maxIdle int) http.RoundTripper {
 		return &lineageTransport{&http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdle}, recoveries}

@@ -1,0 +1,48 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package relay
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+// The time between two attempts of a node to return to a server that it prefers is random within these bounds, so that a
+// restarted server receives its nodes gradually.
+const (
+	minRebalanceInterval = 30 * time.Second
+	maxRebalanceInterval = 2 * time.Minute
+)
+
+// ranked returns the servers in a node's order of preference, by rendezvous hashing. Every server is first for an equal
+// share of the nodes, and the nodes of a failed server divide evenly among the others. Adding or removing a server does not
+// change the order of the rest.
+func ranked(node string, servers []string) []string {
+	score := func(server string) []byte {
+		sum := sha256.Sum256([]byte(node + "\x00" + server))
+		return sum[:]
+	}
+	return slices.SortedFunc(slices.Values(servers), func(a, b string) int { return bytes.Compare(score(a), score(b)) })
+}
+
+// rebalance periodically directs new requests to the most preferred server that is ready, until ctx is canceled. Requests
+// in flight stay where they are.
+func (r *Relay) rebalance(ctx context.Context) {
+	for retry.Sleep(ctx, minRebalanceInterval+rand.N(maxRebalanceInterval-minRebalanceInterval)) {
+		for _, server := range r.Servers() {
+			if r.probed(ctx, server).preference() == ready {
+				r.mu.Lock()
+				r.mu.current = server
+				r.mu.Unlock()
+				break
+			}
+		}
+	}
+}
