@@ -24,9 +24,9 @@ import (
 // rpcIdleTimeout is how long an idle connection stays open.
 const rpcIdleTimeout = time.Minute
 
-// maxIdleRPCs is how many idle connections stay open. After an election, each session renewal occupies a connection for
-// the duration of a commit.
-const maxIdleRPCs = 64
+// maxIdleRPCs is how many idle connections stay open. Each session renewal occupies a connection for a round trip, and
+// after an election for the duration of a commit.
+const maxIdleRPCs = 256
 
 // maxRPCResponse limits the size of a response.
 const maxRPCResponse = 1 << 20
