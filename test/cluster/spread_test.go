@@ -30,7 +30,6 @@ func (n countingNetwork) Dial(ctx context.Context, address string) (net.Conn, er
 	return n.Network.Dial(ctx, address)
 }
 
-// The test fails if maxIdleRPCs is 64.
 func TestRenewalsReuseConnections(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -38,6 +37,7 @@ func TestRenewalsReuseConnections(t *testing.T) {
 		var dials atomic.Int32
 		c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Network = countingNetwork{cfg.Network, &dials} }})
 		follower := c.Node(c.Follower("default"))
+		c.awaitResponse(follower, "/v1/health/node/"+follower.Stores().Node, "passing")
 		created := c.expectResponse(follower, "PUT /v1/session/create", `{"TTL": "1h", "Checks": []}`, http.StatusOK, "ID")
 		session, _, _ := strings.Cut(strings.TrimPrefix(created, `{"ID":"`), `"`)
 		burst := func() {
@@ -91,7 +91,6 @@ func (c *readingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// The test fails if client nodes do not pass their names to relay.Members.
 func TestClientNodesUseAllServers(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

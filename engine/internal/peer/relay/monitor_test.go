@@ -12,7 +12,6 @@ import (
 	"time"
 )
 
-// The test fails if attempt.watch polls instead of calling waitWhileReady.
 func TestWaitingRequestsShareOneMonitor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const watches = 100

@@ -35,10 +35,9 @@ func TestRanked(t *testing.T) {
 	}
 }
 
-// The test fails without ranked, and without rebalance.
 func TestNodesSpreadAndReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const nodes = 45
+		const nodes = 90
 		n := &network{}
 		start := func(name string) {
 			n.Store(name, healthy(func(r *http.Request) (*http.Response, error) {

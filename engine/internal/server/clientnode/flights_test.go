@@ -69,7 +69,6 @@ func startCheck(ctx context.Context, a *tokenCache) <-chan error {
 	return done
 }
 
-// The test fails if flights.do never joins a call.
 func TestTokenChecksAreCoalesced(t *testing.T) {
 	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
 		concurrently := func(what string, want int32, ok func(secret string) bool) {
@@ -103,7 +102,6 @@ func TestTokenChecksAreCoalesced(t *testing.T) {
 	})
 }
 
-// The test fails without flights.forget.
 func TestWriteDoesNotShareAnEarlierTokenCheck(t *testing.T) {
 	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
 		read := startCheck(t.Context(), a)
@@ -116,7 +114,6 @@ func TestWriteDoesNotShareAnEarlierTokenCheck(t *testing.T) {
 	})
 }
 
-// The test fails if lookUp accepts the refusal of a check that it joined.
 func TestNewTokenIsNotRefusedByAnEarlierCheck(t *testing.T) {
 	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
 		s.missing.Store(true)
