@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet"
@@ -85,6 +86,8 @@ type Replica struct {
 	confirmer *confirmer
 	window    *forward.Window
 	calls     forward.Calls
+	// catalogReads has the requests for the index of the leader's catalog, for the modes Default and Consistent.
+	catalogReads struct{ leader, consistent memo.Rounds[catalogRead] }
 
 	fresh       freshness
 	settings    atomic.Uint64 // the index of the settings that were last published

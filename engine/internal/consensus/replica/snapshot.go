@@ -21,17 +21,17 @@ import (
 // is read locally.
 func (r *Replica) Catalog(ctx context.Context, c contract.Consistency) (kv.Catalog, contract.Meta, error) {
 	q := kv.Query{Kind: kv.QueryCatalog}
-	last, meta, err := r.Read(ctx, q, c)
+	last, err := r.readCatalogIndex(ctx, c)
 	if err != nil {
 		return kv.Catalog{}, contract.Meta{}, err
 	}
-	if catalog := r.machine.Catalog(); last.Index <= 1 || catalog.Index(q) >= last.Index { // 1 stands for no change
-		return catalog, meta, nil
+	if catalog := r.machine.Catalog(); last.index <= 1 || catalog.Index(q) >= last.index { // 1 stands for no change
+		return catalog, last.meta, nil
 	}
 	bound, cancel := context.WithTimeout(ctx, r.opts.RetryWindow)
 	defer cancel()
-	for err == nil && r.machine.Catalog().Index(q) < last.Index { // Wait may return early
-		_, err = r.machine.Wait(bound, q, last.Index-1)
+	for err == nil && r.machine.Catalog().Index(q) < last.index { // Wait may return early
+		_, err = r.machine.Wait(bound, q, last.index-1)
 	}
 	switch {
 	case err == nil:
@@ -43,6 +43,27 @@ func (r *Replica) Catalog(ctx context.Context, c contract.Consistency) (kv.Catal
 		err = fmt.Errorf("%w: it lacks the latest changes of the catalog: retry, or use another node", contract.ErrNotReady)
 	}
 	return r.machine.Catalog(), contract.LeaderMeta(r.machine.Index()), err
+}
+
+type catalogRead struct {
+	index uint64
+	meta  contract.Meta
+}
+
+// readCatalogIndex returns the catalog's index in a consistency mode. Concurrent reads share their requests to the leader,
+// because one change can wake thousands of blocking queries.
+func (r *Replica) readCatalogIndex(ctx context.Context, c contract.Consistency) (catalogRead, error) {
+	read := func() (catalogRead, error) {
+		a, meta, err := r.Read(ctx, kv.Query{Kind: kv.QueryCatalog}, c)
+		return catalogRead{a.Index, meta}, err
+	}
+	switch {
+	case c == contract.Stale || r.view.Load().Self: // a leader has a lease, or shares its confirmations
+		return read()
+	case c == contract.Consistent:
+		return r.catalogReads.consistent.Do(ctx, read)
+	}
+	return r.catalogReads.leader.Do(ctx, read)
 }
 
 // Snapshot implements feature.Replica. It reads no disk, except for a stale snapshot on a server that has had no
