@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/aclhttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
@@ -85,6 +86,9 @@ type Config struct {
 	Times Times
 	// Admission limits clients; nil imposes no limits. The type is internal, so setting it from another module is not supported.
 	Admission *admission.Controller
+	// Cache shares responses between requests, and limits the work of large reads. If it is nil, the handler has its own. The
+	// type is internal, so setting it from another module is not supported.
+	Cache *memo.Cache
 }
 
 // Connection limits.
@@ -123,6 +127,9 @@ func NewHandler(cfg Config) http.Handler {
 	if node.Log == nil {
 		node.Log = hclog.NewNullLogger()
 	}
+	if cfg.Cache == nil {
+		cfg.Cache = memo.New(memo.Config{})
+	}
 	var joiner Joiner
 	if gossiper, ok := cfg.Backend.(Gossiper); ok {
 		node.Pool = gossiper.Gossip
@@ -134,7 +141,7 @@ func NewHandler(cfg Config) http.Handler {
 	reader, others := blocking.NewReader(node, guard, cfg.Backend), prepared.NewOthers(cfg.Datacenters)
 	endpoints := routes.Endpoints{
 		KV:      kvhttp.New(node, guard, reader, cfg.Backend),
-		Catalog: cataloghttp.New(node, guard, reader, others),
+		Catalog: cataloghttp.New(node, guard, reader, others, cfg.Cache),
 		ACL:     aclhttp.New(node, guard, reader),
 		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
 			Backend: cfg.Backend, Joiner: joiner, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,

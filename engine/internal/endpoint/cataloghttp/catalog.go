@@ -9,15 +9,14 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -34,28 +33,32 @@ type Endpoints struct {
 	guard  *authz.Guard
 	source Source
 	others *prepared.Others
+	cache  *memo.Cache
 }
 
 // New returns the endpoints of a node. Prepared queries fail over to others.
-func New(node *request.Node, guard *authz.Guard, source Source, others *prepared.Others) *Endpoints {
-	return &Endpoints{node: node, guard: guard, source: source, others: others}
+func New(node *request.Node, guard *authz.Guard, source Source, others *prepared.Others, cache *memo.Cache) *Endpoints {
+	return &Endpoints{node: node, guard: guard, source: source, others: others, cache: cache}
 }
 
 func (e *Endpoints) Nodes(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	c, err := e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryNodes})
+	q := kv.Query{Kind: kv.QueryNodes}
+	c, err := e.source.Catalog(w, r, p, q)
 	if err != nil {
 		return err
 	}
-	nodes := []api.Node{}
-	for _, n := range c.Nodes() {
-		if p.HasMeta(&n) {
-			nodes = append(nodes, n)
+	l := listing[api.Node]{key: "catalog/nodes", version: c.Index(q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() }}
+	l.rows = func(yield func(kv.Instance, names) bool) {
+		for node := range c.All.NodeRows(p.NodeMeta...) {
+			if !yield(kv.Instance{Node: node}, names{node: node.Name()}) {
+				return
+			}
 		}
 	}
-	e.nearest(r, p, c, func(from string, where proximity.Map) {
-		proximity.Sort(nodes, from, where, func(n *api.Node) string { return n.Node })
-	})
-	return request.WriteFiltered(w, p, nodes)
+	if l.sight, err = nodeSightOf(c).within(r.Context(), e.cache, p, c, nodeScope(c.All)); err != nil {
+		return err
+	}
+	return l.serve(e, w, r, p, c)
 }
 
 // Node responds with null for an unknown node.
@@ -105,62 +108,15 @@ func (e *Endpoints) nodeAt(w http.ResponseWriter, r *http.Request, p *request.Pa
 	return &n, services, err
 }
 
-// Services responds with the names of all services, each with the union of its instances' tags.
-func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	c, err := e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryServices})
-	if err != nil {
-		return err
-	}
-	nodes := map[string]*api.Node{}
-	if len(p.NodeMeta) > 0 || p.Filter.Text != "" { // only filters need the nodes
-		for _, n := range c.Nodes() {
-			nodes[strings.ToLower(n.Node)] = &n
-		}
-	}
-	var services []api.CatalogService
-	c.Services(func(node string, s *api.NodeService) {
-		n := nodes[node]
-		if n == nil {
-			n = &api.Node{Node: node}
-		}
-		if p.HasMeta(n) {
-			services = append(services, catalogServiceOf(n, s))
-		}
-	})
-	if services, err = request.Filtered(p, services); err != nil {
-		return err
-	}
-	tags := map[string]map[string]bool{}
-	for i := range services {
-		s := &services[i]
-		if tags[s.ServiceName] == nil {
-			tags[s.ServiceName] = map[string]bool{}
-		}
-		for _, t := range s.ServiceTags {
-			tags[s.ServiceName][t] = true
-		}
-	}
-	all := make(map[string][]string, len(tags))
-	for name, has := range tags {
-		all[name] = []string{}
-		for t := range has {
-			all[name] = append(all[name], t)
-		}
-		slices.Sort(all[name])
-	}
-	return request.WriteJSON(w, all, p.Pretty)
-}
-
 func (e *Endpoints) Service(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	all, err := e.serviceInstances(w, r, p)
-	if err != nil {
-		return err
-	}
-	services := make([]api.CatalogService, 0, len(all))
-	for i := range all {
-		services = append(services, catalogServiceOf(&all[i].Node, &all[i].Service))
-	}
-	return request.WriteFiltered(w, p, services)
+	return serveInstances(e, w, r, p, &listing[api.CatalogService]{key: "catalog/service", decode: func(rows *kv.Instance) api.CatalogService {
+		return catalogServiceOf(new(rows.Node.Node()), new(rows.Service.Service()))
+	}}, func(all []kv.Instance) []kv.Instance {
+		for i := range all {
+			all[i].Checks = nil
+		}
+		return all
+	})
 }
 
 func catalogServiceOf(n *api.Node, s *api.NodeService) api.CatalogService {
@@ -173,32 +129,34 @@ func catalogServiceOf(n *api.Node, s *api.NodeService) api.CatalogService {
 	}
 }
 
-// serviceInstances returns the instances of the service in the path that match ?node-meta and ?tag.
-func (e *Endpoints) serviceInstances(w http.ResponseWriter, r *http.Request, p *request.Params) ([]api.ServiceEntry, error) {
+// serveInstances completes and serves a listing of the service in the path. elements turns the instances that match
+// ?node-meta and ?tag into the rows of the listing, and may modify them.
+func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request, p *request.Params, l *listing[T], elements func([]kv.Instance) []kv.Instance) error {
 	if p.Rest == "" {
-		return nil, request.BadRequest("Missing service name")
+		return request.BadRequest("Missing service name")
 	}
-	c, err := e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryService, Key: p.Rest})
+	q := kv.Query{Kind: kv.QueryService, Key: p.Rest}
+	c, err := e.source.Catalog(w, r, p, q)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	all := slices.DeleteFunc(c.Service(p.Rest), func(s api.ServiceEntry) bool { return !p.HasMeta(&s.Node) || !p.HasTags(&s.Service) })
-	e.nearest(r, p, c, func(from string, where proximity.Map) {
-		proximity.Sort(all, from, where, func(e *api.ServiceEntry) string { return e.Node.Node })
-	})
-	return all, nil
+	l.key, l.version = memo.Key(l.key, p.Rest), c.Index(q)
+	l.rows = func(yield func(kv.Instance, names) bool) {
+		for _, rows := range elements(c.All.Instances(p.Rest, p.NodeMeta, p.Tags)) {
+			if !yield(rows, names{rows.Node.Name(), rows.Service.Name()}) {
+				return
+			}
+		}
+	}
+	if l.sight, err = e.serviceSight(r.Context(), p, c, l.version); err != nil {
+		return err
+	}
+	return l.serve(e, w, r, p, c)
 }
 
 // Datacenters lists the local datacenter first, and the others by name rather than by distance.
 func (e *Endpoints) Datacenters(w http.ResponseWriter, _ *http.Request, p *request.Params) error {
 	return request.WriteJSON(w, append([]string{e.node.Datacenter}, slices.Sorted(maps.Keys(e.node.Datacenters))...), p.Pretty)
-}
-
-// nearest calls sort to order results by distance if the request has ?near.
-func (e *Endpoints) nearest(r *http.Request, p *request.Params, c acl.View, sort func(from string, where proximity.Map)) {
-	if p.Near != "" {
-		sort(prepared.From(c, p.Near, e.node.OriginNode(r), e.clientAddress(r)), e.node.Coordinates())
-	}
 }
 
 // clientAddress returns the catalog address of the machine that sent a request. A client on this node's machine

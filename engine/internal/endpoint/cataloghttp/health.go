@@ -4,15 +4,17 @@
 package cataloghttp
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -33,24 +35,45 @@ func (e *Endpoints) HealthNode(w http.ResponseWriter, r *http.Request, p *reques
 
 // HealthChecks responds with the checks of a service, excluding node checks.
 func (e *Endpoints) HealthChecks(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	all, err := e.serviceInstances(w, r, p)
-	if err != nil {
-		return err
-	}
-	checks := []api.HealthCheck{}
-	for i := range all {
-		for _, c := range all[i].Checks {
-			if c.ServiceID != "" {
-				checks = append(checks, c)
+	sorted := p.Near == "" // ?near sorts instances, and keeps the checks of each together
+	l := &listing[api.HealthCheck]{key: memo.Key("health/checks", strconv.FormatBool(sorted)), decode: decodeCheck}
+	return serveInstances(e, w, r, p, l, func(instances []kv.Instance) (checks []kv.Instance) {
+		for _, one := range instances {
+			for i, check := range one.Checks {
+				if checkField(check, "ServiceID") != "" {
+					checks = append(checks, kv.Instance{Node: one.Node, Service: one.Service, Checks: one.Checks[i : i+1]})
+				}
 			}
 		}
+		if sorted {
+			slices.SortFunc(checks, compareChecks)
+		}
+		return checks
+	})
+}
+
+func compareChecks(a, b kv.Instance) int {
+	if a.Node != b.Node {
+		if order := cmp.Compare(strings.ToLower(a.Node.Name()), strings.ToLower(b.Node.Name())); order != 0 {
+			return order
+		}
 	}
-	if p.Near == "" {
-		slices.SortFunc(checks, func(a, b api.HealthCheck) int {
-			return cmp.Or(cmp.Compare(strings.ToLower(a.Node), strings.ToLower(b.Node)), cmp.Compare(strings.ToLower(a.CheckID), strings.ToLower(b.CheckID)))
-		})
+	return cmp.Compare(strings.ToLower(checkField(a.Checks[0], "CheckID")), strings.ToLower(checkField(b.Checks[0], "CheckID")))
+}
+
+func decodeCheck(rows *kv.Instance) api.HealthCheck {
+	return kv.CheckRow{Service: rows.Service, Check: rows.Checks[0]}.HealthCheck()
+}
+
+// checkField returns a string field of a check without decoding the row. The first occurrence of the quoted name and a colon
+// is the field: quotes within strings are escaped, and only the last fields of a check have nested objects.
+func checkField(check kv.Row, name string) (value string) {
+	_, rest, _ := bytes.Cut(check.JSON(), []byte(`"`+name+`":`))
+	if text, _, _ := bytes.Cut(bytes.TrimPrefix(rest, []byte(`"`)), []byte(`"`)); bytes.IndexByte(text, '\\') < 0 {
+		return string(text)
 	}
-	return request.WriteFiltered(w, p, checks)
+	_ = json.NewDecoder(bytes.NewReader(rest)).Decode(&value) // the row is valid JSON
+	return value
 }
 
 func (e *Endpoints) HealthState(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -65,22 +88,34 @@ func (e *Endpoints) HealthState(w http.ResponseWriter, r *http.Request, p *reque
 	if err != nil {
 		return err
 	}
-	left := map[string]bool{} // nodes that do not match ?node-meta
-	if len(p.NodeMeta) > 0 {
-		for _, n := range c.Nodes() {
-			left[n.Node] = !p.HasMeta(&n)
+	ctx, version := r.Context(), newestIndex(c.All, kv.QueryNodes, kv.QueryServices, kv.QueryChecks)
+	l := listing[api.HealthCheck]{key: memo.Key("health/state", p.Rest), version: version, decode: decodeCheck}
+	l.rows = func(yield func(kv.Instance, names) bool) {
+		for one := range c.All.CheckRows(p.Rest, p.NodeMeta...) {
+			if !yield(kv.Instance{Service: one.Service, Checks: []kv.Row{one.Check}}, namesOfCheck(one)) {
+				return
+			}
 		}
 	}
-	checks := []api.HealthCheck{}
-	for _, one := range c.Checks() {
-		if !left[one.Node] && (p.Rest == api.HealthAny || p.Rest == one.Status) {
-			checks = append(checks, one)
+	l.sight, err = sightOf(c).within(ctx, e.cache, p, c, scope{"checks", version, func(yield func(names) bool) {
+		for one := range c.All.CheckRows(api.HealthAny) {
+			if !yield(namesOfCheck(one)) {
+				return
+			}
 		}
+	}})
+	if err == nil && len(p.NodeMeta) > 0 { // the request is also about the nodes
+		_, err = nodeSightOf(c).within(ctx, e.cache, p, c, nodeScope(c.All))
 	}
-	e.nearest(r, p, c, func(from string, where proximity.Map) {
-		proximity.Sort(checks, from, where, func(c *api.HealthCheck) string { return c.Node })
-	})
-	return request.WriteFiltered(w, p, checks)
+	if err != nil {
+		return err
+	}
+	return l.serve(e, w, r, p, c)
+}
+
+// namesOfCheck has the node's name as the check spells it.
+func namesOfCheck(one kv.CheckRow) names {
+	return names{checkField(one.Check, "Node"), one.Service.Name()}
 }
 
 func (e *Endpoints) HealthService(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -91,21 +126,19 @@ func (e *Endpoints) HealthService(w http.ResponseWriter, r *http.Request, p *req
 			return request.BadRequest("Invalid value for ?passing")
 		}
 	}
-	all, err := e.serviceInstances(w, r, p)
-	if err != nil {
-		return err
+	l := &listing[api.ServiceEntry]{key: "health/service", decode: decodeInstance, passing: only}
+	return serveInstances(e, w, r, p, l, func(all []kv.Instance) []kv.Instance { return all })
+}
+
+func decodeInstance(rows *kv.Instance) api.ServiceEntry {
+	entry := rows.Entry()
+	request.WithMeshFields(&entry.Service)
+	if entry.Checks == nil {
+		entry.Checks = []api.HealthCheck{}
 	}
-	entries := append([]api.ServiceEntry{}, all...)
-	if only {
-		entries = slices.DeleteFunc(entries, func(e api.ServiceEntry) bool {
-			return slices.ContainsFunc(e.Checks, func(c api.HealthCheck) bool { return c.Status != api.HealthPassing })
-		})
-	}
-	for i := range entries {
-		request.WithMeshFields(&entries[i].Service)
-		if entries[i].Checks == nil {
-			entries[i].Checks = []api.HealthCheck{}
-		}
-	}
-	return request.WriteFiltered(w, p, entries)
+	return entry
+}
+
+func passes(checks []kv.Row) bool {
+	return !slices.ContainsFunc(checks, func(check kv.Row) bool { return check.Status() != api.HealthPassing })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
@@ -159,12 +160,29 @@ func (e *Endpoints) executeQuery(w http.ResponseWriter, r *http.Request, p *requ
 	if err != nil {
 		return err
 	}
-	run := prepared.Runner{Datacenter: e.node.Datacenter, Others: e.others, Coordinates: e.node.Coordinates, Holder: e.guard.Holder}
+	run := prepared.Runner{Datacenter: e.node.Datacenter, Others: e.others, Coordinates: e.node.Coordinates, Holder: e.guard.Holder, Cache: e.cache, Partition: p.Partition}
 	result, err := run.Run(r.Context(), c, &a)
 	if err != nil {
 		return queryError(err)
 	}
-	return request.WriteJSON(w, result, p.Pretty)
+	body, err := encodeResult(e.cache.Work(r.Context()), p, result)
+	if err != nil {
+		return err
+	}
+	return request.WriteBody(w, r, e.cache, body)
+}
+
+// encodeResult encodes the result of a query. It is shuffled, so no other request can share it.
+func encodeResult(work *memo.Work, p *request.Params, result *api.QueryResult) (*memo.Body, error) {
+	defer work.Done()
+	if err := work.Spend(len(result.Nodes) * prepared.InstanceBytes); err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(result)
+	if err != nil {
+		return nil, err
+	}
+	return request.Format(p, memo.NewBody(encoded))
 }
 
 func (e *Endpoints) readQuery(w http.ResponseWriter, r *http.Request) (*api.PreparedQuery, error) {

@@ -13,8 +13,8 @@ import (
 	"sync"
 )
 
-// minBytes is the size up to which a response is sent uncompressed.
-const minBytes = 2048
+// MinBytes is the size up to which a response is sent uncompressed.
+const MinBytes = 2048
 
 var (
 	compressors = sync.Pool{New: func() any {
@@ -68,7 +68,7 @@ func (w *Writer) start(status, size int) {
 	w.started = true
 	h := w.Header()
 	length, err := strconv.Atoi(h.Get("Content-Length"))
-	large := err == nil && length > minBytes || err != nil && (size == 0 || size > minBytes)
+	large := err == nil && length > MinBytes || err != nil && (size == 0 || size > MinBytes)
 	if !large || status != http.StatusOK || h.Get("Content-Type") != "application/json" || h.Get("Content-Encoding") != "" {
 		return
 	}

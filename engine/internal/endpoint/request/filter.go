@@ -49,8 +49,9 @@ func filterError(err error) error {
 	return BadRequest("Failed to filter: %v", err)
 }
 
-// selectFiltered calls keep with each key whose element ?filter selects. The filter must not be empty.
-func selectFiltered[K, T any](f *filterParam, all iter.Seq2[K, T], keep func(K, T)) error {
+// Select calls keep with each key whose element ?filter selects. The filter must not be empty.
+func Select[K, T any](p *Params, all iter.Seq2[K, T], keep func(K, T)) error {
+	f := &p.Filter
 	if err := f.Parse(); err != nil {
 		return err
 	}
@@ -76,7 +77,7 @@ func Filtered[T any](p *Params, all []T) ([]T, error) {
 		return all, nil
 	}
 	selected := []T{}
-	err := selectFiltered(&p.Filter, slices.All(all), func(_ int, element T) { selected = append(selected, element) })
+	err := Select(p, slices.All(all), func(_ int, element T) { selected = append(selected, element) })
 	return selected, err
 }
 
@@ -86,7 +87,7 @@ func FilteredMap[T any](p *Params, all map[string]T) (map[string]T, error) {
 		return all, nil
 	}
 	selected := map[string]T{}
-	err := selectFiltered(&p.Filter, maps.All(all), func(id string, element T) { selected[id] = element })
+	err := Select(p, maps.All(all), func(id string, element T) { selected[id] = element })
 	return selected, err
 }
 

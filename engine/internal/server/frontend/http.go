@@ -57,7 +57,7 @@ func (f *Frontend) newHTTP(cfg httpapi.Config, anyHost bool) *http.Server {
 	if anyHost {
 		cfg.Hosts = []string{"*"} // TLS proves to the client that the name is this node's, or no browser can connect
 	}
-	cfg.Admission, cfg.Drainer = f.admit, &f.balancer
+	cfg.Admission, cfg.Drainer, cfg.Cache = f.admit, &f.balancer, f.cache
 	s := httpapi.NewServer(cfg)
 	s.Handler = f.drainer.wrap(timed(metrics, s.Handler))
 	return s

@@ -15,9 +15,12 @@ import (
 	"encoding/json"
 	"math/rand/v2"
 	"net/http"
+	"net/netip"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -31,6 +34,9 @@ type Runner struct {
 	// Holder resolves the hash of a token's secret. A query that was created with a token runs with that token's
 	// permissions, and any other query with the caller's.
 	Holder func(ctx context.Context, hash string) (*acl.Identity, error)
+	// Cache, if not nil, retains decoded instances. Partition is the name of the catalog's partition.
+	Cache     *memo.Cache
+	Partition string
 }
 
 // Request holds the parameters of one execution.
@@ -45,12 +51,10 @@ type Request struct {
 	Query  string
 }
 
-// Catalog looks up queries and nodes. It is a kv.Catalog, or a view of one that is filtered by ACLs.
+// Catalog looks up queries. It is a kv.Catalog, or a view of one that is filtered by ACLs.
 type Catalog interface {
 	Object(of kv.ObjectTable, name string) (kv.Object, bool)
 	Aliased(of kv.ObjectTable, alias string) (kv.Object, bool)
-	Nodes() []api.Node
-	Node(name string) (api.Node, bool)
 }
 
 // catalog implements Stored.
@@ -87,7 +91,11 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryRes
 	if err != nil {
 		return nil, err
 	}
-	found := Choose(&q.Service, c.Service(q.Service.Service))
+	local, err := r.instances(ctx, c, q.Service.Service)
+	if err != nil {
+		return nil, err
+	}
+	found := Choose(&q.Service, local)
 	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 	if from := From(c, cmp.Or(a.Near, q.Service.Near), a.Agent, a.Address); from != "" {
 		proximity.Sort(found, from, r.Coordinates(), func(e *api.ServiceEntry) string { return e.Node.Node })
@@ -103,16 +111,57 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryRes
 		if err != nil {
 			continue // try the next datacenter
 		}
-		all = acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool {
-			return c.ID.May(acl.Node, e.Node.Node, acl.Read) && c.ID.May(acl.Service, e.Service.Service, acl.Read)
-		})
-		if found = Choose(&q.Service, all); len(found) > 0 {
+		if found = Choose(&q.Service, visible(c, all)); len(found) > 0 {
 			rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 			result.Nodes, result.Datacenter = limited(found, a.Limit), name
 			break
 		}
 	}
 	return result, nil
+}
+
+// decoded are the instances of a service, each with the entry that it decodes to.
+type decoded struct {
+	rows    []kv.Instance
+	entries []api.ServiceEntry
+}
+
+// InstanceBytes is the typical size of an instance's JSON.
+const InstanceBytes = 1 << 10
+
+// instances returns the visible instances of a service, which the caller must not modify. It decodes only those that have
+// changed since the last call.
+func (r *Runner) instances(ctx context.Context, c acl.View, service string) ([]api.ServiceEntry, error) {
+	version := c.Index(kv.Query{Kind: kv.QueryService, Key: service})
+	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(previous decoded) (next decoded, bytes int, _ error) {
+		next.rows = c.All.Instances(service, nil, nil)
+		work := r.Cache.Work(ctx)
+		defer work.Done()
+		if err := work.Spend(len(next.rows) * InstanceBytes); err != nil {
+			return next, 0, err
+		}
+		next.entries = make([]api.ServiceEntry, len(next.rows))
+		for i, one := range next.rows {
+			at, ok := slices.BinarySearchFunc(previous.rows, one.Key, func(was kv.Instance, key string) int { return cmp.Compare(was.Key, key) })
+			if ok && previous.rows[at].Same(&one) {
+				next.entries[i] = previous.entries[at]
+			} else {
+				next.entries[i] = one.Entry()
+			}
+			bytes += 2*InstanceBytes + len(one.Node.JSON()) + len(one.Service.JSON())
+			for _, check := range one.Checks {
+				bytes += len(check.JSON())
+			}
+		}
+		return next, bytes, nil
+	})
+	return visible(c, all.entries), err
+}
+
+func visible(c acl.View, all []api.ServiceEntry) []api.ServiceEntry {
+	return acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool {
+		return c.ID.May(acl.Node, e.Node.Node, acl.Read) && c.ID.May(acl.Service, e.Service.Service, acl.Read)
+	})
 }
 
 func limited(all []api.ServiceEntry, limit int) []api.ServiceEntry {
@@ -124,22 +173,43 @@ func limited(all []api.ServiceEntry, limit int) []api.ServiceEntry {
 
 // From resolves near to a node name. near is a node name or ID, _agent, or _ip for the node with the client's address.
 // The result is empty if near is empty or no node has that address.
-func From(c Catalog, near, agent, address string) string {
+func From(c acl.View, near, agent, address string) string {
 	switch near {
 	case "":
 		return ""
 	case "_agent":
 		return agent
 	case "_ip":
-		for _, n := range c.Nodes() {
-			if address != "" && n.Address == address {
-				return n.Node
-			}
-		}
-		return ""
+		return nodeAt(c, address)
 	}
 	if n, ok := c.Node(near); ok {
 		return n.Node
 	}
 	return near
+}
+
+// nodeAt returns the first visible node with an address, or the empty string. Like a list of all nodes, it reports whether any
+// is hidden.
+func nodeAt(c acl.View, address string) string {
+	if c.Hidden != nil && !c.ID.MayAll(acl.Node, "", acl.Read) {
+		for node := range c.All.NodeRows() {
+			if !c.ID.May(acl.Node, node.Name(), acl.Read) {
+				c.Hidden()
+				break
+			}
+		}
+	}
+	if address == "" {
+		return ""
+	}
+	candidates := c.All.NodeRows()
+	if ip, err := netip.ParseAddr(address); err == nil {
+		candidates = c.All.NodesAt(ip)
+	}
+	for node := range candidates {
+		if c.ID.May(acl.Node, node.Name(), acl.Read) && node.Node().Address == address {
+			return node.Name()
+		}
+	}
+	return ""
 }

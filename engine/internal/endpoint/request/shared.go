@@ -1,0 +1,47 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package request
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"strconv"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
+)
+
+// Format returns a JSON body as the request wants it, which is indented for ?pretty.
+func Format(p *Params, body *memo.Body) (*memo.Body, error) {
+	if !p.Pretty {
+		return body, nil
+	}
+	var indented bytes.Buffer
+	if err := json.Indent(&indented, body.Bytes(), "", "    "); err != nil {
+		return nil, err
+	}
+	indented.WriteByte('\n')
+	return memo.NewBody(bytes.Clone(indented.Bytes())), nil
+}
+
+// WriteBody responds with a JSON body that other requests may share. It compresses the body also for a relayed request,
+// because a server does that once, and a client node would do it for every response.
+func WriteBody(w http.ResponseWriter, r *http.Request, cache *memo.Cache, body *memo.Body) (err error) {
+	h := w.Header()
+	switch {
+	case body.Len() <= compress.MinBytes: // net/http sets Content-Length
+	case compress.Accepted(r):
+		if body, err = cache.Gzip(r.Context(), body); err != nil {
+			return err
+		}
+		h.Set("Content-Encoding", "gzip")
+		h.Add("Vary", "Accept-Encoding")
+	default:
+		h["Content-Length"] = []string{strconv.Itoa(body.Len())}
+	}
+	h["Content-Type"] = JSONType
+	_ = cache.Send(w, body) // fails only if the client disconnected
+	return nil
+}
