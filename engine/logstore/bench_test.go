@@ -38,7 +38,7 @@ func benchDir(b *testing.B) string {
 	return b.TempDir()
 }
 
-// arm is one of several things measured against each other in one run.
+// An arm is one of the implementations that a benchmark compares.
 type arm struct {
 	name  string
 	step  func() error

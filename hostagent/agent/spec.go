@@ -54,7 +54,7 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 	return res, nil
 }
 
-// acceptLocked checks spec and, unless dryRun is set, makes it the current spec. The caller holds the turn.
+// acceptLocked checks spec and, unless dryRun is set, makes it the current spec. The caller must have called takeTurn.
 func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (agentapi.SpecResult, error) {
 	a.mu.Lock()
 	current, stores, oldKey := a.mu.spec, a.mu.stores, a.mu.gossipKey
@@ -237,8 +237,8 @@ func (a *Agent) foreign() error {
 	return nodedir.EngineFiles{Dir: filepath.Dir(units.DefaultConfig)}.CheckForeign(known)
 }
 
-// install writes the agent's records and the engine's configuration. The store IDs, and the side directories that logs
-// may be armed on, are durable before the configuration that an engine starts from.
+// install writes the agent's records and the engine's configuration. It makes the store IDs and the side directories
+// that logs may be armed on durable first, because an engine can start as soon as the configuration exists.
 func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	at, err := a.place()
 	if err != nil {

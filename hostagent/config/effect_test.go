@@ -45,7 +45,7 @@ func TestEveryObeyedKeyHasAnEffect(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if t.Failed() || int(completed.Load()) < len(scenarios) { // -run has selected some
+	if t.Failed() || int(completed.Load()) < len(scenarios) { // -run has skipped some scenarios
 		return
 	}
 	for file, keys := range observedElsewhere {

@@ -12,7 +12,7 @@ import (
 type scenario struct {
 	name  string
 	title string
-	// after is how long the load continues after the last stall.
+	// stalls are the periods during which the disks hang. after is how long the load continues after the last one.
 	stalls []hold
 	after  time.Duration
 	// These fields select the disks that hang.

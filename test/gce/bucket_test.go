@@ -36,7 +36,7 @@ type bucket struct {
 
 	mu      sync.Mutex
 	objects map[string][]byte
-	first   map[string][]byte // the objects at the first loss
+	first   map[string][]byte // the objects at the first call of keepFirstCluster
 }
 
 func newBucket(t *testing.T) *bucket {

@@ -23,8 +23,8 @@ const LockName = "disk.lock"
 // ErrBusy is returned while another run, or a tool started by a killed run, is modifying the disks.
 var ErrBusy = errors.New("another process is modifying the disks of this machine")
 
-// forkMax is how long a run waits for the lock. A process that was forked during the previous run shares it until it
-// executes its program.
+// forkMax is how long a run waits for the lock. A child process that was forked during the previous run holds the
+// lock until it calls exec.
 const forkMax = 2 * time.Second
 
 // lock locks the machine's disks for one run. The lock belongs to the open file, so tools that inherit the file hold it

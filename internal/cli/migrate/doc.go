@@ -12,9 +12,12 @@
 //
 // A Source has no method that writes. What the target held before is changed only with Options.Overwrite or Options.Prune.
 //
-// A deletion needs evidence that the source once had the object. The source must be able to store it, which its own check decides
-// (screen). If the source was filled from the target, the receipt of that migration must cover it (history). Nothing that remains
-// may depend on it (retain). A read that fails or is filtered by ACLs ends the pass before anything is deleted.
+// An object is deleted from the target only with evidence that the source once had it:
+//   - The object must pass the source's own validation (see objects.screen).
+//   - If the source was filled from the target, the receipt of that migration must cover the object (see history).
+//   - No remaining object may depend on it (see retain).
+//
+// A read that fails or is filtered by ACLs ends the pass before anything is deleted.
 //
 // A target that would grant more than the source is refused, unless Options.AllowWiderAccess is set (access.go).
 package migrate

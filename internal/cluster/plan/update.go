@@ -20,7 +20,7 @@ import (
 )
 
 // Update is a change of an existing cluster. Terraform and holdfast cluster both pass it to run.ObserveUpdate and then
-// to [Compute]. Its fields hold everything in which the two differ.
+// to [Compute]. Its fields hold all the differences between these two callers.
 type Update struct {
 	ID        string
 	Old, Want spec.Cluster
@@ -31,7 +31,7 @@ type Update struct {
 	// observation, because Terraform plans again during the apply and requires the same result. The refresh has also
 	// shown the observation's warnings. Recorded is nil for a caller without a state.
 	Recorded *Baseline
-	// Replanning is set for Terraform's second plan, which shows no warnings and so observes nothing for them.
+	// Replanning is set for Terraform's second plan, which shows no warnings and so skips the observations that they need.
 	Replanning bool
 	// Setup is set if the cluster's restore or ACL setup is not known to be complete.
 	Setup bool
@@ -44,7 +44,7 @@ type Update struct {
 	Tolerate  Tolerance
 }
 
-// Tolerance selects the problems that are only warnings although they would fail an apply, so that a broken cluster can
+// Tolerance selects the errors that are downgraded to warnings, so that a broken cluster can
 // still be destroyed. Changes that would lose data are always refused.
 type Tolerance int
 
@@ -112,7 +112,7 @@ func Compute(u Update, seen Observation) Result {
 	}
 	if u.Recorded == nil {
 		r.Warnings = slices.Concat(r.Warnings, HealthWarnings(seen.Nodes.Health()), AgentWarnings(seen.Pending, seen.Rejected))
-	} else if u.NeedsDryRun() { // its steps are not operations, because the second plan could find others
+	} else if u.NeedsDryRun() { // show the dry run as warnings, not operations, because the second plan could differ
 		unlisted := maps.Clone(seen.Platform)
 		maps.DeleteFunc(unlisted, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) })
 		r.Warnings = append(r.Warnings, DryRun(seen.Pending, seen.Rejected, unlisted.Lines())...)

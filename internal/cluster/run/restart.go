@@ -31,7 +31,7 @@ func (w *Apply) restart(ctx context.Context) error {
 }
 
 // restarts returns a function that yields the next approved restart that is still needed. That function fails if only
-// unapproved restarts remain. Each of adjust may amend a step.
+// unapproved restarts remain. The adjust functions may modify each step.
 func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step, node string)) func(context.Context) (*step.Step, error) {
 	return func(ctx context.Context) (*step.Step, error) {
 		nodes, err := all.Observe(ctx)

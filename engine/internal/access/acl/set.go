@@ -69,7 +69,7 @@ func (s Set) in(m Mode) *Set {
 	return &s
 }
 
-// comparesSpelling reports whether the comparison byte by byte is required, and can differ from the folded one.
+// comparesSpelling reports whether a case-sensitive comparison is required and can differ from the case-insensitive one.
 func (s *Set) comparesSpelling(r Resource, name, folded string) bool {
 	return s.mode.Exact && (name != folded || s.spelled[r] != s.folded[r])
 }
@@ -91,7 +91,7 @@ func (s *Set) access(r Resource, name string) Access {
 	return min(a, spelled) // a rule that matches the spelling also matches when folded
 }
 
-// below reports whether every name with a prefix has the access a. Names without a rule have the access otherwise.
+// below reports whether every name with a prefix has the access a. The parameter otherwise is the access of names without a rule.
 func (s *Set) below(r Resource, prefix string, a, otherwise Access) bool {
 	folded := r.Fold(prefix)
 	return s.folded[r].below(folded, a, otherwise) && (!s.comparesSpelling(r, prefix, folded) || s.spelled[r].below(prefix, a, otherwise))

@@ -97,7 +97,7 @@ type Status struct {
 	// Leader is nil unless this server leads. Changed is closed when that may have changed.
 	Leader  Leader
 	Changed <-chan struct{}
-	// CaughtUp means that everything that was committed before this process started is applied.
+	// CaughtUp is true once all entries committed before this process started have been applied.
 	CaughtUp bool
 	// StartedEmpty means that the server had no log when this process started.
 	StartedEmpty bool

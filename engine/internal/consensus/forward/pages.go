@@ -15,8 +15,8 @@ import (
 )
 
 // A list travels in pages, one reply each. The forwarding node requests the next page when its client has consumed the
-// previous one. So no node holds a whole list, a slow client delays no other, and other replies on the connection wait for
-// little list data.
+// previous one. As a result, no node holds a whole list, a slow client does not delay others, and other replies on the
+// connection queue behind only a few pages.
 const (
 	// firstPageBytes is the size of the page in the first reply. A short list takes one round trip, like a key.
 	firstPageBytes = 64 << 10

@@ -22,8 +22,8 @@ import (
 // stops the timer with a command, and the others write nothing.
 
 const (
-	// A leader records its time after minRecordInterval, and then whenever its term has grown by 1/recordFraction. That is the
-	// most that an election discards, and takes some 50 log entries for a minute, and 110 for a day.
+	// A leader records how long it has led after minRecordInterval, and then whenever that time has grown by 1/recordFraction.
+	// An election therefore loses at most that fraction. This takes about 50 log entries for a minute, and 110 for a day.
 	minRecordInterval = 100 * time.Millisecond
 	recordFraction    = 8
 )
@@ -49,7 +49,7 @@ func (m *Manager) runIdleTimers(ctx context.Context, l feature.Leader, since tim
 		maps.DeleteFunc(nodes, func(node string, _ bool) bool { return m.lastSeen(l, node).After(since) })
 		cmds := nodeTimers(timers.Nodes(), nodes)
 		if timers.Running() {
-			// First, because it must not count for a timer that starts now.
+			// Advance the timers first, so that the elapsed time does not count for a timer that starts in this entry.
 			cmds = slices.Insert(cmds, 0, kv.AdvanceIdle(now.Sub(recorded)))
 		}
 		if len(cmds) == 0 {
@@ -76,7 +76,7 @@ func watchedNodes(sessions []kv.Session) map[string]bool {
 	return nodes
 }
 
-// nodeTimers returns the commands after which exactly the unseen nodes have a running timer.
+// nodeTimers returns the commands that start the timers of the unseen nodes and stop those of all other nodes.
 func nodeTimers(running map[string]time.Duration, unseen map[string]bool) (cmds []kv.Command) {
 	for node := range running {
 		if !unseen[node] {
@@ -91,7 +91,7 @@ func nodeTimers(running map[string]time.Duration, unseen map[string]bool) (cmds 
 	return cmds
 }
 
-// sleep reports whether d has passed before ctx was done.
+// sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
