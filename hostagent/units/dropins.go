@@ -29,9 +29,9 @@ func tmpfiles() string { return "d " + runDir + " 0700 root root -\n" }
 
 // sysctls are the kernel settings that suit a log, sorted by name.
 var sysctls = []struct{ name, value, why string }{
-	{"vm.dirty_background_bytes", "67108864", "Write back early and in small amounts, so that a sync of the log does not wait for\ngigabytes of other processes' data."},
+	{"vm.dirty_background_bytes", "67108864", "Written back early and little at a time: a sync of the log does not wait behind\ngigabytes of somebody else's."},
 	{"vm.dirty_bytes", "268435456", ""},
-	{"vm.swappiness", "1", "All keys are in memory. A read of a key that was swapped out would wait for a disk."},
+	{"vm.swappiness", "1", "All keys are in memory; one that is swapped out makes a read wait for a disk."},
 }
 
 func sysctl() string {
@@ -49,7 +49,7 @@ func sysctl() string {
 func journald() string {
 	var u unitText
 	u.section("Journal")
-	u.comment("Keep the engine's log across a crash of the machine.")
+	u.comment("What an engine said before a machine died is wanted afterwards.")
 	u.set("Storage", "persistent")
 	u.set("SystemMaxUse", "1G")
 	u.set("SystemKeepFree", "1G")

@@ -45,7 +45,7 @@ func mount(d Disk) string {
 	u.section("Unit")
 	u.set("Description", "Holdfast disk "+line(d.Path))
 	if d.FSType == "ext4" {
-		u.comment("The kernel replays the journal. fsck repairs a file system that is marked as damaged.")
+		u.comment("A journal is replayed by the kernel; this is for one that is marked as damaged.")
 		check := "systemd-fsck@" + escapePath(device) + ".service"
 		u.set("Requires", check)
 		u.set("After", check)
@@ -55,10 +55,10 @@ func mount(d Disk) string {
 	u.set("What", line(device))
 	u.set("Where", line(d.Path))
 	u.set("Type", d.FSType)
-	u.comment("nofail: the machine boots without this disk, and the agent reports it. Barriers stay\nenabled, because acknowledged writes must survive a power loss.")
+	u.comment("nofail: a machine without this disk boots, and the agent tells. Barriers stay on:\na log that was acknowledged must be there after a power cut.")
 	u.set("Options", mountOptions(d.FSType))
 	u.set("DirectoryMode", "0700")
-	u.comment("Replaying a large journal can take minutes.")
+	u.comment("Replaying a large journal takes its time.")
 	u.set("TimeoutSec", "300s")
 
 	u.section("Install")

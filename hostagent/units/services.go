@@ -18,6 +18,8 @@ func (u *unitText) section(name string) {
 	fmt.Fprintf(&u.b, "[%s]\n", name)
 }
 
+// comment writes a comment. Installed files are compared in full, so after an upgrade a reworded comment rewrites its file
+// and reports that the unit needs a restart. Reword one only in a release that also changes a directive of that file.
 func (u *unitText) comment(text string) {
 	for l := range strings.Lines(text) {
 		fmt.Fprintf(&u.b, "# %s\n", strings.TrimRight(l, "\n"))
@@ -125,7 +127,7 @@ const previousPath = unitDir + EngineUnit + ".d/50-holdfast-previous.conf"
 // previous returns the drop-in that gives the engine access to side directories that are not drained yet.
 func previous(h *Host) string {
 	var u unitText
-	u.comment("The engine does not start without access to previous side directories, until it has drained them.")
+	u.comment("Until an engine has drained them: it does not start where it cannot.")
 	u.section("Unit")
 	var writable []string
 	for _, d := range h.Previous {
@@ -206,14 +208,14 @@ func agent(h *Host) string {
 	u.set("Restart", "always")
 	u.set("RestartSec", "1s")
 	u.set("RestartPreventExitStatus", fmt.Sprint(exitUsage))
-	u.comment("Other processes in the agent's cgroup, such as an engine, keep running when it stops.")
+	u.comment("Whatever lives beside the agent in its cgroup outlives it, an engine above all.")
 	u.set("KillMode", "process")
 	u.set("OOMPolicy", "continue")
 	u.set("OOMScoreAdjust", "-500")
 	u.set("LimitNOFILE", "65536")
 	u.set("LimitCORE", "0")
 	u.set("SyslogIdentifier", "holdfast-agent")
-	u.comment("For the parents of mount points, which the engine must traverse, and for files that\nprovisioning steps create. The agent sets the modes of its own files explicitly.")
+	u.comment("For the directories above mount points, which an engine has to pass, and for what\nprovisioning steps make. The agent's own files name their modes.")
 	u.set("UMask", "0022")
 
 	u.section("Install")
