@@ -39,8 +39,8 @@ func (r Row) JSON() []byte {
 	return slices.Clip(rowOf(r.table, r.row).json)
 }
 
-// Indexes returns the row's CreateIndex and ModifyIndex.
-func (r Row) Indexes() (create, modify uint64) {
+// indexes returns the row's CreateIndex and ModifyIndex.
+func (r Row) indexes() (create, modify uint64) {
 	if r.row == nil {
 		return 0, 0
 	}
@@ -73,7 +73,7 @@ func (r Row) Status() string {
 func (r Row) Node() (n api.Node) {
 	if r.table == tableNodes {
 		n = decode[api.Node](tableNodes, r.row)
-		n.CreateIndex, n.ModifyIndex = r.Indexes()
+		n.CreateIndex, n.ModifyIndex = r.indexes()
 	}
 	return n
 }
@@ -82,7 +82,7 @@ func (r Row) Node() (n api.Node) {
 func (r Row) Service() (s api.NodeService) {
 	if r.table == tableServices {
 		s = decode[api.NodeService](tableServices, r.row)
-		s.CreateIndex, s.ModifyIndex = r.Indexes()
+		s.CreateIndex, s.ModifyIndex = r.indexes()
 	}
 	return s
 }
@@ -96,7 +96,7 @@ func (c CheckRow) HealthCheck() (h api.HealthCheck) {
 		return h
 	}
 	h = decode[api.HealthCheck](tableChecks, c.Check.row)
-	h.CreateIndex, h.ModifyIndex = c.Check.Indexes()
+	h.CreateIndex, h.ModifyIndex = c.Check.indexes()
 	if h.ServiceID != "" && c.Service.row != nil {
 		h.ServiceName, h.ServiceTags = c.Service.Name(), slices.Clone(c.Service.Tags())
 	}
