@@ -124,12 +124,15 @@ func (c localCatalog) ServicesAt(_ context.Context, address netip.Addr) (found [
 
 func (c localCatalog) Query(ctx context.Context, name string) (api.QueryResult, bool, error) {
 	s := c.source
-	run := prepared.Runner{Holder: s.access.Holder, Datacenter: strings.ToLower(s.f.opts.Datacenter), Others: s.others, Coordinates: func() proximity.Map {
-		if pool := s.f.Gossip(); pool != nil {
-			return pool.Coordinates()
-		}
-		return nil
-	}}
+	run := prepared.Runner{
+		Holder: s.access.Holder, Datacenter: strings.ToLower(s.f.opts.Datacenter), Others: s.others, Cache: s.f.cache, Partition: "default",
+		Coordinates: func() proximity.Map {
+			if pool := s.f.Gossip(); pool != nil {
+				return pool.Coordinates()
+			}
+			return nil
+		},
+	}
 	host, _, _ := net.SplitHostPort(s.f.opts.AdvertiseAddress) // validated; the querier is on this machine
 	found, err := run.Run(ctx, c.view, &prepared.Request{Name: name, Agent: s.f.opts.Node, Address: host, Query: "stale"})
 	if errors.Is(err, prepared.ErrNotFound) {
