@@ -15,6 +15,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"sync"
@@ -91,7 +92,7 @@ func New(cfg Config) (*Client, error) {
 		c.bases = append(c.bases, base)
 	}
 	if c.http == nil {
-		c.http = &http.Client{Transport: transport(cfg.DialContext, cfg.TLS)}
+		c.http = &http.Client{Transport: roundTripper{transport(cfg.DialContext, cfg.TLS)}}
 	}
 	return c, nil
 }
@@ -127,6 +128,43 @@ func transport(dial func(context.Context, string, string) (net.Conn, error), sec
 		TLSHandshakeTimeout: tlsHandshakeTimeout,
 		DisableCompression:  true,
 	}
+}
+
+// maxBufferedBody is the size up to which a response's body is read before the response is returned.
+const maxBufferedBody = 64 << 10
+
+// roundTripper reports the failures that Client.do needs for its decision to try the next node.
+type roundTripper struct{ *http.Transport }
+
+// RoundTrip implements http.RoundTripper. It reads a small body immediately, so that a connection that breaks in the
+// middle of it fails the request.
+func (t roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.send(req)
+	if err != nil || resp.ContentLength <= 0 || resp.ContentLength > maxBufferedBody {
+		return resp, err
+	}
+	body, err := readAll(resp)
+	_ = resp.Body.Close() // read-only, so the error is irrelevant
+	if err != nil {
+		return nil, fmt.Errorf("the response was truncated: %w", err)
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
+}
+
+// send returns a dialError for a write whose context ends before it has a connection. The transport returns only the
+// context's error, whether or not it has sent the request.
+func (t roundTripper) send(req *http.Request) (*http.Response, error) {
+	if req.Method == http.MethodGet {
+		return t.Transport.RoundTrip(req)
+	}
+	var connected atomic.Bool
+	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	resp, err := t.Transport.RoundTrip(req.WithContext(ctx))
+	if err != nil && ctx.Err() != nil && !connected.Load() {
+		err = &dialError{err}
+	}
+	return resp, err
 }
 
 func parseAddress(a string) (url.URL, error) {
@@ -358,12 +396,16 @@ func (c *tlsConn) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn. A rejection can break the connection while the request is being written, so a failed write
-// waits for the reason. The transport is always reading, and its read returns as soon as the connection is broken.
+// waits for the reason. The transport's read returns as soon as the connection is broken. The wait is limited because
+// nothing reads while the transport sends CONNECT to a proxy.
 func (c *tlsConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
-		<-c.firstRead
-		err = cmp.Or(c.rejected, err)
+		select {
+		case <-c.firstRead:
+			err = cmp.Or(c.rejected, err)
+		case <-time.After(connectTimeout):
+		}
 	}
 	return n, err
 }
