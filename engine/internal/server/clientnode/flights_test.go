@@ -27,7 +27,8 @@ const checkTime = 100 * time.Millisecond
 // slowTokens is a server that decides about a token when the check arrives, and responds after checkTime. A token's
 // accessor is its secret.
 type slowTokens struct {
-	missing          atomic.Bool // no token exists
+	missing          atomic.Bool  // no token exists
+	delay            atomic.Int64 // a duration that is added to checkTime
 	checks, canceled atomic.Int32
 }
 
@@ -41,7 +42,7 @@ func (s *slowTokens) RoundTrip(req *http.Request) (*http.Response, error) {
 	if s.missing.Load() {
 		w.WriteHeader(http.StatusForbidden)
 	}
-	if !retry.Sleep(req.Context(), checkTime) {
+	if !retry.Sleep(req.Context(), checkTime+time.Duration(s.delay.Load())) {
 		s.canceled.Add(1)
 		return nil, req.Context().Err()
 	}
@@ -111,6 +112,38 @@ func TestWriteDoesNotShareAnEarlierTokenCheck(t *testing.T) {
 			t.Errorf("the deleted token resolves with the error %v", err)
 		}
 		<-read
+	})
+}
+
+func TestEarlierCheckDoesNotUndoExpiry(t *testing.T) {
+	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+		read := startCheck(t.Context(), a)
+		s.missing.Store(true)
+		a.Expire("token")
+		<-read
+		if len(a.mu.known) != 1 {
+			t.Error("the token is not cached for use while no server responds")
+		}
+		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
+			t.Errorf("the deleted token resolves with the error %v", err)
+		}
+	})
+}
+
+func TestEarlierCheckDoesNotUndoRevocation(t *testing.T) {
+	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+		s.delay.Store(int64(checkTime))
+		read := startCheck(t.Context(), a)
+		s.delay.Store(0)
+		s.missing.Store(true)
+		a.Expire("token")
+		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
+			t.Errorf("the deleted token resolves with the error %v", err)
+		}
+		<-read
+		if len(a.mu.known) != 0 || len(a.mu.orders) != 0 {
+			t.Errorf("%d tokens are cached, and %d have checks in progress", len(a.mu.known), len(a.mu.orders))
+		}
 	})
 }
 

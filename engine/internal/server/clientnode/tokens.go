@@ -37,10 +37,11 @@ type tokenCache struct {
 	mu struct {
 		sync.Mutex
 		mode   aclMode
-		seen   [aclOff]time.Time   // when a server last reported each stricter mode
-		off    time.Time           // requests skip the check until this time
-		known  map[string]resolved // by the hash of the secret
-		exists map[string]bool     // hashes of the secrets that Exists has confirmed
+		seen   [aclOff]time.Time      // when a server last reported each stricter mode
+		off    time.Time              // requests skip the check until this time
+		known  map[string]resolved    // by the hash of the secret
+		exists map[string]bool        // hashes of the secrets that Exists has confirmed
+		orders map[string]*checkOrder // of the tokens with checks in progress, by the hash of the secret
 	}
 }
 
@@ -63,6 +64,21 @@ func aclModeOf(defaultPolicy string) aclMode {
 type resolved struct {
 	id    *acl.Identity
 	until time.Time
+}
+
+// A checkOrder numbers the overlapping checks of one token, so that a late response cannot undo an expiry or a
+// revocation. It is guarded by tokenCache.mu.
+type checkOrder struct {
+	running  int
+	last     uint64 // the number of the check that started last
+	expired  uint64 // the responses to checks up to this number are cached only for use while no server responds
+	outdated uint64 // the responses to checks up to this number are not cached
+}
+
+// A tokenCheck is a check whose response may be cached.
+type tokenCheck struct {
+	order  *checkOrder
+	number uint64
 }
 
 const (
@@ -115,7 +131,7 @@ func (a *tokenCache) setModeLocked(mode aclMode) {
 func (a *tokenCache) learn(ctx context.Context) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
-		_, err := a.resolve(attempt, "", false)
+		_, err := a.resolve(attempt, "", nil)
 		cancel()
 		if err == nil || errors.Is(err, acl.ErrUnknown) {
 			return
@@ -134,6 +150,9 @@ func (a *tokenCache) Expire(secret string) {
 	defer a.mu.Unlock()
 	if was, ok := a.mu.known[hash]; ok {
 		a.mu.known[hash] = resolved{id: was.id}
+	}
+	if order := a.mu.orders[hash]; order != nil {
+		order.expired = order.last
 	}
 }
 
@@ -184,20 +203,46 @@ func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, 
 	return id, err
 }
 
+// beginCheck numbers a check of a token. The caller must call end, without holding a.mu.
+func (a *tokenCache) beginCheck(hash string) (check *tokenCheck, end func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	order := a.mu.orders[hash]
+	if order == nil {
+		if a.mu.orders == nil {
+			a.mu.orders = map[string]*checkOrder{}
+		}
+		order = &checkOrder{}
+		a.mu.orders[hash] = order
+	}
+	order.running++
+	order.last++
+	return &tokenCheck{order: order, number: order.last}, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if order.running--; order.running == 0 {
+			delete(a.mu.orders, hash)
+		}
+	}
+}
+
 // check resolves a token at the servers, and applies the down policy if none responds in time.
 func (a *tokenCache) check(ctx context.Context, secret string, timeout time.Duration) (*acl.Identity, error) {
+	hash := acl.HashSecret(secret)
+	check, end := a.beginCheck(hash)
+	defer end()
 	bound, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	id, err := a.resolve(bound, secret, true)
+	id, err := a.resolve(bound, secret, check)
 	if err == nil {
 		return id, nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	hash := acl.HashSecret(secret)
 	switch was, known := a.mu.known[hash]; {
 	case errors.Is(err, acl.ErrUnknown), errors.Is(err, contract.ErrSetupPending):
 		delete(a.mu.known, hash)
+		check.order.outdated = check.order.last
 		return nil, err
 	case ctx.Err() != nil: // a caller must not get an expired entry by closing its connection
 		return nil, ctx.Err()
@@ -213,11 +258,12 @@ func (a *tokenCache) check(ctx context.Context, secret string, timeout time.Dura
 	return nil, fmt.Errorf("%w: %w", contract.ErrNoLeader, err)
 }
 
-// resolve asks any server for a token's identity, and the leader if the response would relax the mode.
-func (a *tokenCache) resolve(ctx context.Context, secret string, cache bool) (*acl.Identity, error) {
+// resolve asks any server for a token's identity, and the leader if the response would relax the mode. If check is
+// nil, the identity is not cached.
+func (a *tokenCache) resolve(ctx context.Context, secret string, check *tokenCheck) (*acl.Identity, error) {
 	var confirmed time.Time
 	id, mode, err := resolveToken(ctx, a.relay, "cluster", secret)
-	for err == nil && !a.adopt(secret, id, mode, confirmed, cache) {
+	for err == nil && !a.adopt(secret, id, mode, confirmed, check) {
 		confirmed = time.Now()
 		var leader string
 		if leader, err = a.relay.Leader(ctx); err == nil {
@@ -229,7 +275,7 @@ func (a *tokenCache) resolve(ctx context.Context, secret string, cache bool) (*a
 
 // adopt records a response, and returns false instead if it may be outdated. confirmed is the time of the query to the
 // leader, or zero if another server responded.
-func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confirmed time.Time, cache bool) bool {
+func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confirmed time.Time, check *tokenCheck) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for stricter := a.mu.mode; stricter < mode; stricter++ {
@@ -239,14 +285,19 @@ func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confir
 	}
 	a.setModeLocked(mode)
 	switch now := time.Now(); {
-	case !cache:
+	case check == nil:
 	case mode == aclOff:
 		a.mu.off = now.Add(resolvedTime)
-	default:
+	case check.number > check.order.outdated:
+		check.order.outdated = check.number
 		if a.mu.known == nil || len(a.mu.known) > maxResolved {
 			a.mu.known = map[string]resolved{}
 		}
-		a.mu.known[acl.HashSecret(secret)] = resolved{id, now.Add(tokenTime)}
+		entry := resolved{id: id}
+		if check.number > check.order.expired {
+			entry.until = now.Add(tokenTime)
+		}
+		a.mu.known[acl.HashSecret(secret)] = entry
 	}
 	return true
 }
