@@ -37,7 +37,8 @@ func TestRanked(t *testing.T) {
 
 func TestNodesSpreadAndReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const nodes = 90
+		// Members.Run probes every second, which would be most of the test's cost, so only a few nodes run it.
+		const nodes, withMembers = 90, 6
 		n := &network{}
 		start := func(name string) {
 			n.Store(name, healthy(func(r *http.Request) (*http.Response, error) {
@@ -56,12 +57,20 @@ func TestNodesSpreadAndReturn(t *testing.T) {
 		var relays []*Relay
 		for i := range nodes {
 			r, _ := newRelay(t, refuses, refuses)
+			r.Transport = n
+			relays = append(relays, r)
+			node := fmt.Sprint("web-", i)
+			if i >= withMembers {
+				servers := ranked(node, []string{"a", "b", "c"})
+				r.Servers = func() []string { return servers }
+				go r.rebalance(t.Context())
+				continue
+			}
 			m := &Members{
-				Relay: r, Node: fmt.Sprint("web-", i),
+				Relay: r, Node: node,
 				Seeds: func(context.Context) []string { return []string{"a"} }, Gossiped: func() map[string]string { return nil },
 			}
-			r.Servers, r.Transport = m.List, n
-			relays = append(relays, r)
+			r.Servers = m.List
 			go m.Run(t.Context())
 		}
 		get := func(r *Relay, query string) string {
@@ -80,6 +89,9 @@ func TestNodesSpreadAndReturn(t *testing.T) {
 		before, count := shares()
 		if min(count["a"], count["b"], count["c"]) < nodes/5 {
 			t.Fatalf("the servers have %v nodes", count)
+		}
+		if first := before[:withMembers]; !slices.Contains(first, "a") || !slices.Contains(first, "b") && !slices.Contains(first, "c") {
+			t.Fatalf("the nodes that run Members use %v", first)
 		}
 		displaced := count["a"]
 
