@@ -6,11 +6,9 @@ package request
 import (
 	"cmp"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 )
@@ -240,20 +238,4 @@ func (p *Params) SelectPartition(names ...string) error {
 		p.Partition, p.HasPartition = name, true
 	}
 	return nil
-}
-
-// HasMeta reports whether a node matches every ?node-meta=key:value.
-func (p *Params) HasMeta(n *api.Node) bool {
-	return !slices.ContainsFunc(p.NodeMeta, func(want string) bool {
-		name, value, _ := strings.Cut(want, ":")
-		is, there := n.Meta[name]
-		return !there || is != value
-	})
-}
-
-// HasTags reports whether a service has every ?tag.
-func (p *Params) HasTags(s *api.NodeService) bool {
-	return !slices.ContainsFunc(p.Tags, func(want string) bool {
-		return !slices.ContainsFunc(s.Tags, func(is string) bool { return strings.EqualFold(is, want) })
-	})
 }
