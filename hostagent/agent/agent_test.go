@@ -429,7 +429,7 @@ func TestDamagedRecords(t *testing.T) {
 	for _, tc := range []struct{ name, text, says string }{
 		{"spec.json", whole["spec.json"][:len(whole["spec.json"])/2], "spec.json"},
 		{"spec.json", "", "spec.json"},
-		{"spec.json", `{"format": 7}`, "format 7"},
+		{"spec.json", `{"format": 7}`, "version 7"},
 		{"spec.json", `{"format": 1, "spec": {"stores": [{"path": "relative"}]}}`, "spec.json"},
 		{"stores.json", "\x00\x00\x00\x00", "stores.json"},
 		{"wanted.json", "{", "wanted.json"},
