@@ -47,7 +47,7 @@ func (e *Endpoints) Nodes(w http.ResponseWriter, r *http.Request, p *request.Par
 	if err != nil {
 		return err
 	}
-	l := listing[api.Node]{key: "catalog/nodes", version: c.Index(q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() }}
+	l := listing[api.Node]{key: "catalog/nodes", version: memo.CatalogVersion(c.All, q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() }}
 	l.rows = func(yield func(kv.Instance, names) bool) {
 		for node := range c.All.NodeRows(p.NodeMeta...) {
 			if !yield(kv.Instance{Node: node}, names{node: node.Name()}) {
@@ -140,7 +140,7 @@ func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request,
 	if err != nil {
 		return err
 	}
-	l.key, l.version = memo.Key(l.key, p.Rest), c.Index(q)
+	l.key, l.version = memo.Key(l.key, p.Rest), memo.CatalogVersion(c.All, q)
 	l.rows = func(yield func(kv.Instance, names) bool) {
 		for _, rows := range elements(c.All.Instances(p.Rest, p.NodeMeta, p.Tags)) {
 			if !yield(rows, names{rows.Node.Name(), rows.Service.Name()}) {

@@ -88,7 +88,7 @@ func (e *Endpoints) HealthState(w http.ResponseWriter, r *http.Request, p *reque
 	if err != nil {
 		return err
 	}
-	ctx, version := r.Context(), newestIndex(c.All, kv.QueryNodes, kv.QueryServices, kv.QueryChecks)
+	ctx, version := r.Context(), newestVersion(c.All, kv.QueryNodes, kv.QueryServices, kv.QueryChecks)
 	l := listing[api.HealthCheck]{key: memo.Key("health/state", p.Rest), version: version, decode: decodeCheck}
 	l.rows = func(yield func(kv.Instance, names) bool) {
 		for one := range c.All.CheckRows(p.Rest, p.NodeMeta...) {

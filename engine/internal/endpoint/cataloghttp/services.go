@@ -26,7 +26,7 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 	if err != nil {
 		return err
 	}
-	ctx, version := r.Context(), newestIndex(c.All, kv.QueryNodes, kv.QueryServices)
+	ctx, version := r.Context(), newestVersion(c.All, kv.QueryNodes, kv.QueryServices)
 	instances, nodes, err := e.serviceListSights(ctx, p, c, version)
 	if err != nil {
 		return err
@@ -132,10 +132,10 @@ func catalogServices(rows iter.Seq2[kv.Row, kv.Row], nodes sight) iter.Seq2[kv.R
 	}
 }
 
-// newestIndex returns the version of a result that depends on several tables. They all use the catalog's index.
-func newestIndex(c kv.Catalog, tables ...kv.QueryKind) (index uint64) {
+// newestVersion returns the version of a result that depends on several tables. They all use the catalog's index.
+func newestVersion(c kv.Catalog, tables ...kv.QueryKind) (version uint64) {
 	for _, kind := range tables {
-		index = max(index, c.Index(kv.Query{Kind: kind}))
+		version = max(version, memo.CatalogVersion(c, kv.Query{Kind: kind}))
 	}
-	return index
+	return version
 }

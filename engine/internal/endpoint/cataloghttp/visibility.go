@@ -74,7 +74,7 @@ func (s sight) within(ctx context.Context, cache *memo.Cache, p *request.Params,
 }
 
 func nodeScope(c kv.Catalog) scope {
-	return scope{"nodes", c.Index(kv.Query{Kind: kv.QueryNodes}), func(yield func(names) bool) {
+	return scope{"nodes", memo.CatalogVersion(c, kv.Query{Kind: kv.QueryNodes}), func(yield func(names) bool) {
 		for node := range c.NodeRows() {
 			if !yield(names{node: node.Name()}) {
 				return

@@ -132,7 +132,7 @@ const InstanceBytes = 1 << 10
 // instances returns the visible instances of a service, which the caller must not modify. It decodes only those that have
 // changed since the last call.
 func (r *Runner) instances(ctx context.Context, c acl.View, service string) ([]api.ServiceEntry, error) {
-	version := c.Index(kv.Query{Kind: kv.QueryService, Key: service})
+	version := memo.CatalogVersion(c.All, kv.Query{Kind: kv.QueryService, Key: service})
 	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(previous decoded) (next decoded, bytes int, _ error) {
 		next.rows = c.All.Instances(service, nil, nil)
 		work := r.Cache.Work(ctx)
