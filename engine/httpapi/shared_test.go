@@ -38,6 +38,9 @@ func (g *guarded) readShared(target, token string, compressed bool) (body string
 	}
 	g.ServeHTTP(w, r)
 	text := w.Body.Bytes()
+	if length := w.Header().Get("Content-Length"); len(text) > 2048 && length != fmt.Sprint(len(text)) {
+		g.Errorf("%s has %d bytes, and Content-Length %q", target, len(text), length)
+	}
 	if w.Header().Get("Content-Encoding") == "gzip" {
 		z, err := gzip.NewReader(w.Body)
 		if err == nil {
@@ -56,6 +59,19 @@ func (g *guarded) readShared(target, token string, compressed bool) (body string
 type counter struct{ atomic.Int64 }
 
 func (c *counter) Add(v float64) { c.Int64.Add(int64(v)) }
+
+// TestCompressedResponseHasLength fails if a compressed list is sent as a stream, which a relay cannot retry.
+func TestCompressedResponseHasLength(t *testing.T) {
+	g, random := startGuarded(t, "deny"), rand.New(rand.NewPCG(1, 2))
+	var noise strings.Builder // it remains large when it is compressed
+	for range 400 {
+		fmt.Fprintf(&noise, "%x", random.Uint64())
+	}
+	g.do("PUT /v1/catalog/register", fmt.Sprintf(`{"Node": "n", "Address": "10.0.0.1", "Check": {"Name": "up", "Notes": %q}}`, noise.String()))
+	if body, _ := g.readShared("/v1/health/state/any", g.first, true); !strings.Contains(body, noise.String()) {
+		t.Errorf("the response lacks the check: %s", body)
+	}
+}
 
 // TestOneBuildPerChange fails if the key of a response contains the token or its rules, although they hide nothing.
 func TestOneBuildPerChange(t *testing.T) {

@@ -30,15 +30,14 @@ func Format(p *Params, body *memo.Body) (*memo.Body, error) {
 // because a server does that once, and a client node would do it for every response.
 func WriteBody(w http.ResponseWriter, r *http.Request, cache *memo.Cache, body *memo.Body) (err error) {
 	h := w.Header()
-	switch {
-	case body.Len() <= compress.MinBytes: // net/http sets Content-Length
-	case compress.Accepted(r):
+	if body.Len() > compress.MinBytes && compress.Accepted(r) {
 		if body, err = cache.Gzip(r.Context(), body); err != nil {
 			return err
 		}
 		h.Set("Content-Encoding", "gzip")
 		h.Add("Vary", "Accept-Encoding")
-	default:
+	}
+	if body.Len() > compress.MinBytes { // net/http sets it for smaller bodies. A relay retries only responses of known length.
 		h["Content-Length"] = []string{strconv.Itoa(body.Len())}
 	}
 	h["Content-Type"] = JSONType
