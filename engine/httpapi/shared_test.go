@@ -78,7 +78,7 @@ func TestOneBuildPerChange(t *testing.T) {
 	var builds counter
 	g := startGuarded(t, "deny").with(httpapi.Config{Cache: memo.New(memo.Config{Metrics: memo.Metrics{Builds: &builds}})})
 	register := func(node int, status string) {
-		g.do("PUT /v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.0.0.1", "Service": {"Service": "web"}, "Check": {"Name": "up", "ServiceID": "web", "Status": %q}}`, node, status))
+		g.do("PUT /v1/catalog/register", fmt.Sprintf(`{"Node": "node%d", "Address": "10.0.0.1", "Service": {"Service": "web"}, "Check": {"Name": "up", "ServiceID": "web", "Status": %q}}`, node, status))
 	}
 	var tokens []string
 	for i := range 60 {
