@@ -30,7 +30,7 @@ var errNoService = errors.New("the service has no instances")
 // visibleService returns the instances of a service that a view may see. It builds them once per change of the service.
 func visibleService(ctx context.Context, cache *memo.Cache, view acl.View, name string) (*dnsserver.Service, error) {
 	key := memo.Key(name, view.ID.Fingerprint(acl.Node), view.ID.Fingerprint(acl.Service))
-	version := view.All.Index(kv.Query{Kind: kv.QueryService, Key: name})
+	version := memo.CatalogVersion(view.All, kv.Query{Kind: kv.QueryService, Key: name})
 	s, err := memo.Get(ctx, cache, key, version, func(previous dnsService) (dnsService, int, error) {
 		rows := view.All.Instances(name, nil, nil)
 		if len(rows) == 0 {
