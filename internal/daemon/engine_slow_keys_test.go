@@ -55,7 +55,10 @@ func startHasty(t *testing.T, hcl string) *hastyCluster {
 	for i := range c.nodes {
 		c.start(i)
 	}
-	c.await("four voters in the gossip pool", func() bool { return c.voters() == 4 && c.members() == 4 })
+	// A bootstrap needs all servers until each has a log, so none may be stopped before that.
+	c.await("four voters with a log in the gossip pool", func() bool {
+		return !slices.ContainsFunc(c.nodes[:], func(n *node.Node) bool { return votersAt(n) != 4 }) && c.members() == 4
+	})
 	return c
 }
 
@@ -90,8 +93,11 @@ func (c *hastyCluster) stopLast() {
 	}
 }
 
-func (c *hastyCluster) voters() int {
-	raft, _ := c.nodes[0].RaftConfiguration("default")
+func (c *hastyCluster) voters() int { return votersAt(c.nodes[0]) }
+
+// votersAt returns the number of voters in a server's raft configuration, which is 0 until it has a log.
+func votersAt(n *node.Node) int {
+	raft, _ := n.RaftConfiguration("default")
 	return len(slices.DeleteFunc(raft.Servers, func(s api.RaftServer) bool { return !s.Voter }))
 }
 

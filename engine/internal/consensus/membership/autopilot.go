@@ -169,8 +169,8 @@ func (a *autopilot) lead(v *replica.View) {
 	change, why := quorum.Next(view, rules)
 	if change.Kind != quorum.None {
 		if err := a.apply(change, view.Requests); err != nil {
-			if change.Kind == quorum.Demote { // not urgent; by default, it is retried after one minute
-				a.noDemoteUntil = now.Add(a.rules.DemoteAfter / 10)
+			if change.Kind == quorum.Demote { // not urgent
+				a.noDemoteUntil = now.Add(time.Minute)
 			}
 			a.m.log.Warn("could not change the raft configuration", "change", describe(change), "error", err)
 			for _, s := range view.Requests {
@@ -230,7 +230,6 @@ func (a *autopilot) resigning() (ids []raft.ServerID) {
 func (a *autopilot) view(leads *replica.View, now time.Time) *quorum.View {
 	if leads.Term != a.term {
 		a.term, a.termStart, a.healthySince = leads.Term, now, map[string]time.Time{}
-		a.noDemoteUntil = time.Time{} // the last demotion may have failed only because the term ended
 	}
 	m := a.m
 	v := &quorum.View{Self: m.r.ID(), Health: map[string]quorum.Health{}}
