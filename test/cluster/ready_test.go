@@ -27,14 +27,16 @@ import (
 // Once a fault has lasted this long, a server or client node that reports ready must be able to write.
 const serverBound, clientBound = 10 * time.Second, 15 * time.Second
 
-// A site is the servers a, b and c and the client node x on separate machines, with TLS, default-deny ACLs and the default
-// timing. a leads.
+// A site is the servers a, b and c and the client node g on separate machines, with TLS, default-deny ACLs and the default
+// timing. a leads, and g sends its requests to a, so it must leave a leader that fails. The client node's name determines
+// its order of preference: with the servers' addresses in virtual time, that of g is a, b, c.
 type site struct {
 	*Cluster
 	cluster atomic.Pointer[Cluster] // equal to Cluster, for nodes that dial before New returns
 	links   *virtual.Network
-	x       *node.Client
-	closed  sync.Map // virtual.Way → bool: new connections time out
+	g       *node.Client
+	closed  sync.Map     // virtual.Way → bool: new connections time out
+	sent    atomic.Int64 // bytes from g to a
 }
 
 type sitePort struct {
@@ -43,7 +45,7 @@ type sitePort struct {
 	name string
 }
 
-var siteIPs = map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3", "x": "10.0.0.4"}
+var siteIPs = map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3", "g": "10.0.0.4"}
 
 // Dial implements node.Network.
 func (p sitePort) Dial(ctx context.Context, address string) (net.Conn, error) {
@@ -59,7 +61,23 @@ func (p sitePort) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, ctx.Err()
 	}
 	_, port, _ := net.SplitHostPort(address) // an invalid address is refused
-	return p.Port.Dial(ctx, net.JoinHostPort(siteIPs[to], port))
+	dialed, err := p.Port.Dial(ctx, net.JoinHostPort(siteIPs[to], port))
+	if err == nil && p.name == "g" && to == "a" {
+		return siteConn{dialed, &p.site.sent}, nil
+	}
+	return dialed, err
+}
+
+// siteConn counts the bytes that are written to a connection.
+type siteConn struct {
+	net.Conn
+	sent *atomic.Int64
+}
+
+// Write implements net.Conn.
+func (c siteConn) Write(b []byte) (int, error) {
+	c.sent.Add(int64(len(b)))
+	return c.Conn.Write(b)
 }
 
 func newSite(t *testing.T) *site {
@@ -74,16 +92,29 @@ func newSite(t *testing.T) *site {
 	s.cluster.Store(s.Cluster)
 	(&wan{Cluster: s.Cluster}).lead("a")
 	s.awaitResponse(s.Node("a"), "/v1/acl/token/self?token=root", "global-management")
-	s.x = s.clientOn(sitePort{s.links.Attach("x"), s, "x"}, "x", "a", func(cfg *node.Config) { cfg.Security = issue(clientNodeRole, "x") })
+	s.g = s.clientOn(sitePort{s.links.Attach("g"), s, "g"}, "g", "a", func(cfg *node.Config) { cfg.Security = issue(clientNodeRole, "g") })
 	s.awaitHealthy()
-	s.expectResponse(s.x, "PUT /v1/kv/k", "v", http.StatusForbidden, "")
+	s.expectResponse(s.g, "PUT /v1/kv/k", "v", http.StatusForbidden, "")
+	s.requireClientUsesLeader()
 	time.Sleep(2 * time.Second) // the leader registers the nodes
 	return s
 }
 
+// requireClientUsesLeader stops the test unless g sends a write to a. The connections are encrypted, so the write is
+// recognized by its size, which is far above that of probes and gossip.
+func (s *site) requireClientUsesLeader() {
+	s.tb.Helper()
+	const size = 64 << 10
+	before := s.sent.Load()
+	s.expectResponse(s.g, "PUT /v1/kv/k?token=root", strings.Repeat("v", size), http.StatusOK, "true")
+	if sent := s.sent.Load() - before; sent < size {
+		s.tb.Fatalf("the client node sent %d bytes to a during a write of %d: give it a name that prefers a", sent, size)
+	}
+}
+
 func (s *site) api(name string) interface{ HTTPAddr() string } {
-	if name == "x" {
-		return s.x
+	if name == "g" {
+		return s.g
 	}
 	return s.Node(name)
 }
@@ -105,7 +136,7 @@ func (c *Cluster) verdict(clients ...*node.Client) health.Verdict {
 
 // ready returns the names of the nodes whose readiness check passes.
 func (s *site) ready() (names string) {
-	for _, name := range []string{"a", "b", "c", "x"} {
+	for _, name := range []string{"a", "b", "c", "g"} {
 		if status, _ := s.request(s.api(name), http.MethodGet, "/_status/ready", ""); status == http.StatusOK {
 			names += name
 		}
@@ -118,8 +149,8 @@ func (s *site) awaitHealthy() {
 	Eventually(s.tb, "a healthy cluster", func() error {
 		time.Sleep(200 * time.Millisecond)
 		// The certificates of the tests are short-lived.
-		findings := slices.DeleteFunc(s.verdict(s.x).Findings, func(f health.Finding) bool { return f.Severity == health.Notice || f.Kind == health.Certificate })
-		if ready := s.ready(); len(findings) > 0 || ready != "abcx" {
+		findings := slices.DeleteFunc(s.verdict(s.g).Findings, func(f health.Finding) bool { return f.Severity == health.Notice || f.Kind == health.Certificate })
+		if ready := s.ready(); len(findings) > 0 || ready != "abcg" {
 			return fmt.Errorf("ready: %s; findings: %v", ready, findings)
 		}
 		return nil
@@ -161,31 +192,31 @@ func TestReadyImpliesWrite(t *testing.T) {
 		moves   bool // whether leadership moves
 		finding string
 	}{
-		{"the leader's large packets are lost", dropsLarge(1500, "ab ac"), "bcx", true, "the link from server a to server b fails: large packets"},
-		{"large packets to one follower are lost", dropsLarge(1500, "ab"), "abcx", false, "server b is reachable only through server c: large packets"},
-		{"jumbo frames from one follower are lost", dropsLarge(8500, "ba"), "abcx", false, "server a is reachable only through server c: large packets"},
-		{"all large packets of one follower are lost", dropsLarge(1500, "ba bc"), "acx", false, "large packets between this server and a, the leader, are lost"},
+		{"the leader's large packets are lost", dropsLarge(1500, "ab ac"), "bcg", true, "the link from server a to server b fails: large packets"},
+		{"large packets to one follower are lost", dropsLarge(1500, "ab"), "abcg", false, "server b is reachable only through server c: large packets"},
+		{"jumbo frames from one follower are lost", dropsLarge(8500, "ba"), "abcg", false, "server a is reachable only through server c: large packets"},
+		{"all large packets of one follower are lost", dropsLarge(1500, "ba bc"), "acg", false, "large packets between this server and a, the leader, are lost"},
 		{"all large packets between servers are lost", dropsLarge(1500, "ab ac ba bc ca cb"), "", false, "a, the leader of partition default, cannot commit writes"},
-		{"the leader's port is closed", firewall("ba ca xa"), "bcx", true, "the link from server b to server a fails: connections from b"},
-		{"the leader's port is closed to one follower", firewall("ba"), "abcx", false, "server a is reachable only through server c"},
-		{"one follower can connect to no server", firewall("ba bc"), "acx", false, "this server cannot forward requests to a, the leader"},
-		{"the leader's port is closed to new connections", refusesNew("ba ca xa"), "abcx", false, "the link from server b to server a fails: new connections"},
-		{"one follower gets no new connections to the leader", refusesNew("ba"), "abcx", false, "server a is reachable only through server c: new connections"},
-		{"the client node's large packets are lost", dropsLarge(1500, "xa xb xc"), "abc", false, "the link from node x to the server at"},
-		{"large packets to the client node are lost", dropsLarge(1500, "ax bx cx"), "abc", false, "large packets are lost"},
-		{"the client node's large packets reach one server", dropsLarge(1500, "xa xb"), "abcx", false, ""},
-		{"the client node can connect to no server", firewall("xa xb xc"), "abc", false, "the links from node x to all servers fail"},
+		{"the leader's port is closed", firewall("ba ca ga"), "bcg", true, "the link from server b to server a fails: connections from b"},
+		{"the leader's port is closed to one follower", firewall("ba"), "abcg", false, "server a is reachable only through server c"},
+		{"one follower can connect to no server", firewall("ba bc"), "acg", false, "this server cannot forward requests to a, the leader"},
+		{"the leader's port is closed to new connections", refusesNew("ba ca ga"), "abcg", false, "the link from server b to server a fails: new connections"},
+		{"one follower gets no new connections to the leader", refusesNew("ba"), "abcg", false, "server a is reachable only through server c: new connections"},
+		{"the client node's large packets are lost", dropsLarge(1500, "ga gb gc"), "abc", false, "the link from node g to the server at"},
+		{"large packets to the client node are lost", dropsLarge(1500, "ag bg cg"), "abc", false, "large packets are lost"},
+		{"the client node's large packets reach one server", dropsLarge(1500, "ga gb"), "abcg", false, ""},
+		{"the client node can connect to no server", firewall("ga gb gc"), "abc", false, "the links from node g to all servers fail"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				s := newSite(t)
 				end := tc.fault(s)
 				time.Sleep(serverBound)
-				if got, want := strings.TrimSuffix(s.ready(), "x"), strings.TrimSuffix(tc.ready, "x"); got != want {
+				if got, want := strings.TrimSuffix(s.ready(), "g"), strings.TrimSuffix(tc.ready, "g"); got != want {
 					t.Errorf("the servers %q are ready, want %q", got, want)
 				}
 				time.Sleep(clientBound - serverBound)
-				v := s.verdict(s.x)
+				v := s.verdict(s.g)
 				if got := s.ready(); got != tc.ready || (v.Leaders["default"] != "a") != tc.moves {
 					t.Errorf("%q are ready and %q leads, want %q", got, v.Leaders["default"], tc.ready)
 				}
@@ -269,10 +300,10 @@ func TestLargeWriteDeposesLeader(t *testing.T) {
 		start := time.Now()
 		s.request(s.api("a"), http.MethodPut, "/v1/kv/k?token=root", strings.Repeat("v", 4000))
 		time.Sleep(clientBound - time.Since(start))
-		if got := s.ready(); got != "bcx" {
+		if got := s.ready(); got != "bcg" {
 			t.Errorf("%q are ready", got)
 		}
-		s.expectResponse(s.x, "PUT /v1/kv/k?token=root", strings.Repeat("v", 4000), http.StatusOK, "true")
+		s.expectResponse(s.g, "PUT /v1/kv/k?token=root", strings.Repeat("v", 4000), http.StatusOK, "true")
 	})
 }
 
