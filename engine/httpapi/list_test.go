@@ -14,6 +14,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -136,17 +137,17 @@ func TestListCutOff(t *testing.T) {
 
 // stuck is a client that does not read until read is closed.
 type stuck struct {
-	discard
+	http.ResponseWriter
 	read chan struct{} // closed by the test
 }
 
 func (s *stuck) Write(b []byte) (int, error) {
 	<-s.read
-	return len(b), nil
+	return s.ResponseWriter.Write(b)
 }
 
 // TestTooManyLists checks that stalled clients make other long lists wait and then fail with an explanation, but do not
-// delay short lists.
+// delay short lists. Their own lists are complete once they read again.
 func TestTooManyLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer := func(n int) listScript {
@@ -157,22 +158,31 @@ func TestTooManyLists(t *testing.T) {
 		serve := func(w http.ResponseWriter) {
 			h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/v1/kv/a?recurse", nil))
 		}
-		expect := func(what string, status int) {
+		expect := func(what string, status int) []byte {
 			t.Helper()
 			w := httptest.NewRecorder()
 			if serve(w); w.Code != status || json.Valid(w.Body.Bytes()) != (status == http.StatusOK) {
 				t.Errorf("%s: got %d %.100s, want %d", what, w.Code, w.Body, status)
 			}
+			return w.Body.Bytes()
 		}
 		read := make(chan struct{})
-		for range maxLists {
-			go serve(&stuck{discard{http.Header{}}, read})
+		var wg sync.WaitGroup
+		blocked := make([]*httptest.ResponseRecorder, maxLists)
+		for i := range blocked {
+			blocked[i] = httptest.NewRecorder()
+			wg.Go(func() { serve(&stuck{blocked[i], read}) })
 		}
 		synctest.Wait()
 		expect("one more long list", http.StatusTooManyRequests)
 		expect("a concurrent short list", http.StatusOK)
 		close(read)
-		synctest.Wait()
-		expect("a long list after the others finished", http.StatusOK)
+		wg.Wait()
+		want := expect("a long list after the others finished", http.StatusOK)
+		for i, w := range blocked {
+			if w.Code != http.StatusOK || !bytes.Equal(w.Body.Bytes(), want) {
+				t.Fatalf("blocked list %d: got %d with %d bytes, want 200 with the whole list of %d bytes", i, w.Code, w.Body.Len(), len(want))
+			}
+		}
 	})
 }
