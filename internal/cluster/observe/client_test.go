@@ -76,7 +76,7 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 		}
 		p.engines[first].Close()
 	}
-	if _, err := nodes.Settings(t.Context(), p); err == nil || !strings.Contains(err.Error(), api.ErrNotReached.Error()) {
+	if _, err := nodes.Settings(t.Context(), p); !errors.Is(err, api.ErrNotReached) {
 		t.Errorf("with no engine running: got %v, want ErrNotReached", err)
 	}
 }

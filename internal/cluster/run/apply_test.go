@@ -233,7 +233,7 @@ func TestWaitToleratesRecovery(t *testing.T) {
 		}()
 		start := time.Now()
 		err := w.waitReady(ctx)
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the cluster has no leader yet") {
+		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errNoLeader) {
 			t.Error(err)
 		}
 		if waited := time.Since(start); waited < 4*gracePeriod {

@@ -4,6 +4,7 @@
 package spec
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,37 +40,43 @@ func TestLocation(t *testing.T) {
 		}
 	}
 	for text, why := range map[string]string{
-		"":                              "write local:DIRECTORY",
-		"local:":                        "write local:DIRECTORY",
-		"/srv/orders":                   "write local:DIRECTORY",
-		"ssh:":                          "write local:DIRECTORY",
-		"ssh:a":                         "it specifies no user",
-		"ssh:a=10.0.0.1":                "it specifies no user",
-		"ssh:A=ops@10.0.0.1":            "not a lower-case DNS label",
-		"ssh:a=ops@h,a=ops@i":           "the node is listed twice",
-		"ssh:a=@10.0.0.1":               `"" is not a valid user name`,
-		"ssh:a=ops@":                    `"" is neither a name nor an IP address`,
-		"ssh:a=ops@h:0":                 `"0" is not a port`,
-		"ssh:a=ops@h:022":               `"022" is not a port`,
-		"ssh:a=ops@fd00::2":             "ADDRESS:PORT is invalid",
-		"ssh:a=ops@h/":                  `"" is not an IP address`,
-		"ssh:a=ops@h/b.example.com":     `"b.example.com" is not an IP address`,
-		"ssh:a=ops@h/0.0.0.0":           "not the address of a single machine",
-		"ssh:a=ops@h#SHA256:short":      "its host key",
-		"ssh:a=ops@h#dss:" + pin:        "its host key",
-		"ssh:a=ops@h#" + pin + "#":      "its host key",
-		"ssh:a=ops@h,":                  "it specifies no user",
-		"ssh:a=ops@10.0.0.1 ,b=ops@h":   "neither a name nor an IP address",
-		"gce:project":                   `"" in the location of a cluster is not a valid cluster name`,
-		"gce:/orders":                   `"" in the location of a cluster is not a valid project ID`,
-		"gce:Project/orders":            "not a valid project ID",
-		"gce:project/Orders":            "not a valid cluster name",
-		"gce:project/orders/x":          "not a valid cluster name",
-		"ssh:a=o ps@10.0.0.1":           "not a valid user name",
-		"ssh:a=ops@10.0.0.1/10.0.0.1%1": "not an IP address",
+		"":                          "write local:DIRECTORY",
+		"local:":                    "write local:DIRECTORY",
+		"/srv/orders":               "write local:DIRECTORY",
+		"ssh:":                      "write local:DIRECTORY",
+		"ssh:a":                     "it specifies no user",
+		"ssh:a=10.0.0.1":            "it specifies no user",
+		"ssh:a=ops@h,a=ops@i":       "the node is listed twice",
+		"ssh:a=@10.0.0.1":           `"" is not a valid user name`,
+		"ssh:a=ops@":                `"" is neither a name nor an IP address`,
+		"ssh:a=ops@h:0":             `"0" is not a port`,
+		"ssh:a=ops@h:022":           `"022" is not a port`,
+		"ssh:a=ops@fd00::2":         "ADDRESS:PORT is invalid",
+		"ssh:a=ops@h/":              `"" is not an IP address`,
+		"ssh:a=ops@h/b.example.com": `"b.example.com" is not an IP address`,
+		"ssh:a=ops@h#SHA256:short":  "its host key",
+		"ssh:a=ops@h#dss:" + pin:    "its host key",
+		"ssh:a=ops@h#" + pin + "#":  "its host key",
+		"ssh:a=ops@h,":              "it specifies no user",
+		"gce:project":               `"" in the location of a cluster is not a valid cluster name`,
+		"gce:/orders":               `"" in the location of a cluster is not a valid project ID`,
 	} {
 		if l, err := ParseLocation(text); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%q: %v, %v", text, l, err)
+		}
+	}
+	for text, want := range map[string]error{
+		"ssh:A=ops@10.0.0.1":            errNode,
+		"ssh:a=ops@h/0.0.0.0":           errNotOne,
+		"ssh:a=ops@10.0.0.1 ,b=ops@h":   errAddress,
+		"gce:Project/orders":            errProject,
+		"gce:project/Orders":            errCluster,
+		"gce:project/orders/x":          errCluster,
+		"ssh:a=o ps@10.0.0.1":           errUser,
+		"ssh:a=ops@10.0.0.1/10.0.0.1%1": errNoIP,
+	} {
+		if l, err := ParseLocation(text); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, %v, want %v", text, l, err, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ package prepared
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
@@ -32,9 +33,7 @@ func TestCheck(t *testing.T) {
 		{`{"Name": "` + strings.Repeat("q", MaxName+1) + `", "Service": {"Service": "web"}}`, "the name has 513 bytes, the limit is 512"},
 		{`{"Name": "\u0000", "Service": {"Service": "web"}}`, "control character"},
 		{`{"Name": "q", "Token": "<hidden>", "Service": {"Service": "web"}}`, "redacted token"},
-		{`{"Name": "q", "Service": {"Service": "web", "Connect": true}}`, "not supported by Holdfast"},
 		{`{"Name": "q", "Service": {"Service": "web", "Failover": {"NearestN": -1}}}`, "Bad NearestN '-1', must be >= 0"},
-		{`{"Name": "q", "Service": {"Service": "web", "Failover": {"Targets": [{"Peer": "p"}]}}}`, "not supported by Holdfast"},
 		{`{"Name": "q", "Service": {"Service": "web", "Failover": {"Targets": [{}]}}}`, "a target has no Datacenter"},
 		{`{"Name": "q", "Service": {"Service": "web", "Failover": {"NearestN": 1, "Targets": [{"Datacenter": "dc2"}]}}}`, "Targets cannot be combined"},
 		{`{"Name": "q", "Service": {"Service": "web"}, "DNS": {"TTL": "soon"}}`, "Bad DNS TTL 'soon'"},
@@ -52,6 +51,14 @@ func TestCheck(t *testing.T) {
 		err := Check(define(t, tc.text))
 		if tc.want == "" && err != nil || tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
 			t.Errorf("%.200s: %v, want %q", tc.text, err, tc.want)
+		}
+	}
+	for _, text := range []string{
+		`{"Name": "q", "Service": {"Service": "web", "Connect": true}}`,
+		`{"Name": "q", "Service": {"Service": "web", "Failover": {"Targets": [{"Peer": "p"}]}}}`,
+	} {
+		if err := Check(define(t, text)); !errors.Is(err, ErrUnsupported) {
+			t.Errorf("%s: %v, want %v", text, err, ErrUnsupported)
 		}
 	}
 }
@@ -90,25 +97,24 @@ func TestFind(t *testing.T) {
 	for _, tc := range []struct{ name, want string }{
 		{"plain", `{"Service": "${name.full}"}`},
 		{"1", `{"Service": "${name.full}"}`},
-		{"2", ErrTemplateByID.Error()},
 		{"GEO-Web", `{"Service": "Web", "Near": "geo-", "Tags": ["${name.full}", "GEO-Web!"]}`},
 		{"geo-", `{"Near": "geo-", "Tags": ["${name.full}", "geo-!"]}`},
 		{"geo-xy", `{"Service": "xy", "Near": "geo-", "Tags": ["${name.full}", "geo-xy!"]}`}, // geo-x is not a template
 		{"geo-db-orders-eu", `{"Service": "db-orders", "Tags": ["eu"], "Failover": {"Datacenters": ["eu"]}, "ServiceMeta": {"of": "geo-db-orders-eu"}}`},
 		{"geo-db-", `{"Service": "db-", "Tags": [], "Failover": {"Datacenters": [""]}, "ServiceMeta": {"of": ""}}`}, // nothing matches
-		{"plainer", ErrNotFound.Error()},
-		{"", ErrNotFound.Error()},
-		{strings.Repeat("x", MaxName+1), ErrNotFound.Error()},
 	} {
 		q, err := Find(all, tc.name)
 		if err != nil {
-			if err.Error() != tc.want {
-				t.Errorf("%.50q: %v, want %s", tc.name, err, tc.want)
-			}
+			t.Errorf("%q: %v, want %s", tc.name, err, tc.want)
 			continue
 		}
 		if diff := cmp.Diff(define(t, `{"Service": `+tc.want+`}`).Service, q.Service); diff != "" {
 			t.Errorf("%q: %s", tc.name, diff)
+		}
+	}
+	for name, want := range map[string]error{"2": ErrTemplateByID, "plainer": ErrNotFound, "": ErrNotFound, strings.Repeat("x", MaxName+1): ErrNotFound} {
+		if _, err := Find(all, name); !errors.Is(err, want) {
+			t.Errorf("%.50q: %v, want %v", name, err, want)
 		}
 	}
 	if q, err := Find(append(all, everything), "plainer"); err != nil || q.Service.Service != "all-plainer" || q.Service.Near != "" {

@@ -5,6 +5,7 @@ package servicedef
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -70,8 +71,6 @@ func TestServices(t *testing.T) {
 		`"Ports": [{"Name": "a", "Port": 1}]`:                             "exactly one",
 		`"Port": 2, "Ports": [{"Name": "a", "Port": 1, "Default": true}]`: "either Port or Ports",
 		`"Namespace": "other"`:                                            "omit Namespace",
-		`"Connect": {"SidecarService": {}}`:                               "mesh",
-		`"Proxy": {"LocalServicePort": 1}`:                                "mesh",
 	} {
 		s, err := ParseService([]byte(`{"Name": "web", ` + fields + `}`))
 		if err == nil {
@@ -79,6 +78,11 @@ func TestServices(t *testing.T) {
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", fields, err, want)
+		}
+	}
+	for _, fields := range []string{`"Connect": {"SidecarService": {}}`, `"Proxy": {"LocalServicePort": 1}`} {
+		if _, err := ParseService([]byte(`{"Name": "web", ` + fields + `}`)); !errors.Is(err, ErrMesh) {
+			t.Errorf("%s: got %v, want %v", fields, err, ErrMesh)
 		}
 	}
 }

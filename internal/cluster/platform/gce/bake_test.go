@@ -196,15 +196,8 @@ func TestBakePreflight(t *testing.T) {
 		"zone":         {func(_ *ImageSpec, o *BuildMachine) { o.Zone = "us-east9-z" }, []string{"zone us-east9-z: it does not exist"}},
 		"machine type": {func(_ *ImageSpec, o *BuildMachine) { o.MachineType = "z9-mega" }, []string{"machine type z9-mega in us-east4-a"}},
 		"source":       {func(r *ImageSpec, _ *BuildMachine) { r.Source = "projects/debian-cloud/global/images/family/debian-1" }, []string{"debian-1"}},
-		"arm": {func(r *ImageSpec, _ *BuildMachine) {
-			r.Source = "projects/debian-cloud/global/images/family/debian-13-arm64"
-		}, []string{errArch.Error()}},
-		"too small":  {func(r *ImageSpec, _ *BuildMachine) { r.SizeGB = 5 }, []string{errImageLarge.Error()}},
-		"network":    {func(_ *ImageSpec, o *BuildMachine) { o.Network = "none" }, []string{"network none"}},
-		"subnetwork": {func(_ *ImageSpec, o *BuildMachine) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
-		"other region": {func(_ *ImageSpec, o *BuildMachine) {
-			o.Subnetwork = "projects/" + modeltest.Project + "/regions/us-west2/subnetworks/default"
-		}, []string{errRegion.Error()}},
+		"network":      {func(_ *ImageSpec, o *BuildMachine) { o.Network = "none" }, []string{"network none"}},
+		"subnetwork":   {func(_ *ImageSpec, o *BuildMachine) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
 		"type of disk": {func(_ *ImageSpec, o *BuildMachine) { o.DiskType = "floppy" }, []string{"floppy"}},
 		"no network":   {func(_ *ImageSpec, o *BuildMachine) { o.Network = "" }, []string{"network"}},
 	} {
@@ -218,6 +211,21 @@ func TestBakePreflight(t *testing.T) {
 				}
 			}
 		})
+	}
+	for want, change := range map[error]func(*ImageSpec, *BuildMachine){
+		errArch: func(r *ImageSpec, _ *BuildMachine) {
+			r.Source = "projects/debian-cloud/global/images/family/debian-13-arm64"
+		},
+		errImageLarge: func(r *ImageSpec, _ *BuildMachine) { r.SizeGB = 5 },
+		errRegion: func(_ *ImageSpec, o *BuildMachine) {
+			o.Subnetwork = "projects/" + modeltest.Project + "/regions/us-west2/subnetworks/default"
+		},
+	} {
+		r, o := testImageSpec, testBuildMachine
+		change(&r, &o)
+		if err := b.Preflight(t.Context(), r, o); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
 	}
 	for _, call := range c.Calls() {
 		if !reads(call.Method) {

@@ -5,6 +5,7 @@ package gce
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -106,7 +107,7 @@ func TestSourcesAndGroupsAreValidated(t *testing.T) {
 		cfg := modeltest.Config()
 		modeltest.WithSources(&cfg)
 		change(&cfg)
-		if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), want.Error()) {
+		if _, err := New(cfg); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}

@@ -241,7 +241,7 @@ func TestBackupIsCanceled(t *testing.T) {
 		}
 		c.lead(1)
 		c.after(stallTimeout + time.Second)
-		if s := c.agents[1].Status(); !s.Running.IsZero() || s.Failure == nil || !strings.Contains(s.Failure.Error(), "no progress for 5m") {
+		if s := c.agents[1].Status(); !s.Running.IsZero() || !errors.Is(s.Failure, errStalled) {
 			t.Errorf("status after the destination stalled: %+v", s)
 		}
 		close(c.shelf.hangs)
