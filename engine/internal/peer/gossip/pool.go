@@ -318,8 +318,8 @@ const membersPerPoll = 500
 // refreshIntervals returns how often a pool is polled, and the least time between the views that events cause. The latter
 // is 0 for a small pool, and lets the events of a mass failure share a view in a large one.
 func refreshIntervals(members int, probe time.Duration) (poll, gap time.Duration) {
-	n := time.Duration(members / membersPerPoll)
-	return (n + 1) * probe, n * probe / 100
+	extra := time.Duration(members/membersPerPoll) * probe
+	return probe + extra, extra / 100
 }
 
 // listen processes serf's events. It also polls the members, because some changes produce no event: a refuted leave and

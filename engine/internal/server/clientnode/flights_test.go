@@ -111,7 +111,7 @@ func TestWriteDoesNotShareAnEarlierTokenCheck(t *testing.T) {
 		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
 			t.Errorf("the deleted token resolves with the error %v", err)
 		}
-		<-read
+		_ = <-read // it began before the deletion, so either result is correct
 	})
 }
 
@@ -120,7 +120,7 @@ func TestEarlierCheckDoesNotUndoExpiry(t *testing.T) {
 		read := startCheck(t.Context(), a)
 		s.missing.Store(true)
 		a.Expire("token")
-		<-read
+		_ = <-read // it began before the deletion, so either result is correct
 		if len(a.mu.known) != 1 {
 			t.Error("the token is not cached for use while no server responds")
 		}
@@ -140,7 +140,7 @@ func TestEarlierCheckDoesNotUndoRevocation(t *testing.T) {
 		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
 			t.Errorf("the deleted token resolves with the error %v", err)
 		}
-		<-read
+		_ = <-read // it began before the deletion, so either result is correct
 		if len(a.mu.known) != 0 || len(a.mu.orders) != 0 {
 			t.Errorf("%d tokens are cached, and %d have checks in progress", len(a.mu.known), len(a.mu.orders))
 		}
