@@ -39,7 +39,9 @@ func TestAccStall(t *testing.T) {
 	s := newSite(t, false)
 	const keys = 64
 	const node = "b"
-	cfg := s.config(`wal_failover = { mode = "side-disk" }`) + fmt.Sprintf(keyAndDataSources, "hello")
+	// The disk stays frozen during several Terraform commands. However long they take, the engine must not exit meanwhile.
+	cfg := s.config(`wal_failover = { mode = "side-disk" }
+		settings = { "storage.max_sync_duration" = "10m" }`) + fmt.Sprintf(keyAndDataSources, "hello")
 	log := func(node string) (f api.Failover) {
 		s.eventually(30*time.Second, func() error {
 			stores := s.status(node).Engine.Stores
