@@ -5,8 +5,10 @@ package raftnet
 
 import (
 	"context"
+	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,6 +24,7 @@ type stream struct {
 	accepted  chan net.Conn // from the mux; depth 8; never closed
 	done      chan struct{} // closed by Close
 	conns     peernet.ConnSet
+	inbound   atomic.Pointer[peernet.ConnSet] // the accepted ones among conns
 }
 
 // NewStream registers the raft connections of a server with its endpoint.
@@ -30,18 +33,25 @@ func NewStream(endpoint *peernet.Endpoint, self peernet.Peer) raft.StreamLayer {
 		endpoint: endpoint, advertise: peernet.Addr(self.Addr),
 		accepted: make(chan net.Conn, 8), done: make(chan struct{}),
 	}
-	endpoint.Handle(peernet.KindRaft, self.ID, func(conn net.Conn, _ string) {
-		tracked, ok := s.conns.Add(conn)
-		if !ok {
-			return
-		}
-		select {
-		case s.accepted <- tracked:
-		case <-s.done:
-			_ = tracked.Close()
-		}
-	})
+	s.inbound.Store(new(peernet.ConnSet))
+	endpoint.Handle(peernet.KindRaft, self.ID, func(conn net.Conn, _ string) { s.receive(conn) })
 	return s
+}
+
+// receive takes ownership of a peer's connection, and passes it to Accept.
+func (s *stream) receive(conn net.Conn) {
+	tracked, ok := s.conns.Add(conn)
+	if ok {
+		tracked, ok = s.inbound.Load().Add(tracked)
+	}
+	if !ok {
+		return
+	}
+	select {
+	case s.accepted <- tracked:
+	case <-s.done:
+		_ = tracked.Close()
+	}
 }
 
 // Dial implements raft.StreamLayer. The address is a result of target.
@@ -75,6 +85,24 @@ func (s *stream) Close() error {
 		close(s.done)
 	}
 	return nil
+}
+
+// hangUp closes the accepted connections. Their peers connect again with their next request.
+func (s *stream) hangUp() { s.inbound.Swap(new(peernet.ConnSet)).Close() }
+
+// A snapshotReader gives up a snapshot whose sender has been silent for raftTimeout. Raft reads a snapshot in its main
+// loop, without a deadline. If the leader is cut off during the transfer, the server would otherwise neither vote nor
+// follow another leader until the connection breaks.
+type snapshotReader struct {
+	io.Reader
+	// hangUp must make Read fail. Raft does not tell which connection carries a request, so it closes them all.
+	hangUp func()
+}
+
+// Read implements io.Reader.
+func (r snapshotReader) Read(p []byte) (int, error) {
+	defer time.AfterFunc(raftTimeout, r.hangUp).Stop()
+	return r.Reader.Read(p)
 }
 
 // Addr implements net.Listener. It returns the advertised address.

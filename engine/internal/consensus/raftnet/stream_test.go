@@ -4,8 +4,13 @@
 package raftnet
 
 import (
+	"io"
+	"net"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -20,4 +25,53 @@ func TestPeer(t *testing.T) {
 			t.Errorf("%s is of node %q", p.ID, node)
 		}
 	}
+}
+
+// pipeTo is a stream whose connections go to another one.
+type pipeTo struct {
+	*stream
+	peer *stream
+}
+
+// Dial implements raft.StreamLayer.
+func (p pipeTo) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
+	near, far := net.Pipe()
+	p.peer.receive(far)
+	return near, nil
+}
+
+// TestSilentSnapshotIsAbandoned sends a snapshot slowly and then stops, without closing the connection. Without
+// snapshotReader, the follower's read never returns, and the test deadlocks.
+func TestSilentSnapshotIsAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newStream := func(address string) *stream {
+			s := &stream{advertise: peernet.Addr(address), accepted: make(chan net.Conn, 1), done: make(chan struct{})}
+			s.inbound.Store(new(peernet.ConnSet))
+			return s
+		}
+		own := newStream("b")
+		follower := New(Options{Self: peernet.Peer{ID: "b", Addr: "b"}, Raft: new(Handle), Stream: own, Logger: hclog.NewNullLogger()})
+		defer func() { _ = follower.Close() }()
+		leader := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: pipeTo{newStream("a"), own}, Logger: hclog.NewNullLogger()})
+		defer func() { _ = leader.Close() }()
+
+		const part, parts = 1 << 20, 4 // a part exceeds the transport's buffers
+		data, sender := io.Pipe()
+		defer func() { _ = sender.Close() }()
+		go func() {
+			_ = leader.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{Size: (parts + 1) * part}, new(raft.InstallSnapshotResponse), data)
+		}()
+		go func() {
+			for range parts {
+				_, _ = sender.Write(make([]byte, part))
+				time.Sleep(raftTimeout - time.Second)
+			}
+		}()
+		rpc := <-follower.Consumer()
+		n, err := io.Copy(io.Discard, rpc.Reader)
+		if err == nil || n <= (parts-1)*part {
+			t.Errorf("the follower read %d bytes with the error %v, want an error after the last of %d parts", n, err, parts)
+		}
+		rpc.Respond(new(raft.InstallSnapshotResponse), err)
+	})
 }

@@ -96,6 +96,8 @@ type dependencies struct {
 	state *leaderState
 	// dial connects to another server; nil makes appends use raft's protocol.
 	dial func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error)
+	// hangUp closes the connections that raft has accepted; nil makes it wait for a snapshot without a limit.
+	hangUp func()
 }
 
 // Options configure a Transport.
@@ -123,6 +125,10 @@ type Options struct {
 
 // New returns a running transport. The caller must close it.
 func New(o Options) *Transport {
+	var hangUp func()
+	if s, ok := o.Stream.(*stream); ok {
+		hangUp = s.hangUp
+	}
 	return newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: o.Stream, MaxPool: raftPool, Timeout: raftTimeout, Logger: o.Logger,
 		// Raft's own pipeline stays off: see pipeline.go.
@@ -131,7 +137,7 @@ func New(o Options) *Transport {
 		lease: newLease(raft.ServerID(o.Self.ID)), leaseTime: o.LeaseTime, stalled: o.Stalled, onLeader: o.OnLeader, floor: o.VoteFloor, ahead: o.Log, dial: o.Dial,
 		following: o.Raft.Following, last: o.Raft.LastPosition, servers: o.Raft.Servers, replicates: o.Raft.replicates,
 		state:   &leaderState{entry: o.Entry, last: o.Raft.lastIndex, commit: o.Raft.commitIndex},
-		address: o.Self.Addr, raft: o.Raft, spawn: o.Spawn, await: o.Await,
+		address: o.Self.Addr, raft: o.Raft, spawn: o.Spawn, await: o.Await, hangUp: hangUp,
 	})
 }
 
@@ -159,6 +165,9 @@ func (t *Transport) admit() {
 		select {
 		case rpc := <-in:
 			t.Observe(rpc)
+			if rpc.Reader != nil && t.hangUp != nil {
+				rpc.Reader = snapshotReader{rpc.Reader, t.hangUp}
+			}
 			switch req := rpc.Command.(type) {
 			case *raft.TimeoutNowRequest:
 				t.wg.Go(func() { t.timeoutNow(rpc) })
