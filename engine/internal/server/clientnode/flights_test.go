@@ -111,7 +111,7 @@ func TestWriteDoesNotShareAnEarlierTokenCheck(t *testing.T) {
 		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
 			t.Errorf("the deleted token resolves with the error %v", err)
 		}
-		_ = <-read // it began before the deletion, so either result is correct
+		awaitCheck(read)
 	})
 }
 
@@ -120,7 +120,7 @@ func TestEarlierCheckDoesNotUndoExpiry(t *testing.T) {
 		read := startCheck(t.Context(), a)
 		s.missing.Store(true)
 		a.Expire("token")
-		_ = <-read // it began before the deletion, so either result is correct
+		awaitCheck(read)
 		if len(a.mu.known) != 1 {
 			t.Error("the token is not cached for use while no server responds")
 		}
@@ -140,7 +140,7 @@ func TestEarlierCheckDoesNotUndoRevocation(t *testing.T) {
 		if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
 			t.Errorf("the deleted token resolves with the error %v", err)
 		}
-		_ = <-read // it began before the deletion, so either result is correct
+		awaitCheck(read)
 		if len(a.mu.known) != 0 || len(a.mu.orders) != 0 {
 			t.Errorf("%d tokens are cached, and %d have checks in progress", len(a.mu.known), len(a.mu.orders))
 		}
@@ -155,7 +155,7 @@ func TestNewTokenIsNotRefusedByAnEarlierCheck(t *testing.T) {
 		if _, err := a.Who(t.Context(), "token"); err != nil {
 			t.Error(err)
 		}
-		<-early
+		awaitCheck(early)
 	})
 }
 
@@ -173,7 +173,7 @@ func TestTokenCheckLastsAsLongAsItsCallers(t *testing.T) {
 		ctx, cancel = context.WithCancel(t.Context())
 		leaves = startCheck(ctx, a)
 		cancel()
-		<-leaves
+		awaitCheck(leaves)
 		if synctest.Wait(); s.canceled.Load() != 1 {
 			t.Errorf("%d checks were canceled, want the one without callers", s.canceled.Load())
 		}
@@ -181,4 +181,9 @@ func TestTokenCheckLastsAsLongAsItsCallers(t *testing.T) {
 			t.Errorf("after a canceled check, the deleted token resolves with the error %v", err)
 		}
 	})
+}
+
+// awaitCheck waits for a check whose result does not matter, for example because it overlaps a deletion.
+func awaitCheck(result <-chan error) {
+	<-result //nolint:errcheck // either result is correct
 }
