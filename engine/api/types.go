@@ -115,6 +115,8 @@ type NodeStores struct {
 	Config *RunningConfig `json:"config,omitempty"`
 	// Unauthenticated is true if other machines can use the node's server port without a certificate.
 	Unauthenticated bool `json:"unauthenticated_server_port,omitempty"`
+	// Views is nil unless a client node holds views, or a server updates those of client nodes.
+	Views *Views `json:"views,omitempty"`
 }
 
 // RunningConfig is the configuration of a running engine, without secrets.

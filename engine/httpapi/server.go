@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -74,6 +75,9 @@ type Config struct {
 	Local []string
 	// ClientNode also exempts from Relay the routes that a client node serves itself, such as those below /v1/agent/.
 	ClientNode bool
+	// Views, if it is set together with Relay, serves reads of services. The type is internal, so setting it from another
+	// module is not supported.
+	Views *views.Store
 	// Drainer serves /v1/agent/drain; 501 if it is nil.
 	Drainer Drainer
 	// Stopping is closed to terminate streaming responses.
@@ -139,9 +143,13 @@ func NewHandler(cfg Config) http.Handler {
 		Backend: cfg.Backend, Access: cfg.Access, Restrictions: cfg.Restrictions, Services: cfg.Services, Admission: cfg.Admission, Joiner: joiner,
 	})
 	reader, others := blocking.NewReader(node, guard, cfg.Backend), prepared.NewOthers(cfg.Datacenters)
+	var held cataloghttp.Views
+	if cfg.Views != nil {
+		held = reader.Views(cfg.Views)
+	}
 	endpoints := routes.Endpoints{
 		KV:      kvhttp.New(node, guard, reader, cfg.Backend),
-		Catalog: cataloghttp.New(node, guard, reader, others, cfg.Cache),
+		Catalog: cataloghttp.New(node, guard, reader, held, others, cfg.Cache),
 		ACL:     aclhttp.New(node, guard, reader),
 		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
 			Backend: cfg.Backend, Joiner: joiner, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
@@ -153,6 +161,7 @@ func NewHandler(cfg Config) http.Handler {
 	}
 	return guard.Limited(routes.New(node, guard, routes.Config{
 		Endpoints: endpoints, Hosts: slices.Clone(cfg.Hosts), Console: cfg.Console, Relay: cfg.Relay, Local: slices.Clone(cfg.Local), ClientNode: cfg.ClientNode,
+		Views: held != nil,
 	}), routes.Traits)
 }
 

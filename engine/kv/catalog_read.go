@@ -60,16 +60,8 @@ func (c Catalog) Nodes() []api.Node {
 
 // Node returns the node with the given name or ID.
 func (c Catalog) Node(name string) (api.Node, bool) {
-	r := c.v.tables[tableNodes].get([]byte(lower(name)))
-	if r == nil {
-		if of := c.v.nodeOfID([]byte(lower(name))); of != nil {
-			r = c.v.tables[tableNodes].get(of)
-		}
-	}
-	if r == nil {
-		return api.Node{}, false
-	}
-	return c.node(r), true
+	r := c.NodeRow(name)
+	return r.Node(), r.row != nil
 }
 
 // NodeWithID returns the node that has an ID.

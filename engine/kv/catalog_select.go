@@ -39,12 +39,7 @@ func (f metaFilter) matches(node []byte) bool {
 }
 
 func (f metaFilter) matchesDecoded(node []byte) bool {
-	meta := f.row(tableNodes, node).Node().Meta
-	return !slices.ContainsFunc(f.pairs, func(pair string) bool {
-		key, value, _ := strings.Cut(pair, ":")
-		is, ok := meta[key]
-		return !ok || is != value
-	})
+	return f.row(tableNodes, node).hasMeta(f.pairs)
 }
 
 // nodes returns the names of the matching nodes, in order. The filter must have a pair.
@@ -282,10 +277,7 @@ func (c Catalog) instanceNames(service string, tags []string) [][]byte {
 		terms[i] = term(termTag, service, fold(tag))
 	}
 	return c.v.catalog.match(terms, term(termLargeTags, service), func(name []byte) bool {
-		has := c.row(tableServices, name).Tags()
-		return !slices.ContainsFunc(tags, func(want string) bool {
-			return !slices.ContainsFunc(has, func(is string) bool { return strings.EqualFold(is, want) })
-		})
+		return c.row(tableServices, name).hasTags(tags)
 	})
 }
 

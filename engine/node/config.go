@@ -157,6 +157,8 @@ type Config struct {
 	Network Network
 	// ListenHTTP opens a listener of the HTTP API on host:port; TCP by default.
 	ListenHTTP func(address string) (net.Listener, error)
+	// ListenDNS, if set, opens a stream listener for DNS on host:port, in place of the UDP and TCP sockets.
+	ListenDNS func(address string) (net.Listener, error)
 	// Security, if set, adds TLS to Network and opens HTTPSAddress.
 	Security Security
 	// Issuer, if set with Security, lets client nodes obtain certificates from this server with a token.
@@ -480,7 +482,8 @@ func (c *Config) frontend() frontend.Options {
 		Limits: c.Limits, RetryWindow: c.RetryWindow, LoadBalancer: c.LoadBalancer, Listeners: c.Listeners,
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain, DNS: c.DNS,
 		Restrictions: c.Restrictions, ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems,
-		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
+		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
+		Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}
 }
 

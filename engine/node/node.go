@@ -31,6 +31,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -51,6 +52,7 @@ type Node struct {
 	gate       *setup.Gate
 	migration  *importer.Gate
 	services   *localstate.Agent // registered with this node
+	views      *publisher.Publisher
 	console    *console.Console
 	history    clusterstatus.History
 
@@ -148,6 +150,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	if err := n.openServices(); err != nil {
 		return err
 	}
+	n.views = publisher.New(publisher.Config{Replica: n.partitions[0], Access: n.access, Closed: n.closed})
 	n.allowEnrollment()
 	if err := n.front.ListenPeers(); err != nil {
 		return err
@@ -177,7 +180,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	}); err != nil {
 		return err
 	}
-	n.front.ServeRelayed(api, first.members.Lineage)
+	n.front.ServeRelayed(api, n.views, first.members.Lineage)
 	n.front.StartDNS(n.front.LocalNames(first, n.closed, n.access, api.Datacenters))
 	n.log.Info("engine started", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.HTTPAddr(), "https", n.HTTPSAddr(), "stores", len(n.partitions))
 	return nil

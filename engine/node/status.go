@@ -37,7 +37,7 @@ func (n *Node) Stores() api.NodeStores {
 		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
 		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
 		Problems: n.problems(time.Now()), Backup: n.backups.Status(), SetupPending: n.gate.Pending(), LoadBalancer: n.front.BalancerStatus(),
-		Data: n.quota.Usage(), History: n.history.Incidents(), Unauthenticated: n.front.Unauthenticated(),
+		Data: n.quota.Usage(), History: n.history.Incidents(), Unauthenticated: n.front.Unauthenticated(), Views: n.views.Status(),
 	}
 	if n.cfg.RunningConfig != nil {
 		out.Config = n.cfg.RunningConfig()

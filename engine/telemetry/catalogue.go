@@ -61,6 +61,15 @@ var catalogue = []Description{
 	{"read.cache.hits", "counter", nil, "Results and parts of results that a read shared with another."},
 	{"read.queued", "counter", nil, "Large computations for reads that waited because every core had one."},
 
+	// Views of client nodes (engine/internal/service/views and publisher).
+	{"views.bytes", "gauge", nil, "Estimated memory of a client node's views, in bytes."},
+	{"views.connections", "gauge", nil, "Client nodes whose views a server updates."},
+	{"views.held", "gauge", nil, "Views that a client node holds, one per service or node and token."},
+	{"views.reads", "counter", nil, "HTTP requests and DNS lookups that a client node served from a view."},
+	{"views.relayed", "counter", nil, "Reads of a service or node that a client node relayed because it had no usable view."},
+	{"views.subscriptions", "gauge", nil, "Views that a server updates."},
+	{"views.updates", "counter", nil, "Changes of views that a server sent to client nodes."},
+
 	// Readiness and the links between nodes.
 	{"peer.failed_links", "gauge", nil, "Links to other servers that fail, including those that a tunnel replaces."},
 	{"server.ready", "gauge", perPartition, "1 while this server can serve reads and writes of the partition."},

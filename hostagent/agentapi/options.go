@@ -121,6 +121,9 @@ type DNSConfig struct {
 	ServiceTTL  map[string]string `json:"service_ttl,omitempty" tfsdk:"service_ttl" is:"ttl" doc:"TTL of service records, by service name or by a prefix that ends in '*'."`
 	OnlyPassing *bool             `json:"only_passing,omitempty" tfsdk:"only_passing" default:"false" doc:"Also omit instances with a warning."`
 
+	UseCache    *bool  `json:"use_cache,omitempty" tfsdk:"use_cache" default:"true" doc:"Client nodes respond from their views, also while no server is available. With 'false', they query a server each time."`
+	CacheMaxAge string `json:"cache_max_age,omitempty" tfsdk:"cache_max_age" is:"ttl" doc:"A client node queries a server once its views have not been confirmed for this long. By default there is no limit."`
+
 	UDPAnswerLimit     int   `json:"udp_answer_limit,omitempty" tfsdk:"udp_answer_limit" default:"3" min:"1" doc:"Number of instances in a UDP response without EDNS."`
 	EnableTruncate     *bool `json:"enable_truncate,omitempty" tfsdk:"enable_truncate" default:"false" doc:"Mark such a response as truncated if there are more, so that the client retries over TCP."`
 	ARecordLimit       int   `json:"a_record_limit,omitempty" tfsdk:"a_record_limit" min:"1" doc:"Maximum number of A or AAAA records for a service."`

@@ -6,6 +6,7 @@ package config_test
 import (
 	"fmt"
 	"net"
+	"os"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -82,4 +83,25 @@ func observeDNS(l *lab) {
 	e.shows("recursors", e.ask("name.invalid. TXT"), "first")
 	e.shows("dns_config.recursor_strategy", e.ask("name.invalid. TXT"), "second")
 	hasty.shows("addresses.dns dns_config.recursor_timeout", hasty.askAt(elsewhere, "name.invalid. TXT"), "SERVFAIL")
+}
+
+// observeViews stops the only server of two client nodes.
+func observeViews(l *lab) {
+	s := l.newEngine().start(`node_name = "s"`)
+	client := `server = false retry_join = ["` + s.ip + `"] ports { dns = $DNS } performance { rpc_hold_timeout = "100ms" } `
+	relaying := l.newEngine().start(client + `node_name = "r" dns_config { use_cache = false } http_config { use_cache = false }`)
+	bounded := l.newEngine().start(client + `node_name = "b" dns_config { cache_max_age = "1ms" }`)
+	const path = "/v1/health/service/consul?cached"
+	for _, e := range []*engine{relaying, bounded} {
+		e.await(e.get(path), `^200.*"Node":"s"`)
+		e.await(e.ask("consul.service.consul. A"), s.ip)
+	}
+	relaying.shows("dns_config.use_cache http_config.use_cache", lacks(relaying.get("/_status/stores"), `"node":"r"`, `"views"`), "^true")
+	bounded.await(func() string {
+		bounded.get(path)()
+		return bounded.get("/_status/stores")()
+	}, `"views":\{"held":1,"bytes":\d`)
+	s.stop(os.Kill)
+	bounded.await(bounded.get(path), `^200.*"Node":"s"`)
+	bounded.shows("dns_config.cache_max_age", bounded.ask("consul.service.consul. A"), "SERVFAIL")
 }

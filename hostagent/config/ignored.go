@@ -76,7 +76,7 @@ var withoutEffect = []struct {
 		"autopilot", "cache", "check_output_max_size", "check_update_interval", "cloud", "disable_host_node_id", "disable_http_unprintable_char_filter",
 		"disable_keyring_file", "discard_check_output", "discovery_max_stale", "enable_agent_tls_for_checks", "experiments", "http_config",
 		"performance.leave_drain_time", "performance.grpc_keepalive", "performance.enable_xds_load_balancing", "raft_prevote_disabled", "snapshot_agent",
-		"tagged_addresses", "dns_config.use_cache", "dns_config.cache_max_age", "dns_config.prefer_namespace",
+		"tagged_addresses", "dns_config.prefer_namespace",
 		"protocol", "raft_boltdb", "raft_protocol", "rpc", "server_name", "server_rejoin_age_max", "use_streaming_backend", "version",
 	}},
 }

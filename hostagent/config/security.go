@@ -29,6 +29,8 @@ type Access struct {
 	WritesFrom []netip.Prefix
 	// EnableDebug serves profiles even if ACLs are disabled.
 	EnableDebug bool `json:",omitzero"`
+	// DisableCache ignores ?cached, and keeps a client node from serving HTTP requests from its views.
+	DisableCache bool `json:",omitzero"`
 }
 
 // An Unenforced is a security key that the engine cannot obey. Its texts contain no value, which may be a secret.
@@ -111,6 +113,7 @@ func (f *File) acl(c *Config) {
 }
 
 func (f *File) httpConfig(c *Config) {
+	c.Access.DisableCache = f.HTTPConfig.UseCache != nil && !*f.HTTPConfig.UseCache
 	for _, prefix := range f.HTTPConfig.BlockEndpoints {
 		if !strings.HasPrefix(prefix, "/") {
 			c.unenforced("http_config.block_endpoints", "an entry does not start with a slash", `Use prefixes of paths, such as "/v1/snapshot"`)

@@ -46,6 +46,7 @@ func (t ACLTokens) hidden() ACLTokens {
 type HTTPConfig struct {
 	BlockEndpoints     []string `json:"block_endpoints,omitempty"`
 	AllowWriteHTTPFrom []string `json:"allow_write_http_from,omitempty"`
+	UseCache           *bool    `json:"use_cache,omitempty"`
 }
 
 // securityGroups are the first words of the keys that restrict access. Such a key is never ignored as unknown.
@@ -55,7 +56,7 @@ var securityGroups = []string{"acl", "verify", "encrypt", "tls", "ca_path", "aut
 var decodedKeys = []string{"verify_incoming", "verify_incoming_https", "encrypt"}
 
 // ignoredKeys belong to these groups, but restrict nothing.
-var ignoredKeys = []string{"http_config.response_headers", "http_config.use_cache", "http_config.max_header_bytes"}
+var ignoredKeys = []string{"http_config.response_headers", "http_config.max_header_bytes"}
 
 // formerKeys maps the names in earlier versions of Consul to the current ones.
 var formerKeys = map[string]string{
@@ -142,9 +143,13 @@ func (f *File) setSecurityKey(key, text string) {
 		if a.Enabled == nil && text != "" {
 			a.Enabled = new(true)
 		}
-	case "acl.enabled":
-		if enabled, err := strconv.ParseBool(text); err == nil {
-			a.Enabled = &enabled
+	case "acl.enabled", "http_config.use_cache":
+		if value, err := strconv.ParseBool(text); err == nil {
+			if key == "acl.enabled" {
+				a.Enabled = &value
+			} else {
+				h.UseCache = &value
+			}
 			break
 		}
 		fallthrough

@@ -58,7 +58,7 @@ listed below, such as -ui and -log-file, are accepted without effect. Keys:
   certs_dir, or ca_file, cert_file and key_file; verify_incoming_https
   acl { enabled, default_policy, down_policy, tokens { initial_management, default, dns, agent_recovery } }
   auto_encrypt { tls, token_file }, advertise_reconnect_timeout                for client nodes
-  http_config { block_endpoints, allow_write_http_from }
+  http_config { block_endpoints, allow_write_http_from, use_cache }
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
     retain_age, credentials_file, recipients }   scheduled backups
   log_level, log_config_file

@@ -130,6 +130,7 @@ func dnsOptions(c *config.Config) node.DNSOptions {
 		NodeTTL: duration(d.NodeTTL), ServiceTTL: map[string]time.Duration{}, OnlyPassing: is(d.OnlyPassing, true),
 		UDPAnswerLimit: d.UDPAnswerLimit, EnableTruncate: is(d.EnableTruncate, true), ARecordLimit: d.ARecordLimit,
 		DisableCompression: is(d.DisableCompression, true), OmitNodeMeta: is(d.NodeMetaTXT, false),
+		DisableCache: is(d.UseCache, false), CacheMaxAge: duration(d.CacheMaxAge),
 	}
 	o.Freshness.Leader, o.Freshness.MaxStale = is(d.AllowStale, false), duration(d.MaxStale)
 	o.SOA.Refresh, o.SOA.Retry, o.SOA.Expire, o.SOA.MinTTL = seconds(d.SOA.Refresh), seconds(d.SOA.Retry), seconds(d.SOA.Expire), seconds(d.SOA.MinTTL)
@@ -178,7 +179,7 @@ func limitsOf(l agentapi.Limits, memory int64) node.Limits {
 func restrictionsOf(c *config.Config) httpapi.Restrictions {
 	a := &c.Access
 	return httpapi.Restrictions{
-		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost, EnableDebug: a.EnableDebug,
+		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost, EnableDebug: a.EnableDebug, DisableCache: a.DisableCache,
 		ACL: httpapi.ACLConfig{
 			Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
 			InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,

@@ -4,6 +4,7 @@
 package acl
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -60,6 +61,37 @@ func (v View) Node(name string) (api.Node, bool) {
 		return api.Node{}, false
 	}
 	return n, ok
+}
+
+// NodesAt returns the visible nodes that have an address. Like NodeBelow and ServicesAt, it does not call Hidden, which would
+// reveal what a hidden entry contains.
+func (v View) NodesAt(address netip.Addr) (found []api.Node) {
+	for node := range v.All.NodesAt(address) {
+		if v.seesNode(node.Name()) {
+			found = append(found, node.Node())
+		}
+	}
+	return found
+}
+
+// NodeBelow returns a visible node whose name ends in a dot and domain.
+func (v View) NodeBelow(domain string) (api.Node, bool) {
+	for node := range v.All.NodesBelow(domain) {
+		if v.seesNode(node.Name()) {
+			return node.Node(), true
+		}
+	}
+	return api.Node{}, false
+}
+
+// ServicesAt returns the service's name for each instance with an address of its own. It hides the same ones as Services.
+func (v View) ServicesAt(address netip.Addr) (found []string) {
+	for node, service := range v.All.ServicesAt(address) {
+		if v.seesService(service.Name()) && (!v.ID.Mode().Exact || v.seesNode(node.Name())) {
+			found = append(found, service.Name())
+		}
+	}
+	return found
 }
 
 // NodeName returns the spelling under which a node is registered, which is the one that rules must match. It returns name

@@ -4,6 +4,7 @@
 package authz
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -25,6 +26,8 @@ type Restrictions struct {
 	FilterMaxCost int
 	// EnableDebug serves /debug/pprof/ even if ACLs are disabled.
 	EnableDebug bool
+	// DisableCache ignores ?cached, and makes a client node relay all HTTP requests instead of serving them from views.
+	DisableCache bool
 }
 
 // Restrict applies the Restrictions to a request of this node's own clients, and returns it with the default token if
@@ -46,7 +49,7 @@ func (g *Guard) Restrict(r *http.Request, relayedToDeny func(*http.Request) bool
 		}
 	}
 	if c.ACL.Deny && relayedToDeny(r) {
-		if _, err := g.Access.Who(r.Context(), ""); err != nil { // it fails unless the servers deny by default
+		if err := g.RequireDeny(r.Context()); err != nil {
 			return r, err
 		}
 	}
@@ -55,6 +58,14 @@ func (g *Guard) Restrict(r *http.Request, relayedToDeny func(*http.Request) bool
 		r.Header.Set("X-Consul-Token", fallback)
 	}
 	return r, nil
+}
+
+// RequireDeny fails on a client node that is configured to deny by default, unless the servers do so too.
+func (g *Guard) RequireDeny(ctx context.Context) (err error) {
+	if g.Restrictions.ACL.Deny {
+		_, err = g.Access.Who(ctx, "")
+	}
+	return err
 }
 
 // KeepConfigured refuses a change of settings that contradicts the node's acl block, because the node would revert it.

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -27,18 +28,25 @@ type Source interface {
 	Catalog(w http.ResponseWriter, r *http.Request, p *request.Params, q kv.Query) (acl.View, error)
 }
 
+// Views takes the place of a Source on a client node, for the routes with trait.View. It is a blocking.ViewReader.
+type Views interface {
+	// Service returns the instances of the service in the path that the caller may read, and sets the headers.
+	Service(w http.ResponseWriter, r *http.Request, p *request.Params) (*views.Content, error)
+}
+
 // Endpoints has the handlers of the package. They read from source and write through guard.
 type Endpoints struct {
 	node   *request.Node
 	guard  *authz.Guard
 	source Source
+	views  Views // nil on a server
 	others *prepared.Others
 	cache  *memo.Cache
 }
 
 // New returns the endpoints of a node. Prepared queries fail over to others.
-func New(node *request.Node, guard *authz.Guard, source Source, others *prepared.Others, cache *memo.Cache) *Endpoints {
-	return &Endpoints{node: node, guard: guard, source: source, others: others, cache: cache}
+func New(node *request.Node, guard *authz.Guard, source Source, held Views, others *prepared.Others, cache *memo.Cache) *Endpoints {
+	return &Endpoints{node: node, guard: guard, source: source, views: held, others: others, cache: cache}
 }
 
 func (e *Endpoints) Nodes(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -46,6 +54,9 @@ func (e *Endpoints) Nodes(w http.ResponseWriter, r *http.Request, p *request.Par
 	c, err := e.source.Catalog(w, r, p, q)
 	if err != nil {
 		return err
+	}
+	if address, domain, ok := dnsLookup(r); ok {
+		return request.WriteJSON(w, lookUpNodes(c, address, domain), p.Pretty)
 	}
 	l := listing[api.Node]{key: "catalog/nodes", version: memo.CatalogVersion(c.All, q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() }}
 	l.rows = func(yield func(kv.Instance, names) bool) {
@@ -135,19 +146,30 @@ func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request,
 	if p.Rest == "" {
 		return request.BadRequest("Missing service name")
 	}
+	var instances func() []kv.Instance
+	l.rows = func(yield func(kv.Instance, names) bool) {
+		for _, rows := range elements(instances()) {
+			if !yield(rows, names{rows.Node.Name(), rows.Service.Name()}) {
+				return
+			}
+		}
+	}
+	if e.views != nil {
+		content, err := e.views.Service(w, r, p)
+		if err != nil {
+			return err
+		}
+		l.key, l.version = memo.Key(l.key, "view", content.Key), content.Version
+		instances = func() []kv.Instance { return kv.SelectInstances(content.Instances(), p.NodeMeta, p.Tags) }
+		return l.serve(e, w, r, p, acl.View{}) // only ?near reads the catalog, and it is relayed
+	}
 	q := kv.Query{Kind: kv.QueryService, Key: p.Rest}
 	c, err := e.source.Catalog(w, r, p, q)
 	if err != nil {
 		return err
 	}
 	l.key, l.version = memo.Key(l.key, p.Rest), memo.CatalogVersion(c.All, q)
-	l.rows = func(yield func(kv.Instance, names) bool) {
-		for _, rows := range elements(c.All.Instances(p.Rest, p.NodeMeta, p.Tags)) {
-			if !yield(rows, names{rows.Node.Name(), rows.Service.Name()}) {
-				return
-			}
-		}
-	}
+	instances = func() []kv.Instance { return c.All.Instances(p.Rest, p.NodeMeta, p.Tags) }
 	if l.sight, err = e.serviceSight(r.Context(), p, c, l.version); err != nil {
 		return err
 	}

@@ -26,6 +26,9 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 	if err != nil {
 		return err
 	}
+	if address, _, _ := dnsLookup(r); address.IsValid() {
+		return request.WriteJSON(w, lookUpServices(c, address), p.Pretty)
+	}
 	ctx, version := r.Context(), newestVersion(c.All, kv.QueryNodes, kv.QueryServices)
 	instances, nodes, err := e.serviceListSights(ctx, p, c, version)
 	if err != nil {

@@ -27,6 +27,8 @@ type Config struct {
 	Console, Relay http.Handler
 	Local          []string
 	ClientNode     bool
+	// Views means that Endpoints.Catalog has the views of a client node.
+	Views bool
 }
 
 // A Router serves the API. It does not use http.ServeMux, because that cleans paths and a key may contain "//" and "..".
@@ -61,6 +63,9 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rt.guard.Refuse(w, r, err)
 		return
 	}
+	if rt.guard.Restrictions.DisableCache && request.OriginOf(r.Context()) == nil {
+		r = withoutCached(r)
+	}
 	if compresses(r) {
 		compressed := &compress.Writer{ResponseWriter: w}
 		defer compressed.Close()
@@ -82,6 +87,9 @@ func (rt *Router) serve(w http.ResponseWriter, r *http.Request) error {
 		return rt.guard.Forward(w, r, there, route.right, path[len(route.path):], route.audit[r.Method])
 	}
 	if rt.relayed(r) {
+		if rt.viewed(r) {
+			return rt.serveView(w, r, route)
+		}
 		rt.cfg.Relay.ServeHTTP(w, r)
 		return nil
 	}
@@ -163,9 +171,10 @@ func (rt *Router) relayed(r *http.Request) bool {
 	return r.URL.Path == clusterStatusPath || !slices.ContainsFunc(rt.cfg.Local, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
 }
 
-// relayedToDeny reports whether a client node that denies by default must confirm that the servers do so too.
+// relayedToDeny reports whether a client node that denies by default must confirm that the servers do so too. A view
+// has the policy under which it was authorized, and must stay usable while no server responds.
 func (rt *Router) relayedToDeny(r *http.Request) bool {
-	return rt.relayed(r) && !Traits(r.URL.Path).Has(trait.AnyDefaultPolicy)
+	return rt.relayed(r) && !Traits(r.URL.Path).Has(trait.AnyDefaultPolicy) && !rt.viewed(r)
 }
 
 // compresses reports whether the response to a request may be compressed. A client node does that for the requests that

@@ -66,6 +66,12 @@ func (r *Relay) Ready(ctx context.Context) bool {
 	return h == ready
 }
 
+// Current returns the server that the next request would be sent to, or the empty string if none responds.
+func (r *Relay) Current(ctx context.Context) (server string, isReady bool) {
+	server, h := r.choose(ctx, nil)
+	return server, h == ready
+}
+
 // choose returns the healthiest server that is not excluded. It stays with one server for as long as that is ready.
 func (r *Relay) choose(ctx context.Context, excluded []string) (server string, best health) {
 	servers := slices.DeleteFunc(slices.Clone(r.Servers()), func(s string) bool { return slices.Contains(excluded, s) })

@@ -55,7 +55,7 @@ func (c *Client) Stores() api.NodeStores {
 		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.front.Mux().ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
 		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: append(c.front.Problems(time.Now()), c.access.problems()...),
 	}
-	out.LoadBalancer, out.Unauthenticated = c.front.BalancerStatus(), c.front.Unauthenticated()
+	out.LoadBalancer, out.Unauthenticated, out.Views = c.front.BalancerStatus(), c.front.Unauthenticated(), c.views.Status()
 	out.Problems = slices.Concat(out.Problems, c.nameProblems(), c.services.Problems(), c.servers.Problems())
 	if c.cfg.RunningConfig != nil {
 		out.Config = c.cfg.RunningConfig()

@@ -27,7 +27,7 @@ import (
 // openServices starts DNS, and the health checks of the services that are registered with this node.
 func (c *Client) openServices() error {
 	cluster := []string{"cluster:8500"} // the relay chooses the server
-	c.front.StartDNS(dnsserver.Remote{Transport: dnsRequests{c.access}})
+	c.front.StartDNS(c.front.ViewNames(c.views, dnsserver.Remote{Transport: dnsRequests{c.access}}))
 	own := &ownRequests{relay: c.relay}
 	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: own}})
 	if err != nil {

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package clientnode runs a node without data. Package relay chooses the server for each request; this package numbers the
-// writes, caches tokens, keeps the node's services in the catalog, and rejects servers that a recovery has abandoned.
+// writes, caches tokens, keeps the node's services in the catalog, and rejects servers that a recovery has abandoned. Reads of
+// services, and DNS, are served from package views if possible.
 package clientnode
 
 import (
@@ -30,6 +31,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -61,7 +63,7 @@ type Options struct {
 // Client is a client node. It holds no data, takes part in gossip, and serves the whole API by relaying requests to the
 // servers. If a server fails, the next one receives the request, and a write is applied once.
 //
-// It owns three goroutines, which Shutdown stops: one tracks the servers, one joins the gossip, and one learns the ACL mode.
+// It owns four goroutines, which Shutdown stops. They track the servers, join the gossip, learn the ACL mode, and update the views.
 type Client struct {
 	cfg     Options
 	log     hclog.Logger
@@ -73,6 +75,7 @@ type Client struct {
 	access   *tokenCache
 	relay    *relay.Relay
 	servers  *relay.Members
+	views    *views.Store
 	origin   uint64 // of the IDs of this process's writes
 	window   *forward.Window
 
@@ -116,10 +119,12 @@ func (c *Client) start() error {
 		Traits: httpapi.Traits, Transport: transport(256), Probes: transport(1),
 	}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
+	c.views = c.newViews()
+	c.wg.Go(func() { c.views.Run(c.ctx) })
 	if err := c.openServices(); err != nil {
 		return err
 	}
-	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, ClientNode: true, Services: c.services, Access: c.access}); err != nil {
+	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, ClientNode: true, Services: c.services, Access: c.access, Views: c.views}); err != nil {
 		return err
 	}
 	c.front.Mux().Serve()

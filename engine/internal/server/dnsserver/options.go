@@ -22,6 +22,10 @@ type Options struct {
 	RandomRecursors bool
 
 	Freshness Freshness
+	// DisableCache makes a client node query a server for each lookup, instead of holding views.
+	DisableCache bool
+	// CacheMaxAge, if set, keeps a client node from serving a view that has not been confirmed for that long.
+	CacheMaxAge time.Duration
 
 	NodeTTL time.Duration
 	// ServiceTTL is keyed by service name. A key that ends in "*" matches a prefix, and the longest match applies.

@@ -67,15 +67,15 @@ func (c remoteCatalog) Node(ctx context.Context, name string) (api.Node, bool, e
 }
 
 // NodesAt implements Catalog.
-func (c remoteCatalog) NodesAt(ctx context.Context, _ netip.Addr) (all []api.Node, err error) {
-	err = c.get(ctx, "/v1/catalog/nodes", url.Values{}, &all)
+func (c remoteCatalog) NodesAt(ctx context.Context, address netip.Addr) (all []api.Node, err error) {
+	err = c.get(ctx, "/v1/catalog/nodes", url.Values{"dns-address": {address.String()}}, &all) // older servers return all nodes
 	return all, err
 }
 
 // HasNodeBelow implements Catalog.
 func (c remoteCatalog) HasNodeBelow(ctx context.Context, domain string) (bool, error) {
 	var all []struct{ Node string }
-	err := c.get(ctx, "/v1/catalog/nodes", url.Values{}, &all)
+	err := c.get(ctx, "/v1/catalog/nodes", url.Values{"dns-domain": {domain}}, &all) // older servers return all nodes
 	return slices.ContainsFunc(all, func(n struct{ Node string }) bool { return strings.HasSuffix(strings.ToLower(n.Node), "."+domain) }), err
 }
 
@@ -91,7 +91,8 @@ func (c remoteCatalog) Service(ctx context.Context, name string) (*Service, erro
 // ServicesAt implements Catalog.
 func (c remoteCatalog) ServicesAt(ctx context.Context, address netip.Addr) ([]string, error) {
 	var tags map[string][]string
-	err := c.get(ctx, "/v1/catalog/services", url.Values{"filter": {"ServiceAddress == " + strconv.Quote(address.String())}}, &tags)
+	filter := "ServiceAddress == " + strconv.Quote(address.String()) // for older servers
+	err := c.get(ctx, "/v1/catalog/services", url.Values{"dns-address": {address.String()}, "filter": {filter}}, &tags)
 	return slices.Collect(maps.Keys(tags)), err
 }
 

@@ -27,6 +27,8 @@ type Config struct {
 	Datacenter string
 	Source     Source
 	Logger     hclog.Logger
+	// Listen, if set, opens the only listener, for DNS over a stream.
+	Listen func(address string) (net.Listener, error)
 }
 
 const (
@@ -63,10 +65,14 @@ func newServer(cfg Config) *Server {
 // Start opens both listeners.
 func Start(cfg Config) (*Server, error) {
 	s := newServer(cfg)
-	for _, network := range []string{"udp", "tcp"} {
+	networks := []string{"udp", "tcp"}
+	if cfg.Listen != nil {
+		networks = []string{"tcp"}
+	}
+	for _, network := range networks {
 		ready, failed := make(chan struct{}), make(chan error, 1)
 		server := &dns.Server{Addr: cfg.Address, Net: network, Handler: s, UDPSize: dns.DefaultMsgSize, NotifyStartedFunc: func() { close(ready) }}
-		go func() { failed <- server.ListenAndServe() }()
+		go func() { failed <- s.serve(server) }()
 		select {
 		case <-ready:
 			s.servers = append(s.servers, server)
@@ -75,6 +81,16 @@ func Start(cfg Config) (*Server, error) {
 		}
 	}
 	return s, nil
+}
+
+func (s *Server) serve(server *dns.Server) (err error) {
+	if s.cfg.Listen == nil {
+		return server.ListenAndServe()
+	}
+	if server.Listener, err = s.cfg.Listen(server.Addr); err != nil {
+		return err
+	}
+	return server.ActivateAndServe()
 }
 
 // Close stops the server, and waits for the queries in progress.

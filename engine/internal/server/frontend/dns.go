@@ -86,40 +86,21 @@ func (c localCatalog) Node(_ context.Context, name string) (api.Node, bool, erro
 	return node, ok, nil
 }
 
-func (c localCatalog) seesNode(node kv.Row) bool {
-	return c.view.ID.May(acl.Node, node.Name(), acl.Read)
-}
-
-func (c localCatalog) NodesAt(_ context.Context, address netip.Addr) (found []api.Node, _ error) {
-	for node := range c.view.All.NodesAt(address) {
-		if c.seesNode(node) {
-			found = append(found, node.Node())
-		}
-	}
-	return found, nil
+func (c localCatalog) NodesAt(_ context.Context, address netip.Addr) ([]api.Node, error) {
+	return c.view.NodesAt(address), nil
 }
 
 func (c localCatalog) HasNodeBelow(_ context.Context, domain string) (bool, error) {
-	for node := range c.view.All.NodesBelow(domain) {
-		if c.seesNode(node) {
-			return true, nil
-		}
-	}
-	return false, nil
+	_, ok := c.view.NodeBelow(domain)
+	return ok, nil
 }
 
 func (c localCatalog) Service(ctx context.Context, name string) (*dnsserver.Service, error) {
 	return visibleService(ctx, c.source.f.cache, c.view, name)
 }
 
-// ServicesAt hides the same instances as acl.View.Services.
-func (c localCatalog) ServicesAt(_ context.Context, address netip.Addr) (found []string, _ error) {
-	for node, service := range c.view.All.ServicesAt(address) {
-		if c.view.ID.May(acl.Service, service.Name(), acl.Read) && (!c.view.ID.Mode().Exact || c.seesNode(node)) {
-			found = append(found, service.Name())
-		}
-	}
-	return found, nil
+func (c localCatalog) ServicesAt(_ context.Context, address netip.Addr) ([]string, error) {
+	return c.view.ServicesAt(address), nil
 }
 
 func (c localCatalog) Query(ctx context.Context, name string) (api.QueryResult, bool, error) {

@@ -63,6 +63,7 @@ type Options struct {
 
 	Network    peernet.Network
 	ListenHTTP func(address string) (net.Listener, error) // nil for TCP
+	ListenDNS  func(address string) (net.Listener, error) // nil for UDP and TCP
 	Security   peernet.Security                           // nil without TLS
 
 	Restrictions   httpapi.Restrictions
@@ -155,7 +156,9 @@ func (f *Frontend) StartDNS(source dnsserver.Source) {
 	}
 	log := f.log.Named("dns")
 	for _, address := range append([]string{o.DNSAddress}, o.Listeners.DNS...) {
-		dns, err := dnsserver.Start(dnsserver.Config{Options: o.DNS, Address: address, Domain: o.Domain, Datacenter: o.Datacenter, Source: source, Logger: log})
+		dns, err := dnsserver.Start(dnsserver.Config{
+			Options: o.DNS, Address: address, Domain: o.Domain, Datacenter: o.Datacenter, Source: source, Logger: log, Listen: o.ListenDNS,
+		})
 		if err != nil {
 			log.Error("this node does not serve DNS", "address", address, "error", err)
 			continue

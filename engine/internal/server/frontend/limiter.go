@@ -162,6 +162,8 @@ func (c *connLimiter) attach(s *http.Server, relayed bool) {
 		cc := c.findLocked(conn, relayed)
 		cc.state, cc.since = state, time.Now()
 		switch {
+		case state == http.StateHijacked && relayed: // it updates views, and is busy until release
+			cc.state = http.StateActive
 		case state == http.StateClosed || state == http.StateHijacked:
 			c.uncountLocked(cc)
 			delete(c.mu.conns, cc.conn)
@@ -169,6 +171,15 @@ func (c *connLimiter) attach(s *http.Server, relayed bool) {
 			c.admitLocked(cc)
 		}
 	}
+}
+
+// release stops counting a connection of a client node that was taken over from its server.
+func (c *connLimiter) release(conn net.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	cc := c.findLocked(conn, true)
+	c.uncountLocked(cc)
+	delete(c.mu.conns, cc.conn)
 }
 
 // findLocked returns the record of a connection, and creates it if necessary. The two servers call their hooks in

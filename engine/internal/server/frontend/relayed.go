@@ -20,6 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -50,9 +52,9 @@ func parseWriteNumber(text string) kv.ID {
 	return id
 }
 
-// ServeRelayed serves the HTTP API to client nodes. Their connections count against the same limit as those of clients.
-// lineageOf returns the lineage of the default partition.
-func (f *Frontend) ServeRelayed(cfg httpapi.Config, lineageOf func() lineage.ID) {
+// ServeRelayed serves the HTTP API and views to client nodes. Their connections count against the same limit as those of
+// clients. lineageOf returns the lineage of the default partition.
+func (f *Frontend) ServeRelayed(cfg httpapi.Config, views *publisher.Publisher, lineageOf func() lineage.ID) {
 	s := f.newHTTP(cfg, true)
 	api := s.Handler
 	s.ConnContext = peernet.ConnContext
@@ -61,6 +63,10 @@ func (f *Frontend) ServeRelayed(cfg httpapi.Config, lineageOf func() lineage.ID)
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _ := json.Marshal(lineageOf()) // strings only
 		w.Header().Set(LineageHeader, string(id))
+		if viewproto.Requested(r) {
+			f.serveViews(w, r, views)
+			return
+		}
 		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
 		if origin.Own && acls != nil {
 			w.Header().Set(EnforcementHeader, string(acls.Enforcement()))

@@ -71,6 +71,7 @@ var notDeclared = map[string]string{
 	"acl.tokens.agent_recovery":         "the agent has an owner token",
 	"http_config.block_endpoints":       "the agent and the provider need the whole API; ACLs restrict other clients",
 	"http_config.allow_write_http_from": "as http_config.block_endpoints",
+	"http_config.use_cache":             "each request chooses its consistency mode; the key exists for Consul's configuration files",
 
 	"autopilot.cleanup_dead_servers": "it is a cluster setting",
 }

@@ -1,0 +1,95 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package blocking
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+var (
+	// backendStreaming is Consul's name for a response from a view.
+	backendStreaming = []string{"streaming"}
+	policyNames      = map[viewproto.Policy][]string{viewproto.PolicyAllow: {"allow"}, viewproto.PolicyDeny: {"deny"}}
+)
+
+// A ViewReader reads the views of a client node. The server that updates a view has authorized it.
+type ViewReader struct {
+	reader *Reader
+	store  *views.Store
+}
+
+// Views returns the reader for a store.
+func (rd *Reader) Views(store *views.Store) *ViewReader { return &ViewReader{rd, store} }
+
+// viewWaiter only makes QueryOn parse the parameters. The store does the waiting.
+type viewWaiter struct{ Waiter }
+
+// Service is like Reader.Catalog, for the instances of the service in the path that the caller may read. It returns
+// views.ErrNoView for a request that only a server can serve.
+func (v *ViewReader) Service(w http.ResponseWriter, r *http.Request, p *request.Params) (*views.Content, error) {
+	if p.Consistent || p.Near != "" || p.Partition != "default" {
+		return nil, views.ErrNoView
+	}
+	if err := p.Filter.Parse(); err != nil {
+		return nil, err
+	}
+	wait, err := v.reader.QueryOn(w, p, viewWaiter{}, kv.Query{})
+	if err != nil {
+		return nil, err
+	}
+	q := &views.Query{Topic: viewproto.NewTopic(viewproto.Service, p.Rest), Secret: request.SecretOf(r), Stop: v.reader.node.Stopping}
+	if wait != nil {
+		q.After, q.Until = wait.after, wait.until
+	}
+	switch {
+	case p.Cached:
+		var c contract.Consistency
+		if c, q.MaxAge = cachedRead(r); c == contract.Stale {
+			q.Mode = views.Cached
+		}
+		q.StaleIfError = staleIfError(r)
+	case p.Stale:
+		q.Mode, q.MaxAge = views.Stale, max(p.MaxStale, 0)
+	default:
+		q.Existing = wait == nil // a view would cost more than a single read saves
+	}
+	result, err := v.store.Read(r.Context(), q)
+	if err != nil {
+		return nil, err
+	}
+	h := w.Header()
+	request.WriteMeta(h, result.Meta.Index, result.Meta, result.Consistency)
+	h["X-Consul-Query-Backend"] = backendStreaming
+	if p.Cached {
+		writeCacheMeta(h, result.Meta, result.Consistency)
+	}
+	if policy, ok := policyNames[result.Policy]; ok {
+		h["X-Consul-Default-Acl-Policy"] = policy
+	}
+	if result.Hidden && q.Secret != "" {
+		h["X-Consul-Results-Filtered-By-Acls"] = request.Yes
+	}
+	return result.Content, nil
+}
+
+// staleIfError returns that directive of a request's Cache-Control header, or 0.
+func staleIfError(r *http.Request) time.Duration {
+	for directive := range strings.SplitSeq(strings.ToLower(r.Header.Get("Cache-Control")), ",") {
+		if value, ok := strings.CutPrefix(strings.TrimSpace(directive), "stale-if-error="); ok {
+			if seconds, err := strconv.ParseInt(value, 10, 32); err == nil && seconds > 0 {
+				return time.Duration(seconds) * time.Second
+			}
+		}
+	}
+	return 0
+}

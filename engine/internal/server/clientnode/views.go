@@ -1,0 +1,31 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"context"
+	"io"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
+)
+
+func (c *Client) newViews() *views.Store {
+	acls := &c.cfg.Restrictions.ACL
+	return views.New(views.Config{
+		Servers: viewServers{c.servers}, Logger: c.log.Named("views"), Window: c.cfg.RetryWindow, RequireDeny: acls.Deny, DenyWhenDown: acls.DenyWhenDown,
+	})
+}
+
+// viewServers implements views.Servers with the relay's choice and transport, which rejects abandoned servers.
+type viewServers struct{ *relay.Members }
+
+// Choose implements views.Servers.
+func (s viewServers) Choose(ctx context.Context) (string, bool) { return s.Relay.Current(ctx) }
+
+// Dial implements views.Servers.
+func (s viewServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {
+	return viewproto.Dial(ctx, s.Relay.Transport, server)
+}

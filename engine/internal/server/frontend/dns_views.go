@@ -1,0 +1,90 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
+)
+
+// viewNames is the dnsserver.Source of a client node.
+type viewNames struct {
+	f       *Frontend
+	store   *views.Store
+	servers dnsserver.Source
+}
+
+// ViewNames returns a source for DNS that reads services and nodes from views, and everything else from servers. It also
+// queries servers whenever no view can be used.
+func (f *Frontend) ViewNames(store *views.Store, servers dnsserver.Source) dnsserver.Source {
+	if f.opts.DNS.DisableCache {
+		return servers
+	}
+	return &viewNames{f, store, servers}
+}
+
+// Catalog implements dnsserver.Source.
+func (s *viewNames) Catalog(ctx context.Context, datacenter string, fresh dnsserver.Freshness) (dnsserver.Catalog, error) {
+	c, err := s.servers.Catalog(ctx, datacenter, fresh)
+	if err != nil || datacenter != "" {
+		return c, err
+	}
+	return viewCatalog{c, s, fresh}, nil
+}
+
+type viewCatalog struct {
+	dnsserver.Catalog
+
+	source *viewNames
+	fresh  dnsserver.Freshness
+}
+
+// read returns nil if no view can be used.
+func (c viewCatalog) read(ctx context.Context, kind viewproto.Kind, name string) *views.Content {
+	o := &c.source.f.opts
+	q := views.Query{Topic: viewproto.NewTopic(kind, name), Secret: o.Restrictions.ACL.Token(acl.TokenDNS), Mode: views.Cached, MaxAge: c.fresh.MaxStale}
+	if age := o.DNS.CacheMaxAge; age > 0 && (q.MaxAge == 0 || age < q.MaxAge) {
+		q.MaxAge = age
+	}
+	if c.fresh.Leader {
+		q.Mode = views.Leader
+	}
+	result, _ := c.source.store.Read(ctx, &q) // a server reports the error, if it applies there too
+	return result.Content
+}
+
+// Node implements dnsserver.Catalog.
+func (c viewCatalog) Node(ctx context.Context, name string) (api.Node, bool, error) {
+	switch content := c.read(ctx, viewproto.Node, name); {
+	case content == nil:
+		return c.Catalog.Node(ctx, name)
+	case len(content.Items) == 0:
+		return api.Node{}, false, nil
+	default:
+		return content.Items[0].Node.Node(), true, nil
+	}
+}
+
+// Service implements dnsserver.Catalog.
+func (c viewCatalog) Service(ctx context.Context, name string) (*dnsserver.Service, error) {
+	content, cache := c.read(ctx, viewproto.Service, name), c.source.f.cache
+	switch {
+	case content == nil:
+		return c.Catalog.Service(ctx, name)
+	case len(content.Items) == 0:
+		return dnsserver.ServiceOf(nil), nil
+	}
+	s, err := memo.Get(ctx, cache, memo.Key("view", content.Key), content.Version, func(previous dnsService) (dnsService, int, error) {
+		work := cache.Work(ctx)
+		defer work.Done()
+		return previous.next(work, nil, content.Instances())
+	})
+	return s.Service, err
+}

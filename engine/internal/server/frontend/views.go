@@ -1,0 +1,40 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+)
+
+// serveViews upgrades a client node's connection, and serves its views until the node drains.
+func (f *Frontend) serveViews(w http.ResponseWriter, r *http.Request, views *publisher.Publisher) {
+	if refusal := admission.ConnOf(r.Context()).Refusal; refusal != nil {
+		w.Header().Set("Connection", "close")
+		refusal.Respond(w)
+		return
+	}
+	switch err := errors.Join(f.Draining().Err(), views.Admit(r.Context())); {
+	case errors.Is(err, viewproto.ErrRefused):
+		http.Error(w, err.Error(), viewproto.StatusRefused)
+		return
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	conn, err := viewproto.Accept(w)
+	if conn != nil {
+		defer f.limiter.release(conn)
+		defer conn.Close()
+	}
+	if err == nil {
+		err = views.Serve(f.Draining(), conn)
+	}
+	f.log.Debug("stopped updating the views of a client node", "node", peernet.Caller(r.Context()), "error", err)
+}

@@ -1,0 +1,233 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package publisher is a server's end of the protocol for views (package viewproto).
+//
+// Each version of a topic is encoded once (topic.go), and so is each delta, for all tokens and client nodes that see the
+// same instances. A connection has no queue of changes: it sends the difference between what it sent last and the newest
+// version (session.go), so a slow client node delays nobody else and skips the versions in between.
+//
+// Instances are read first and tokens are checked afterwards, so no subscriber receives what was written after its token
+// lost a permission. The package stores nothing on disk.
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+const (
+	// maxSubscriptions limits the subscriptions of all connections. Client nodes relay the requests of further ones.
+	maxSubscriptions = 1 << 18
+	// After a round of changes, the next one waits for restFactor times as long as that took, and for restPerSession for
+	// each connection that it woke. A burst of changes therefore leaves most of the CPU time to raft.
+	restFactor     = 2
+	restPerSession = 100 * time.Microsecond
+	maxRest        = 250 * time.Millisecond
+	// aclRest is the same for changes of ACLs, after which every token is checked again.
+	aclRest = 500 * time.Millisecond
+)
+
+var (
+	catalogQuery = kv.Query{Kind: kv.QueryCatalog}
+	aclQuery     = kv.Query{Kind: kv.QueryACL}
+)
+
+// Replica is the part of feature.Replica that a Publisher reads.
+type Replica interface {
+	State() *kv.StateMachine
+	Catalog(ctx context.Context, c contract.Consistency) (kv.Catalog, contract.Meta, error)
+}
+
+// Access is the part of httpapi.Access that resolves tokens from the local state.
+type Access interface {
+	On() (on, allows bool)
+	Holder(ctx context.Context, hash string) (*acl.Identity, error)
+}
+
+// Config configures a Publisher. All fields are required.
+type Config struct {
+	Replica Replica // of the default partition
+	Access  Access
+	// Closed returns an error while the cluster accepts no clients. It must not block.
+	Closed func() error
+}
+
+// A Publisher serves the views of client nodes. It is safe for concurrent use.
+//
+// Two goroutines wait for changes while there is a connection. The last call of Serve stops them, so that writes cost
+// nothing in a cluster without views.
+type Publisher struct {
+	cfg                                 Config
+	connections, subscriptions, updates *telemetry.Series
+
+	mu struct {
+		sync.Mutex
+		sessions      map[*session]struct{}
+		topics        map[viewproto.Topic]*topic // Invariant: each has a session.
+		subscriptions int
+		stop          func() // stops the goroutines, and waits for them
+	}
+}
+
+// New returns a Publisher without connections.
+func New(cfg Config) *Publisher {
+	m := telemetry.Process()
+	p := &Publisher{cfg: cfg, connections: m.Gauge("views.connections"), subscriptions: m.Gauge("views.subscriptions"), updates: m.Counter("views.updates")}
+	p.mu.sessions, p.mu.topics = map[*session]struct{}{}, map[viewproto.Topic]*topic{}
+	return p
+}
+
+// Admit returns why the server cannot serve a connection now, or nil. The error wraps viewproto.ErrRefused if no other
+// server of the cluster can either.
+func (p *Publisher) Admit(ctx context.Context) error {
+	_, _, err := p.cfg.Replica.Catalog(ctx, contract.Stale)
+	if err == nil {
+		if err = p.cfg.Closed(); err == nil {
+			return nil
+		}
+	} else if !errors.Is(err, contract.ErrLevel) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", viewproto.ErrRefused, err)
+}
+
+// Serve serves a connection until it fails, ctx is canceled, or Admit would fail. It closes the connection, and returns why.
+func (p *Publisher) Serve(ctx context.Context, conn net.Conn) error {
+	s := newSession(p, conn)
+	p.join(s)
+	defer p.leave(s)
+	return s.run(ctx)
+}
+
+// Status returns nil if no client node is connected.
+func (p *Publisher) Status() *api.Views {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.mu.sessions) == 0 {
+		return nil
+	}
+	return &api.Views{Connections: len(p.mu.sessions), Subscriptions: p.mu.subscriptions}
+}
+
+func (p *Publisher) catalog() kv.Catalog { return p.cfg.Replica.State().Catalog() }
+
+func (p *Publisher) join(s *session) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.sessions[s] = struct{}{}
+	p.connections.Set(float64(len(p.mu.sessions)))
+	if len(p.mu.sessions) > 1 {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() { p.follow(ctx, catalogQuery, p.announce) })
+	wg.Go(func() { p.follow(ctx, aclQuery, p.wakeAll) })
+	p.mu.stop = func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+func (p *Publisher) leave(s *session) {
+	for _, f := range s.feeds {
+		p.unsubscribe(s, f.topic, len(f.subscriptions))
+	}
+	p.mu.Lock()
+	delete(p.mu.sessions, s)
+	p.connections.Set(float64(len(p.mu.sessions)))
+	stop, last := p.mu.stop, len(p.mu.sessions) == 0
+	p.mu.Unlock()
+	if last {
+		stop()
+	}
+}
+
+// subscribe counts a subscription. From then on, every new version of the topic wakes the session. It returns nil at the limit.
+func (p *Publisher) subscribe(s *session, name viewproto.Topic) *topic {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.subscriptions >= maxSubscriptions {
+		return nil
+	}
+	t := p.mu.topics[name]
+	if t == nil {
+		t = &topic{name: name, sessions: map[*session]int{}}
+		p.mu.topics[name] = t
+	}
+	t.sessions[s]++
+	p.mu.subscriptions++
+	p.subscriptions.Set(float64(p.mu.subscriptions))
+	return t
+}
+
+// unsubscribe reverses n calls of subscribe.
+func (p *Publisher) unsubscribe(s *session, t *topic, n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t.sessions[s] -= n; t.sessions[s] == 0 {
+		delete(t.sessions, s)
+	}
+	if len(t.sessions) == 0 && p.mu.topics[t.name] == t {
+		delete(p.mu.topics, t.name)
+	}
+	p.mu.subscriptions -= n
+	p.subscriptions.Set(float64(p.mu.subscriptions))
+}
+
+// follow calls round with the current state, and again whenever the result of q has changed and the pause that round
+// returned has passed.
+func (p *Publisher) follow(ctx context.Context, q kv.Query, round func(kv.Catalog) time.Duration) {
+	for ctx.Err() == nil {
+		c := p.catalog()
+		retry.Sleep(ctx, round(c))
+		_, _ = p.cfg.Replica.State().Wait(ctx, q, c.Index(q)) // it fails only if ctx is done
+	}
+}
+
+// announce builds the new versions of the topics, and wakes their sessions.
+func (p *Publisher) announce(c kv.Catalog) time.Duration {
+	start, woken := time.Now(), 0
+	p.mu.Lock()
+	topics := slices.Collect(maps.Values(p.mu.topics))
+	p.mu.Unlock()
+	for _, t := range topics {
+		v := t.at(c)
+		if t.announced.Swap(v) == v {
+			continue
+		}
+		p.mu.Lock()
+		for s := range t.sessions {
+			s.wakeUp()
+		}
+		woken += len(t.sessions)
+		p.mu.Unlock()
+	}
+	return min(restFactor*time.Since(start)+time.Duration(woken)*restPerSession, maxRest)
+}
+
+// wakeAll makes all sessions check their tokens. Nothing announces a change of the settings or an expiry: a session notices
+// those before it sends a change, and at each ping.
+func (p *Publisher) wakeAll(kv.Catalog) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for s := range p.mu.sessions {
+		s.wakeUp()
+	}
+	return aclRest
+}

@@ -1,0 +1,289 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package publisher
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+)
+
+const (
+	// timeout closes a connection whose client node sends no ping, or does not read an update.
+	timeout = 30 * time.Second
+	// maxPending limits the requests that wait while an update is written.
+	maxPending = 4 * viewproto.MaxSubscriptions
+)
+
+var errFlooded = errors.New("the client node sends requests faster than it reads updates")
+
+// A session serves one connection, with three goroutines: one reads requests, one waits for the leader on behalf of barriers,
+// and the caller of run writes updates. Only the last uses the fields below mu.
+type session struct {
+	publisher *Publisher
+	conn      net.Conn
+	// wake makes the writer look for something to send, and barrier makes the leader be read. Depth 1; never closed.
+	wake, barrier chan struct{}
+
+	mu struct {
+		sync.Mutex
+		pending                  []viewproto.Request // to subscribe and unsubscribe
+		pong, barrier, confirmed uint64
+	}
+
+	feeds         map[viewproto.Topic]*feed
+	subscriptions map[uint64]*feed
+	lastStream    uint64
+	position      uint64    // the catalog's index when the feeds were last compared with it
+	rules         rules     // under which the tokens were last checked
+	expires       time.Time // no token expires earlier; zero if none expires
+}
+
+// rules identifies all that decides what a token may read, except the time.
+type rules struct {
+	acls, settings uint64
+	on, allows     bool
+}
+
+func newSession(p *Publisher, conn net.Conn) *session {
+	return &session{
+		publisher: p, conn: conn, wake: make(chan struct{}, 1), barrier: make(chan struct{}, 1),
+		feeds: map[viewproto.Topic]*feed{}, subscriptions: map[uint64]*feed{},
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func (s *session) wakeUp() { signal(s.wake) }
+
+func (s *session) run(ctx context.Context) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { fail(s.read()) })
+	wg.Go(func() { s.confirm(ctx) })
+	context.AfterFunc(ctx, func() { _ = s.conn.Close() }) // it interrupts the reader and the writer
+	fail(s.write(ctx))
+	wg.Wait()
+	return context.Cause(ctx)
+}
+
+func (s *session) read() error {
+	from := bufio.NewReaderSize(s.conn, 512)
+	for wake := false; ; {
+		if from.Buffered() == 0 { // requests that arrive together get one update
+			if wake {
+				s.wakeUp()
+			}
+			wake = false
+			_ = s.conn.SetReadDeadline(time.Now().Add(timeout)) // the read reports a broken connection
+		}
+		r, err := viewproto.ReadRequest(from)
+		if err == nil {
+			err = s.receive(&r)
+		}
+		if err != nil {
+			return err
+		}
+		wake = wake || r.Op != viewproto.Barrier
+	}
+}
+
+func (s *session) receive(r *viewproto.Request) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case r.Op == viewproto.Ping:
+		s.mu.pong = max(s.mu.pong, r.ID)
+	case r.Op == viewproto.Barrier:
+		s.mu.barrier = max(s.mu.barrier, r.ID)
+		signal(s.barrier)
+	case len(s.mu.pending) >= maxPending:
+		return errFlooded
+	default:
+		s.mu.pending = append(s.mu.pending, *r)
+	}
+	return nil
+}
+
+// confirm brings the local state up to the leader's for each barrier. Barriers that arrive meanwhile share the next read.
+func (s *session) confirm(ctx context.Context) {
+	for {
+		select {
+		case <-s.barrier:
+		case <-ctx.Done():
+			return
+		}
+		s.mu.Lock()
+		number := s.mu.barrier
+		s.mu.Unlock()
+		_, _, err := s.publisher.cfg.Replica.Catalog(ctx, contract.Default)
+		s.mu.Lock()
+		if s.mu.pong = max(s.mu.pong, number); err == nil {
+			s.mu.confirmed = number
+		}
+		s.mu.Unlock()
+		s.wakeUp()
+	}
+}
+
+func (s *session) write(ctx context.Context) error {
+	to := bufio.NewWriterSize(s.conn, 2<<10)
+	var pong, confirmed uint64
+	for first := true; ; first = false {
+		u, err := s.update(ctx)
+		if err != nil {
+			return err
+		}
+		if first || u.Pong != pong || u.Confirmed != confirmed || len(u.Changes)+len(u.Grants)+len(u.Ended)+len(u.Closed) > 0 {
+			pong, confirmed = u.Pong, u.Confirmed
+			_ = s.conn.SetWriteDeadline(time.Now().Add(timeout)) // the write reports a broken connection
+			viewproto.WriteUpdate(to, u)
+			if err := to.Flush(); err != nil {
+				return err
+			}
+			if len(u.Changes) > 0 {
+				s.publisher.updates.Add(float64(len(u.Changes)))
+			}
+		}
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// update returns what the client node lacks. The order of its steps matters: the state must be read after the requests
+// that it acknowledges, and the tokens must be checked in a state that is at least as recent as the instances.
+func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
+	p := s.publisher
+	s.mu.Lock()
+	u, requests := &viewproto.Update{Pong: s.mu.pong, Confirmed: s.mu.confirmed}, s.mu.pending
+	s.mu.pending = nil
+	s.mu.Unlock()
+	for i := range requests {
+		if err := s.apply(&requests[i], u); err != nil {
+			return nil, err
+		}
+	}
+
+	c, meta, err := p.cfg.Replica.Catalog(ctx, contract.Stale)
+	if err != nil {
+		return nil, err
+	}
+	u.KnownLeader, u.LastContact = meta.KnownLeader, meta.LastContact
+	changed := len(requests) > 0 || c.Index(catalogQuery) != s.position
+	if s.position = c.Index(catalogQuery); changed {
+		for _, f := range s.feeds {
+			if v := f.topic.at(c); v != f.version {
+				f.version, f.dirty = v, true
+			}
+		}
+	}
+
+	if err := p.cfg.Closed(); err != nil {
+		return nil, err
+	}
+	c = p.catalog()
+	now := rules{acls: c.Index(aclQuery), settings: c.Settings().Index}
+	now.on, now.allows = p.cfg.Access.On()
+	recheck := now != s.rules || !s.expires.IsZero() && !time.Now().Before(s.expires)
+	if recheck {
+		s.rules, s.expires = now, time.Time{}
+	}
+	if changed || recheck {
+		for _, f := range s.feeds {
+			if f.dirty || recheck {
+				s.authorize(ctx, f, recheck, u)
+				f.publish(u, &s.lastStream)
+			}
+			if len(f.subscriptions) == 0 {
+				delete(s.feeds, f.topic.name)
+			}
+		}
+	}
+	c = p.catalog()
+	u.Position = viewproto.Position{Catalog: c.Index(catalogQuery), Settings: c.Settings().Index}
+	return u, nil
+}
+
+// apply adds or removes a subscription.
+func (s *session) apply(r *viewproto.Request, u *viewproto.Update) error {
+	f, exists := s.subscriptions[r.ID]
+	switch {
+	case r.Op == viewproto.Unsubscribe:
+		if exists { // it may have been ended
+			s.remove(f, r.ID)
+		}
+		return nil
+	case exists:
+		return fmt.Errorf("%w: subscription %d exists", viewproto.ErrMalformed, r.ID)
+	}
+	var t *topic
+	if kind := r.Topic.Kind; (kind == viewproto.Service || kind == viewproto.Node) && len(s.subscriptions) < viewproto.MaxSubscriptions {
+		t = s.publisher.subscribe(s, r.Topic)
+	}
+	if t == nil {
+		u.Ended = append(u.Ended, r.ID)
+		return nil
+	}
+	if f = s.feeds[r.Topic]; f == nil {
+		f = &feed{subscriptions: map[uint64]*subscription{}}
+		s.feeds[r.Topic] = f
+	}
+	f.topic, f.dirty = t, true // the topic is a new one if the feed had lost all its subscriptions
+	f.subscriptions[r.ID], s.subscriptions[r.ID] = &subscription{alias: acl.AliasOf(r.Secret), have: r.Have}, f
+	return nil
+}
+
+func (s *session) remove(f *feed, id uint64) {
+	delete(s.subscriptions, id)
+	delete(f.subscriptions, id)
+	f.dirty = true
+	s.publisher.unsubscribe(s, f.topic, 1)
+}
+
+// authorize checks the new subscriptions of a feed, or all, and ends those that it cannot serve. Client nodes relay their
+// requests, which also covers the tokens that are not in the state, such as the owner's.
+func (s *session) authorize(ctx context.Context, f *feed, all bool, u *viewproto.Update) {
+	for id, sub := range f.subscriptions {
+		if f.version.all == nil || (all || sub.stream == nil) && !s.resolve(ctx, sub) {
+			s.remove(f, id)
+			u.Ended = append(u.Ended, id)
+		}
+	}
+}
+
+// resolve sets the identity of a subscription, and reports whether its token is valid.
+func (s *session) resolve(ctx context.Context, sub *subscription) bool {
+	sub.who, sub.members, sub.policy = nil, nil, viewproto.PolicyOff
+	if !s.rules.on {
+		return true
+	}
+	who, err := s.publisher.cfg.Access.Holder(ctx, sub.alias)
+	if err != nil {
+		return false
+	}
+	sub.who, sub.policy = who, viewproto.PolicyDeny
+	if s.rules.allows || who.Mode().Allows { // the settings may have changed just now
+		sub.policy = viewproto.PolicyAllow
+	}
+	if at := who.Expires; !at.IsZero() && (s.expires.IsZero() || at.Before(s.expires)) {
+		s.expires = at
+	}
+	return true
+}

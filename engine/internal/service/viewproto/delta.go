@@ -1,0 +1,246 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package viewproto
+
+import (
+	"bytes"
+	"compress/flate"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// A Digest identifies the content of an Item or a List.
+type Digest [16]byte
+
+// An Item is an instance with its encoding. It is immutable.
+type Item struct {
+	kv.Instance
+
+	encoded []byte
+	digest  Digest
+}
+
+// NewItem encodes an instance.
+func NewItem(i *kv.Instance) *Item { return itemOf(i, slices.Clone(kv.AppendInstance(nil, i))) }
+
+func itemOf(i *kv.Instance, encoded []byte) *Item {
+	sum := sha256.Sum256(encoded)
+	return &Item{*i, encoded, Digest(sum[:])}
+}
+
+// Bytes returns the length of the encoding.
+func (i *Item) Bytes() int { return len(i.encoded) }
+
+// A List is a sequence of instances, sorted by their keys. It is immutable, and shares unchanged items with its successors.
+type List struct {
+	Items  []*Item
+	Digest Digest
+	Bytes  int // of the items
+}
+
+// Empty is the list without instances.
+var Empty = NewList(nil)
+
+// NewList retains items.
+func NewList(items []*Item) *List {
+	l, h := &List{Items: items}, sha256.New()
+	for _, item := range items {
+		h.Write(item.digest[:])
+		l.Bytes += item.Bytes()
+	}
+	l.Digest = Digest(h.Sum(nil))
+	return l
+}
+
+// Instances returns a slice that belongs to the caller.
+func (l *List) Instances() []kv.Instance {
+	all := make([]kv.Instance, len(l.Items))
+	for i, item := range l.Items {
+		all[i] = item.Instance
+	}
+	return all
+}
+
+// A delta is a byte for its format, followed by steps. The steps consume the old list from its start and produce the new
+// one; items that remain are dropped. A step starts with the uvarint n<<2 | kind:
+//
+//	keep    copies n items
+//	drop    skips n items
+//	insert  is followed by the n bytes of a new item
+//	patch   is followed by uvarint prefix │ uvarint suffix │ n bytes, which replace the rest of one item
+const (
+	stepKeep = iota
+	stepDrop
+	stepInsert
+	stepPatch
+)
+
+const (
+	formatPlain    = 0
+	formatDeflated = 1
+
+	// deflateBytes is the size from which steps are compressed.
+	deflateBytes  = 1 << 10
+	maxDeltaBytes = 2 * MaxListBytes
+)
+
+var deflaters = sync.Pool{New: func() any {
+	z, _ := flate.NewWriter(nil, flate.BestSpeed) // the level is valid
+	return z
+}}
+
+// Diff returns the delta that turns one list into another.
+func Diff(from, to *List) []byte {
+	b, old, kept := []byte{formatPlain}, from.Items, 0
+	step := func(kind, n int) { b = binary.AppendUvarint(b, uint64(n<<2|kind)) } //nolint:gosec // not negative
+	endRun := func() {
+		if kept > 0 {
+			step(stepKeep, kept)
+			kept = 0
+		}
+	}
+	for _, item := range to.Items {
+		dropped := 0
+		for dropped < len(old) && old[dropped].Key < item.Key {
+			dropped++
+		}
+		if old = old[dropped:]; dropped > 0 {
+			endRun()
+			step(stepDrop, dropped)
+		}
+		switch {
+		case len(old) == 0 || old[0].Key != item.Key:
+			endRun()
+			step(stepInsert, item.Bytes())
+			b = append(b, item.encoded...)
+			continue
+		case old[0].digest == item.digest:
+			kept++
+		default:
+			endRun()
+			prefix, suffix := common(old[0].encoded, item.encoded)
+			middle := item.encoded[prefix : item.Bytes()-suffix]
+			step(stepPatch, len(middle))
+			b = append(binary.AppendUvarint(binary.AppendUvarint(b, uint64(prefix)), uint64(suffix)), middle...) //nolint:gosec // not negative
+		}
+		old = old[1:]
+	}
+	endRun()
+	if len(b) < deflateBytes {
+		return b
+	}
+	return deflate(b[1:])
+}
+
+// common returns the lengths of the common prefix and suffix, which do not overlap.
+func common(a, b []byte) (prefix, suffix int) {
+	n := min(len(a), len(b))
+	for prefix < n && a[prefix] == b[prefix] {
+		prefix++
+	}
+	for prefix+suffix < n && a[len(a)-1-suffix] == b[len(b)-1-suffix] {
+		suffix++
+	}
+	return prefix, suffix
+}
+
+func deflate(steps []byte) []byte {
+	out := bytes.NewBuffer([]byte{formatDeflated})
+	z, _ := deflaters.Get().(*flate.Writer)
+	z.Reset(out)
+	_, _ = z.Write(steps) // writing to a buffer does not fail
+	_ = z.Close()
+	z.Reset(nil)
+	deflaters.Put(z)
+	return out.Bytes()
+}
+
+var errSteps = fmt.Errorf("%w: a delta does not apply to the list", ErrMalformed)
+
+// Apply returns the list that a delta turns from into. It does not retain the delta.
+func Apply(from *List, delta []byte) (*List, error) {
+	b, err := stepsOf(delta)
+	if err != nil {
+		return nil, err
+	}
+	p := patcher{steps: b, old: from.Items, next: make([]*Item, 0, len(from.Items))}
+	for len(p.steps) > 0 {
+		if err := p.step(); err != nil {
+			return nil, err
+		}
+	}
+	l := NewList(p.next)
+	if l.Bytes > MaxListBytes {
+		return nil, fmt.Errorf("%w: a list has %d bytes", ErrMalformed, l.Bytes)
+	}
+	return l, nil
+}
+
+func stepsOf(delta []byte) ([]byte, error) {
+	switch {
+	case len(delta) == 0 || delta[0] > formatDeflated:
+		return nil, fmt.Errorf("%w: a delta has an unknown format", ErrMalformed)
+	case delta[0] == formatPlain:
+		return delta[1:], nil
+	}
+	b, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(delta[1:])), maxDeltaBytes+1))
+	if err != nil || len(b) > maxDeltaBytes {
+		return nil, fmt.Errorf("%w: a delta cannot be decompressed", ErrMalformed)
+	}
+	return b, nil
+}
+
+// A patcher holds what remains of a delta and of the old list, and the new list so far.
+type patcher struct {
+	steps     []byte
+	old, next []*Item
+}
+
+// number reads a uvarint. It returns -1 if that is missing or exceeds every valid one.
+func (p *patcher) number() int {
+	n, size := binary.Uvarint(p.steps)
+	if size <= 0 || n > 4*maxDeltaBytes {
+		return -1
+	}
+	p.steps = p.steps[size:]
+	return int(n)
+}
+
+func (p *patcher) step() error {
+	head := p.number()
+	kind, n := head&3, head>>2
+	var before, after []byte
+	switch {
+	case head < 0, kind <= stepDrop && n > len(p.old), kind == stepPatch && len(p.old) == 0:
+		return errSteps
+	case kind <= stepDrop:
+		if kind == stepKeep {
+			p.next = append(p.next, p.old[:n]...)
+		}
+		p.old = p.old[n:]
+		return nil
+	case kind == stepPatch:
+		was, prefix, suffix := p.old[0].encoded, p.number(), p.number()
+		if prefix < 0 || suffix < 0 || prefix+suffix > len(was) {
+			return errSteps
+		}
+		before, after, p.old = was[:prefix], was[len(was)-suffix:], p.old[1:]
+	}
+	if n > len(p.steps) {
+		return errSteps
+	}
+	encoded := slices.Concat(before, p.steps[:n], after)
+	instance, err := kv.DecodeInstance(encoded)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	p.steps, p.next = p.steps[n:], append(p.next, itemOf(&instance, encoded))
+	return nil
+}

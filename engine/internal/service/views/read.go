@@ -1,0 +1,228 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package views
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+)
+
+const (
+	// patience is how long a read waits for a subscription or a barrier.
+	patience = 3 * time.Second
+	// syncPatience is how long a read in the mode Stale waits for its server.
+	syncPatience = time.Second
+)
+
+// ErrNoView means that no view can serve a read, which must be relayed to a server.
+var ErrNoView = errors.New("no view can serve the request")
+
+// Mode is how recent the result of a read must be.
+type Mode int
+
+// The modes.
+const (
+	// Leader includes every write that was acknowledged before the read.
+	Leader Mode = iota
+	// Stale is as recent as the node's server, if that responds in time.
+	Stale
+	// Cached is whatever the view holds.
+	Cached
+)
+
+// A Query describes a read.
+type Query struct {
+	Topic  viewproto.Topic
+	Secret string
+	Mode   Mode
+	// MaxAge, unless it is 0, changes the mode to Leader if the view is older.
+	MaxAge time.Duration
+	// StaleIfError is the age up to which the view is served if the leader cannot be reached.
+	StaleIfError time.Duration
+	// Existing creates no view.
+	Existing bool
+
+	// After, unless it is 0, makes the read wait for a greater index, until the time Until or until Stop is closed.
+	After uint64
+	Until time.Time
+	Stop  <-chan struct{}
+}
+
+// A Result is the state of a view.
+type Result struct {
+	*Content
+
+	// Meta has the index of the topic. Consistency is contract.Default if the leader has confirmed the result.
+	Meta        contract.Meta
+	Consistency contract.Consistency
+	Policy      viewproto.Policy
+	// Hidden means that the token may not read all instances.
+	Hidden bool
+}
+
+// Read returns the state of a view. The error is contract.ErrNoLeader if the cluster has lost its leader during the wait of a
+// read in the mode Leader, and otherwise ErrNoView.
+func (s *Store) Read(ctx context.Context, q *Query) (Result, error) {
+	s.mu.Lock()
+	result, err := s.readLocked(ctx, q)
+	s.mu.Unlock()
+	if err == nil {
+		s.metrics.reads.Add(1)
+	} else if ctx.Err() == nil && errors.Is(err, ErrNoView) {
+		s.metrics.relayed.Add(1)
+	}
+	return result, err
+}
+
+// A read holds Store.mu, except while it waits.
+type read struct {
+	*Store
+
+	view    *view
+	arrival uint64 // Store.mu.sent at its start: later pings were sent after it
+}
+
+func (s *Store) readLocked(ctx context.Context, q *Query) (Result, error) {
+	k := key{q.Topic, q.Secret}
+	v := s.mu.views[k]
+	if v == nil && !q.Existing {
+		v = s.createLocked(k, time.Now())
+	}
+	if v == nil {
+		return Result{}, ErrNoView
+	}
+	v.readers++
+	defer func() { v.readers, v.used = v.readers-1, time.Now() }()
+	r := read{s, v, s.mu.sent}
+	if !r.await(ctx, patience, func() bool { return v.stream != nil && s.mu.synced > v.created }) {
+		return Result{}, ErrNoView
+	}
+	waited, err := r.awaitChange(ctx, q)
+	if err != nil {
+		return Result{}, err
+	}
+	if q.Mode == Stale && !waited {
+		r.sync(ctx)
+	}
+	needsLeader := q.Mode == Leader || q.MaxAge > 0 && time.Since(s.mu.contact) > q.MaxAge
+	confirmed := needsLeader && r.confirm(ctx)
+	now := time.Now()
+	age := now.Sub(s.mu.contact)
+	if !r.usable(now) || needsLeader && !confirmed && (q.StaleIfError == 0 || age > q.StaleIfError) ||
+		s.cfg.DenyWhenDown && v.grant.Policy != viewproto.PolicyOff && !confirmed && age > silentAfter {
+		return Result{}, ErrNoView
+	}
+	result := Result{Content: v.stream.content, Meta: contract.LeaderMeta(v.stream.index), Policy: v.grant.Policy, Hidden: v.grant.Hidden}
+	if !confirmed {
+		result.Consistency, result.Meta.LastContact, result.Meta.KnownLeader = contract.Stale, age, s.mu.knownLeader && s.reachableLocked(now)
+	}
+	return result, nil
+}
+
+// usable reports whether the view may be served to its token.
+func (r read) usable(now time.Time) bool {
+	v := r.view
+	return v.stream != nil && !v.grant.Expired(now) && (!r.cfg.RequireDeny || v.grant.Policy == viewproto.PolicyDeny)
+}
+
+// sync waits briefly until the view is as recent as its server was when the read arrived.
+func (r read) sync(ctx context.Context) {
+	synced := func() bool { return r.mu.synced > r.arrival }
+	if !synced() {
+		r.mu.ping = true
+		signal(r.send)
+		r.await(ctx, syncPatience, synced)
+	}
+}
+
+// confirm waits until the view is as recent as the leader was when the read arrived, and reports whether it is.
+func (r read) confirm(ctx context.Context) bool {
+	confirmed := func() bool { return r.mu.confirmed > r.arrival }
+	if confirmed() || closed(r.mu.noLeader) {
+		return confirmed()
+	}
+	r.mu.barrier = true
+	r.mu.confirming++
+	defer func() { r.mu.confirming-- }()
+	signal(r.send)
+	return r.await(ctx, patience, confirmed)
+}
+
+// await waits for updates until done returns true. It gives up if the view has ended, or if no server is reachable. It leaves
+// half of the time before the deadline of ctx for relaying the request.
+func (r read) await(ctx context.Context, limit time.Duration, done func() bool) bool {
+	if done() {
+		return true
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	for over := false; !over && !done() && r.view.ended.IsZero() && r.reachableLocked(time.Now()); {
+		progress := r.mu.progress
+		r.mu.Unlock()
+		select {
+		case <-progress:
+		case <-timer.C:
+			over = true
+		case <-ctx.Done():
+			over = true
+		}
+		r.mu.Lock()
+	}
+	return done()
+}
+
+// awaitChange performs the wait of a blocking query. It also returns if the token's permissions change which instances it sees.
+func (r read) awaitChange(ctx context.Context, q *Query) (waited bool, _ error) {
+	v := r.view
+	if q.After == 0 || v.stream.index > q.After {
+		return false, nil
+	}
+	timer := time.NewTimer(time.Until(q.Until))
+	defer timer.Stop()
+	var noLeader <-chan struct{}
+	if q.Mode == Leader {
+		if closed(r.mu.noLeader) { // a server decides how long this request waits for an election
+			return false, ErrNoView
+		}
+		r.mu.barrierSoon = true // so that a change need not wait for one
+	}
+	for over := false; !over && r.usable(time.Now()) && v.stream.index <= q.After; {
+		was, changed := *v.stream, v.changed
+		if q.Mode == Leader {
+			noLeader = r.mu.noLeader
+		}
+		r.mu.Unlock()
+		var err error
+		select {
+		case <-was.changed:
+		case <-changed:
+		case <-timer.C:
+			over = true
+		case <-q.Stop:
+			over = true
+		case <-ctx.Done():
+			err = ErrNoView
+		case <-noLeader:
+			if err = contract.ErrNoLeader; r.cfg.Servers.Ready() {
+				err = ErrNoView
+			}
+		}
+		r.mu.Lock()
+		if err != nil {
+			return true, err
+		}
+		over = over || v.stream != nil && was.index == q.After && v.stream.content.Digest != was.content.Digest
+	}
+	if !r.usable(time.Now()) {
+		return true, ErrNoView
+	}
+	return true, nil
+}

@@ -1,0 +1,377 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package views is a client node's end of the protocol for views (package viewproto). A view is a copy of one topic as one
+// token may read it. The first read creates it (read.go), one connection to a server keeps all views current (link.go), and
+// it is discarded when it is no longer read (store.go).
+//
+// A view never moves back to an earlier state, because the node subscribes only at a server that has applied everything
+// that the views reflect. Whenever a view cannot serve a read, the caller relays the request to a server instead.
+//
+// Views are in memory only, and stay in use while no server is available.
+package views
+
+import (
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+const (
+	// tick is the interval of pings, and of the checks for views to discard.
+	tick = time.Second
+	// silentAfter is how long a server may be silent before reads no longer wait for it.
+	silentAfter = 3 * time.Second
+	// minLeaderLoss is the least time without a leader after which waiting reads of the default mode fail, as at a server.
+	minLeaderLoss = 6 * time.Second
+
+	// A view is discarded after it was not read for idleTime, or for emptyTime if it has no instances.
+	idleTime  = 20 * time.Minute
+	emptyTime = time.Minute
+	// refusalTime is how long requests are relayed after a server has refused a subscription or the protocol.
+	refusalTime = 5 * time.Second
+	// strandedTicks is how long views are kept while a server is ready but does not update them.
+	strandedTicks = 10
+
+	// defaultMaxBytes limits the memory of all views. itemBytes is that of an instance besides its encoding.
+	defaultMaxBytes = 128 << 20
+	itemBytes       = 512
+	// evictionSample is the number of views of which the least useful makes way for a new one.
+	evictionSample = 32
+)
+
+// Servers is how a Store reaches the servers. It must be safe for concurrent use.
+type Servers interface {
+	// Choose returns the server that the node uses at present, or the empty string if none responds.
+	Choose(ctx context.Context) (server string, ready bool)
+	// Ready reports whether some server was ready recently. It must not block.
+	Ready() bool
+	// Dial is viewproto.Dial.
+	Dial(ctx context.Context, server string) (io.ReadWriteCloser, error)
+}
+
+// Config configures a Store. Servers and Logger are required.
+type Config struct {
+	Servers Servers
+	Logger  hclog.Logger
+	// Window is how long requests wait for a leader.
+	Window time.Duration
+	// RequireDeny serves only views that were authorized under the default policy "deny".
+	RequireDeny bool
+	// DenyWhenDown serves no view that depends on ACLs while the node has no contact with a leader.
+	DenyWhenDown bool
+	// MaxBytes limits the memory of the views. 0 selects the default.
+	MaxBytes int
+	// Discard receives instances without keeping them, so that one process can simulate thousands of nodes.
+	Discard bool
+}
+
+// A Store holds the views of a node. It is safe for concurrent use.
+type Store struct {
+	cfg   Config
+	epoch time.Time // the number of a ping is the microseconds since then
+	// start makes Run connect, and send makes the link send requests. Depth 1; never closed.
+	start, send chan struct{}
+	metrics     struct{ held, bytes, reads, relayed *telemetry.Series }
+
+	mu struct {
+		sync.Mutex
+		views map[key]*view
+		byID  map[uint64]*view // those that have not ended
+		last  uint64           // the last ID of a view
+		bytes int              // at the last sweep
+
+		active   bool      // Run is connecting or connected
+		down     bool      // the last attempt to connect has failed
+		server   string    // at which the views are subscribed, or empty
+		heard    time.Time // its last update, or when active was set
+		refused  time.Time // until when no view is created
+		stranded int       // consecutive ticks in which a server was ready, but the views were not updated
+		floor    viewproto.Position
+
+		requests           []viewproto.Request // for the link to send
+		ping, barrier      bool                // the link is to send one now
+		barrierSoon        bool                // or in place of its next periodic ping
+		confirming         int                 // reads that wait for a barrier
+		sent               uint64              // the number of the last ping or barrier
+		synced, confirmed  uint64              // the last ones that were acknowledged for all views
+		contact            time.Time           // when the views were last known to be as recent as the leader's state
+		knownLeader        bool
+		progress, noLeader chan struct{} // closed and replaced after each update; closed while contact is too old
+	}
+}
+
+type key struct {
+	topic  viewproto.Topic
+	secret string
+}
+
+// A view is guarded by Store.mu.
+type view struct {
+	key     key
+	id      uint64
+	created uint64 // Store.mu.sent at its creation
+	used    time.Time
+	readers int
+
+	stream  *stream // nil until the first grant, and after the end
+	grant   viewproto.Grant
+	ended   time.Time     // zero unless the view was refused or discarded
+	changed chan struct{} // closed and replaced when one of these changes
+}
+
+// A stream is written only by the link that created it, with Store.mu held.
+type stream struct {
+	content *Content
+	index   uint64
+	changed chan struct{} // closed and replaced when one of these changes
+}
+
+// Content is one state of a view. It is immutable, and shared by the tokens that see the same instances.
+type Content struct {
+	*viewproto.List
+
+	// Version identifies the list among all of a Store, and is greater for later ones. Key is the same for the lists that
+	// succeed each other, so that a cache can replace one by the next.
+	Key     string
+	Version uint64
+}
+
+func (c *Content) bytes() int { return c.Bytes + itemBytes*len(c.Items) }
+
+// New returns an empty Store. The caller must call Run.
+func New(cfg Config) *Store {
+	if cfg.MaxBytes == 0 {
+		cfg.MaxBytes = defaultMaxBytes
+	}
+	s, m := &Store{cfg: cfg, epoch: time.Now(), start: make(chan struct{}, 1), send: make(chan struct{}, 1)}, telemetry.Process()
+	s.metrics.held, s.metrics.bytes, s.metrics.reads, s.metrics.relayed = m.Gauge("views.held"), m.Gauge("views.bytes"), m.Counter("views.reads"), m.Counter("views.relayed")
+	s.mu.views, s.mu.byID = map[key]*view{}, map[uint64]*view{}
+	s.mu.progress, s.mu.noLeader = make(chan struct{}), make(chan struct{})
+	return s
+}
+
+// Run keeps the views current until ctx is canceled. Without views, it has no connection and no timer.
+func (s *Store) Run(ctx context.Context) {
+	c := connector{store: s}
+	for {
+		select {
+		case <-s.start:
+		case <-ctx.Done():
+			return
+		}
+		active, stop := context.WithCancel(ctx)
+		var wg sync.WaitGroup
+		wg.Go(func() { c.run(active) })
+		for retry.Sleep(ctx, tick) {
+			if !s.sweep() {
+				break
+			}
+		}
+		stop()
+		wg.Wait()
+	}
+}
+
+// Status returns nil if the node holds no view.
+func (s *Store) Status() *api.Views {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.mu.byID) == 0 {
+		return nil
+	}
+	return &api.Views{Server: s.mu.server, Held: len(s.mu.byID), Bytes: int64(s.mu.bytes)}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// broadcast wakes all who wait on a channel, and replaces it.
+func broadcast(c *chan struct{}) {
+	close(*c)
+	*c = make(chan struct{})
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// createLocked adds a view and subscribes to it. It returns nil if that is impossible at present.
+func (s *Store) createLocked(k key, now time.Time) *view {
+	if now.Before(s.mu.refused) || len(k.topic.Name) > viewproto.MaxNameBytes || len(k.secret) > viewproto.MaxNameBytes ||
+		len(s.mu.views) >= viewproto.MaxSubscriptions && !s.evictLocked() {
+		return nil
+	}
+	s.mu.last++
+	v := &view{key: k, id: s.mu.last, created: s.mu.sent, changed: make(chan struct{})}
+	s.mu.views[k], s.mu.byID[v.id] = v, v
+	s.requestLocked(viewproto.Request{Op: viewproto.Subscribe, ID: v.id, Topic: k.topic, Secret: k.secret})
+	s.mu.ping = true
+	if !s.mu.active {
+		s.mu.active, s.mu.down, s.mu.heard = true, false, now
+		signal(s.start)
+	}
+	return v
+}
+
+// requestLocked queues a request, unless there is no link. A new link subscribes to all views.
+func (s *Store) requestLocked(r viewproto.Request) {
+	if s.mu.server != "" {
+		s.mu.requests = append(s.mu.requests, r)
+		signal(s.send)
+	}
+}
+
+// endLocked discards the content of a view. The view remains as a record of the refusal.
+func (s *Store) endLocked(v *view) {
+	if !v.ended.IsZero() {
+		return
+	}
+	v.stream, v.ended = nil, time.Now()
+	delete(s.mu.byID, v.id)
+	s.requestLocked(viewproto.Request{Op: viewproto.Unsubscribe, ID: v.id})
+	broadcast(&v.changed)
+}
+
+func (s *Store) removeLocked(v *view) {
+	s.endLocked(v)
+	delete(s.mu.views, v.key)
+}
+
+func (s *Store) removeAllLocked() {
+	for _, v := range s.mu.views {
+		s.removeLocked(v)
+	}
+	broadcast(&s.mu.progress)
+}
+
+func (v *view) empty() bool {
+	return v.stream == nil || v.stream.content.Digest == viewproto.Empty.Digest
+}
+
+// compareValue orders views from the least to the most useful. Any client can invent names and tokens, which must not displace
+// the views that have instances.
+func compareValue(a, b *view) int {
+	rank := func(v *view) int {
+		switch {
+		case v.readers > 0:
+			return 2
+		case !v.empty():
+			return 1
+		}
+		return 0
+	}
+	if order := rank(a) - rank(b); order != 0 {
+		return order
+	}
+	return a.used.Compare(b.used)
+}
+
+// evictLocked removes a view that is not being read, and reports whether it found one.
+func (s *Store) evictLocked() bool {
+	sample := make([]*view, 0, evictionSample)
+	for _, v := range s.mu.views { // in random order
+		if sample = append(sample, v); len(sample) == evictionSample {
+			break
+		}
+	}
+	v := slices.MinFunc(sample, compareValue)
+	if v.readers == 0 {
+		s.removeLocked(v)
+	}
+	return v.readers == 0
+}
+
+// sweep discards views, and reports whether any remain.
+func (s *Store) sweep() bool {
+	ready := s.cfg.Servers.Ready()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	current := s.mu.server != "" && s.reachableLocked(now)
+	if s.mu.stranded++; current || !ready {
+		s.mu.stranded = 0
+	} else if s.mu.stranded >= strandedTicks { // relayed requests would see newer data, and revocations
+		s.removeAllLocked()
+	}
+	for _, v := range s.mu.views {
+		switch idle := now.Sub(v.used); {
+		case !v.ended.IsZero():
+			if now.Sub(v.ended) >= refusalTime {
+				s.removeLocked(v)
+			}
+		case v.grant.Expired(now):
+			s.endLocked(v)
+		case v.readers > 0:
+		case v.empty() && idle >= emptyTime, current && idle >= idleTime: // in an outage, a view cannot be created again
+			s.removeLocked(v)
+		}
+	}
+	s.limitBytesLocked()
+	s.checkContactLocked(now)
+	s.metrics.held.Set(float64(len(s.mu.byID)))
+	s.metrics.bytes.Set(float64(s.mu.bytes))
+	s.mu.active = len(s.mu.views) > 0
+	return s.mu.active
+}
+
+// limitBytesLocked measures the views, and ends the least useful ones that exceed the limit.
+func (s *Store) limitBytesLocked() {
+	users := map[*stream]int{}
+	s.mu.bytes = 0
+	for _, v := range s.mu.byID {
+		if v.stream == nil {
+			continue
+		}
+		if users[v.stream]++; users[v.stream] == 1 {
+			s.mu.bytes += v.stream.content.bytes()
+		}
+	}
+	if s.mu.bytes <= s.cfg.MaxBytes {
+		return
+	}
+	for _, v := range slices.SortedFunc(maps.Values(s.mu.byID), compareValue) {
+		if v.empty() || s.mu.bytes <= s.cfg.MaxBytes {
+			continue
+		}
+		if users[v.stream]--; users[v.stream] == 0 {
+			s.mu.bytes -= v.stream.content.bytes()
+		}
+		s.endLocked(v)
+	}
+}
+
+// reachableLocked reports whether it is worth waiting for a server.
+func (s *Store) reachableLocked(now time.Time) bool {
+	return !s.mu.down && now.Sub(s.mu.heard) < silentAfter
+}
+
+// checkContactLocked keeps noLeader up to date.
+func (s *Store) checkContactLocked(now time.Time) {
+	switch lost := now.Sub(s.mu.contact) > max(s.cfg.Window, minLeaderLoss); {
+	case lost == closed(s.mu.noLeader):
+	case lost:
+		close(s.mu.noLeader)
+	default:
+		s.mu.noLeader = make(chan struct{})
+	}
+}
