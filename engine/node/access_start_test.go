@@ -4,7 +4,6 @@
 package node_test
 
 import (
-	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -15,31 +14,33 @@ import (
 )
 
 func TestStartingServerDoesNotGuessACLs(t *testing.T) {
-	t.Parallel()
-	c := cluster.New(t, cluster.Options{Configure: steadyTiming})
-	awaitResponses(t, c.Node("a"), "", "200", `PUT /v1/operator/settings {"settings":{"acl.enabled":"true"}}`, "PUT /v1/kv/k v", "GET /v1/kv/k?stale")
-	c.Stop("a")
-	c.Isolate("a", true)
-	c.Config("a").RetryWindow = 200 * time.Millisecond
+	inVirtualTime(t, func(t *testing.T) {
+		c := startSettled(t, cluster.Options{})
+		awaitResponses(t, c.Node("a"), "", "200", `PUT /v1/operator/settings {"settings":{"acl.enabled":"true"}}`, "PUT /v1/kv/k v", "GET /v1/kv/k?stale")
+		c.Stop("a")
+		c.Isolate("a", true)
+		c.Config("a").RetryWindow = 200 * time.Millisecond
 
-	// Client nodes would adopt "deny" from it, although the cluster allows by default.
-	resp, err := http.Get("http://" + c.Start("a").HTTPAddr() + "/v1/status/leader")
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
-	if policy := resp.Header.Get("X-Consul-Default-Acl-Policy"); policy != "" {
-		t.Errorf("a server that has not caught up reports the default policy %q", policy)
-	}
+		// Client nodes would adopt "deny" from it, although the cluster allows by default.
+		n := c.Start("a")
+		resp, err := clientOf(n).Get("http://" + n.HTTPAddr() + "/v1/status/leader")
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		if policy := resp.Header.Get("X-Consul-Default-Acl-Policy"); policy != "" {
+			t.Errorf("a server that has not caught up reports the default policy %q", policy)
+		}
 
-	// With an empty store, it would later write an anonymous service into the catalog.
-	c.Stop("a")
-	dir := c.Config("a").Stores[0].Path
-	if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {
-		t.Fatal(err)
-	}
-	if err := store.CacheSettings(dir, nil); err != nil {
-		t.Fatal(err)
-	}
-	expectResponses(t, c.Start("a"), "", "500 No cluster leader", `PUT /v1/agent/service/register {"Name":"web"}`)
+		// With an empty store, it would later write an anonymous service into the catalog.
+		c.Stop("a")
+		dir := c.Config("a").Stores[0].Path
+		if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {
+			t.Fatal(err)
+		}
+		if err := store.CacheSettings(dir, nil); err != nil {
+			t.Fatal(err)
+		}
+		expectResponses(t, c.Start("a"), "", "500 No cluster leader", `PUT /v1/agent/service/register {"Name":"web"}`)
+	})
 }

@@ -5,6 +5,7 @@ package node
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,3 +25,8 @@ func (n *Node) Stalled(partition string) time.Duration {
 
 // RefusesLinkLocal returns the value of the setting checks.refuse_link_local that the node's health checks use.
 func (n *Node) RefusesLinkLocal(ctx context.Context) (bool, error) { return n.refusesLinkLocal(ctx) }
+
+// Dial connects to an address over the node's network, which is in memory in virtual time.
+func (n *Node) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return n.cfg.Network.Dial(ctx, address)
+}

@@ -63,6 +63,12 @@ type member struct {
 	disks *disks // the data disks in store order, then the side disk
 }
 
+// InVirtualTime is virtual.Test for the tests of packages outside test/.
+func InVirtualTime(t *testing.T, f func(t *testing.T)) {
+	t.Helper()
+	virtual.Test(t, f)
+}
+
 // New starts a cluster, and stops it when the test ends.
 func New(tb testing.TB, opts Options) *Cluster {
 	tb.Helper()
