@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -84,24 +85,26 @@ func TestRelay(t *testing.T) {
 		{name: "a server's error is passed through", method: "GET", first: responds(404, ""), status: 404},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var open atomic.Int32
-			r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: servers{"a": tc.first, "b": responds(200, "b")}, Logger: hclog.NewNullLogger()}
-			if tc.numbered {
-				r.Traits = traitsOf
-				r.Number = func(r *http.Request) (func(), bool) {
-					open.Add(1)
-					r.Header.Set("Holdfast-Write", "1")
-					return func() { open.Add(-1) }, true
+			synctest.Test(t, func(t *testing.T) {
+				var open atomic.Int32
+				r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: servers{"a": tc.first, "b": responds(200, "b")}, Logger: hclog.NewNullLogger()}
+				if tc.numbered {
+					r.Traits = traitsOf
+					r.Number = func(r *http.Request) (func(), bool) {
+						open.Add(1)
+						r.Header.Set("Holdfast-Write", "1")
+						return func() { open.Add(-1) }, true
+					}
 				}
-			}
-			w := httptest.NewRecorder()
-			r.ServeHTTP(w, httptest.NewRequest(tc.method, "/v1/kv/k", strings.NewReader(tc.body)))
-			if w.Code != tc.status || !strings.Contains(w.Body.String(), tc.want) {
-				t.Errorf("%d %.80q", w.Code, w.Body)
-			}
-			if open.Load() != 0 {
-				t.Error("the write's number was not released")
-			}
+				w := httptest.NewRecorder()
+				r.ServeHTTP(w, httptest.NewRequest(tc.method, "/v1/kv/k", strings.NewReader(tc.body)))
+				if w.Code != tc.status || !strings.Contains(w.Body.String(), tc.want) {
+					t.Errorf("%d %.80q", w.Code, w.Body)
+				}
+				if open.Load() != 0 {
+					t.Error("the write's number was not released")
+				}
+			})
 		})
 	}
 }

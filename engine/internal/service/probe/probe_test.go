@@ -5,6 +5,7 @@ package probe
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -56,21 +57,16 @@ func TestRun(t *testing.T) {
 	defer secured.Close()
 	plain, withTLS := s.Listener.Addr().String(), secured.Listener.Addr().String()
 
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = closed.Close()
-	udp := func() net.PacketConn {
-		conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	// The local port of a connected socket refuses all other peers, and no other process can take it during the test.
+	refusing := func(network, peer string) string {
+		conn, err := net.Dial(network, peer)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		return conn
+		return conn.LocalAddr().String()
 	}
-	silent, refusing := udp(), udp()
-	_ = refusing.Close()
+	closed := refusing("tcp", plain)
 
 	ask := func(path string, stay bool) servicedef.Check {
 		return servicedef.Check{HTTP: s.URL + path, Method: "POST", Header: map[string][]string{"x-ask": {"yes"}}, DisableRedirects: stay}
@@ -87,13 +83,12 @@ func TestRun(t *testing.T) {
 		{ask("/moved", false), "passing", "200"},
 		{ask("/moved", true), "critical", "307"},
 		{servicedef.Check{HTTP: s.URL}, "critical", "400"},
-		{servicedef.Check{HTTP: "http://" + closed.Addr().String()}, "critical", "refused"},
+		{servicedef.Check{HTTP: "http://" + closed}, "critical", "refused"},
 		{servicedef.Check{TCP: plain}, "passing", "Success"},
-		{servicedef.Check{TCP: closed.Addr().String()}, "critical", "refused"},
+		{servicedef.Check{TCP: closed}, "critical", "refused"},
 		{servicedef.Check{TCP: withTLS, TCPUseTLS: true, TLSSkipVerify: true}, "passing", "Success"},
 		{servicedef.Check{TCP: withTLS, TCPUseTLS: true}, "critical", "certificate"},
-		{servicedef.Check{UDP: silent.LocalAddr().String(), Timeout: short}, "passing", "Success"},
-		{servicedef.Check{UDP: refusing.LocalAddr().String()}, "critical", "refused"},
+		{servicedef.Check{UDP: refusing("udp", listenUDP(t).LocalAddr().String())}, "critical", "refused"},
 		{servicedef.Check{GRPC: plain}, "passing", "Success"},
 		{servicedef.Check{GRPC: plain + "/down"}, "critical", "NOT_SERVING"},
 		{servicedef.Check{GRPC: plain + "/missing"}, "critical", "unknown service"},
@@ -111,6 +106,30 @@ func TestRun(t *testing.T) {
 		if status, output := (Prober{}).Run(t.Context(), &tc.def); status != tc.status || !strings.Contains(output, tc.output) {
 			t.Errorf("%+v: %s, %q", tc.def, status, output)
 		}
+	}
+}
+
+func listenUDP(t *testing.T) net.PacketConn {
+	t.Helper()
+	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// The check's time ends when its datagram has arrived. A short timeout could expire before it is sent.
+func TestSilentUDPServicePasses(t *testing.T) {
+	silent := listenUDP(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer cancel()
+		_, _, _ = silent.ReadFrom(make([]byte, 1)) // fails only when the test has ended
+	}()
+	status, output := (Prober{}).Run(ctx, &servicedef.Check{UDP: silent.LocalAddr().String()})
+	if status != api.HealthPassing || !strings.Contains(output, "Success") {
+		t.Errorf("%s, %q", status, output)
 	}
 }
 
