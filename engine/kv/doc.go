@@ -20,6 +20,8 @@
 //     atomic pointer, so a reader sees all of a log entry or none of it, without a lock.
 //   - A list reflects a single state, however slowly its pages are read, and needs memory for only one page ([Scan]).
 //     The old state that such readers retain is bounded: a reader that falls too far behind the writes gets an error.
+//   - The index of a prefix, a page of its keys and its changes since an index cost what they return, and not what the
+//     prefix holds ([Keyspace]).
 //   - A blocking query ([StateMachine.Wait]) misses no change, and unrelated changes do not wake it.
 //   - Taking a snapshot only copies the dedup window. The snapshot is written while later entries are applied.
 //

@@ -37,7 +37,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 		"keys":            func(_ *StateMachine, t *txn) { t.tree.put(item{key: []byte("k")}) },
 		"metadata":        func(_ *StateMachine, t *txn) { t.index++ },
 		"settings":        func(_ *StateMachine, t *txn) { t.settings.Set = map[string]string{SettingACL: "true"} },
-		"tombstones":      func(_ *StateMachine, t *txn) { t.stone.insert(&tombstoneQueue{}, tombstone{"other", 2}) },
+		"tombstones":      func(_ *StateMachine, t *txn) { t.stone.insert(&tombstoneQueue{}, tombstone{"other", 2}, false) },
 		"pending_restore": func(_ *StateMachine, t *txn) { t.load = &load{name: "x"} },
 		"request_results": func(m *StateMachine, _ *txn) { m.dedup.origins[1].at(1).state = slotNotOK },
 	}

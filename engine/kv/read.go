@@ -43,14 +43,21 @@ func (v *view) get(key string) Answer {
 	return Answer{Found: true, Entries: []Entry{v.entry(key, it)}, Index: v.of(it.modify)}
 }
 
-// prefixIndex returns the index of a list, which is the last change under the prefix. last is the highest ModifyIndex
-// of the existing keys. If no change is known, it returns 1. Consul returns the last change of any key instead, which
-// makes a blocking query for a missing key return on every write.
-func (v *view) prefixIndex(prefix string, last uint64) uint64 {
+// prefixIndex returns the index of a list, which is the last change under the prefix. If no change is known, it returns 1.
+// Consul returns the last change of any key instead, which makes a blocking query for a missing key return on every write.
+func (v *view) prefixIndex(prefix string) uint64 { return max(v.lastChangeUnder(prefix), 1) }
+
+// lastChangeUnder is like prefixIndex, but returns 0 if no change is known. Its cost does not depend on the number of keys
+// with the prefix.
+func (v *view) lastChangeUnder(prefix string) uint64 {
 	if prefix == "" {
-		return v.lastChange()
+		return v.changed
 	}
-	return max(last, v.stone.last(prefix), v.stone.lastCovering(prefix), 1)
+	last, found := v.tree.newestUnder([]byte(prefix))
+	if found {
+		last = v.of(last)
+	}
+	return max(last, v.stone.last(prefix), v.stone.lastCovering(prefix))
 }
 
 // lastChange returns the index of the last change of any key. It is never 0, because ?index=0 disables blocking.

@@ -11,8 +11,6 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // Restore replaces the whole state with a snapshot, and clears the error of a stopped state machine. If the snapshot
@@ -20,7 +18,6 @@ import (
 func (m *StateMachine) Restore(r io.Reader) error {
 	rs := restorer{
 		r:        bufio.NewReaderSize(r, 256<<10),
-		stones:   iradix.New[uint64]().Txn(),
 		settings: make(map[string]string), dedup: newDedup(),
 	}
 	if err := rs.run(); err != nil {
@@ -36,8 +33,7 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	if rs.view.load != nil {
 		rs.view.load.commit()
 	}
-	rs.view.stone.stones = rs.stones.CommitOnly()
-	rs.view.stone.n = rs.view.stone.stones.Len()
+	rs.view.stone.commit()
 	slices.SortFunc(rs.order, compareTombstones)
 	m.buried = tombstoneQueue{order: rs.order}
 	m.dedup = rs.dedup
@@ -57,7 +53,6 @@ type restorer struct {
 	crc     uint32
 
 	view     view
-	stones   *iradix.Txn[uint64]
 	order    []tombstone
 	settings map[string]string
 	dedup    dedup
@@ -141,7 +136,7 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 		}
 	case recordStone:
 		s := tombstone{key: string(r.bytes()), index: r.uvarint()}
-		rs.stones.Insert([]byte(s.key), s.index)
+		rs.view.stone.restore(s)
 		rs.order = append(rs.order, s)
 	case recordLoad:
 		rs.view.load = &load{name: string(r.bytes()), lastActive: r.uvarint(), sum: r.uint32()}

@@ -103,7 +103,6 @@ type cursor struct {
 	view *view
 	q    Query
 	keys *walk
-	last uint64 // the highest ModifyIndex so far
 	cut  string // the folder to which the last key was truncated
 	// ahead is the key that did not fit in the previous page.
 	ahead struct {
@@ -149,7 +148,7 @@ func (c *cursor) next(size int) (a Answer, more bool) {
 		}
 	}
 	if c.index == 0 {
-		c.index = c.wholeIndex(more)
+		c.index = c.view.prefixIndex(c.q.Key)
 	}
 	a.Index = c.index
 	return a, more
@@ -162,7 +161,6 @@ func (c *cursor) advance() (string, item, bool) {
 		if !ok {
 			return "", item{}, false
 		}
-		c.last = max(c.last, c.view.of(it.modify))
 		// Keys are sorted, so those in one folder are adjacent, and comparing with the last folder is enough.
 		if c.cut != "" && len(it.key) >= len(c.cut) && string(it.key[:len(c.cut)]) == c.cut {
 			continue
@@ -176,17 +174,6 @@ func (c *cursor) advance() (string, item, bool) {
 		}
 		return key, it, true
 	}
-}
-
-// wholeIndex returns the index of the whole answer, which the client receives before the first page. If more keys
-// follow, it visits all of them.
-func (c *cursor) wholeIndex(more bool) uint64 {
-	if more && c.q.Key != "" {
-		for it := range c.view.tree.under([]byte(c.q.Key)) {
-			c.last = max(c.last, c.view.of(it.modify))
-		}
-	}
-	return c.view.prefixIndex(c.q.Key, c.last)
 }
 
 // whole returns the answer as a single page.

@@ -128,11 +128,12 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 		sw.record(recordOrigin, b)
 	}
 	sw.items(recordKey, v)
-	v.stone.stones.Root().Walk(func(k []byte, index uint64) bool {
-		b = binary.AppendUvarint(appendString(b[:0], k), index)
-		sw.record(recordStone, b)
-		return sw.err != nil
-	})
+	for it := range v.stone.stones.under(nil) {
+		b = binary.AppendUvarint(appendString(b[:0], it.key), it.modify)
+		if sw.record(recordStone, b); sw.err != nil {
+			break
+		}
+	}
 	for i := range v.tables {
 		if t := &v.tables[i]; t.changed > 0 {
 			sw.record(recordTable, binary.AppendUvarint(append(b[:0], byte(i)), t.changed))

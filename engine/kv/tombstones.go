@@ -6,8 +6,6 @@ package kv
 import (
 	"cmp"
 	"slices"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // maxTombstones limits the number of tombstones. Consul removes its tombstones after 15 minutes, but this state machine has
@@ -21,11 +19,11 @@ const maxTombstones = 65536
 //
 // It is immutable in a published view.
 type tombstones struct {
-	stones *iradix.Tree[uint64] // deleted key or prefix → index
+	// stones has an item per deleted key or prefix. Its modify is the index of the last deletion, and its create is the last
+	// index at which it may have been deleted as a prefix. Snapshots do not store create, so it can differ between replicas.
+	stones tree
 	floor  uint64
-	// txn holds the changes of the batch being applied, or is nil if there are none yet.
-	txn *iradix.Txn[uint64]
-	n   int // number of tombstones, including those in txn
+	n      int // number of tombstones
 }
 
 // tombstoneQueue holds the tombstones in order of deletion. It may contain one that a later deletion of the same key has
@@ -47,7 +45,7 @@ func compareTombstones(a, b tombstone) int {
 }
 
 func newTombstones(floor uint64) tombstones {
-	return tombstones{stones: iradix.New[uint64](), floor: floor}
+	return tombstones{floor: floor}
 }
 
 // bury adds tombstones for the deletions of the command just applied.
@@ -56,8 +54,9 @@ func (q *tombstoneQueue) bury(t *txn) {
 		slices.SortFunc(t.deleted, compareTombstones)
 	}
 	floor := t.stone.floor
+	trees := t.changes.trees[max(len(t.changes.trees)-len(t.deleted), 0):] // they include the command's own
 	for _, s := range t.deleted {
-		t.stone.insert(q, s)
+		t.stone.insert(q, s, slices.ContainsFunc(trees, func(prefix []byte) bool { return string(prefix) == s.key }))
 	}
 	if t.level >= strictLevel {
 		// Deleting all keys raises the floor above stones that are evicted later.
@@ -67,11 +66,13 @@ func (q *tombstoneQueue) bury(t *txn) {
 }
 
 // insert adds a tombstone and evicts the oldest if needed. Indexes must not decrease, and the caller must call commit.
-func (g *tombstones) insert(q *tombstoneQueue, added tombstone) {
-	if g.txn == nil {
-		g.txn = g.stones.Txn()
+func (g *tombstones) insert(q *tombstoneQueue, added tombstone, asPrefix bool) {
+	it := item{key: []byte(added.key), create: added.index, modify: added.index}
+	if !asPrefix {
+		old, _ := g.stones.get(it.key)
+		it.create = old.create
 	}
-	if _, replaced := g.txn.Insert([]byte(added.key), added.index); !replaced {
+	if replaced := g.stones.put(it); !replaced {
 		g.n++
 	}
 	q.order = append(q.order, added)
@@ -79,7 +80,7 @@ func (g *tombstones) insert(q *tombstoneQueue, added tombstone) {
 		s := q.order[0]
 		q.order = q.order[1:]
 		if g.current(s) {
-			g.txn.Delete([]byte(s.key))
+			g.stones.delete([]byte(s.key))
 			g.n--
 			g.floor = s.index
 		}
@@ -95,34 +96,32 @@ func (g *tombstones) insert(q *tombstoneQueue, added tombstone) {
 	}
 }
 
-func (g *tombstones) current(s tombstone) bool {
-	index, ok := g.txn.Get([]byte(s.key))
-	return ok && index == s.index
-}
-
-func (g *tombstones) commit() {
-	if g.txn != nil {
-		g.stones, g.txn = g.txn.CommitOnly(), nil
+// restore adds a tombstone from a snapshot. The caller must call commit.
+func (g *tombstones) restore(s tombstone) {
+	if replaced := g.stones.put(item{key: []byte(s.key), create: s.index, modify: s.index}); !replaced {
+		g.n++
 	}
 }
 
+func (g *tombstones) current(s tombstone) bool {
+	it, ok := g.stones.get([]byte(s.key))
+	return ok && it.modify == s.index
+}
+
+func (g *tombstones) commit() { g.stones.freeze() }
+
 // last returns the index of the last deletion under the prefix, but at least floor.
 func (g *tombstones) last(prefix string) uint64 {
-	last := g.floor
-	g.stones.Root().WalkPrefix([]byte(prefix), func(_ []byte, index uint64) bool {
-		last = max(last, index)
-		return false
-	})
-	return last
+	last, _ := g.stones.newestUnder([]byte(prefix))
+	return max(last, g.floor)
 }
 
 // lastCovering returns the index of the last deletion of the key or of a tree that contains it, but at least floor. A deleted key
 // that is a prefix of this key counts as such a tree.
 func (g *tombstones) lastCovering(key string) uint64 {
 	last := g.floor
-	g.stones.Root().WalkPath([]byte(key), func(_ []byte, index uint64) bool {
-		last = max(last, index)
-		return false
-	})
+	for it := range g.stones.prefixesOf([]byte(key)) {
+		last = max(last, it.modify)
+	}
 	return last
 }

@@ -25,6 +25,7 @@ type tree struct {
 // A node has either items (a leaf) or children. Invariant: no node is empty, and all leaves have the same depth.
 type node struct {
 	age      uint64
+	newest   uint64 // Invariant: the highest modify of the items in the subtree
 	items    []packed
 	children []*node
 	// Invariant: the keys of children[i] < bounds[i] ≤ those of children[i+1]. Copies of a node
@@ -40,12 +41,23 @@ func (t *tree) own(n *node) *node {
 	if n.age == t.age {
 		return n
 	}
-	return &node{age: t.age, items: slices.Clone(n.items), children: slices.Clone(n.children), bounds: n.bounds}
+	return &node{age: t.age, newest: n.newest, items: slices.Clone(n.items), children: slices.Clone(n.children), bounds: n.bounds}
 }
 
 func (n *node) leaf() bool { return n.children == nil }
 
 func (n *node) len() int { return len(n.items) + len(n.children) }
+
+// updateNewest computes n.newest from its items or children.
+func (n *node) updateNewest() {
+	n.newest = 0
+	for _, p := range n.items {
+		n.newest = max(n.newest, p.item().modify)
+	}
+	for _, child := range n.children {
+		n.newest = max(n.newest, child.newest)
+	}
+}
 
 // child is the position of the child that a key belongs to.
 func (n *node) child(key []byte) int {
@@ -91,16 +103,17 @@ func (t *tree) get(key []byte) (item, bool) {
 	return item{}, false
 }
 
-// put inserts a copy of an item, replacing any item with the same key.
+// put inserts a copy of an item, replacing any item with the same key. Its modify must not be lower than that item's.
 func (t *tree) put(it item) (replaced bool) {
 	if t.root == nil {
 		t.root = &node{age: t.age}
 	}
 	if t.root.len() == fanout {
-		t.root = &node{age: t.age, children: []*node{t.root}}
+		t.root = &node{age: t.age, newest: t.root.newest, children: []*node{t.root}}
 	}
 	t.root = t.own(t.root)
 	n := t.root
+	n.newest = max(n.newest, it.modify)
 	for !n.leaf() {
 		i := n.child(it.key)
 		if n.children[i].len() == fanout { // split on the way down, so that the parent always has space
@@ -109,6 +122,7 @@ func (t *tree) put(it item) (replaced bool) {
 		}
 		n.children[i] = t.own(n.children[i])
 		n = n.children[i]
+		n.newest = max(n.newest, it.modify)
 	}
 	at, found := n.find(it.key)
 	if found {
@@ -131,6 +145,8 @@ func (t *tree) split(n *node, i int) {
 		left.children, right.children = slices.Clone(full.children[:half]), slices.Clone(full.children[half:])
 		left.bounds, bound, right.bounds = full.bounds[:half-1], full.bounds[half-1], full.bounds[half:]
 	}
+	left.updateNewest()
+	right.updateNewest()
 	n.children = slices.Replace(n.children, i, i+1, left, right)
 	n.bounds = slices.Concat(n.bounds[:i], [][]byte{bound}, n.bounds[i:])
 }
@@ -159,11 +175,13 @@ func (t *tree) without(n *node, from []byte, match func(key, from []byte) bool) 
 	n = t.own(n)
 	if n.leaf() {
 		first, _ := n.find(from)
-		end := first
-		for end < len(n.items) && match(n.items[end].key(), from) {
-			end++
+		end, hadNewest := first, false
+		for ; end < len(n.items) && match(n.items[end].key(), from); end++ {
+			hadNewest = hadNewest || n.items[end].item().modify == n.newest
 		}
-		n.items = slices.Delete(n.items, first, end)
+		if n.items = slices.Delete(n.items, first, end); hadNewest {
+			n.updateNewest()
+		}
 		return n
 	}
 	first := n.child(from)
@@ -171,6 +189,7 @@ func (t *tree) without(n *node, from []byte, match func(key, from []byte) bool) 
 	for last < len(n.bounds) && match(n.bounds[last], from) {
 		last++
 	}
+	hadNewest := last > first || n.children[first].newest == n.newest
 	if last > first {
 		if n.children[last] = t.without(n.children[last], from, match); n.children[last].len() == 0 {
 			last++
@@ -182,6 +201,9 @@ func (t *tree) without(n *node, from []byte, match func(key, from []byte) bool) 
 	}
 	t.merge(n, first)
 	t.merge(n, first-1)
+	if hadNewest {
+		n.updateNewest()
+	}
 	return n
 }
 
@@ -204,7 +226,7 @@ func (t *tree) merge(n *node, i int) {
 	if left.len()+right.len() > fanout*3/4 {
 		return
 	}
-	both := &node{age: t.age}
+	both := &node{age: t.age, newest: max(left.newest, right.newest)}
 	if left.leaf() {
 		both.items = slices.Concat(left.items, right.items)
 	} else {

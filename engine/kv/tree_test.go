@@ -15,7 +15,7 @@ import (
 	"weak"
 )
 
-// mirrored pairs a tree with a map of the expected flags of each key.
+// mirrored pairs a tree with a map of the expected flags of each key, which equal its modify.
 type mirrored struct {
 	tree tree
 	want map[string]uint64
@@ -38,6 +38,33 @@ func (m *mirrored) compare(t *testing.T, prefix string) {
 	if slices.Sort(want); !slices.Equal(got, want) {
 		t.Fatalf("under %q are %d keys, want %d, or others", prefix, len(got), len(want))
 	}
+	var newest uint64
+	for _, key := range want {
+		newest = max(newest, m.want[key])
+	}
+	if index, found := m.tree.newestUnder([]byte(prefix)); index != newest || found != (len(want) > 0) {
+		t.Fatalf("the newest index under %q is %d, %v; want %d", prefix, index, found, newest)
+	}
+	got = nil
+	for it := range m.tree.newerThan([]byte(prefix), newest-newest/8) {
+		got = append(got, string(it.key))
+	}
+	if newer := slices.DeleteFunc(slices.Clone(want), func(k string) bool { return m.want[k] <= newest-newest/8 }); !slices.Equal(got, newer) {
+		t.Fatalf("under %q are %d newer keys, want %d, or others", prefix, len(got), len(newer))
+	}
+	key, prefixes := prefix+"a/\xff\x00a", []string(nil)
+	for n := len(key); n > 0; n-- {
+		if _, ok := m.want[key[:n]]; ok {
+			prefixes = append(prefixes, key[:n])
+		}
+	}
+	got = nil
+	for it := range m.tree.prefixesOf([]byte(key)) {
+		got = append(got, string(it.key))
+	}
+	if !slices.Equal(got, prefixes) {
+		t.Fatalf("the prefixes of %q are %q, want %q", key, got, prefixes)
+	}
 }
 
 // shape checks the invariants of the subtree n, whose keys must be in [low, high). A nil high means no upper bound.
@@ -47,6 +74,10 @@ func shape(t *testing.T, n *node, low, high []byte) (depth, nodes int) {
 	}
 	if n.len() == 0 || n.len() > fanout || len(n.bounds) != max(len(n.children)-1, 0) {
 		t.Fatalf("a node has %d items, %d children and %d bounds", len(n.items), len(n.children), len(n.bounds))
+	}
+	fresh := *n
+	if fresh.updateNewest(); fresh.newest != n.newest {
+		t.Fatalf("a node's newest index is %d, want %d", n.newest, fresh.newest)
 	}
 	for _, p := range n.items {
 		if bytes.Compare(p.key(), low) < 0 || high != nil && bytes.Compare(p.key(), high) >= 0 {
@@ -78,6 +109,7 @@ func TestTree(t *testing.T) {
 			}
 			return string(b)
 		}
+		var index uint64
 		trees := []*mirrored{{want: map[string]uint64{}}, {want: map[string]uint64{}}}
 		for range 100 {
 			m, puts := trees[r.IntN(2)], r.IntN(5)
@@ -87,10 +119,10 @@ func TestTree(t *testing.T) {
 				if it, has := m.tree.get([]byte(key)); has != had || it.flags != flags {
 					t.Fatalf("seed %d: %q is %d, %v; want %d, %v", seed, key, it.flags, has, flags, had)
 				}
-				if r.IntN(3) >= puts {
+				if index++; r.IntN(3) >= puts {
 					m.tree.delete([]byte(key))
 					delete(m.want, key)
-				} else if m.want[key] = r.Uint64(); m.tree.put(item{key: []byte(key), flags: m.want[key]}) != had {
+				} else if m.want[key] = index; m.tree.put(item{key: []byte(key), flags: index, modify: index}) != had {
 					t.Fatalf("seed %d: put misreports whether %q existed", seed, key)
 				}
 			}

@@ -55,10 +55,13 @@ func (w *walk) next() (item, bool) {
 }
 
 // under returns the items with a prefix, in order. Unlike a walk, it allocates nothing.
-func (t *tree) under(prefix []byte) iter.Seq[item] {
+func (t *tree) under(prefix []byte) iter.Seq[item] { return t.from(prefix, prefix) }
+
+// from is like under, but starts at a key, which must not sort before the prefix.
+func (t *tree) from(key, prefix []byte) iter.Seq[item] {
 	return func(yield func(item) bool) {
 		if t.root != nil {
-			t.root.visit(prefix, prefix, yield)
+			t.root.visit(key, prefix, yield)
 		}
 	}
 }

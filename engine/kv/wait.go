@@ -49,12 +49,12 @@ func (v *view) changedSince(q Query, after uint64) bool {
 		return v.catalogIndex(q) > after
 	case q.Kind.table() != noTable:
 		return v.tables[q.Kind.table()].changed > after
-	case v.changed <= after: // the common case, which avoids visiting all keys under a prefix
+	case v.changed <= after: // the common case
 		return false
 	case q.Kind == QueryGet:
 		return v.get(q.Key).Index > after
 	}
-	return (&cursor{view: v, q: q}).wholeIndex(true) > after
+	return v.prefixIndex(q.Key) > after
 }
 
 // A subject is the target of a blocking query: a key, a prefix or a table.
