@@ -9,16 +9,22 @@ import (
 	"fmt"
 	"log"
 	"net/http/httptest"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // newClient returns a client of an in-memory cluster for the examples. An application would call
 // api.New(api.Config{Addresses: []string{"127.0.0.1:8500"}}).
 func newClient() (c *api.Client, done func()) {
-	srv := httptest.NewServer(httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()}))
+	backend := httpapitest.NewMemory()
+	if _, err := backend.Apply(context.Background(), "default", kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()}); err != nil {
+		log.Fatal(err)
+	}
+	srv := httptest.NewServer(httpapi.NewHandler(httpapi.Config{Backend: backend}))
 	c, err := api.New(api.Config{Addresses: []string{srv.URL}})
 	if err != nil {
 		log.Fatal(err)
@@ -50,6 +56,61 @@ func ExampleClient_Get_wait() {
 	// Output:
 	// hello
 	// hi
+}
+
+// Keep a copy of a prefix up to date. An application repeats the second call in a loop.
+func ExampleClient_Changes() {
+	ctx := context.Background()
+	c, done := newClient()
+	defer done()
+	for _, key := range []string{"flags/a", "flags/b", "flags/c"} {
+		if err := c.Put(ctx, key, []byte("on"), api.Write{}); err != nil {
+			log.Fatal(err)
+		}
+	}
+
+	flags := map[string]api.KVPair{}
+	changes, _, err := c.Changes(ctx, "flags/", api.Position{}, api.Read{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	changes.Apply(flags)
+	fmt.Println(len(flags), "flags; reset:", changes.Reset)
+
+	go func() { _ = c.Delete(ctx, "flags/b", api.Write{}) }() // another writer
+	changes, _, err = c.Changes(ctx, "flags/", changes.Next, api.Read{Wait: time.Minute})
+	if err != nil {
+		log.Fatal(err)
+	}
+	changes.Apply(flags)
+	fmt.Println(len(flags), "flags after", len(changes.Changes), "change")
+	// Output:
+	// 3 flags; reset: initial
+	// 2 flags after 1 change
+}
+
+// Read a prefix in pages.
+func ExampleClient_KeysPage() {
+	ctx := context.Background()
+	c, done := newClient()
+	defer done()
+	for _, key := range []string{"users/ann", "users/bob", "users/eve"} {
+		if err := c.Put(ctx, key, nil, api.Write{}); err != nil {
+			log.Fatal(err)
+		}
+	}
+
+	for page, more := (api.Page{Limit: 2}), true; more; {
+		names, m, err := c.KeysPage(ctx, "users/", "", page, api.Read{})
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(names)
+		page, more = m.Next, m.More
+	}
+	// Output:
+	// [users/ann users/bob]
+	// [users/eve]
 }
 
 // Run a job on only one client at a time.

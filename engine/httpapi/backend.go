@@ -47,12 +47,13 @@ type Gossiper interface {
 }
 
 // The other interfaces that a Backend may implement. Each is documented in the package that calls it. Without one, its
-// routes respond with 501, except that lists are then read whole, queries do not block, and the node is always ready.
+// routes respond with 501, except that lists are then read whole and unshared, queries do not block, and the node is always ready.
 type (
 	Archiver          = operatorhttp.Archiver          // saves snapshots
 	Cataloger         = authz.Cataloger                // has a catalog of nodes, services and checks
 	Hoster            = agenthttp.Hoster               // describes its machine
 	Joiner            = agenthttp.Joiner               // does not gossip until it has reached a server
+	KeyReader         = authz.KeyReader                // serves shared lists, pages and changes from its own keys
 	Leaver            = agenthttp.Leaver               // leaves its cluster
 	Leveler           = operatorhttp.Leveler           // has format levels
 	Lister            = authz.Lister                   // returns lists in pieces

@@ -5,6 +5,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
@@ -21,6 +22,7 @@ var _ interface {
 	httpapi.Cataloger
 	httpapi.Gossiper
 	httpapi.Hoster
+	httpapi.KeyReader
 	httpapi.Leveler
 	httpapi.Lister
 	httpapi.MemberLister
@@ -65,6 +67,24 @@ func (n *Node) List(ctx context.Context, partition string, q kv.Query, c httpapi
 		return err
 	}
 	return p.List(ctx, q, c, page)
+}
+
+// Keyspace implements httpapi.KeyReader.
+func (n *Node) Keyspace(ctx context.Context, partition, prefix string, c httpapi.Consistency, maxLag time.Duration) (kv.Keyspace, httpapi.Meta, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return kv.Keyspace{}, httpapi.Meta{}, err
+	}
+	return p.Keyspace(ctx, prefix, c, maxLag)
+}
+
+// Lineage implements httpapi.KeyReader.
+func (n *Node) Lineage(partition string) string {
+	p, err := n.partition(partition)
+	if err != nil {
+		return ""
+	}
+	return p.members.Lineage().String()
 }
 
 // Catalog implements httpapi.Cataloger.

@@ -39,6 +39,7 @@ var (
 	_ httpapi.Backend = (*Memory)(nil)
 	_ httpapi.Lister  = (*Memory)(nil)
 
+	_ httpapi.KeyReader = (*Memory)(nil)
 	_ httpapi.Waiter    = (*Memory)(nil)
 	_ httpapi.Sessioner = (*Memory)(nil)
 
@@ -146,6 +147,18 @@ func (m *Memory) List(ctx context.Context, partition string, q kv.Query, c httpa
 	}
 	return nil
 }
+
+// Keyspace returns the keys in memory, regardless of the consistency mode.
+func (m *Memory) Keyspace(ctx context.Context, partition, _ string, c httpapi.Consistency, _ time.Duration) (kv.Keyspace, httpapi.Meta, error) {
+	_, meta, err := m.Read(ctx, partition, kv.Query{Kind: kv.QueryGet}, c)
+	if err != nil {
+		return kv.Keyspace{}, meta, err
+	}
+	return m.partitions[partition].Keyspace(), meta, nil
+}
+
+// Lineage is constant, because this backend never loses a write.
+func (m *Memory) Lineage(string) string { return "" }
 
 // Catalog returns the catalog, after registering Servers in it.
 func (m *Memory) Catalog(_ context.Context, partition string, c httpapi.Consistency) (kv.Catalog, httpapi.Meta, error) {

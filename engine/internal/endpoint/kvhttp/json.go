@@ -94,6 +94,15 @@ func appendAfterValue(b []byte, e *kv.Entry) []byte {
 	return append(b, '}')
 }
 
+// appendDeletion appends the fields of an api.KVChange that a deletion sets.
+func appendDeletion(b []byte, key string, prefix bool) []byte {
+	b = append(appendJSONString(append(b, `{"Key":`...), key), `,"Deleted":true`...)
+	if prefix {
+		b = append(b, `,"Prefix":true`...)
+	}
+	return append(b, '}')
+}
+
 // appendJSONString appends s as a JSON string. It falls back to encoding/json if s needs escaping.
 func appendJSONString(b []byte, s string) []byte {
 	for i := range len(s) {

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
@@ -27,12 +29,16 @@ type Endpoints struct {
 	guard   *authz.Guard
 	reader  *blocking.Reader
 	backend Backend
+	cache   *memo.Cache
 	lists   *gate
+	bodies  bodyBudget
+	// streaming counts the lists that are being read without the cache.
+	streaming atomic.Int32
 }
 
 // New returns the endpoints of a node.
-func New(node *request.Node, guard *authz.Guard, reader *blocking.Reader, backend Backend) *Endpoints {
-	return &Endpoints{node: node, guard: guard, reader: reader, backend: backend, lists: &gate{sending: make(chan struct{}, maxLists)}}
+func New(node *request.Node, guard *authz.Guard, reader *blocking.Reader, backend Backend, cache *memo.Cache) *Endpoints {
+	return &Endpoints{node: node, guard: guard, reader: reader, backend: backend, cache: cache, lists: &gate{sending: make(chan struct{}, maxLists)}}
 }
 
 // KV serves /v1/kv/<key>. Unlike a request.Handler it parses the parameters itself, so that they stay on the stack.
@@ -52,6 +58,8 @@ func (e *Endpoints) KV(w http.ResponseWriter, r *http.Request, key string) error
 		err = e.list(w, r, kv.Query{Kind: kv.QueryKeys, Key: key, Separator: p.Separator}, &p)
 	case p.Recurse:
 		err = e.list(w, r, kv.Query{Kind: kv.QueryList, Key: key}, &p)
+	case p.HasSince:
+		err = errSinceConflict
 	default:
 		err = e.get(w, r, key, &p)
 	}
@@ -120,6 +128,9 @@ func (e *Endpoints) put(w http.ResponseWriter, r *http.Request, key string, p *r
 func (e *Endpoints) delete(w http.ResponseWriter, r *http.Request, key string, p *request.Params) error {
 	if p.Recurse && p.HasCAS {
 		return request.BadRequest("Conflicting flags: %v\n", r.URL.Query().Encode())
+	}
+	if p.Recurse && (p.Limit != "" || p.After != "" || p.HasSince) {
+		return request.BadRequest("?limit, ?after and ?since do not restrict a deletion: omit them to delete all keys with the prefix")
 	}
 	cmd := kv.Command{Op: kv.OpDelete, Key: key}
 	switch {

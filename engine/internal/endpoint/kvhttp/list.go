@@ -15,7 +15,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -41,36 +43,28 @@ var (
 		fmt.Sprintf("this node is already sending %d large lists, which is its limit: retry later, or use another node", maxLists))
 )
 
-// list serves ?recurse and ?keys.
-func (e *Endpoints) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *request.Params) error {
-	buf := buffer()
-	l := listWriter{ctx: r.Context(), w: w, gate: e.lists, pretty: p.Pretty, locked: p.Locked, consistency: p.Consistency(), buf: buf, b: (*buf)[:0]}
-	defer l.close()
-	wait, err := e.reader.Query(w, p, q)
-	if err != nil {
+// list serves ?recurse and ?keys. Each attempt uses this node's own keys and a shared response if it can (shared.go), and
+// otherwise streams the list.
+func (e *Endpoints) list(w http.ResponseWriter, r *http.Request, q kv.Query, params *request.Params) error {
+	l := listRequest{Endpoints: e, w: w, r: r, p: *params, consistency: params.Consistency()} // a copy, so that params stays on the stack
+	var err error
+	if l.query, err = parseListQuery(q, &l.p); err != nil {
 		return err
 	}
-	maxStale := p.MaxStale // capturing p in the closure would move it to the heap for every request
+	if l.query.changes && l.p.Index == "" && l.p.Wait != "" {
+		l.p.Index = l.p.Since
+	}
+	if l.wait, err = e.reader.Query(w, &l.p, q); err != nil {
+		return err
+	}
 	for tries := 1; ; tries++ {
-		err := e.guard.List(r.Context(), p.Partition, q, l.consistency, func(a kv.Answer, m contract.Meta) error {
-			if l.consistency == contract.Stale && maxStale > 0 && m.LastContact > maxStale {
-				return errTooStale
-			}
-			if !wait.Ready(a.Index) {
-				return errNothingNew
-			}
-			return l.add(a, m)
-		})
+		err := l.share()
+		if errors.Is(err, errUnshared) {
+			err = l.stream()
+		}
 		switch {
-		case err == nil:
-			l.end(q)
-			return nil
-		case l.sent:
-			// Abort the connection, so that the client notices that the response is incomplete.
-			e.node.Log.Debug("a list response was truncated", "prefix", q.Key, "error", err)
-			panic(http.ErrAbortHandler)
 		case errors.Is(err, errNothingNew):
-			if err := wait.Wait(r.Context()); err != nil {
+			if err := l.wait.Wait(r.Context()); err != nil {
 				return err
 			}
 			tries = 0
@@ -79,8 +73,58 @@ func (e *Endpoints) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *
 		case !errors.Is(err, contract.ErrCutOff) || tries > 1:
 			return err
 		}
-		l.reset()
 	}
+}
+
+// A listRequest is the state of a request between its attempts.
+type listRequest struct {
+	*Endpoints
+	w           http.ResponseWriter
+	r           *http.Request
+	p           request.Params
+	query       listQuery
+	consistency contract.Consistency
+	wait        *blocking.Query
+	// reset is set once the request is known to need all keys instead of the changes. It then no longer waits.
+	reset api.ResetReason
+}
+
+// usable returns errTooStale or errNothingNew unless a result with the given index should be sent.
+func (l *listRequest) usable(index uint64, m contract.Meta) error {
+	if l.consistency == contract.Stale && l.p.MaxStale > 0 && m.LastContact > l.p.MaxStale {
+		return errTooStale
+	}
+	if l.reset == "" && !l.wait.Ready(index) {
+		return errNothingNew
+	}
+	return nil
+}
+
+// stream responds with the whole list, of which it holds only one piece at a time.
+func (l *listRequest) stream() error {
+	l.streaming.Add(1)
+	defer l.streaming.Add(-1)
+	buf := buffer()
+	out := listWriter{ctx: l.r.Context(), w: l.w, gate: l.lists, pretty: l.p.Pretty, locked: l.p.Locked, consistency: l.consistency, buf: buf, b: (*buf)[:0]}
+	defer out.close()
+	if l.reset != "" {
+		out.deletePrefix(l.query.Key)
+	}
+	err := l.guard.List(l.r.Context(), l.p.Partition, l.query.Query, l.consistency, func(a kv.Answer, m contract.Meta) error {
+		if err := l.usable(a.Index, m); err != nil {
+			return err
+		}
+		return out.add(a, m)
+	})
+	switch {
+	case err == nil:
+		out.end(l.query.Query)
+	case out.sent:
+		// Abort the connection, so that the client notices that the response is incomplete.
+		l.node.Log.Debug("a list response was truncated", "prefix", l.query.Key, "error", err)
+		panic(http.ErrAbortHandler)
+	}
+	return err
 }
 
 // listWriter streams a list piece by piece. The output is identical to that of encoding/json for the whole list.
@@ -121,6 +165,15 @@ func (l *listWriter) add(a kv.Answer, m contract.Meta) error {
 	}
 	return nil
 }
+
+// deletePrefix writes the element that precedes all keys in a response to ?since.
+func (l *listWriter) deletePrefix(prefix string) {
+	l.next()
+	l.b = appendDeletion(l.b, prefix, true)
+}
+
+// emptyIsNotFound reports whether a list without keys has status 404. Listing the names at the root returns an empty array.
+func emptyIsNotFound(q kv.Query) bool { return q.Kind == kv.QueryList || q.Key != "" }
 
 // next starts a new array element.
 func (l *listWriter) next() {
@@ -181,8 +234,7 @@ func (l *listWriter) flush() error {
 func (l *listWriter) end(q kv.Query) {
 	if !l.sent {
 		request.WriteMeta(l.w.Header(), l.piece.Index, l.meta, l.consistency)
-		// Listing the keys of the root returns an empty array rather than 404.
-		if !l.piece.Found && (q.Kind == kv.QueryList || q.Key != "") {
+		if !l.piece.Found && l.n == 0 && emptyIsNotFound(q) {
 			l.w.WriteHeader(http.StatusNotFound)
 			return
 		}
@@ -202,9 +254,6 @@ func (l *listWriter) end(q kv.Query) {
 	}
 	_, _ = l.w.Write(l.b) // fails only if the client disconnected
 }
-
-// reset discards the buffered output, so that the list can be restarted.
-func (l *listWriter) reset() { l.b, l.n = l.b[:0], 0 }
 
 // close releases the writer's slot at the gate and its buffer.
 func (l *listWriter) close() {

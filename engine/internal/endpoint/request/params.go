@@ -41,6 +41,8 @@ type Params struct {
 	Enable, Reason, Note, Hash       string // of the agent's services and checks
 	ReplaceChecks                    bool
 	Near, Limit, Connect             string
+	After, Since, Scope              string // of lists of keys
+	HasSince                         bool
 }
 
 // ParseParams parses a query string. It avoids allocating a map, because writes with parameters such as ?flags=1 arrive
@@ -163,6 +165,13 @@ func (p *Params) set(name, value string) error {
 		first(&p.Near)
 	case "limit":
 		first(&p.Limit)
+	case "after":
+		first(&p.After)
+	case "since":
+		p.HasSince = true
+		first(&p.Since)
+	case "scope":
+		first(&p.Scope)
 	case "connect":
 		first(&p.Connect)
 	case "passing":

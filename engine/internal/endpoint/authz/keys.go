@@ -1,0 +1,186 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package authz
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"iter"
+	"sort"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// KeyReader is a Backend that can serve lists from its own copy of the keys. Other backends neither share lists between
+// requests, nor return pages or changes.
+type KeyReader interface {
+	// Keyspace returns a state whose keys under the prefix satisfy the consistency mode. It returns ErrNotReady if the node
+	// does not catch up with the leader within maxLag.
+	Keyspace(ctx context.Context, partition, prefix string, c contract.Consistency, maxLag time.Duration) (kv.Keyspace, contract.Meta, error)
+	// Lineage identifies the history to which a partition's indexes belong. It changes when they may be used again.
+	Lineage(partition string) string
+}
+
+// ErrNoKeyspace means that the backend is not a KeyReader.
+var ErrNoKeyspace = errors.New("this node has no copy of the keys")
+
+// Keys authorizes a list, and returns what the caller sees under the prefix. See KeyReader.Keyspace.
+func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.Consistency, maxLag time.Duration) (*KeyView, contract.Meta, error) {
+	source, ok := g.backend.(KeyReader)
+	if !ok {
+		return nil, contract.Meta{}, ErrNoKeyspace
+	}
+	authorize := func() (*acl.Identity, error) {
+		id, err := g.reader(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		return id, id.CheckList(prefix)
+	}
+	if _, err := authorize(); err != nil {
+		return nil, contract.Meta{}, err
+	}
+	all, m, err := source.Keyspace(ctx, partition, prefix, c, maxLag)
+	if err != nil {
+		return nil, m, err
+	}
+	id, err := authorize() // by catching up, the node may have learned of a migration or of other rules
+	if err != nil {
+		return nil, m, err
+	}
+	v := &KeyView{source: source, all: all, partition: partition, prefix: prefix}
+	if !id.MayAll(acl.Key, prefix, acl.Read) {
+		v.id, v.rules = id, id.Fingerprint(acl.Key)
+	}
+	return v, m, nil
+}
+
+// A KeyView is the keys under a prefix that one token may read, in one state. It is immutable.
+type KeyView struct {
+	source            KeyReader
+	all               kv.Keyspace
+	partition, prefix string
+	id                *acl.Identity // nil if the token may read every key with the prefix
+	rules             string
+}
+
+// Rules identifies which keys the token may read. It is empty if that is every key with the prefix.
+func (v *KeyView) Rules() string { return v.rules }
+
+// Index returns the index of the last change under the prefix.
+func (v *KeyView) Index() uint64 { return v.all.Index(v.prefix) }
+
+// LastChange returns the index of the last change of any key.
+func (v *KeyView) LastChange() uint64 { return v.all.Index("") }
+
+// Version is kv.Keyspace.Version.
+func (v *KeyView) Version() uint64 { return v.all.Version(v.prefix) }
+
+// HasChangesSince is kv.Keyspace.HasChangesSince.
+func (v *KeyView) HasChangesSince(index uint64) bool { return v.all.HasChangesSince(index) }
+
+// Scope identifies everything besides an index that determines which keys a client has received. It is the same at every server.
+func (v *KeyView) Scope() string {
+	sum := sha256.Sum256([]byte(memo.Key(v.source.Lineage(v.partition), v.partition, v.prefix, v.rules)))
+	return hex.EncodeToString(sum[:12])
+}
+
+// skipAfter is the number of consecutive hidden keys after which a list looks for the end of their range.
+const skipAfter = 16
+
+// Entries returns the readable entries in order, and sets hidden if it passes any other. With a separator, it truncates each
+// key as kv.QueryKeys does. It omits the names up to and including after.
+func (v *KeyView) Entries(separator, after string, hidden *bool) iter.Seq[kv.Entry] {
+	return func(yield func(kv.Entry) bool) {
+		from, more, last := after+"\x00", true, after
+		if after == "" {
+			from = ""
+		} else if folder, ok := v.folder(after, separator); ok {
+			from, more = pastPrefix(folder)
+		}
+		for more {
+			skip, unreadable := "", 0
+			for e := range v.all.Entries(v.prefix, from) {
+				if !v.id.May(acl.Key, e.Key, acl.Read) {
+					*hidden = true
+					if unreadable++; unreadable%skipAfter == 0 {
+						if skip = v.hiddenPrefix(e.Key); skip != "" {
+							break
+						}
+					}
+					continue
+				}
+				// The separator applies only after filtering, so that the folders of unreadable keys are not revealed.
+				name, isFolder := v.folder(e.Key, separator)
+				if e.Key, unreadable = name, 0; name != last && !yield(e) {
+					return
+				}
+				if last = name; isFolder && (*hidden || v.id.MayAll(acl.Key, name, acl.Read)) {
+					skip = name
+					break
+				}
+			}
+			from, more = pastPrefix(skip)
+		}
+	}
+}
+
+// folder truncates a key after the first separator that follows the prefix, and reports whether there is one.
+func (v *KeyView) folder(key, separator string) (string, bool) {
+	if rest, ok := strings.CutPrefix(key, v.prefix); ok && separator != "" {
+		if i := strings.Index(rest, separator); i >= 0 {
+			return key[:len(v.prefix)+i+len(separator)], true
+		}
+	}
+	return key, false
+}
+
+// hiddenPrefix returns the shortest prefix of key under which the token may read nothing, or "" if it has none.
+func (v *KeyView) hiddenPrefix(key string) string {
+	n := sort.Search(len(key), func(i int) bool { return !v.id.MayReadSomeKey(key[:i+1]) })
+	if n == len(key) {
+		return ""
+	}
+	return key[:n+1]
+}
+
+// pastPrefix returns the first string that sorts after all those with a prefix, if there is one.
+func pastPrefix(prefix string) (string, bool) {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] != 0xff {
+			return prefix[:i] + string([]byte{prefix[i] + 1}), true
+		}
+	}
+	return "", false
+}
+
+// Changes returns the readable changes since an index, and sets hidden if it passes any other. It stops and sets inexpressible
+// at a deleted prefix whose name cannot be sent, although the token may read keys under it: the token may not read the name
+// itself, or JSON would alter it. The client then needs the whole list.
+func (v *KeyView) Changes(since uint64, hidden, inexpressible *bool) iter.Seq[kv.Change] {
+	return func(yield func(kv.Change) bool) {
+		for c := range v.all.Changes(v.prefix, since) {
+			tree := c.Kind == kv.PrefixDeleted && v.id.MayReadSomeKey(c.Key)
+			switch {
+			case v.id.May(acl.Key, c.Key, acl.Read) && (!tree || utf8.ValidString(c.Key)), tree && c.Key == v.prefix:
+				if !yield(c) {
+					return
+				}
+			case tree:
+				*inexpressible = true
+				return
+			default:
+				*hidden = true
+			}
+		}
+	}
+}

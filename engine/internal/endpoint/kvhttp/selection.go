@@ -1,0 +1,124 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kvhttp
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"iter"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+const (
+	// maxPageBytes limits the JSON of a page. It fits the largest entry several times.
+	maxPageBytes = 4 << 20
+	// maxSharedBytes limits the JSON of any other response that is built in memory.
+	maxSharedBytes = 16 << 20
+	// entryBytes and nameBytes estimate the JSON of an element without its key and value.
+	entryBytes, nameBytes = 112, 3
+	// visitCost is the effort of visiting an element without encoding it, in the unit of memo.Work.Spend.
+	visitCost = 16
+)
+
+// A selection summarizes the elements that a query returns to a token.
+type selection struct {
+	bytes int  // an estimate of their JSON
+	found bool // a readable key matches, before ?locked applies
+	// hidden means that the token's rules have removed an element. digest then identifies the remaining ones, so that tokens with
+	// different rules share a body if they see the same elements.
+	hidden bool
+	digest string
+
+	more bool   // a readable element follows the page
+	last string // the name of the last element
+
+	tooLarge      bool
+	inexpressible bool // see authz.KeyView.Changes
+}
+
+// elements returns the elements of a response, and describes them in s.
+func (q *listQuery) elements(v *authz.KeyView, maxBytes int, s *selection) iter.Seq[kv.Change] {
+	return func(yield func(kv.Change) bool) {
+		n := 0
+		for c := range q.candidates(v, s) {
+			if s.found = true; q.locked && c.Session == "" {
+				continue
+			}
+			size := len(c.Key) + nameBytes
+			if q.Kind == kv.QueryList {
+				size += len(c.Value)*4/3 + len(c.Session) + entryBytes
+			}
+			if s.more = q.limit > 0 && (n == q.limit || s.bytes+size > maxPageBytes); s.more {
+				return
+			}
+			n, s.bytes, s.last = n+1, s.bytes+size, c.Key
+			if s.tooLarge = s.bytes > maxBytes; s.tooLarge || !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// candidates returns the readable elements without the limits. The changes since index 0 replace the whole prefix.
+func (q *listQuery) candidates(v *authz.KeyView, s *selection) iter.Seq[kv.Change] {
+	if q.changes && q.since > 0 {
+		return v.Changes(q.since, &s.hidden, &s.inexpressible)
+	}
+	return func(yield func(kv.Change) bool) {
+		if q.changes && !yield(kv.Change{Entry: kv.Entry{Key: q.Key}, Kind: kv.PrefixDeleted}) {
+			return
+		}
+		for e := range v.Entries(q.Separator, q.after, &s.hidden) {
+			if !yield(kv.Change{Entry: e}) {
+				return
+			}
+		}
+	}
+}
+
+// selectFor visits the elements without encoding them.
+func (q *listQuery) selectFor(v *authz.KeyView, maxBytes int, work *memo.Work) (s selection, _ error) {
+	defer work.Done()
+	names, name := sha256.New(), []byte(nil)
+	for c := range q.elements(v, maxBytes, &s) {
+		if err := work.Spend(visitCost); err != nil {
+			return s, err
+		}
+		if v.Rules() != "" {
+			name = append(binary.AppendUvarint(append(name[:0], byte(c.Kind)), uint64(len(c.Key))), c.Key...)
+			_, _ = names.Write(name) // a hash does not fail
+		}
+	}
+	if s.hidden {
+		s.digest = string(names.Sum(nil))
+	}
+	return s, nil
+}
+
+// encode returns the JSON array of the elements. size is its estimated length.
+func (q *listQuery) encode(v *authz.KeyView, size int, p *request.Params) (*memo.Body, error) {
+	var s selection
+	b := append(make([]byte, 0, size+2), '[')
+	for c := range q.elements(v, maxSharedBytes, &s) {
+		if len(b) > 1 {
+			b = append(b, ',')
+		}
+		switch {
+		case q.Kind == kv.QueryKeys:
+			b = appendJSONString(b, c.Key)
+		case c.Kind == kv.Written:
+			b = appendEntry(b, &c.Entry)
+		default:
+			b = appendDeletion(b, c.Key, c.Kind == kv.PrefixDeleted)
+		}
+	}
+	if s.tooLarge || s.inexpressible { // the installation of a raft snapshot can alter the form of changes, but not their version
+		return nil, errUnshared
+	}
+	return request.Format(p, memo.NewBody(append(b, ']')))
+}

@@ -1,0 +1,232 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kvhttp
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+)
+
+// A response is built in two steps, each once per version of the prefix:
+//
+//	step       depends on                                    cost
+//	selection  the query, and the rules that hide a key      a visit of each element
+//	body       the query, the selected names and ?pretty     their encoding
+//
+// Both steps read through the request's own authz.KeyView.
+
+const (
+	// smallBytes is the size up to which a response is built for each request. Most responses with changes are small and are
+	// requested only once, so they would displace more useful ones from the cache.
+	smallBytes = 4 << 10
+	// maxSendingBytes limits the memory of the distinct bodies above flushBytes that are being sent.
+	maxSendingBytes = 128 << 20
+
+	// A follower that lags behind the leader waits for its own copy of the keys. It forwards a single list immediately, because
+	// it usually learns of a commit only with the next write. Blocking queries, and lists beyond maxEagerStreams, come in numbers
+	// that the leader should not serve, and wait for sharedLag. Pages and changes cannot be forwarded, and fail after maxLag.
+	sharedLag, maxLag = 500 * time.Millisecond, 5 * time.Second
+	maxEagerStreams   = 16
+)
+
+var (
+	// errUnshared means that the request must stream the whole list.
+	errUnshared     = errors.New("the list cannot be shared")
+	errTooManyPages = request.Error(http.StatusTooManyRequests,
+		"this node is already sending as many large responses as its memory allows: retry later, use a smaller ?limit, or use another node")
+)
+
+// keys returns what the request's token sees of this node's own keys. whole means that the request can also be forwarded.
+func (l *listRequest) keys(whole bool) (*authz.KeyView, contract.Meta, error) {
+	within := func(lag time.Duration) (*authz.KeyView, contract.Meta, error) {
+		return l.guard.Keys(l.r.Context(), l.p.Partition, l.query.Key, l.consistency, lag)
+	}
+	if !whole {
+		return within(maxLag)
+	}
+	if l.wait == nil {
+		if v, m, err := within(0); !errors.Is(err, contract.ErrNotReady) || l.streaming.Load() < maxEagerStreams {
+			return v, m, err
+		}
+	}
+	return within(sharedLag)
+}
+
+// share responds from this node's own keys.
+func (l *listRequest) share() error {
+	whole := l.query.limit == 0 && !l.query.changes
+	v, m, err := l.keys(whole)
+	switch {
+	case errors.Is(err, authz.ErrNoKeyspace), whole && errors.Is(err, contract.ErrNotReady) && l.consistency != contract.Stale:
+		return errUnshared
+	case err != nil:
+		return err
+	case l.query.changes:
+		return l.shareChanges(v, m)
+	}
+	index := v.Index()
+	if err := l.usable(index, m); err != nil {
+		return err
+	}
+	s, body, err := l.build(v, &l.query)
+	if errors.Is(err, errUnshared) && !whole {
+		return errTooManyPages
+	}
+	if err != nil {
+		return err
+	}
+	defer l.bodies.release(body)
+	h := l.w.Header()
+	request.WriteMeta(h, index, m, l.consistency)
+	// For a page, the mark must not depend on ?after, which could then be used to search for hidden names.
+	if s.hidden || !whole && v.Rules() != "" {
+		authz.MarkFiltered(l.r.Context())
+	}
+	if !whole {
+		h.Set(api.ScopeHeader, v.Scope())
+		if h.Set(api.MoreHeader, strconv.FormatBool(s.more)); s.more {
+			h.Set(api.NextHeader, url.QueryEscape(s.last))
+		}
+	} else if !s.found && emptyIsNotFound(l.query.Query) {
+		l.w.WriteHeader(http.StatusNotFound)
+		return nil
+	}
+	return request.WriteBody(l.w, l.r, l.cache, body)
+}
+
+// shareChanges responds with the changes, or with all keys if the server cannot provide them.
+func (l *listRequest) shareChanges(v *authz.KeyView, m contract.Meta) error {
+	q, scope, index := l.query, v.Scope(), v.Index()
+	reset, now := resetReason(q.since, l.p.Scope, history{scope, v.LastChange(), v.HasChangesSince(q.since)})
+	if now {
+		l.reset = reset
+	}
+	reset = cmp.Or(l.reset, reset) // an earlier attempt may have set the header
+	if err := l.usable(index, m); err != nil {
+		return err
+	}
+	h := l.w.Header()
+	if h.Set(api.ScopeHeader, scope); v.Rules() != "" {
+		authz.MarkFiltered(l.r.Context())
+	}
+	next := max(index, v.LastChange()/positionStep*positionStep) // send must not refer to v, or a slow client would retain it
+	send := func(body *memo.Body, atLeast uint64) error {
+		defer l.bodies.release(body)
+		request.WriteMeta(h, max(next, atLeast), m, l.consistency)
+		return request.WriteBody(l.w, l.r, l.cache, body)
+	}
+	if reset == "" {
+		switch s, body, err := l.build(v, &q); {
+		case err == nil:
+			return send(body, q.since)
+		case !errors.Is(err, errUnshared):
+			return err
+		case s.inexpressible:
+			reset = api.ResetHistory
+		default:
+			reset = api.ResetSize
+		}
+	}
+	l.reset, q.since = reset, 0
+	h.Set(api.ResetHeader, string(reset))
+	_, body, err := l.build(v, &q)
+	if err != nil {
+		return err
+	}
+	return send(body, 0)
+}
+
+// build returns the body for a query, which the caller must release from l.bodies. It returns errUnshared, with the selection,
+// if the body does not fit in memory or cannot be expressed.
+func (l *listRequest) build(v *authz.KeyView, q *listQuery) (s selection, body *memo.Body, err error) {
+	ctx := l.r.Context()
+	if s, err = q.selectFor(v, smallBytes, l.cache.Work(ctx)); err != nil {
+		return s, nil, err
+	}
+	if !s.tooLarge && !s.inexpressible {
+		body, err = q.encode(v, s.bytes, &l.p)
+		return s, body, err
+	}
+	key, version := q.key(l.p.Partition), v.Version()
+	s, err = memo.Get(ctx, l.cache, memo.Key("keys", key, v.Rules()), version, func(selection) (selection, int, error) {
+		s, err := q.selectFor(v, maxSharedBytes, l.cache.Work(ctx))
+		return s, len(s.last) + len(s.digest), err
+	})
+	if err != nil {
+		return s, nil, err
+	}
+	if s.tooLarge || s.inexpressible {
+		return s, nil, errUnshared
+	}
+	key = memo.Key("keys", key, s.digest, strconv.FormatBool(l.p.Pretty))
+	body, err = memo.Get(ctx, l.cache, key, version, func(*memo.Body) (*memo.Body, int, error) {
+		work := l.cache.Work(ctx)
+		defer work.Done()
+		if err := work.Spend(s.bytes); err != nil {
+			return nil, 0, err
+		}
+		body, err := q.encode(v, s.bytes, &l.p)
+		if err != nil {
+			return nil, 0, err
+		}
+		return body, body.Size(), nil
+	})
+	if err == nil && !l.bodies.acquire(body) {
+		err = errUnshared
+	}
+	return s, body, err
+}
+
+// A bodyBudget limits the memory that slow clients retain after the cache has discarded their responses. A body counts once,
+// however many requests send it. The zero value is ready for use.
+type bodyBudget struct {
+	mu struct {
+		sync.Mutex
+		senders map[*memo.Body]int
+		bytes   int
+	}
+}
+
+// acquire reports whether a body may be sent. If so, the caller must call release.
+func (b *bodyBudget) acquire(body *memo.Body) bool {
+	if body.Len() <= flushBytes {
+		return true
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.mu.senders[body] == 0 {
+		if b.mu.bytes+body.Len() > maxSendingBytes {
+			return false
+		}
+		b.mu.bytes += body.Len()
+	}
+	if b.mu.senders == nil {
+		b.mu.senders = map[*memo.Body]int{}
+	}
+	b.mu.senders[body]++
+	return true
+}
+
+func (b *bodyBudget) release(body *memo.Body) {
+	if body.Len() <= flushBytes {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.mu.senders[body]--; b.mu.senders[body] == 0 {
+		delete(b.mu.senders, body)
+		b.mu.bytes -= body.Len()
+	}
+}
