@@ -16,6 +16,7 @@ func Commands() command.Set {
 		"kv get":          kvGetCommand,
 		"kv import":       kvImportCommand,
 		"kv put":          kvPutCommand,
+		"kv watch":        kvWatchCommand,
 		"lock":            lockCommand,
 		"migrate":         migrateCommand,
 		"session":         {Synopsis: "Manage sessions", Help: sessionHelp},

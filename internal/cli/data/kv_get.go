@@ -24,10 +24,14 @@ var kvGetCommand = command.Command{
 	Help: `Prints the value of a key, and a line feed after it unless -raw is given. On a terminal, control
 characters are escaped. A pipe, a file and -raw get the exact bytes.
 
+With -limit or -after, it prints one page, and notes on standard error how to get the next. The JSON
+of a page is an object: Items, More, and the -after of the next page in Next.
+
   $ holdfast kv get config/greeting
   $ holdfast kv get -raw certificate > cert.pem
   $ holdfast kv get -recurse config/        (lines of key:value)
   $ holdfast kv get -keys -separator / ""   (names only)
+  $ holdfast kv get -keys -limit 100 -after config/a config/   (one page)
   $ holdfast kv get -json config/greeting   (with indexes and flags, value in base64)
   $ holdfast kv get -consistent config/greeting`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
@@ -41,6 +45,8 @@ characters are escaped. A pipe, a file and -raw get the exact bytes.
 		flags.BoolVar(&o.recurse, "recurse", false, "print every key with the prefix KEY")
 		flags.BoolVar(&o.keys, "keys", false, "print the names of the keys with the prefix KEY")
 		flags.StringVar(&o.separator, "separator", "", "with -keys: truncate names after this `text`")
+		flags.IntVar(&o.page.Limit, "limit", 0, fmt.Sprintf("with -recurse or -keys: print a page of at most this `number` of keys, up to %d", api.MaxPageLimit))
+		flags.StringVar(&o.page.After, "after", "", "with -recurse or -keys: start the page after this `key`")
 		flags.BoolVar(&o.base64, "base64", false, "print values in base64")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run
@@ -51,6 +57,7 @@ type kvGet struct {
 	command.Target
 	consistent, stale, raw, detailed, recurse, keys, base64, json bool
 	separator                                                     string
+	page                                                          api.Page
 }
 
 func (o *kvGet) run(ctx context.Context, args []string) error {
@@ -60,6 +67,13 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 	key := strings.Join(args, "")
 	if o.consistent && o.stale {
 		return command.Usage("-consistent and -stale are mutually exclusive")
+	}
+	paged := o.page != api.Page{}
+	if paged && !o.recurse && !o.keys {
+		return command.Usage("-limit and -after require -recurse or -keys")
+	}
+	if o.page.Limit < 0 || o.page.Limit > api.MaxPageLimit {
+		return command.Usage("-limit %d: use a number from 1 to %d", o.page.Limit, api.MaxPageLimit)
 	}
 	read := api.Read{Partition: o.Partition}
 	switch {
@@ -75,6 +89,18 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 	defer done()
 	out := o.Env.Stdout
 	switch {
+	case o.keys && paged:
+		names, m, err := c.KeysPage(ctx, key, o.separator, o.page, read)
+		if err != nil {
+			return err
+		}
+		return printPage(o, names, &m, o.printNames)
+	case o.recurse && paged:
+		pairs, m, err := c.ListPage(ctx, key, o.page, read)
+		if err != nil {
+			return err
+		}
+		return printPage(o, pairs, &m, o.printPairs)
 	case o.keys:
 		names, _, err := c.Keys(ctx, key, o.separator, read)
 		if err != nil {
@@ -83,10 +109,7 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 		if o.json {
 			return command.PrintJSON(out, append([]string{}, names...))
 		}
-		for _, n := range names {
-			name, _ := o.Env.Pair(n, "")
-			fmt.Fprintln(out, name)
-		}
+		o.printNames(names)
 		return nil
 	case o.recurse:
 		pairs, _, err := c.List(ctx, key, read)
@@ -96,12 +119,7 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 		if o.json {
 			return command.PrintJSON(out, append([]api.KVPair{}, pairs...))
 		}
-		for i, p := range pairs {
-			if o.detailed && i > 0 {
-				fmt.Fprintln(out)
-			}
-			o.print(out, p)
-		}
+		o.printPairs(pairs)
 		return nil
 	}
 	p, _, err := c.Get(ctx, key, read)
@@ -120,6 +138,40 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 	}
 	o.print(out, p)
 	return nil
+}
+
+// printPage prints a page as JSON, or else with text.
+func printPage[T any](o *kvGet, items []T, m *api.PageMeta, text func([]T)) error {
+	if m.Unpaged {
+		fmt.Fprintln(o.Env.Stderr, "Note: the server does not support pages, so -limit has no effect: upgrade it to 0.3.0 or later.")
+	}
+	if o.json {
+		return command.PrintJSON(o.Env.Stdout, struct {
+			Items []T
+			More  bool
+			Next  string `json:",omitempty"`
+		}{append([]T{}, items...), m.More, m.Next.After})
+	}
+	if text(items); m.More {
+		fmt.Fprintf(o.Env.Stderr, "Note: more keys follow: continue with -after %q\n", m.Next.After)
+	}
+	return nil
+}
+
+func (o *kvGet) printNames(names []string) {
+	for _, n := range names {
+		name, _ := o.Env.Pair(n, "")
+		fmt.Fprintln(o.Env.Stdout, name)
+	}
+}
+
+func (o *kvGet) printPairs(pairs []api.KVPair) {
+	for i, p := range pairs {
+		if o.detailed && i > 0 {
+			fmt.Fprintln(o.Env.Stdout)
+		}
+		o.print(o.Env.Stdout, p)
+	}
 }
 
 func (o *kvGet) print(out io.Writer, p api.KVPair) {
