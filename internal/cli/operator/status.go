@@ -35,8 +35,8 @@ var statusCommand = command.Command{
 on the same HTTP port. Below the table, it shows the cluster's health (healthy, degraded,
 unavailable or not_observed), its failure tolerance, and each problem with its remedy.
 
-It also shows the leader placement, the newest scheduled backup and, as root on a node with a
-side disk, the measured speed of that node's disks.
+It also shows the leader placement, the views of client nodes, the newest scheduled backup and,
+as root on a node with a side disk, the measured speed of that node's disks.
 
 The command fails if no node responds, or if any node reports that the servers' data differs.
 
@@ -73,6 +73,9 @@ The command fails if no node responds, or if any node reports that the servers' 
 				return err
 			}
 			if err := printPlacement(env.Stdout, nodes, time.Now()); err != nil {
+				return err
+			}
+			if err := printViews(env.Stdout, nodes); err != nil {
 				return err
 			}
 			if err := printBackup(env.Stdout, lastBackup(nodes), time.Now()); err != nil {

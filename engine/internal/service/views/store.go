@@ -190,7 +190,11 @@ func (s *Store) Status() *api.Views {
 	if len(s.mu.byID) == 0 {
 		return nil
 	}
-	return &api.Views{Server: s.mu.server, Held: len(s.mu.byID), Bytes: int64(s.mu.bytes)}
+	status := &api.Views{Held: len(s.mu.byID), Bytes: int64(s.mu.bytes)}
+	if s.reachableLocked(time.Now()) {
+		status.Server = s.mu.server
+	}
+	return status
 }
 
 func signal(c chan<- struct{}) {

@@ -207,6 +207,18 @@ func TestOutage(t *testing.T) {
 	}
 }
 
+func TestStatusOmitsAnUnresponsiveServer(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		n := c.client(views.Config{})
+		n.expect(web("all", views.Cached), both)
+		defer c.stall()()
+		time.Sleep(4 * time.Second)
+		if got := n.Status(); got.Server != "" || got.Held != 1 {
+			t.Errorf("%+v", got)
+		}
+	})
+}
+
 // It fails if a node subscribes at a server that has not reached its position.
 func TestViewsNeverMoveBack(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
@@ -227,6 +239,25 @@ func TestViewsNeverMoveBack(t *testing.T) {
 		time.Sleep(window + 2*time.Second)
 		if n.expect(web("all", views.Leader), changed); n.Status().Server != "b" {
 			t.Errorf("%+v", n.Status())
+		}
+	})
+}
+
+// It fails if a position does not cover the tokens.
+func TestDeletedTokenIsNotRevived(t *testing.T) {
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		c.setToken("deleted", readAll, nil)
+		n := c.client(views.Config{})
+		n.expect(web("all", views.Cached), both)
+		n.expect(web("deleted", views.Cached), both)
+		c.locked(func() { c.servers["b"].lags = true })
+		c.deleteToken("deleted")
+		n.expect(web("deleted", views.Stale), relayed)
+		c.locked(func() { c.mu.lostAt = time.Now() })
+		c.use("b")
+		for range 15 {
+			time.Sleep(time.Second)
+			n.expect(web("deleted", views.Stale), relayed)
 		}
 	})
 }
