@@ -165,9 +165,9 @@ func (l *Log) batchLocked() []*op {
 
 // begin records the start of an attempt on the primary, and returns that time.
 func (l *Log) begin(chore bool) time.Time {
-	now := l.clock.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	now := l.clock.begin()
 	if l.mu.call.since.IsZero() {
 		l.mu.call.since = now
 	}

@@ -275,7 +275,7 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 		return ErrClosed
 	}
 	o.size = recordSize(o)
-	o.since = l.clock.now()
+	o.since = l.clock.begin()
 	l.mu.submitted = o.since
 	switch o.kind {
 	case opAppend:

@@ -170,7 +170,7 @@ func newLog(cfg *Config, id Identity, primary Store, f *fenceFile, lock io.Close
 }
 
 func (l *Log) start() {
-	l.clock.start()
+	l.clock.start(&l.mu.Mutex, l.idleLocked)
 	l.mu.mode.since = l.clock.now()
 	go l.runApplier()
 	l.owned.Go(l.runWatcher)

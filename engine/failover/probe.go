@@ -149,7 +149,7 @@ func (s *Side) probeDue(now time.Time) bool {
 	if h.known && h.err == nil && (now.Sub(h.used) < idle || s.writingLocked(now) > 0) {
 		return false
 	}
-	h.probing = inFlight{since: now}
+	h.probing = inFlight{since: s.clock.begin()}
 	return true
 }
 
@@ -209,7 +209,7 @@ func ensureProbeID(f vfs.File) error {
 // closes it and returns nil.
 func (s *Side) checkPath(file vfs.File) vfs.File {
 	s.mu.Lock()
-	s.mu.health.probing = inFlight{since: s.clock.now()}
+	s.mu.health.probing = inFlight{since: s.clock.begin()}
 	s.mu.Unlock()
 	open, there := make([]byte, probeIDLen), make([]byte, probeIDLen)
 	_, err := file.ReadAt(open, probeID)

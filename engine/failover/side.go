@@ -83,7 +83,7 @@ func AwaitSide(fsys vfs.FS, dir string) *Side {
 	}
 	s.allocated = sync.NewCond(&s.mu.Mutex)
 	s.mu.journals = map[*journal]struct{}{}
-	s.clock.start()
+	s.clock.start(&s.mu.Mutex, s.idleLocked)
 	s.done.Go(s.runAllocator)
 	s.done.Go(s.runProber)
 	return s
@@ -135,6 +135,16 @@ func (s *Side) writingLocked(now time.Time) (oldest time.Duration) {
 	return oldest
 }
 
+// idleLocked reports whether no journal write and no probe is in flight.
+func (s *Side) idleLocked() bool {
+	for j := range s.mu.journals {
+		if j.hasWriter {
+			return false
+		}
+	}
+	return s.mu.health.probing.since.IsZero()
+}
+
 // A journalWrite is a request to append operations to a journal.
 type journalWrite struct {
 	journal *journal
@@ -181,7 +191,7 @@ func (s *Side) take(j *journal) []*journalWrite {
 	batch := j.waiting[:n:n]
 	j.waiting = j.waiting[n:]
 	if j.hasWriter = n > 0; j.hasWriter {
-		j.writing = inFlight{since: s.clock.now(), bytes: size}
+		j.writing = inFlight{since: s.clock.begin(), bytes: size}
 	} else {
 		j.waiting = nil
 	}

@@ -158,9 +158,8 @@ func TestPauseIsNoStall(t *testing.T) {
 		const pause = 2 * DefaultMaxSync
 		m.append(1, 1, "a")
 		for _, c := range []*clock{&m.log.clock, &m.side.clock} {
-			c.mu.Lock()
-			c.timer.Reset(pause) // a paused process runs no timer
-			c.mu.Unlock()
+			c.begin() // the pause must include the ticks that the write starts
+			c.skipTicks(pause)
 		}
 		m.stall.Hang(onData, vfstest.Before)
 		m.stall.Hang(onSide, vfstest.Before)

@@ -193,8 +193,16 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 		default:
 		}
 	}
-	return len(l.mu.queue) > 0 || len(l.mu.unacked) > 0 || l.mu.led.open && !l.restsLocked(), nil
+	return l.pendingLocked(), nil
 }
+
+// pendingLocked reports whether an operation or an epoch is waiting for a disk.
+func (l *Log) pendingLocked() bool {
+	return len(l.mu.queue) > 0 || len(l.mu.unacked) > 0 || l.mu.led.open && !l.restsLocked()
+}
+
+// idleLocked reports whether nothing is pending, and the primary has no chore either.
+func (l *Log) idleLocked() bool { return !l.pendingLocked() && l.mu.call.since.IsZero() }
 
 // overdueLocked fails over if the head of the queue has waited longer than the threshold.
 func (l *Log) overdueLocked(head *op, now time.Time) {
