@@ -100,7 +100,7 @@ func (t *txn) setRow(table tableID, o *txnOp, old *row) string {
 			t.markServiceChanged(was.ref)
 		}
 		t.putRow(table, o)
-		t.linkServiceRow(o.key, &next)
+		t.links.addService(o.key, &next)
 		t.markChanged(QueryNode, node)
 		t.markServiceChanged(next.ref)
 	case tableChecks:
@@ -109,7 +109,7 @@ func (t *txn) setRow(table tableID, o *txnOp, old *row) string {
 			t.markCheckChanged(node, was.ref)
 		}
 		t.putRow(table, o)
-		t.linkCheckRow(o.key, &next)
+		t.links.addCheck(o.key, &next)
 		t.markCheckChanged(node, next.ref)
 		if next.status == statusCritical {
 			t.endSessionsOf(node, id)
@@ -147,7 +147,7 @@ func (t *txn) setNode(o *txnOp, was, next *catalogRow) {
 		t.deleteRow(tableNodes, other)
 	}
 	t.putRow(tableNodes, o)
-	t.linkNode(o.key, next)
+	t.links.addNode(o.key, next)
 	t.markChanged(QueryNode, o.key)
 	t.markServicesOfChanged(o.key)
 }

@@ -57,6 +57,9 @@ const (
 	entryOverhead  = 40  // bytes of an entry besides its key
 )
 
+// indexedTables are the tables whose rows have index entries.
+var indexedTables = [...]tableID{tableNodes, tableServices, tableChecks}
+
 // maxRecent limits catalogIndex.recent. When it is reached, the older half is dropped.
 const maxRecent = 1 << 14
 
@@ -250,7 +253,7 @@ func (x *catalogIndex) record(change nodeChange) {
 // newCatalogIndex indexes a state whose catalog no reader has seen.
 func newCatalogIndex(v *view) catalogIndex {
 	x := catalogIndex{recentFloor: v.news().changed}
-	for _, t := range []tableID{tableNodes, tableServices, tableChecks} {
+	for _, t := range indexedTables {
 		v.tables[t].walk(nil, func(name []byte, r *row) bool {
 			x.add(t, name, r)
 			return false

@@ -83,20 +83,37 @@ func (v *view) linked(prefix []byte) [][]byte {
 	return all
 }
 
-func (v *view) linkNode(name []byte, n *catalogRow) {
-	if len(n.ref) > 0 {
-		v.links.put(append([]byte{linkNodeID}, n.ref...), name)
+// addRow links a node, a service or a check.
+func (l *links) addRow(t tableID, name []byte, r *row) {
+	switch one := rowOf(t, r); t {
+	case tableNodes:
+		l.addNode(name, &one)
+	case tableServices:
+		l.addService(name, &one)
+	default:
+		l.addCheck(name, &one)
 	}
 }
 
-func (v *view) linkServiceRow(key []byte, s *catalogRow) {
-	node, id := splitName(key)
-	v.links.put(linkName(linkService, s.ref, node, id), nil)
+func (l *links) hasNodeID(id []byte) bool {
+	_, ok := l.tree.get(append([]byte{linkNodeID}, id...))
+	return ok
 }
 
-func (v *view) linkCheckRow(key []byte, c *catalogRow) {
+func (l *links) addNode(name []byte, n *catalogRow) {
+	if len(n.ref) > 0 {
+		l.put(append([]byte{linkNodeID}, n.ref...), name)
+	}
+}
+
+func (l *links) addService(key []byte, s *catalogRow) {
 	node, id := splitName(key)
-	v.links.put(linkName(linkCheck, node, c.ref, id), nil)
+	l.put(linkName(linkService, s.ref, node, id), nil)
+}
+
+func (l *links) addCheck(key []byte, c *catalogRow) {
+	node, id := splitName(key)
+	l.put(linkName(linkCheck, node, c.ref, id), nil)
 }
 
 // linkSession links a session to its node and checks, whose failure or removal invalidates it.
@@ -124,17 +141,21 @@ func (s *Session) linkedTo() []string {
 // linkAll rebuilds the links from the tables.
 func (v *view) linkAll() {
 	v.links = links{}
+	for _, t := range indexedTables {
+		v.tables[t].walk(nil, func(name []byte, r *row) bool {
+			v.links.addRow(t, name, r)
+			return false
+		})
+	}
+	v.linkOthers()
+}
+
+// linkOthers adds the links of all rows that are not part of the catalog.
+func (v *view) linkOthers() {
 	v.tables[tableSessions].walk(nil, func(id []byte, r *row) bool {
 		v.linkSession(id, r.value)
 		return false
 	})
-	for t, link := range map[tableID]func([]byte, *catalogRow){tableNodes: v.linkNode, tableServices: v.linkServiceRow, tableChecks: v.linkCheckRow} {
-		v.tables[t].walk(nil, func(name []byte, r *row) bool {
-			one := rowOf(t, r)
-			link(name, &one)
-			return false
-		})
-	}
 	for _, t := range []tableID{tableACL, tableQueries} {
 		v.tables[t].walk(nil, func(name []byte, r *row) bool {
 			one := rowOf(t, r)

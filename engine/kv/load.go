@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 )
 
 // A restore replaces all keys atomically, although they do not fit in one log entry. OpLoad stages them in chunks, and
@@ -34,6 +35,11 @@ type load struct {
 	// rows is the part of keys that counts table rows, which are stored in tables.
 	rows   uint64
 	tables [tables]table
+	// catalog and links index the catalog's rows as they arrive, so that the switch need not visit them all. They are
+	// complete only if indexed is set. Otherwise, as for a load from a snapshot, the switch builds the same ones.
+	catalog catalogIndex
+	links   links
+	indexed bool
 }
 
 // LoadSum updates a load's checksum with more exported keys. The initial sum is 0.
@@ -78,7 +84,7 @@ func noLoad(res *Result, format string, args ...any) {
 func (t *txn) addToLoad(f *frame, res *Result) {
 	switch {
 	case f.index == 0:
-		t.load, t.loading = &load{name: string(f.key)}, true
+		t.load, t.loading = &load{name: string(f.key), indexed: true}, true
 	case t.load == nil || t.load.name != string(f.key):
 		noLoad(res, "the restore cannot go on: another one was started, or it expired after %d other commands", loadIdle)
 		return
@@ -132,15 +138,31 @@ func (l *load) addRow(b []byte) bool {
 		return false
 	}
 	one.create, one.modify = 0, 0
+	index := l.indexed && slices.Contains(indexedTables[:], t)
+	if index && l.conflicts(t, name, one) {
+		index, l.indexed, l.catalog, l.links = false, false, catalogIndex{}, links{}
+	}
 	l.tables[t].restore(name, one)
+	if index {
+		l.catalog.add(t, name, l.tables[t].get(name))
+		l.links.addRow(t, name, one)
+	}
 	l.keys++
 	l.rows++
 	return true
 }
 
+// conflicts reports whether a row of the catalog repeats the name of a staged row, or the ID of a staged node. The links
+// would then depend on the order of the rows, but commands read them, so they must be the same on every server.
+func (l *load) conflicts(t tableID, name []byte, r *row) bool {
+	return l.tables[t].get(name) != nil || t == tableNodes && l.links.hasNodeID(rowOf(t, r).ref)
+}
+
 // commit makes the staged data immutable.
 func (l *load) commit() {
 	l.tree.freeze()
+	l.catalog.entries.freeze()
+	l.links.tree.freeze()
 	for i := range l.tables {
 		l.tables[i].commit()
 	}
@@ -153,6 +175,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		noLoad(res, "the keys are as they were: another restore was started, or this one expired after %d other commands", loadIdle)
 		return
 	}
+	indexed := l.indexed && !t.loading // chunks of this entry are not immutable yet
 	t.load, t.loading = nil, false
 	sum := AppendLoadSum(nil, l.sum)
 	if string(f.value) == string(AppendOnlyEmpty(sum)) {
@@ -187,17 +210,31 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		}
 	}
 	t.markAllRemoved(catalogAt)
-	t.rebuildIndexes()
+	if indexed {
+		t.adoptIndexes(l)
+	} else {
+		t.rebuildIndexes()
+		t.switched = true
+	}
 	t.delayDisplacedLocks(&old)
 	if t.level >= strictLevel {
 		t.releaseDelayed()
 		t.keepLockIndexes(&old)
 		t.keepBootstrap(&old, catalogAt)
 	}
-	t.changes.all, t.switched = true, true
+	t.changes.all = true
 	t.loaded, t.changed = t.index, t.index
 	// Any key may have been removed, so raise the index of every list.
 	t.stone = newTombstones(t.index)
+}
+
+// adoptIndexes is like rebuildIndexes, but takes the catalog's links and index from the load whose tables it has.
+func (t *txn) adoptIndexes(l *load) {
+	t.rebuildHeld()
+	t.links = l.links
+	t.linkOthers()
+	t.catalog = catalogIndex{entries: l.catalog.entries, recentFloor: t.news().changed}
+	t.base, t.touched = &view{tables: l.tables}, nil // the rest of the entry updates the index from this state
 }
 
 // expireLoad discards an abandoned load.

@@ -97,11 +97,15 @@ func (t *txn) unlock(key, value []byte, flags uint64, session []byte) bool {
 
 // rebuildIndexes rebuilds the secondary indexes held and links.
 func (v *view) rebuildIndexes() {
+	v.rebuildHeld()
+	v.linkAll()
+}
+
+func (v *view) rebuildHeld() {
 	v.held = table{}
 	v.tables[tableLocks].walk(nil, func(key []byte, r *row) bool {
 		v.held.put(heldName(r.value, key), nil, r.modify)
 		return false
 	})
 	v.held.commit()
-	v.linkAll()
 }
