@@ -92,23 +92,39 @@ func newWatchdog(r *Replica) *watchdog {
 }
 
 // run watches until stop is closed.
-func (w *watchdog) run(stop <-chan struct{}) {
-	tick := time.NewTicker(watchdogTick)
-	defer tick.Stop()
+func (w *watchdog) run(stop <-chan struct{}) { w.poll(stop, w.inspect) }
+
+// poll calls inspect every watchdogTick while it reports that this server leads. Otherwise it sleeps until the view
+// changes, as it does with every election, so that a follower is not woken.
+func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads bool)) {
+	ticker := time.NewTicker(watchdogTick) // it wakes the process only while a goroutine waits for it
+	defer ticker.Stop()
 	for {
+		// Load the view first, so that an election after the inspection is not missed.
+		changed := w.r.view.Load().Changed
+		var tick <-chan time.Time
+		if inspect(time.Now()) {
+			tick = ticker.C
+		}
 		select {
-		case <-tick.C:
+		case <-tick:
+		case <-changed:
 		case c := <-w.results:
 			w.checks[c.id] = c
 		case <-stop:
 			return
 		}
-		now := time.Now()
-		w.r.trackCommit(now)
-		if w.r.leads() {
-			w.watch(now)
-		}
 	}
+}
+
+// inspect acts on the troubles of this server, and reports whether it leads.
+func (w *watchdog) inspect(now time.Time) (leads bool) {
+	leads = w.r.leads() // before trackCommit, so that the last inspection of a term clears commitWait
+	w.r.trackCommit(now)
+	if leads {
+		w.watch(now)
+	}
+	return leads
 }
 
 func (w *watchdog) watch(now time.Time) {
