@@ -300,6 +300,26 @@ func lostDisk(t *testing.T, lose func(c *Cluster, name string)) {
 	}
 }
 
+// An emptied server at its previous address serves long before ReplaceAfter has passed. The test fails if
+// quorum.Next ignores the address.
+func TestEmptiedServerReturnsQuickly(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Timing.ReplaceAfter = time.Hour }})
+		c.Put(c.Leader("default"), "k", "v")
+		lost := c.Follower("default")
+		c.Stop(lost)
+		c.blank(lost)
+		c.Start(lost)
+		Eventually(t, "the new server to be ready", func() error {
+			if p := c.partition(lost); p.NotReady != "" || p.Keys != 1 {
+				return fmt.Errorf("it has %d keys, and waits for %q", p.Keys, p.Waiting)
+			}
+			return nil
+		})
+	})
+}
+
 // A lost disk reappears after its server was replaced. An engine started on that disk must exit and report the
 // replacement.
 func TestFoundDisk(t *testing.T) {
@@ -337,7 +357,7 @@ func TestFoundDisk(t *testing.T) {
 
 // If one server of a new cluster does not start, the others bootstrap without it, provided that their stores are marked
 // as new. When the missing server starts, it votes immediately under its original ID. It does not wait to be replaced
-// as a lost server, which would take a minute here.
+// as a lost server.
 func TestNewClusterWithoutOne(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

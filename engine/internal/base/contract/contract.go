@@ -30,7 +30,8 @@ type Timing struct {
 	TrailingLogs       uint64        // 4096 entries
 	// HandOverAfter is how long a leader keeps leading while its log is on the side disk: 5 s.
 	HandOverAfter time.Duration
-	// ReplaceAfter is how long a voter must be unresponsive before an empty store on its node may replace it: 1 min.
+	// ReplaceAfter is how long a voter must be unresponsive before an empty store on its node may replace it: 1 min. If the
+	// new server has the voter's address, the wait is at most two heartbeat timeouts.
 	ReplaceAfter time.Duration
 	// DemoteAfter is how long a voter must be unresponsive before it loses its vote until it returns: 10 min. Three other
 	// voters must remain.

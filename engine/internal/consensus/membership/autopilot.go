@@ -238,7 +238,7 @@ func (a *autopilot) view(leads *replica.View, now time.Time) *quorum.View {
 		id := string(s.ID)
 		v.Servers = append(v.Servers, quorum.Server{ID: id, Node: peernet.NodeOf(id), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 		ack := m.r.Transport().Ack(s.ID)
-		h := quorum.Health{Unheard: ack.Sent.IsZero(), Silent: now.Sub(later(ack.Sent, a.termStart))}
+		h := quorum.Health{Unheard: ack.Sent.IsZero(), Silent: now.Sub(later(ack.Sent, a.termStart)), Address: m.opts.Endpoint.Address(id)}
 		if commit > ack.Last {
 			h.Behind = commit - ack.Last
 		}

@@ -4,6 +4,7 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -28,6 +29,7 @@ type Health struct {
 	Silent      time.Duration // time since its last response
 	Behind      uint64        // entries that it lacks
 	CaughtUpFor time.Duration // how long it has been caught up
+	Address     string        // where it was last reached, if that is known; it may have moved since it joined
 }
 
 // A View is what the leader of a partition knows.
@@ -41,7 +43,7 @@ type View struct {
 
 // Rules are the thresholds for automatic membership changes.
 type Rules struct {
-	ReplaceAfter time.Duration // how long a voter must be unresponsive before an empty store may replace it
+	ReplaceAfter time.Duration // how long a voter must be unresponsive before an empty store at another address may replace it
 	DemoteAfter  time.Duration // how long a voter must be unresponsive before it is demoted; 0 disables demotion
 	Answering    time.Duration // a server that responded within this time counts as alive
 	Near         uint64        // how many entries a server may lack and still count as caught up
@@ -69,9 +71,10 @@ type Change struct {
 // Next returns the next configuration change, if one is due. why maps the ID of each waiting server to the reason.
 //
 // An empty store that replaces a lost one is a different server. The lost server is removed first, because it can never
-// honor its votes and acknowledgements. That happens only after it has been unresponsive for ReplaceAfter, and if the
-// responding servers are a majority of the remaining voters. The new server is added as a non-voter, and promoted once
-// it has caught up.
+// honor its votes and acknowledgements. That happens only if the responding servers are a majority of the remaining
+// voters, and after it has been unresponsive for ReplaceAfter, because two machines may have the node's name. A new server
+// that has the lost one's address is evidence that the latter is gone, so it only waits until that counts as not
+// responding. The caller must verify the address. The new server is added as a non-voter, and promoted once it has caught up.
 //
 // A voter that has been unresponsive for DemoteAfter is demoted if at least three voters remain, so that they can
 // survive one more failure. It stays in the configuration, keeps its state, and requests its vote when it returns. The
@@ -125,7 +128,7 @@ func (v *View) place(s Server, r Rules) (Change, string) {
 		if old.Node != s.Node {
 			continue
 		}
-		if reason := v.whyNotReplace(old, r); reason != "" {
+		if reason := v.whyNotReplace(old, s, r); reason != "" {
 			return Change{}, reason
 		}
 		return Change{Remove, old}, ""
@@ -151,16 +154,19 @@ func MayRemove(v *View, id string, r Rules) string {
 }
 
 // whyNotReplace returns why old may not be replaced by a new server on the same node, or the empty string.
-func (v *View) whyNotReplace(old Server, r Rules) string {
-	h := v.Health[old.ID]
+func (v *View) whyNotReplace(old, by Server, r Rules) string {
+	h, wait := v.Health[old.ID], r.ReplaceAfter
+	if by.Address == cmp.Or(h.Address, old.Address) {
+		wait = min(wait, r.Answering)
+	}
 	switch {
 	case old.ID == v.Self:
 		return fmt.Sprintf("node %s is the cluster's leader: two machines have this name", old.Node)
 	case !old.Voter:
 		return ""
-	case h.Silent < r.ReplaceAfter:
+	case h.Silent <= wait:
 		return fmt.Sprintf("the previous server on this node, %s, responded %v ago: it is replaced once it has been unresponsive for %v",
-			old.ID, h.Silent.Round(time.Second), r.ReplaceAfter)
+			old.ID, h.Silent.Round(time.Second), wait)
 	}
 	rest := slices.DeleteFunc(slices.Clone(v.Servers), func(o Server) bool { return o.ID == old.ID })
 	if !v.majority(rest, r) {

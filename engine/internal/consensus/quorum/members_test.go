@@ -23,6 +23,7 @@ func nonvoter(id string) Server { s := voter(id); s.Voter = false; return s }
 func TestNext(t *testing.T) {
 	three := []Server{voter("a"), voter("b"), voter("c")}
 	dead := Health{Silent: 2 * time.Minute, Behind: 5000}
+	elsewhere := Server{ID: "b.1", Node: "b", Address: "other:8300", Voter: true}
 	for _, tc := range []struct {
 		name    string
 		servers []Server
@@ -32,8 +33,14 @@ func TestNext(t *testing.T) {
 		why     string
 	}{
 		{name: "the lost server is removed first", servers: three, health: map[string]Health{"b": dead}, asks: voter("b.1"), want: Change{Remove, voter("b")}},
-		{name: "no removal of a server that responded recently", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second}}, asks: voter("b.1"),
+		{name: "no removal of a server that responded recently", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second}}, asks: elsewhere,
 			why: "responded 12s ago"},
+		{name: "a server at another address waits for a minute", servers: three, health: map[string]Health{"b": dead}, asks: elsewhere, want: Change{Remove, voter("b")}},
+		{name: "a server at the same address does not", servers: three, health: map[string]Health{"b": {Silent: 2 * time.Second}}, asks: voter("b.1"),
+			want: Change{Remove, voter("b")}},
+		{name: "unless the previous one had moved", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second, Address: elsewhere.Address}}, asks: voter("b.1"),
+			why: "responded 12s ago"},
+		{name: "or still responds", servers: three, health: map[string]Health{"b": {Silent: time.Second}}, asks: voter("b.1"), why: "responded 1s ago"},
 		{name: "no removal while another server is unresponsive", servers: three, health: map[string]Health{"b": dead, "c": {Silent: 5 * time.Second}}, asks: voter("b.1"),
 			why: "not form a quorum"},
 		{name: "no removal while another server lags", servers: three, health: map[string]Health{"b": dead, "c": {Behind: 1000}}, asks: voter("b.1"),
