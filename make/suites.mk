@@ -49,7 +49,11 @@ unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer 
 
 unit-modules: $(BIN)/testreport ## the same for the benchmarks and the bucket tests, which are separate modules
 	@for module in test/bench $(if $(SHORT),,engine/internal/backup/destination/buckets); do \
-	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
+	  (cd $$module && $(GO) vet ./... && $(TEST) $$([ $$module != test/bench ] || echo -short) -timeout 5m ./... | $(REPORT)); done
+
+.PHONY: testdiscovery
+testdiscovery: build $(BIN)/testreport ## the workloads of make bench-discovery at their smallest size, without Consul
+	@cd test/bench && $(TEST) -count=1 -timeout 15m ./discovery | $(REPORT)
 
 .PHONY: compat
 # Oldest first: 0.1.0, 0.1.1 and 0.2.0.

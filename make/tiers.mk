@@ -9,7 +9,7 @@ FULL := $(filter-out short,$(TIER))
 
 # The suites that each tier adds. The full tier runs its suites in their short form.
 FULL_SUITES    := testgce testclients race testsweeps-short testpackage
-NIGHTLY_SUITES := testsweeps testacc testgce testconsul testdocs testmodule testupgrade testkilled testvault monitoring fuzz fault testvm-short
+NIGHTLY_SUITES := testsweeps testacc testgce testconsul testdocs testmodule testupgrade testkilled testvault testdiscovery monitoring fuzz fault testvm-short
 
 # The short tier runs the short form of all unit tests. The full tier runs their long form, except in packages that one
 # of its suites covers.

@@ -32,6 +32,12 @@ func (c consul) createCA(ctx context.Context, dir string) error {
 	return nil
 }
 
+// consulCertificates returns the files that createCA creates for "server" or "client".
+func consulCertificates(b *testbed, role string) (ca, cert, key string) {
+	base := filepath.Join(b.dir.Path, "dc1-"+role+"-consul-0")
+	return filepath.Join(b.dir.Path, "consul-agent-ca.pem"), base + ".pem", base + "-key.pem"
+}
+
 func (c consul) configure(_ context.Context, b *testbed, n *node, config *nodeConfig) error {
 	role, management := "client", "initial_management"
 	if c.before(11) {
@@ -40,9 +46,10 @@ func (c consul) configure(_ context.Context, b *testbed, n *node, config *nodeCo
 	if n.server {
 		role, config.tokens[management] = "server", b.rootToken
 	}
-	cert, connections := filepath.Join(b.dir.Path, "dc1-"+role+"-consul-0"), b.size.Watchers+1000
+	ca, cert, key := consulCertificates(b, role)
+	connections := b.size.Watchers + 1000
 	maps.Copy(config.top, object{
-		"ca_file": filepath.Join(b.dir.Path, "consul-agent-ca.pem"), "cert_file": cert + ".pem", "key_file": cert + "-key.pem",
+		"ca_file": ca, "cert_file": cert, "key_file": key,
 		"verify_incoming_rpc": true, "verify_outgoing": true, "verify_server_hostname": true,
 		"disable_update_check": true, "primary_datacenter": "dc1", "connect": object{"enabled": false},
 		"limits": object{"http_max_conns_per_client": connections, "rpc_max_conns_per_client": connections},

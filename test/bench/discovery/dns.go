@@ -42,7 +42,7 @@ func dnsWorkloads(s size) []workload {
 	return []workload{
 		{name: "dns/server-small", title: title(server, smallInstances), measure: resolve(atServer, 8, small)},
 		{name: "dns/server-large", title: title(server, s.Large), measure: resolve(atServer, 4, large), targets: goals{rate: better(50)}},
-		{name: "dns/server-srv", title: "the same for SRV records", measure: resolve(atServer, 4, srv)},
+		{name: "dns/server-srv", title: title(server, s.Large) + ", SRV records", measure: resolve(atServer, 4, srv)},
 		{name: "dns/unknown-node", title: "DNS at a server, unknown node", measure: resolve(atServer, 1, unknownNode), targets: goals{cpuPerRequest: atMost(1)}},
 		{name: "dns/ptr", title: "DNS at a server, PTR of a foreign address", measure: resolve(atServer, 1, foreignAddress), targets: goals{cpuPerRequest: atMost(1)}},
 		{name: "dns/client-small", title: title(client, smallInstances), measure: resolve(atClient, 8, small), targets: goals{rate: better(5)}},

@@ -19,6 +19,8 @@ const (
 	clientRole   role = "client node"
 )
 
+func (r role) cpu() figure { return figure{string(r) + ": CPU", perSecondCPU} }
+
 // idle measures nodes while no client sends requests.
 func idle(roles ...role) measurement {
 	return func(ctx context.Context, t *trial) error {
@@ -34,6 +36,9 @@ func idle(roles ...role) measurement {
 			}
 			return all
 		}
+		if err := sleep(ctx, 4*t.duration); err != nil { // until the work that follows a start is done
+			return err
+		}
 		return t.repeat(ctx, func() error {
 			start, before := time.Now(), usage()
 			if err := sleep(ctx, 3*t.duration); err != nil {
@@ -41,7 +46,7 @@ func idle(roles ...role) measurement {
 			}
 			after, seconds := usage(), time.Since(start).Seconds()
 			for _, r := range roles {
-				t.record(figure{string(r) + ": CPU", perSecondCPU}, milliseconds(after[r].CPU-before[r].CPU)/seconds)
+				t.record(r.cpu(), milliseconds(after[r].CPU-before[r].CPU)/seconds)
 				t.record(figure{string(r) + ": wake-ups per second", count}, float64(after[r].Sleeps-before[r].Sleeps)/seconds)
 				t.record(figure{string(r) + ": resident memory", megabytes}, float64(after[r].Resident)/1e6)
 			}

@@ -16,7 +16,7 @@ import (
 const dataPrefix = "app/data/"
 
 func keyWorkloads(s size) []workload {
-	all := []workload{
+	return []workload{
 		{name: "keys/load", title: fmt.Sprintf("%d keys of 100 bytes are written in transactions, once", s.Keys), measure: measureLoadKeys},
 		{name: "keys/put", title: "puts at all servers", measure: withKeys(accessKeys(putKey))},
 		{name: "keys/get", title: "gets at all servers", measure: withKeys(accessKeys(getKey("")))},
@@ -24,10 +24,6 @@ func keyWorkloads(s size) []workload {
 		{name: "keys/restart", title: "a follower is killed and restarts", measure: withKeys(restart(false)), noProfile: true},
 		{name: "keys/empty-follower", title: "a follower is killed and restarts without its data", measure: withKeys(restart(true)), noProfile: true},
 	}
-	for i := range all {
-		all[i].stage = keyStage
-	}
-	return all
 }
 
 func keyName(prefix string, i int) string { return fmt.Sprintf("%s%03d/%07d", prefix, i%997, i) }
@@ -104,7 +100,6 @@ func getKey(parameters string) access {
 
 func accessKeys(do access) measurement {
 	return func(ctx context.Context, t *trial) error {
-		const stride = 7919 // a prime, to spread consecutive requests over the keys
 		return t.runLoad(ctx, load{clients: writers, payers: t.servers, throughput: true, request: func(ctx context.Context, client, i int) error {
 			return do(ctx, t.app(t.servers[client%serverCount]), keyName(dataPrefix, i*stride%t.size.Keys))
 		}})

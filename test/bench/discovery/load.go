@@ -15,6 +15,9 @@ import (
 // writers is the number of clients of the loads that measure the throughput of HTTP requests.
 const writers = 64
 
+// stride is a prime that spreads consecutive requests over keys or nodes.
+const stride = 7919
+
 // A load is a closed loop: each client sends its next request when the previous one has completed.
 type load struct {
 	clients int

@@ -12,6 +12,8 @@
 // except while the servers are idle or paused. What these writes and the idle nodes cost is subtracted from CPU times
 // and bytes, down to a tenth of the measured amount.
 //
+// Each result is printed as it arrives. After a workload has failed, the next one gets a new cluster.
+//
 // It exits with 1 if Holdfast had an error or an election. A missed target only shows in the report.
 package main
 
@@ -40,6 +42,7 @@ type options struct {
 	duration  time.Duration
 	limit     time.Duration
 	timeout   time.Duration
+	total     time.Duration // 0 means no limit
 	gzip      bool
 	json      bool
 	profiles  string
@@ -78,14 +81,15 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	f.SetOutput(stderr)
 	f.StringVar(&o.holdfast, "holdfast", "../../bin/holdfast", "`path` of the binary to measure")
 	systems := f.String("systems", "", "comma-separated `names` of holdfast and consul (default both, or holdfast if consul is not on PATH)")
-	selected := f.String("workloads", "all", "comma-separated `names` of workloads or groups, such as dns,watch/large; a name after - is excluded")
+	selected := f.String("workloads", "all", "comma-separated `names` of workloads or groups, such as dns,watch/large, or targets for those with their own targets; a name after - is excluded")
 	list := f.Bool("list", false, "list the workloads, and exit")
 	nodes := f.Int("size", 10000, "`number` of catalog nodes and of sessions, a multiple of 100; a fifth as many watchers")
 	keys := f.Int("keys", 0, "`number` of keys (default 20 times -size)")
 	f.IntVar(&o.runs, "runs", 3, "`number` of runs of each workload; the report has their medians")
 	f.DurationVar(&o.duration, "duration", 500*time.Millisecond, "length of one run of a load")
-	f.DurationVar(&o.limit, "limit", 30*time.Second, "skip the further runs of a workload that would exceed this time, unless it has its own targets")
+	f.DurationVar(&o.limit, "limit", 20*time.Second, "skip the further runs of a workload that would exceed this time, unless it has its own targets")
 	f.DurationVar(&o.timeout, "timeout", 90*time.Second, "time after which a request, a change or a restart counts as failed")
+	f.DurationVar(&o.total, "time", 14*time.Minute+30*time.Second, "skip what has not finished after this time, of which Consul leaves a third to Holdfast; 0 means no limit")
 	f.BoolVar(&o.gzip, "gzip", true, "accept gzip, as Consul's Go client does")
 	f.BoolVar(&o.json, "json", false, "print the report as JSON")
 	f.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of Holdfast's nodes, which are taken in additional runs")
@@ -99,8 +103,8 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 		return o, fmt.Errorf("-size %d: use a positive multiple of 100", *nodes)
 	case o.runs < 1 || *keys < 0:
 		return o, fmt.Errorf("-runs %d, -keys %d: use positive numbers", o.runs, *keys)
-	case o.duration <= 0 || o.limit <= 0 || o.timeout <= 0:
-		return o, fmt.Errorf("-duration %v, -limit %v, -timeout %v: use positive durations", o.duration, o.limit, o.timeout)
+	case o.duration <= 0 || o.limit <= 0 || o.timeout <= 0 || o.total < 0:
+		return o, fmt.Errorf("-duration %v, -limit %v, -timeout %v, -time %v: use positive durations", o.duration, o.limit, o.timeout, o.total)
 	}
 	if *systems != "" {
 		o.systems = strings.Split(*systems, ",")
@@ -127,7 +131,7 @@ func selectWorkloads(all []workload, list string) ([]workload, error) {
 		name, exclude := strings.CutPrefix(strings.TrimSpace(word), "-")
 		found := false
 		for _, w := range all {
-			if name == "all" || name == w.name || strings.HasPrefix(w.name, name+"/") {
+			if name == "all" || name == "targets" && w.targets != nil || name == w.name || strings.HasPrefix(w.name, name+"/") {
 				chosen[w.name], found = !exclude, true
 			}
 		}

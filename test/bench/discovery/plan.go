@@ -39,14 +39,13 @@ func measure(ctx context.Context, o options, progress io.Writer) (*report, error
 		p.logf("%v", err)
 	}
 	p.report = newReport(o, systems)
-	for _, stage := range []stage{discoveryStage, keyStage} {
+	fmt.Fprint(progress, p.report.heading())
+	for _, stage := range []stage{catalogStage, keyStage} {
 		selected := slices.DeleteFunc(slices.Clone(o.workloads), func(w workload) bool { return w.stage != stage })
-		if len(selected) == 0 {
-			continue
-		}
-		for _, s := range systems {
-			failed := p.runStage(ctx, s, stage, selected)
-			if ctx.Err() != nil {
+		for i, s := range systems {
+			limited, cancel := p.share(ctx, i == len(systems)-1)
+			failed := p.runStage(limited, s, selected)
+			if cancel(); ctx.Err() != nil {
 				return p.report, errInterrupted
 			}
 			if failed != nil {
@@ -59,26 +58,61 @@ func measure(ctx context.Context, o options, progress io.Writer) (*report, error
 	return p.report, err
 }
 
-// runStage runs workloads on one new cluster. It continues after a workload fails, unless a node has exited or the
-// cluster has no leader.
-func (p *plan) runStage(ctx context.Context, s system, stage stage, selected []workload) (err error) {
-	p.logf("%s: starting a cluster", s.name())
-	b := newTestbed(s, p.options, p.logf)
-	defer func() { err = errors.Join(err, b.close()) }()
-	if err := b.start(ctx, stage.clientNodes()); err != nil {
-		return err
+// share limits the time of a system in a stage. Unless it is the last system, it leaves a third of the remaining time.
+func (p *plan) share(ctx context.Context, last bool) (context.Context, context.CancelFunc) {
+	if p.total == 0 {
+		return context.WithCancel(ctx)
 	}
-	for _, w := range selected {
-		p.logf("%s: %s", s.name(), w.name)
-		t := &trial{testbed: b, workload: w}
-		if err := w.measure(ctx, t); ctx.Err() != nil {
-			return ctx.Err()
-		} else if err != nil {
-			t.fail(err)
+	left := p.total - time.Since(p.started)
+	if !last {
+		left -= left / 3
+	}
+	return context.WithTimeout(ctx, left)
+}
+
+// runStage runs workloads until ctx is done. A workload that fails may leave any state behind, so the next one gets a new
+// cluster. It returns an error only if a cluster cannot be started or removed.
+func (p *plan) runStage(ctx context.Context, s system, remaining []workload) (err error) {
+	for len(remaining) > 0 && err == nil && ctx.Err() == nil {
+		p.logf("%s: starting a cluster", s.name())
+		b := newTestbed(s, p.options, p.logf)
+		if err = b.start(ctx, remaining[0].stage.clientNodes()); err == nil {
+			remaining = p.runUntilFailure(ctx, b, remaining)
+		} else if ctx.Err() != nil {
+			err = nil
 		}
-		fmt.Fprint(p.progress, p.report.add(w, s.name(), t.outcome()))
-		if _, _, err := b.roles(ctx); err != nil {
-			return err
+		err = errors.Join(err, b.close())
+	}
+	if ctx.Err() != nil {
+		for _, w := range remaining {
+			p.report.Skipped = append(p.report.Skipped, s.name()+" "+w.name)
+		}
+	}
+	return err
+}
+
+// runUntilFailure returns the workloads that have no result yet.
+func (p *plan) runUntilFailure(ctx context.Context, b *testbed, all []workload) []workload {
+	name := b.system.name()
+	for i, w := range all {
+		p.logf("%s: %s", name, w.name)
+		t := &trial{testbed: b, workload: w}
+		err := w.measure(ctx, t)
+		if err == nil {
+			_, _, err = b.roles(ctx)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return all[i:]
+		case errors.Is(err, errUnsupported):
+			p.logf("%s: %v", name, err)
+			continue
+		}
+		t.fail(err)
+		fmt.Fprint(p.progress, p.report.add(w, name, t.outcome()))
+		if err != nil {
+			p.logf("%s: %s failed: %v", name, w.name, errors.Join(err, b.exited()))
+			return all[i+1:]
 		}
 	}
 	return nil

@@ -37,7 +37,7 @@ func readWorkloads(s size) []workload {
 		{name: "read/small", title: fmt.Sprintf("health/service, %d instances", smallInstances), measure: read(8, small...)},
 		{name: "read/large", title: fmt.Sprintf("health/service, %d instances", s.Large), measure: read(1, large), targets: goals{cpuPerRequest: better(20)}},
 		{name: "read/large-plain", title: "the same without gzip", measure: read(1, plain), targets: goals{cpuPerRequest: better(20)}},
-		{name: "read/large-filter", title: "the same with a filter that keeps a tenth", measure: read(1, filtered)},
+		{name: "read/large-filter", title: fmt.Sprintf("health/service, %d instances, with a filter that keeps a tenth", s.Large), measure: read(1, filtered)},
 		{name: "read/services", title: "catalog/services", measure: read(1, s.serviceNames("", anyNode))},
 		{
 			name: "read/services-meta", title: "the same with node-meta of a hundredth of the nodes",

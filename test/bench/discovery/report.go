@@ -22,6 +22,8 @@ type report struct {
 	CPUs      int               `json:"cpus"`
 	Gzip      bool              `json:"gzip"`
 	Workloads []*result         `json:"workloads"`
+	// Skipped names the systems and workloads for which no time was left.
+	Skipped []string `json:"skipped,omitempty"`
 }
 
 // A result is one workload on all systems.
@@ -123,7 +125,8 @@ func (r *report) failure() error {
 // rowFormat has fixed widths, so that a workload can be printed before the others are known.
 const rowFormat = "  %-34s %-5s %-27s %-27s %-5s %7s  %-9s %s\n"
 
-func (r *report) write(w io.Writer) error {
+// heading returns the lines that precede the workloads.
+func (r *report) heading() string {
 	var b strings.Builder
 	peer, ok := r.Versions[consulName]
 	if !ok {
@@ -134,8 +137,16 @@ func (r *report) write(w io.Writer) error {
 	}
 	fmt.Fprintf(&b, "%s; %d nodes, %d watchers; gzip: %t; %d CPUs for all nodes and the load.\n", peer, r.Size.Nodes, r.Size.Watchers, r.Gzip, r.CPUs)
 	b.WriteString("Figures are medians, with the lowest and highest run. With a ratio above 1, Holdfast is better.\n")
-	b.WriteString("An error or an election of Holdfast misses all targets of its workload.\n\n")
+	b.WriteString("An error or an election of Holdfast misses all targets of its workload.\n")
+	b.WriteString("The client nodes of the fleet workloads are simulated for both systems: each has its own TLS connection, token and\n")
+	b.WriteString("subscription (views for Holdfast, gRPC streaming for Consul). They do not gossip, and only the servers' costs count.\n\n")
 	fmt.Fprintf(&b, rowFormat, "", "unit", holdfastName, consulName, "runs", "ratio", "target", "verdict")
+	return b.String()
+}
+
+func (r *report) write(w io.Writer) error {
+	var b strings.Builder
+	b.WriteString(r.heading())
 	verdicts, totals := map[targets.Verdict]int{}, map[string]problems{}
 	for _, res := range r.Workloads {
 		b.WriteString(res.String())
@@ -152,6 +163,9 @@ func (r *report) write(w io.Writer) error {
 		if p, ok := totals[system]; ok {
 			fmt.Fprintf(&b, "%s: %s.\n", system, p)
 		}
+	}
+	if len(r.Skipped) > 0 {
+		fmt.Fprintf(&b, "No time was left for: %s.\n", strings.Join(r.Skipped, ", "))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

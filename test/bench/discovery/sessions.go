@@ -21,7 +21,7 @@ func sessionWorkloads(s size) []workload {
 		{name: "session/create", title: fmt.Sprintf("%d sessions are created at client nodes, once", s.Sessions), measure: withCatalog(createSessions)},
 		{name: "session/idle", title: "idle with these sessions", measure: withSessions(idle(leaderRole))},
 		{name: "session/renew-leader", title: "renewals at the leader", measure: withSessions(renew(true))},
-		{name: "session/renew-follower", title: "renewals at a follower", measure: withSessions(renew(false))},
+		{name: "session/renew-follower", title: "renewals at a follower", measure: withSessions(renew(false)), targets: goals{rate: better(1)}},
 		{name: "session/lock", title: fmt.Sprintf("%d clients contend for one lock", s.Contenders), measure: withSessions(contend)},
 		{name: "session/expiry", title: fmt.Sprintf("%d sessions with a key each expire together", s.Sessions), measure: withCatalog(expire)},
 	}

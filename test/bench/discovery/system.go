@@ -32,6 +32,8 @@ type system interface {
 	term(ctx context.Context, server caller) (uint64, error)
 	// ready returns nil once a restarted server serves stale reads from its own state, which includes index.
 	ready(ctx context.Context, server caller, index uint64) error
+	// simulator may return errUnsupported.
+	simulator(t *trial) (simulator, error)
 }
 
 // nodeConfig is a configuration file, with shortcuts to the objects in it.

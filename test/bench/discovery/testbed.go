@@ -59,6 +59,7 @@ type testbed struct {
 	background          costs // per second; see calibrate
 	hasCatalog, hasKeys bool
 	sessions            []string
+	watcherTokens       []string
 }
 
 // A node is a server or a client node.
@@ -78,7 +79,7 @@ func newTestbed(s system, o options, logf func(string, ...any)) *testbed {
 
 func (b *testbed) nodes() []*node { return slices.Concat(b.servers, b.clients) }
 
-// plainClient and cachingClient are client nodes without and with dns_config.use_cache.
+// plainClient has its system's default for dns_config.use_cache, and cachingClient enables it.
 func (b *testbed) plainClient() *node   { return b.clients[0] }
 func (b *testbed) cachingClient() *node { return b.clients[1] }
 
@@ -98,11 +99,15 @@ func (b *testbed) start(ctx context.Context, clientNodes int) (err error) {
 	if err := b.setUp(ctx, b.servers[0], "/v1/acl/policy", object{"Name": appPolicy, "Rules": appRules}); err != nil {
 		return err
 	}
-	if err := b.createToken(ctx, b.appToken); err != nil {
+	if err := b.setUp(ctx, b.servers[0], "/v1/acl/token", appToken(b.appToken)); err != nil {
 		return err
 	}
 	for i := range clientNodes {
-		if err := b.add(ctx, &node{name: fmt.Sprint("c", i+1)}, object{"dns_config": object{"use_cache": i == 1}}); err != nil {
+		top := object{}
+		if i == 1 {
+			top["dns_config"] = object{"use_cache": true}
+		}
+		if err := b.add(ctx, &node{name: fmt.Sprint("c", i+1)}, top); err != nil {
 			return err
 		}
 	}
@@ -182,8 +187,29 @@ func (b *testbed) launch(n *node) error {
 	return nil
 }
 
-func (b *testbed) createToken(ctx context.Context, secret string) error {
-	return b.setUp(ctx, b.servers[0], "/v1/acl/token", object{"SecretID": secret, "Policies": []object{{"Name": appPolicy}}})
+// appToken is the definition of a token for the load.
+func appToken(secret string) object {
+	return object{"SecretID": secret, "Policies": []object{{"Name": appPolicy}}}
+}
+
+// createWatcherTokens creates a token for each watcher, once per cluster.
+func (b *testbed) createWatcherTokens(ctx context.Context) error {
+	if b.watcherTokens != nil {
+		return nil
+	}
+	tokens := make([]string, b.size.Watchers)
+	err := each(ctx, len(tokens), 16, func(ctx context.Context, i int) error {
+		return b.await(ctx, "a token", func(ctx context.Context) error {
+			tokens[i] = uuid.NewString() // a failed attempt may have used the previous secret
+			return b.root(b.servers[0]).put(ctx, "/v1/acl/token", appToken(tokens[i]), nil)
+		})
+	})
+	if err != nil {
+		return err
+	}
+	b.watcherTokens = tokens
+	_, err = b.replicate(ctx)
+	return err
 }
 
 // close kills the nodes and deletes their files.

@@ -100,7 +100,7 @@ func (t *trial) repeat(ctx context.Context, run func() error) error {
 	err := t.countElections(ctx, func() error {
 		started := time.Now()
 		for i := range t.runs {
-			if i > 0 && len(t.workload.targets) == 0 && time.Since(started)+last > t.limit {
+			if i > 0 && t.workload.targets == nil && time.Since(started)+last > t.limit {
 				t.logf("%s: skipping %d of %d runs because of -limit", t.system.name(), t.runs-i, t.runs)
 				break
 			}

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/targets"
 )
@@ -49,18 +47,11 @@ func watchCached(ctx context.Context, t *trial) error {
 }
 
 func watchWithTokens(ctx context.Context, t *trial) error {
-	f := t.size.medium().fanOut(t.clients, "")
-	f.tokens = make([]string, t.size.Watchers)
-	err := each(ctx, len(f.tokens), 16, func(ctx context.Context, i int) error {
-		f.tokens[i] = uuid.NewString()
-		return t.createToken(ctx, f.tokens[i])
-	})
-	if err == nil {
-		_, err = t.replicate(ctx)
-	}
-	if err != nil {
+	if err := t.createWatcherTokens(ctx); err != nil {
 		return err
 	}
+	f := t.size.medium().fanOut(t.clients, "")
+	f.tokens = t.watcherTokens
 	return t.runFanOut(ctx, f)
 }
 
@@ -133,7 +124,8 @@ func (t *trial) runFanOut(ctx context.Context, f fanOut) (err error) {
 }
 
 // propagate is one run of a watch: it calls change for -duration, and at least once. change returns when the last
-// watcher received it, or the zero time if the write failed. The watchers are at the given nodes.
+// watcher received it, or the zero time if the write failed. The watchers are at the given nodes, or
+// else simulated.
 func (t *trial) propagate(ctx context.Context, at []*node, change func(context.Context, caller) (time.Time, error)) error {
 	for _, n := range t.servers {
 		if err := n.ResetPeak(); err != nil {
@@ -162,8 +154,10 @@ func (t *trial) propagate(ctx context.Context, at []*node, change func(context.C
 	changes, servers := float64(len(took)), w.net(t.servers...)
 	t.record(lastWatcher, targets.Median(took))
 	t.record(serverCPU, servers.cpu/changes)
-	if !at[0].server {
+	if at != nil && !at[0].server {
 		t.record(allCPU, w.net(t.nodes()...).cpu/changes)
+	}
+	if at == nil || !at[0].server {
 		t.record(serverBytes, servers.written/changes/1e3)
 	}
 	_, peak := memory(t.servers...)
@@ -215,8 +209,30 @@ func watchOthers(ctx context.Context, t *trial) error {
 	})
 }
 
-// massFailure makes the node checks of 30 % of the nodes critical, with one write per node, as a leader does when gossip
-// reports them. Every tenth watcher watches the large service, and each of the others a small one.
+// failNodes makes node checks critical, with one write per node, as a leader does when gossip reports failures.
+func (b *testbed) failNodes(ctx context.Context, nodes []int) error {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	err := each(ctx, len(nodes), writers, func(ctx context.Context, i int) error {
+		return b.app(b.servers[i%serverCount]).updateCheck(ctx, nodeCheckOf(nodes[i*stride%len(nodes)], true))
+	})
+	if err != nil {
+		return fmt.Errorf("failing %d nodes: %w", len(nodes), err)
+	}
+	return nil
+}
+
+// healNodes undoes failNodes, and returns when all servers have applied that.
+func (b *testbed) healNodes(ctx context.Context, nodes []int) error {
+	err := b.transact(ctx, len(nodes), func(i int) []object { return []object{setCheck(nodeCheckOf(nodes[i], false))} })
+	if err == nil {
+		_, err = b.replicate(ctx)
+	}
+	return err
+}
+
+// massFailure fails 30 % of the catalog's nodes. Every tenth watcher watches the large service, and each of the others a
+// small one.
 func massFailure(ctx context.Context, t *trial) error {
 	var failing []int
 	for node := range t.size.Nodes {
@@ -244,15 +260,10 @@ func massFailure(ctx context.Context, t *trial) error {
 	defer ws.stop()
 	return t.repeat(ctx, func() error {
 		var took time.Duration
-		w, failed := t.observe(ctx, func() error {
+		w, err := t.observe(ctx, func() error {
 			start := time.Now()
-			writing, cancel := context.WithTimeout(ctx, t.timeout)
-			defer cancel()
-			err := each(writing, len(failing), writers, func(ctx context.Context, i int) error {
-				return t.app(t.servers[i%serverCount]).updateCheck(ctx, nodeCheckOf(failing[i], true))
-			})
-			if err != nil {
-				return fmt.Errorf("failing %d nodes: %w", len(failing), err)
+			if err := t.failNodes(ctx, failing); err != nil {
+				return err
 			}
 			last, err := ws.await(ctx, func(i int) int { return want[i] })
 			took = last.Sub(start)
@@ -263,9 +274,10 @@ func massFailure(ctx context.Context, t *trial) error {
 			t.record(figure{"CPU of the servers", millis}, w.net(t.servers...).cpu)
 			t.record(figure{"CPU of all nodes", millis}, w.net(t.nodes()...).cpu)
 		}
-		// Later workloads need healthy nodes, even if this one has failed.
-		err := t.transact(ctx, len(failing), func(i int) []object { return []object{setCheck(nodeCheckOf(failing[i], false))} })
-		if err = errors.Join(failed, err); err != nil {
+		if err == nil {
+			err = t.healNodes(ctx, failing)
+		}
+		if err != nil {
 			return err
 		}
 		_, err = ws.await(ctx, func(int) int { return 0 })

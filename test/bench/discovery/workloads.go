@@ -28,8 +28,8 @@ type measurement func(context.Context, *trial) error
 type stage int
 
 const (
-	discoveryStage stage = iota
-	keyStage             // has its own cluster, so that memory and restarts depend on the keys alone
+	catalogStage stage = iota
+	keyStage           // has its own cluster, so that memory and restarts depend on the keys alone
 )
 
 func (s stage) clientNodes() int {
@@ -39,16 +39,19 @@ func (s stage) clientNodes() int {
 	return 4
 }
 
-// workloads returns all workloads in the order in which they must run. The mass failure would invalidate sessions,
-// Consul keeps the subscriptions of the tokens for minutes, registrations grow the catalog, and the outage causes an election.
+// workloads returns all workloads in the order in which they must run. Mass failures would invalidate sessions, Consul's
+// agents keep the subscriptions of the tokens for minutes, registrations grow the catalog, and the outage causes an election.
 func workloads(s size) []workload {
 	change := func(instances int, where string) string {
 		return fmt.Sprintf("one change among %d instances, %d watchers %s", instances, s.Watchers, where)
 	}
-	return slices.Concat(
+	all := slices.Concat(
 		[]workload{
 			{name: "idle/empty", title: "idle without data", measure: idle(leaderRole, followerRole, clientRole)},
-			{name: "idle/catalog", title: fmt.Sprintf("idle with %d nodes", s.Nodes), measure: withCatalog(idle(leaderRole))},
+			{
+				name: "idle/catalog", title: fmt.Sprintf("idle with %d nodes", s.Nodes), measure: withCatalog(idle(leaderRole, followerRole)),
+				targets: goals{leaderRole.cpu(): better(1)},
+			},
 		},
 		readWorkloads(s),
 		dnsWorkloads(s),
@@ -59,25 +62,34 @@ func workloads(s size) []workload {
 			},
 			{name: "watch/servers", title: change(s.Medium, "at servers"), measure: withCatalog(watchAtServers), targets: goals{serverCPU: better(20)}},
 			{name: "watch/clients", title: change(s.Medium, "at client nodes"), measure: withCatalog(watchAtClients)},
-			{name: "watch/cached", title: "the same with ?cached", measure: withCatalog(watchCached)},
-			{name: "watch/prefix", title: fmt.Sprintf("one change among %d keys, %d watchers at client nodes", s.PrefixKeys, s.Watchers), measure: withCatalog(watchPrefix)},
-			{name: "watch/others", title: fmt.Sprintf("changes that concern none of %d watchers at client nodes", s.Watchers), measure: withCatalog(watchOthers)},
+			{name: "watch/cached", title: change(s.Medium, "at client nodes, with ?cached"), measure: withCatalog(watchCached)},
+			{
+				name: "fleet/change", title: change(s.Medium, "on a simulated client node each"), measure: withFleet(fleetChange),
+				targets: goals{serverCPU: better(1), serverBytes: better(1)},
+			},
+			{name: "fleet/failure", title: fmt.Sprintf("30 %% of %d simulated client nodes fail, and return", s.Watchers), measure: withFleet(fleetFailure)},
 			{name: "watch/mass-failure", title: fmt.Sprintf("30 %% of %d nodes fail, %d watchers at client nodes", s.Nodes, s.Watchers), measure: withCatalog(massFailure)},
-		},
-		sessionWorkloads(s),
-		[]workload{
 			{
 				name: "watch/tokens", title: change(s.Medium, "at client nodes, with a token each"), measure: withCatalog(watchWithTokens),
 				targets: goals{serverCPU: better(1), serverBytes: better(1)},
 			},
+		},
+		sessionWorkloads(s),
+		[]workload{
+			{name: "watch/prefix", title: fmt.Sprintf("one change among %d keys, %d watchers at client nodes", s.PrefixKeys, s.Watchers), measure: withCatalog(watchPrefix)},
+			{name: "watch/others", title: fmt.Sprintf("changes that concern none of %d watchers at client nodes", s.Watchers), measure: withCatalog(watchOthers)},
 			{name: "register", title: "registrations at all servers", measure: withCatalog(register)},
 			{
 				name: "outage", title: "requests at client nodes while all servers are paused", measure: withCatalog(outage),
 				targets: goals{answeredDNS: atLeast(100), answeredUseCache: atLeast(100), answeredCached: atLeast(100)},
 			},
 		},
-		keyWorkloads(s),
 	)
+	for _, w := range keyWorkloads(s) {
+		w.stage = keyStage
+		all = append(all, w)
+	}
+	return all
 }
 
 func withCatalog(measure measurement) measurement {
