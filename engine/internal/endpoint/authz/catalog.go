@@ -28,7 +28,8 @@ type Cataloger interface {
 
 var errNoCatalog = request.Error(http.StatusNotImplemented, "this node has no catalog")
 
-// Catalog returns the caller's view of the catalog.
+// Catalog returns the caller's view of the catalog. The identity is resolved again after the read, during which a lagging
+// server may have applied a revocation and later changes.
 func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consistency) (acl.View, contract.Meta, error) {
 	if g.cataloger == nil {
 		return acl.View{}, contract.Meta{}, errNoCatalog
@@ -38,6 +39,11 @@ func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consis
 		return acl.View{}, contract.Meta{}, err
 	}
 	all, m, err := g.cataloger.Catalog(ctx, partition, c)
+	if err == nil {
+		if id, err = g.Identity(ctx); err != nil {
+			return acl.View{}, contract.Meta{}, err
+		}
+	}
 	return acl.View{All: all, ID: id, Hidden: func() { MarkFiltered(ctx) }}, m, err
 }
 
