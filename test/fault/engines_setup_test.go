@@ -66,6 +66,7 @@ func (e *engine) writeConfig(o engineOptions) error {
 	}
 	if e == e.in.client() {
 		f.Server, f.DataDir = new(false), e.data
+		f.Addresses.DNS, f.Ports.DNS = e.dnsHost(), dnsPort
 	} else {
 		for _, partition := range e.in.partitions {
 			f.Stores = append(f.Stores, config.Store{Path: e.storeDir(partition)})
@@ -115,6 +116,14 @@ func (es *engines) issueCertificates() error {
 		err = errors.Join(err, issue(pki.Node, e.name, e.host))
 	}
 	return errors.Join(err, issue(pki.Client, "workload"))
+}
+
+// dnsHost is the loopback address on which the client node serves DNS.
+func (e *engine) dnsHost() string {
+	if e.namespace != nil {
+		return "127.0.0.1"
+	}
+	return e.host
 }
 
 // endpoint is how an application on the node's own machine reaches it.

@@ -180,7 +180,11 @@ func (es *engines) named(name string) *engine {
 func (es *engines) endpoints() (nodes []workload.Node) {
 	for _, e := range es.all {
 		if e.upgraded.Load() {
-			nodes = append(nodes, workload.Node{Name: e.name, Client: e == es.client(), API: e.endpoint()})
+			n := workload.Node{Name: e.name, Client: e == es.client(), API: e.endpoint()}
+			if n.Client {
+				n.DNS = dnsAddress(e.dnsHost())
+			}
+			nodes = append(nodes, n)
 		}
 	}
 	return nodes

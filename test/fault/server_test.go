@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,6 +119,10 @@ func host(name string) string { return "127.0.1." + strconv.Itoa(strings.Index(n
 // address is a server's address on the network.
 func address(name string) string { return host(name) + ":8300" }
 
+const dnsPort = 8600
+
+func dnsAddress(host string) string { return net.JoinHostPort(host, strconv.Itoa(dnsPort)) }
+
 // newNetwork connects all machines.
 func newNetwork(hop time.Duration) *virtual.Network {
 	ips := map[string]string{}
@@ -185,6 +190,7 @@ func (s *server) config(p *process) node.Config {
 		cfg.Gossip = &node.Gossip{}
 	}
 	if s.isClient() {
+		cfg.DNSAddress, cfg.ListenDNS = dnsAddress("127.0.0.1"), p.port.Listen
 		for _, to := range s.mu.list {
 			cfg.Gossip.Join = append(cfg.Gossip.Join, to.Address)
 		}

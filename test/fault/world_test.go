@@ -161,7 +161,11 @@ func (w *world) endpoints() []workload.Node {
 	var all []workload.Node
 	for _, s := range w.nodes() {
 		if !s.abandoned.Load() {
-			all = append(all, workload.Node{Name: s.name, Client: s.isClient(), API: w.endpoint(s.name)})
+			n := workload.Node{Name: s.name, Client: s.isClient(), API: w.endpoint(s.name)}
+			if n.Client {
+				n.DNS = dnsAddress(host(s.name))
+			}
+			all = append(all, n)
 		}
 	}
 	return all

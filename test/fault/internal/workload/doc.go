@@ -9,7 +9,9 @@
 //	txn.go            multi-key transactions are atomic; a full graveyard
 //	lock.go           mutual exclusion, lock delays and session TTLs
 //	watch.go          blocking queries: indexes never decrease, changes arrive in time
+//	changes.go        a copy that follows the changes since a position equals the list at that index
 //	catalog.go        catalog reads miss no acknowledged registration
+//	view.go           watchers, ?cached and DNS see only states of the catalog that their token may see (view_check.go)
 //	agent.go          services registered with an agent reach the catalog
 //	token.go          created tokens work, deleted tokens stay deleted
 //	service_token.go  no node becomes an instance of a service that its token does not allow

@@ -4,9 +4,14 @@
 package workload
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
+	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -18,6 +23,8 @@ type Node struct {
 	Client bool
 	// API has one address, and neither a token nor an HTTPClient. It is read once per name.
 	API api.Config
+	// DNS is the host:port at which API.DialContext reaches DNS over TCP, or empty.
+	DNS string
 }
 
 // target is a node with its connections.
@@ -46,6 +53,39 @@ func (t *target) RoundTrip(req *http.Request) (*http.Response, error) {
 		req.Header.Set("X-Consul-Token", secret)
 	}
 	return t.transport.RoundTrip(req)
+}
+
+// call sends a request that api.Client does not offer. in and out are JSON, unless they are nil.
+func (t *target) call(ctx context.Context, method, path string, in, out any) (_ http.Header, err error) {
+	var body []byte
+	if in != nil {
+		if body, err = json.Marshal(in); err != nil {
+			return nil, err
+		}
+	}
+	address := t.API.Addresses[0]
+	if !strings.Contains(address, "://") {
+		address = "http://" + address
+	}
+	req, err := http.NewRequestWithContext(ctx, method, address+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Host = cmp.Or(t.API.Host, req.Host)
+	resp, err := (&http.Client{Transport: t}).Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	switch body, err = io.ReadAll(resp.Body); {
+	case err != nil:
+		return nil, err
+	case resp.StatusCode != http.StatusOK:
+		return nil, &api.Error{Status: resp.StatusCode, Method: method, Path: req.URL.Path, Node: req.URL.Host, Body: string(body)}
+	case out != nil:
+		err = json.Unmarshal(body, out)
+	}
+	return resp.Header, err
 }
 
 func (r *Run) target(n Node) *target {

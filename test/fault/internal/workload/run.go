@@ -85,7 +85,7 @@ const defaultPartition = "default"
 func (r *Run) startAll() {
 	e := r.newEpoch(context.Background())
 	all := []workload{
-		newTransactions(e), newKeyWatch(e), newPrefixWatch(e), newServiceWatch(e), newAgentServices(e), newStaleReads(e),
+		newTransactions(e), newKeyWatch(e), newPrefixWatch(e), newServiceWatch(e), newChanges(e), newAgentServices(e), newStaleReads(e),
 		newSnapshots(e, r.startDurable(e)),
 	}
 	if r.cfg.Token != "" {
@@ -97,7 +97,7 @@ func (r *Run) startAll() {
 // startDurable starts the workloads that a restore interrupts.
 func (r *Run) startDurable(parent *epoch) *epoch {
 	e := r.newEpoch(parent.ctx)
-	all := []workload{newRegisters(e), newKeys(e), newCatalog(e), newLocks(e), newLocks(e)}
+	all := []workload{newRegisters(e), newKeys(e), newCatalog(e), newLocks(e), newLocks(e), newViews(e)}
 	if r.cfg.Token != "" {
 		all = append(all, newTokens(e), newServiceTokens(e))
 	}
