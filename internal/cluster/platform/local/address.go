@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -96,20 +97,55 @@ func assignOn(rec *record, network int, free free) (*record, error) {
 	return rec, nil
 }
 
-// networks returns the candidate networks for a new cluster. The order starts at a hash of the directory, so that
-// concurrently created clusters rarely collide. Networks of clusters with a running agent are excluded, even if their
-// engines are stopped.
+// reserve is like prepare, but also keeps other runs from choosing the record's network until release is called. The
+// caller starts the agents before that, because usedNetworks finds a cluster only by its agents.
+func (l *Local) reserve(rec *record, c platform.Cluster) (_ *record, release func(), _ error) {
+	fixed := rec != nil || l.cfg.Network != 0
+	var excluded []int
+	for {
+		next, err := l.prepare(rec, c, excluded...)
+		if err != nil {
+			return nil, nil, err
+		}
+		unlock, busy := lockNetwork(next.Network)
+		// Another run may have started its agents and released the network since prepare listed the candidates.
+		if fixed || !busy && !slices.Contains(usedNetworks(), next.Network) {
+			return next, unlock, nil
+		}
+		unlock()
+		excluded = append(excluded, next.Network)
+	}
+}
+
+// lockNetwork locks a network until unlock is called or this process exits, unless another run has locked it. The lock
+// is the name of an abstract Unix socket, which all users of a network namespace share, as they share its addresses.
+// Where such sockets are forbidden, nothing is locked and no network is busy.
+func lockNetwork(network int) (unlock func(), busy bool) {
+	conn, err := net.ListenPacket("unixgram", "@holdfast-local-"+address(network, 0))
+	if err != nil {
+		return func() {}, errors.Is(err, unix.EADDRINUSE)
+	}
+	return func() { _ = conn.Close() }, false // nothing was written
+}
+
+// firstNetwork returns the network that a new cluster in dir tries first. It is a hash, so that a cluster rarely takes
+// the network of one that is stopped.
+func firstNetwork(dir string) int {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(dir)) // hash writes never fail
+	return int(h.Sum32()%maxNetwork) + 1
+}
+
+// networks returns the candidate networks for a new cluster. Networks of clusters with a running agent are excluded,
+// even if their engines are stopped.
 func (l *Local) networks() []int {
 	if l.cfg.Network != 0 {
 		return []int{l.cfg.Network}
 	}
-	h := fnv.New32a()
-	_, _ = h.Write([]byte(l.dir)) // hash writes never fail
-	first := int(h.Sum32() % maxNetwork)
-	used := usedNetworks()
+	first, used := firstNetwork(l.dir), usedNetworks()
 	var all []int
 	for i := range maxNetwork {
-		if x := (first+i)%maxNetwork + 1; !slices.Contains(used, x) {
+		if x := (first-1+i)%maxNetwork + 1; !slices.Contains(used, x) {
 			all = append(all, x)
 		}
 	}

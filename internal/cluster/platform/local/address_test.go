@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -97,6 +99,32 @@ func TestNetworks(t *testing.T) {
 	if got := (&Local{dir: "/a", cfg: Config{Network: 7}}).networks(); !slices.Equal(got, []int{7}) {
 		t.Errorf("%v", got)
 	}
+}
+
+// A cluster does not get the network of one that is being created and has no agent yet.
+func TestConcurrentCreations(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, false, "a")
+	dir := f.dir + "2"
+	for i := 0; firstNetwork(dir) != firstNetwork(f.dir); i++ {
+		dir = fmt.Sprint(f.dir, i)
+	}
+	g := fixtureIn(t, dir, false, "a")
+	g.cluster.Ports = f.cluster.Ports
+	var second map[string]platform.Machine
+	first, err := f.Ensure(t.Context(), f.cluster, func(line string) {
+		if strings.HasPrefix(line, "recorded cluster") {
+			second = g.ensure(t)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if second == nil || first["a"].Address == second["a"].Address {
+		t.Errorf("the clusters have the machines %+v and %+v", first, second)
+	}
+	f.destroy(t)
+	g.destroy(t)
 }
 
 // A busy port is reported with its address and process, whether it is bound to that address or to a wildcard. Nothing

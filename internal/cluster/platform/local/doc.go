@@ -4,6 +4,9 @@
 // Package local runs a cluster's nodes on the local machine. Each node has its own loopback address and uses the same
 // ports. Agents and engines are detached processes, and disks are files.
 //
+// Each cluster has its own network, 127.0.x.0. The run that creates a cluster locks the network until the agents have
+// started, and from then on the agents mark it as used. A cluster without a running agent does not hold its network.
+//
 // As root, a disk is a mounted loop device backed by a sparse file, so that each disk can be stalled independently.
 // Without root it is a plain directory. The record stores the choice as "mode", and a plain directory has no Device.
 //

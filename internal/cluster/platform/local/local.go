@@ -124,10 +124,11 @@ func (l *Local) Ensure(ctx context.Context, c platform.Cluster, progress func(st
 		}
 		rec = nil
 	}
-	next, err := l.prepare(rec, c)
+	next, release, err := l.reserve(rec, c)
 	if err != nil {
 		return nil, err
 	}
+	defer release()
 	if rec == nil || rec.Stale || !rec.equal(next) {
 		if err := l.save(next); err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -90,8 +91,8 @@ func (l *Local) checkFileSystem(need int64) error {
 }
 
 // prepare returns the record for c, in which every node has an address whose ports are free or used by this cluster. It
-// changes nothing.
-func (l *Local) prepare(rec *record, c platform.Cluster) (*record, error) {
+// changes nothing. A new cluster is not placed on any of the excluded networks.
+func (l *Local) prepare(rec *record, c platform.Cluster, excluded ...int) (*record, error) {
 	for _, n := range c.Nodes {
 		if !validName(n.Name) {
 			return nil, &problem.Cause{What: fmt.Sprintf("%q is not a valid node name", n.Name), Err: errName, Next: "Use other names."}
@@ -115,7 +116,8 @@ func (l *Local) prepare(rec *record, c platform.Cluster) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	return assign(next, l.networks(), l.portsFree)
+	candidates := slices.DeleteFunc(l.networks(), func(x int) bool { return slices.Contains(excluded, x) })
+	return assign(next, candidates, l.portsFree)
 }
 
 // mayMount reports whether this process may attach and mount loop devices. Root in a restricted container may not.
