@@ -136,6 +136,7 @@ func (e *Endpoints) deleteACL(w http.ResponseWriter, r *http.Request, p *request
 	if err := e.changeACL(r.Context(), "", append(more, kv.ACL.Delete(name))...); err != nil {
 		return err
 	}
+	e.written(r.Context(), name) // a follower would otherwise still grant the object's permissions after this response
 	return request.WriteJSON(w, true, p.Pretty)
 }
 
@@ -168,7 +169,8 @@ func (e *Endpoints) Replication(w http.ResponseWriter, r *http.Request, p *reque
 	return request.WriteJSON(w, map[string]any{"Enabled": false, "Running": false, "SourceDatacenter": "", "ReplicationType": "", "ReplicatedIndex": 0, "ReplicatedTokenIndex": 0}, p.Pretty)
 }
 
-// written reads back an object that the request wrote. It is empty if that fails: an error would suggest that nothing was written.
+// written waits until this node has applied the request's change, and returns the object. It is empty if that fails: an
+// error would suggest that nothing was written.
 func (e *Endpoints) written(ctx context.Context, name string) *kv.Object {
 	c, err := e.state(authz.WithIdentity(ctx, acl.Manager("self"))) // the write may have removed the caller's permissions
 	if err != nil {
