@@ -98,7 +98,8 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 		// The operation waits for four calls: the one in flight, both slots of the fence, and its own.
 		return busy >= o.hedge || waited >= 4*o.hedge
 	case !l.mu.led.open && l.mu.fenced.After(o.since):
-		// The last of those calls. Hedging it would open the next epoch, and so on.
+		// The fence was written while the operation waited, so only its own call remains. That call gets a new allowance,
+		// or each closed epoch would immediately open the next.
 		return now.Sub(l.mu.fenced) >= o.hedge || waited >= 4*o.hedge
 	}
 	return true

@@ -23,8 +23,8 @@ func (s *Snapshot) Checksums(ctx context.Context) (sums map[string]uint64, size 
 	h := tableHasher{tables: map[string]*xxhash.Digest{}}
 	v := *s.view
 	if v.Level() < strictLevel {
-		// Released versions keep different tombstones for the same log. Request results
-		// are omitted too while those versions may write them.
+		// Released versions can keep different tombstones after applying the same log, so tombstones are not hashed below
+		// strictLevel. Neither are request results, which those versions may also write.
 		v.stone = newTombstones(0)
 	} else {
 		for _, id := range slices.Sorted(maps.Keys(s.dedup.origins)) {
@@ -70,7 +70,7 @@ func (h *tableHasher) add(kind recordKind, body []byte) {
 	h.size += int64(len(head) + len(body))
 }
 
-// tableOfRecord is the name under which an operator sees a difference in the record.
+// tableOfRecord returns the name of the checksum that covers a record. Operators see this name when checksums differ.
 func tableOfRecord(kind recordKind, body []byte) string {
 	switch kind {
 	case recordKey:

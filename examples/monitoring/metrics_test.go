@@ -26,8 +26,8 @@ import (
 )
 
 // awaited lists, by prefix, the metrics that the rules or the dashboard use but that the test cluster does not export.
-// If the source contains any metric with a prefix, it must contain the listed metrics under exactly these names.
-// Otherwise they are exempt from the check.
+// They are checked against the source instead, which must contain their exact names. A prefix that does not occur in the
+// source at all is exempt.
 var awaited = map[string][]string{
 	"storage.wal.": {
 		"storage.wal.failover.active",

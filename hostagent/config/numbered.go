@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Numbered reports whether several servers are called n1, n2 and so on in the order of the list, as those of a retry_join without
-// names are.
+// Numbered reports whether there are several servers and they are named n1, n2 and so on, in list order. Servers get these
+// names if retry_join does not name them.
 func (c *Config) Numbered() bool {
 	for i, s := range c.Servers {
 		if s.Name != fmt.Sprintf("n%d", i+1) {
@@ -22,7 +22,7 @@ func (c *Config) Numbered() bool {
 	return len(c.Servers) > 1
 }
 
-// CheckRenumbering refuses a next configuration whose numbered list gives the name of one current server to another.
+// CheckRenumbering returns an error if next has numbered servers and would rename a current server.
 func (c *Config) CheckRenumbering(next *Config) error {
 	if !next.Numbered() {
 		return nil

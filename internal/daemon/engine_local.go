@@ -25,7 +25,7 @@ type withWatches struct {
 	watches *watcher.Set
 }
 
-// Shutdown stops the watches first, which would report errors otherwise.
+// Shutdown stops the watches before the node, so that they do not report errors.
 func (n withWatches) Shutdown(ctx context.Context) error {
 	n.watches.Close()
 	return n.runningNode.Shutdown(ctx)
@@ -79,7 +79,8 @@ func dropInvalid(c *config.Config) (errs []error) {
 		c.NodeMeta = nil
 		errs = append(errs, &agentapi.Error{What: "the configuration is refused", Why: err.Error(), Next: "Correct node_meta.", Field: "node_meta"})
 	}
-	// Whether a definition is valid depends on those before it, so the culprit is the end of the shortest invalid prefix.
+	// A definition's validity depends on the definitions before it. Search for the shortest invalid prefix of the list,
+	// and drop its last definition.
 	drop := func(list *[]config.Definition, with func([]json.RawMessage) node.Definitions) {
 		for texts := encodeBlocks(*list); len(texts) > 0 && with(texts).Validate(scripts) != nil; {
 			i := sort.Search(len(texts)-1, func(i int) bool { return with(texts[:i+1]).Validate(scripts) != nil })

@@ -26,8 +26,8 @@ const (
 // A restartError means that the engine has stopped because of a corrupt file, which a later start repairs.
 type restartError struct{ error }
 
-// startFailed returns the error of an engine that did not start. One that waits for its repair exits only if it has an
-// agent, which restarts it and shows the reason in its status.
+// startFailed returns the error of an engine that did not start. If a repair is pending, an engine with an agent exits,
+// and the agent restarts it and shows the reason in its status. An engine without an agent retries in the same process.
 func startFailed(c *config.Config, err error) error {
 	switch {
 	case errors.Is(err, node.ErrRepairPending) && !hasAgent(c):
@@ -38,9 +38,9 @@ func startFailed(c *config.Config, err error) error {
 	return cannotStart(err)
 }
 
-// restartAfter stops an engine that has failed because of a corrupt file, so that it can start again. Raft cannot stop while
-// it waits for a write that the corrupt log will never complete. The process then exits if it has an agent, and otherwise
-// replaces itself.
+// restartAfter stops an engine that has failed because of a corrupt file, so that it can start again. The shutdown times
+// out if raft is waiting for a write that the corrupt log will never complete. In that case the process exits if it has an
+// agent, and otherwise executes its own binary again.
 func restartAfter(cause error, c *config.Config, n runningNode, signals <-chan os.Signal) error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()

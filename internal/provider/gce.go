@@ -61,7 +61,7 @@ func gceAttribute() schema.Attribute {
 	}
 }
 
-// cloudAPI reads the "gce" attribute. unknown names an attribute whose value is not known yet.
+// cloudAPI reads the "gce" attribute. If one of its values is not known yet, the result unknown is that attribute's name.
 func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gce.API, unknown string) {
 	if o.IsUnknown() {
 		return api, "gce"

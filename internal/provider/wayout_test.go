@@ -157,8 +157,8 @@ func (d *damaged) directoryGone() {
 	}
 }
 
-// cleared destroys the cluster outside Terraform. If words is not empty, it stops when the platform's progress contains
-// words.
+// cleared destroys the cluster outside Terraform. If words is not empty, the destroy is interrupted at the first progress
+// message that contains it.
 func (d *damaged) cleared(words string) {
 	d.t.Helper()
 	_, id, _, err := d.Adopt(d.t.Context())

@@ -209,7 +209,8 @@ func (c *cloud) bootMachine(node, image, script string) {
 	}}))
 }
 
-// packImage runs the template with Packer's null builder, and does around it what the googlecompute builder does.
+// packImage runs the template with Packer's null builder. It creates the build machine and the image itself, as the
+// googlecompute builder would.
 func (c *cloud) packImage(t *testing.T, packer, ca string) (image string) {
 	t.Helper()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", metadata.Gateway+":0") // where the machines reach the emulator

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
 )
 
-// maxBatchBytes bounds a batch, because raft-wal counts offsets in 32 bits
-// without a check. Raft's batches are far below.
+// maxBatchBytes limits the size of a batch, because raft-wal uses 32-bit offsets and does not check for overflow. Raft's
+// batches are much smaller.
 const maxBatchBytes = 1 << 30
 
 // Store is a raft-wal log. It implements the methods of logstore.Store under their contract.

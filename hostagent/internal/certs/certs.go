@@ -5,9 +5,9 @@
 // the engine's copies, keeps a copy of the CA on each data disk, and implements the agent's /v1/pki requests. Package
 // pki defines the files, and package rotation orders these operations across a cluster.
 //
-// Changes are serialized by the agent's turn. Reconcile, RecoverCA and CopyCA require the caller to hold it. Renew and
-// the requests that change the certificates take it themselves. The Manager's own lock comes last in the order of
-// locks, and is never held during I/O or a call to the Host.
+// Changes are serialized by the agent's turn semaphore (Host.TakeTurn). Reconcile, RecoverCA and CopyCA require the caller
+// to hold it. Renew and the requests that change the certificates take it themselves. The Manager's own lock comes last in
+// the order of locks, and is never held during I/O or a call to the Host.
 //
 // Manager.Known and Problems do no I/O, so the status can use them while any disk is stalled. The other methods block
 // while the boot disk is stalled. Every call on a data disk has a timeout.

@@ -82,7 +82,7 @@ func (m *Manager) held() (pki.Held, error) {
 	return m.keyring.Held(time.Now())
 }
 
-// certifyExternal gives the engine the external certificates. The caller holds the turn.
+// certifyExternal gives the engine the external certificates. The caller holds the agent's turn semaphore.
 func (m *Manager) certifyExternal(ctx context.Context, spec *agentapi.Spec) error {
 	if !m.keyring.IsExternal() {
 		return &agentapi.Error{What: "the node has no certificate", Why: "its spec names an external CA, and it has received no certificate of that CA",

@@ -17,8 +17,8 @@ import (
 
 const noCANext = "Import the CA from another server, or create it: terraform apply and holdfast tls rotate do either as needed."
 
-// Reconcile ensures that the node has a certificate that matches its spec, and that the engine has a copy. The
-// caller holds the turn. Any error is an *agentapi.Error.
+// Reconcile ensures that the node has a certificate that matches its spec, and that the engine has a copy. The caller
+// holds the agent's turn semaphore. Any error is an *agentapi.Error.
 func (m *Manager) Reconcile(ctx context.Context, spec *agentapi.Spec) error {
 	if spec.TLS == nil {
 		return nil

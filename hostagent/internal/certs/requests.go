@@ -82,8 +82,8 @@ func (m *Manager) IssueCertificate(ctx context.Context) (agentapi.PKI, error) {
 	})
 }
 
-// ForgetCAs serves the method of that name in agentapi.Backend. It also refuses while the engine does not use the node's current certificate:
-// such an engine would not load a new ca.crt either, and would have neither after a restart.
+// ForgetCAs serves the method of that name in agentapi.Backend. It also refuses while the engine is not using the node's
+// current certificate. Such an engine would not load a new ca.crt either, and would have neither file after a restart.
 func (m *Manager) ForgetCAs(ctx context.Context) (agentapi.PKI, error) {
 	return m.changePKI(ctx, "no CA was retired", func() error {
 		var behind string
@@ -118,7 +118,7 @@ func (m *Manager) SignClientCertificate(r agentapi.ClientCertificateRequest) (si
 	return agentapi.ClientCertificate{Certificate: string(pki.EncodeCerts(cert))}, nil
 }
 
-// changePKI runs change while holding the turn, and passes the resulting certificates to the engine.
+// changePKI runs change while holding the agent's turn semaphore, and passes the resulting certificates to the engine.
 func (m *Manager) changePKI(ctx context.Context, what string, change func() error) (agentapi.PKI, error) {
 	give, err := m.host.TakeTurn(ctx)
 	if err != nil {

@@ -66,7 +66,8 @@ func (r *runner) describe(writes *findings, plan *objectPlan, source *migratepro
 	r.report.Locks, r.report.SourceIndex = append([]Lock{}, r.lastKeys.locks...), r.source.Index()
 }
 
-// passKeys is the part of a pass that is about keys. index is the source's KeyIndex before it.
+// passKeys compares the keys, and writes the differences if write is set. index is the source's KeyIndex at the start of
+// the pass.
 func (r *runner) passKeys(ctx context.Context, index uint64, write bool, interrupt <-chan struct{}) (tables migrateproto.Tables, changes int, err error) {
 	r.passes++
 	r.keyIndex = 0
@@ -95,7 +96,8 @@ func (r *runner) passKeys(ctx context.Context, index uint64, write bool, interru
 	return tables, c.Create + c.Update + c.Delete, nil
 }
 
-// readKeys reads the source's keys. It stops if they have changed since index when interrupt is closed.
+// readKeys reads the source's keys. When interrupt is closed, it checks whether they have changed since index, and returns
+// errOutdated if so.
 func (r *runner) readKeys(ctx context.Context, index uint64, interrupt <-chan struct{}, fn func(*migrateproto.Key) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
@@ -151,7 +153,7 @@ func (r *runner) planObjects(ctx context.Context, from *migrateproto.Tables) (*o
 	return plan, nil
 }
 
-// screenTarget marks the objects of the target that the source cannot store, if the options could otherwise destroy them.
+// screenTarget marks the target's objects that the source cannot store, so that Prune and Overwrite do not destroy them.
 func (r *runner) screenTarget(ctx context.Context, source, target objects) error {
 	if !r.Prune && !r.Overwrite {
 		return nil
@@ -164,7 +166,8 @@ func (r *runner) withACLs() bool {
 	return r.from.ACL != migrateproto.ACLOff && (r.to.Product != Consul || r.to.ACL != migrateproto.ACLOff)
 }
 
-// markCopied records that an object follows the source. Its alias stands in for an ID that the target chooses.
+// markCopied records that an object was copied from the source. Consul chooses some IDs itself, so for Consul the object's
+// alias is recorded too.
 func (r *runner) markCopied(o *migrateproto.Object) {
 	r.copied[o.Folded()] = true
 	if alias, ok := aliasOf(o); ok && r.to.Product == Consul {

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// Document is a configuration with the attributes that are secret, and therefore in no plan or state.
+// Document is a cluster's configuration together with its secret attributes, which are never in a plan or state.
 type Document struct {
 	Cluster
 	Secrets      map[string]string           `tfsdk:"provision_secrets"`
@@ -36,8 +36,8 @@ type Document struct {
 type Source struct {
 	// Set has the path of every value that is not omitted or null.
 	Set map[string]bool
-	// Unknown lists those whose value is not known until the apply. The document has their defaults. Terraform validates
-	// again once they are known.
+	// Unknown lists the paths whose values are not known until the apply. The document holds default values for them.
+	// Terraform validates again once they are known.
 	Unknown []string
 	// ZeroIsUnset accepts "", 0 and [] for some optional attributes, as cluster files do. Terraform cannot, because
 	// it compares the configured values with those in effect.
@@ -91,8 +91,8 @@ func (v *validator) refuse(at, what, why, next string) {
 	v.errs = append(v.errs, problem.Error{Field: at, What: what, Why: why, Next: next})
 }
 
-// known reports whether the values at all of the paths are fully known. In a path, * stands for every key or index, and
-// a final # limits the question to the presence and the keys of the value before it.
+// known reports whether the values at all of the paths are fully known. In a path, * matches every key or index. A path
+// that ends in # requires only that the value's presence and keys are known, not its elements.
 func (v *validator) known(paths ...string) bool {
 	overlaps := func(path, unknown string) bool {
 		for path != "" && unknown != "" {
@@ -109,8 +109,8 @@ func (v *validator) known(paths ...string) bool {
 	})
 }
 
-// dependencies lists the values from which package spec concludes a problem, by the top-level attribute at which it
-// reports the problem. One that is not listed depends only on itself.
+// dependencies maps a top-level attribute to the paths that package spec reads when it validates that attribute. An
+// attribute that is not listed depends only on itself.
 var dependencies = map[string]string{
 	"nodes":             "nodes.*.server nodes.*.voter nodes.*.data_disk_type",
 	"wal_failover":      "wal_failover stores.#",
@@ -132,7 +132,8 @@ func (v *validator) certain(all []problem.Error) []problem.Error {
 	})
 }
 
-// walk checks a value and everything in it against its platform and its rule. key is as in rules.
+// walk checks a value recursively: the platform must support it, and it must satisfy its rule. key is the value's key in
+// rules.
 func (v *validator) walk(at, key string, value reflect.Value) {
 	if at != "" && !v.Set[at] {
 		return

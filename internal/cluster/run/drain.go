@@ -17,11 +17,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// drainLease is how long a drain outlasts drain_time. It covers the last gate and the stop of a machine. If the apply is
-// killed, the node returns to the load balancer when it expires.
+// drainLease is how long a drain lasts beyond drain_time. It allows for the last health gate and for stopping the machine.
+// If the apply is killed, the drain expires and the node returns to the load balancer.
 const drainLease = 2*gracePeriodSSH + 2*time.Minute
 
-// drainFirst makes a step that stops a node take it out of the load balancer first. at reaches the node.
+// drainFirst extends a step that stops a node, so that it first takes the node out of the load balancer. The node is
+// reached through the platform at.
 func (w *Apply) drainFirst(s *step.Step, at platform.Platform, name string) *step.Step {
 	if w.Want.Options.LoadBalancer.Enabled() {
 		d := &drain{apply: w, at: at, node: name}
@@ -51,8 +52,8 @@ func (w *Apply) stopEngineFirst(s *step.Step, name string) {
 	}
 }
 
-// drain takes one server out of the load balancer. The engines measure all durations, so an apply that is interrupted
-// leaves the next one nothing to guess.
+// drain takes one server out of the load balancer. The engines measure all durations, so the next apply can resume an
+// interrupted drain.
 type drain struct {
 	apply     *Apply
 	at        platform.Platform
@@ -60,7 +61,8 @@ type drain struct {
 	requested bool
 }
 
-// run waits until the load balancer can have seen the other servers healthy, and then until it can have seen this one fail.
+// run drains the node in two phases. It first waits until the load balancer has had time to see that the other servers are
+// healthy. It then makes this server fail its health check, and waits until the load balancer has had time to notice.
 func (d *drain) run(ctx context.Context) error {
 	w := d.apply
 	drainTime, rejoinTime := w.Want.Options.LoadBalancer.Times()
@@ -104,7 +106,7 @@ func (d *drain) observe(ctx context.Context) []plan.Node {
 	return plan.Nodes(d.apply.Want, observe.Agents(ctx, d.at, names))
 }
 
-// await waits until a condition that takes the given time is met, and at most slack longer.
+// await polls until why returns no reason to wait. The expected duration is takes, and the timeout is takes plus slack.
 func (d *drain) await(ctx context.Context, why func([]plan.Node, string, time.Duration) string, takes, slack time.Duration) error {
 	gate := step.Gate(func(ctx context.Context) (string, error) { return why(d.observe(ctx), d.node, takes), nil })
 	return gate.Wait(ctx, step.Options{Gate: takes + slack, PollInterval: d.apply.pollInterval()})

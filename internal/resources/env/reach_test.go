@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 )
 
-// Only a cluster that is being created again counts as empty while no engine runs.
+// If no engine runs, Client reports a pending setup only for a cluster that is being rebuilt.
 func TestClientWithoutEngines(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

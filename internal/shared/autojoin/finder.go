@@ -22,7 +22,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// The time for which a result of Compute Engine is reused doubles between these limits while it stays the same, or fails.
+// A result from Compute Engine is cached for minReuse at first. The time doubles, up to maxReuse, whenever the request
+// fails or returns the same result.
 const (
 	minReuse = time.Second
 	maxReuse = time.Minute
@@ -36,13 +37,13 @@ type Finder struct {
 	clouds  map[string]*listing // by entry
 }
 
-// NewFinder returns a Finder. port is that of an entry without one.
+// NewFinder returns a Finder. port is the default for entries that do not specify a port.
 func NewFinder(entries []string, port int) *Finder {
 	return &Finder{entries: entries, port: strconv.Itoa(port), turn: make(chan struct{}, 1), clouds: map[string]*listing{}}
 }
 
-// Addresses returns host:port of everything that the entries stand for. The result may be partial if there is an error. A
-// failure of Compute Engine is returned once per request to it.
+// Addresses resolves all entries to host:port addresses. The result may be partial if there is an error. Errors from
+// Compute Engine are not cached: only the call that sent the failed request returns one.
 func (f *Finder) Addresses(ctx context.Context) ([]string, error) {
 	var all []string
 	var errs []error

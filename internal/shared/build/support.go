@@ -14,7 +14,7 @@ import (
 type Support struct {
 	// Level is the newest format level that its engine reads.
 	Level uint64
-	// Revision covers what the level does not.
+	// Revision identifies the supported features that do not depend on the format level.
 	Revision Revision
 }
 
@@ -50,7 +50,7 @@ var (
 )
 
 // undeclared identifies those releases, newest first, by functions that each of them added. Go keeps the names of all
-// functions even in a stripped binary. A build between two releases counts as the earlier one or has these functions.
+// functions even in a stripped binary. A development build is identified as the newest release whose functions it has.
 var undeclared = []struct {
 	support   Support
 	functions []string

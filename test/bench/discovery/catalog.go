@@ -33,8 +33,8 @@ func newSize(nodes, keys int) size {
 	}
 }
 
-// Every node has a node check, and a service with a check in each slot. The first nodes have the large and the medium
-// service, and all other services are small.
+// Every node has a node check and a fixed number of slots. Each slot holds one service instance with a check. The large
+// and the medium service run on the first nodes, and all other services are small.
 const (
 	largeSlot  = iota
 	mediumSlot // has the service that most watches use
@@ -44,7 +44,8 @@ const (
 	slots
 
 	smallInstances = 5
-	// nodeCheck is not serfHealth, because both systems remove nodes with that check unless they gossip.
+	// nodeCheck is the ID of the node check. It is not serfHealth, because both systems remove a node with that check
+	// unless it is a gossip member.
 	nodeCheck     = "alive"
 	passingOutput = "HTTP GET http://127.0.0.1:8080/health: 200 OK Output: ok"
 	changePrefix  = "change "
@@ -150,7 +151,8 @@ func (s size) operations(node int) []object {
 	return ops
 }
 
-// transact applies the operations for the numbers 0 to n-1 in as few transactions as it can. Each number has equally many.
+// transact applies operations(0) to operations(n-1) in as few transactions as possible. Every call of operations must
+// return the same number of operations.
 func (b *testbed) transact(ctx context.Context, n int, operations func(i int) []object) error {
 	const maxOperations = 64 // in older versions of Consul
 	leader, _, err := b.roles(ctx)

@@ -89,7 +89,8 @@ func (id Identity) matches(ctx context.Context, selector string) (bool, error) {
 	return m.Match(id)
 }
 
-// expand substitutes fields, in lower case as in Consul. missing is a variable that has no value.
+// expand replaces the variables in template with the identity's fields, in lowercase as in Consul. If a variable has no
+// value, it is returned as missing.
 func (id Identity) expand(template string) (name, missing string) {
 	name = variableRE.ReplaceAllStringFunc(template, func(variable string) string {
 		group, field, _ := strings.Cut(variableRE.FindStringSubmatch(variable)[1], ".")

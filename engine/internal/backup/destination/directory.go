@@ -118,7 +118,7 @@ func WriteFile(ctx context.Context, name string, fill func(io.Writer) error, che
 	}, name)
 }
 
-// removeAbandoned removes the partial files that ours accepts and that no process has locked.
+// removeAbandoned removes the partial files in dir that no process has locked. The function ours selects them by name.
 func removeAbandoned(dir string, ours func(name string) bool) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

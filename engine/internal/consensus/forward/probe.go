@@ -23,7 +23,7 @@ func (p *Calls) Probe(timeout time.Duration) *Call {
 // IsProbe reports whether the body of a read is a probe.
 func IsProbe(body []byte) bool { return len(body) == 1 && body[0] == 0 }
 
-// ProbeReply returns the reply of a leader that cannot commit for the given reason, or that can if it is nil.
+// ProbeReply returns the leader's reply to a probe. cannotCommit is the reason why it cannot commit, or nil if it can.
 func ProbeReply(cannotCommit error) *Reply {
 	if cannotCommit != nil {
 		return &Reply{Outcome: Busy, Text: cannotCommit.Error()}

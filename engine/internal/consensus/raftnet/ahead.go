@@ -66,8 +66,8 @@ func (a *AheadLog) StoreLogs(entries []*raft.Log) error {
 	return a.StoreAhead(entries)
 }
 
-// changesACLs selects entries that must be on the local disk before they are applied: after a power failure the log
-// has to show that the ACLs in the snapshot are outdated.
+// changesACLs reports whether an entry changes ACLs. Such an entry must be on the local disk before it is applied, so that
+// after a power failure the log shows that the snapshot's ACLs are outdated.
 func changesACLs(e *raft.Log) bool {
 	return e.Type == raft.LogCommand && kv.EffectOf(e.Data).ChangesACLs
 }

@@ -12,9 +12,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 )
 
-// Raft limits an append by the number of entries. That is too much for large entries on a slow link, and too little for
-// small ones on a long link. So the transport limits requests in bytes: it splits raft's append, and continues it from the
-// log. Raft takes the follower's progress from the last entry that is left in its request.
+// Raft limits an append by its number of entries. No such limit suits both large entries on a slow link and small entries
+// on a link with high latency. The transport therefore limits requests in bytes: it splits a large append, and extends a
+// small one with further entries from the log. To report the follower's progress, it overwrites raft's request with the
+// last one that was acknowledged.
 
 // BatchEntries is the value for raft's MaxAppendEntries. Raft reads that many entries per batch, whatever their size.
 const BatchEntries = 32
@@ -22,8 +23,8 @@ const BatchEntries = 32
 // partsTime is how long sendInParts keeps sending before it reports progress to raft.
 const partsTime = time.Second
 
-// leaderState reads the log and the commit index, as raft's replication does. What it returns belongs to a leader's term
-// only if this server still leads that term afterwards.
+// leaderState reads the log and the commit index, as raft's replication does. After reading, the caller must check that
+// this server still leads the same term. Otherwise the values may come from another leader.
 type leaderState struct {
 	entry        func(index uint64, into *raft.Log) error
 	last, commit func() uint64
@@ -47,8 +48,8 @@ func (t *Transport) newBacklog(id raft.ServerID, req *raft.AppendEntriesRequest)
 	return b
 }
 
-// next returns a request of at most limit bytes, or nil after the last one. The first has only entries that raft passed,
-// because the follower may reject it.
+// next returns a request of at most limit bytes, or nil after the last one. The follower may reject the first request, so
+// that one is never extended with entries from the log.
 func (b *backlog) next(limit int) *raft.AppendEntriesRequest {
 	if b.started {
 		if b.refill(limit); len(b.request.Entries) == 0 {
@@ -82,7 +83,8 @@ func (b *backlog) refill(limit int) {
 	}
 }
 
-// sendInParts sends a backlog one request at a time. Requests start at the size of the largest entry and double.
+// sendInParts sends a backlog one request at a time. The size limit starts at contract.MaxEntryBytes, and doubles with
+// each request up to windowBytes.
 //
 // send stores the follower's response in resp. After a success, req is the last request that the follower acknowledged.
 func (t *Transport) sendInParts(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, send func(*raft.AppendEntriesRequest) error) error {

@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// storeMemory is how long an acknowledgement counts as evidence about a follower's disks, in addition to twice its latency.
+// storeMemory limits how long StoreTimes reports the latency of an acknowledgement. The limit is storeMemory plus twice
+// that latency.
 const storeMemory = 5 * time.Second
 
 // storeTimes measures how long followers take to acknowledge entries. The zero value is ready to use.
@@ -27,7 +28,7 @@ type storing struct {
 	ackedAt              time.Time
 }
 
-// update changes the state of the follower that a request with entries is for.
+// update applies change to a follower's state. It ignores requests without entries and requests of earlier terms.
 func (s *storeTimes) update(id raft.ServerID, req *raft.AppendEntriesRequest, change func(storing) storing) {
 	if len(req.Entries) == 0 {
 		return
@@ -66,8 +67,9 @@ func (s *storeTimes) acked(id raft.ServerID, req *raft.AppendEntriesRequest, sen
 	})
 }
 
-// StoreTimes returns for how long a follower has lacked entries of a term without acknowledging any, and how long its latest
-// ones took if that was recently. Either may be 0. The network's round trip is not included.
+// StoreTimes estimates a follower's disk latency in a term. current is how long the follower has been missing entries
+// without acknowledging any. previous is how long its last acknowledgement took, if that was recent. Both exclude the
+// network round trip, and either may be 0.
 func (t *Transport) StoreTimes(id raft.ServerID, term uint64) (current, previous time.Duration) {
 	t.stores.mu.Lock()
 	f := t.stores.followers[id]

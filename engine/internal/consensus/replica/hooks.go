@@ -23,7 +23,7 @@ type Observer interface {
 	Restored()
 }
 
-// hooks are constant from Start on.
+// hooks holds the callbacks of the features and the observer. They do not change after Start.
 type hooks struct {
 	features []feature.Hooks
 	admit    []func(cmd []byte) ([]byte, *kv.Result, error)

@@ -12,7 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// smallLoad is the size up to which a leader accepts any load command. Without keep-alives a waiting load would expire.
+// smallLoad is the size up to which a leader never defers a load command. This lets keep-alives through, without which a
+// deferred restore would expire.
 const smallLoad = 1 << 10
 
 // Serve implements forward.Handler.
@@ -75,7 +76,7 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		case err != nil:
 			to.Send(&forward.Reply{Outcome: forward.Refused, Text: err.Error()})
 		case refusal != nil:
-			refusal.Code = kv.CodeDelayed // not from the log, so an earlier attempt may have had another result
+			refusal.Code = kv.CodeDelayed // this refusal bypasses the log, so an earlier attempt may have had a different result
 			to.Send(&forward.Reply{Outcome: forward.OK, Result: *refusal})
 		default:
 			cmd = admitted
@@ -91,8 +92,8 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 	}
 }
 
-// read serves a query on a leader that is allowed to. For a list it only opens a scan, which the requester reads, so that a
-// goroutine with other requests to serve is not delayed.
+// read serves a query. The caller has checked that this leader may serve reads. For a list, read only opens a scan and
+// leaves the iteration to the requester, so that a long list does not delay other requests.
 func (r *Replica) read(q kv.Query) *forward.Reply {
 	for i := range r.hooks.features {
 		if admit := r.hooks.features[i].AdmitRead; admit != nil {
@@ -107,8 +108,8 @@ func (r *Replica) read(q kv.Query) *forward.Reply {
 	return &forward.Reply{Outcome: forward.OK, Scan: r.machine.Scan(q)}
 }
 
-// refusesLoad reports whether the leader defers a part of a restore. The side disk has little capacity, and client writes
-// are more urgent.
+// refusesLoad reports whether the leader defers a part of a restore because its log has failed over. The side disk has
+// little capacity, and client writes are more urgent.
 func (r *Replica) refusesLoad(cmd []byte) bool {
 	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && !r.opts.Log.OnSideSince().IsZero()
 }

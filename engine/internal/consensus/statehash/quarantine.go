@@ -100,9 +100,9 @@ func (c *Checker) LoadQuarantine(id string) (bool, error) {
 	return true, nil
 }
 
-// stoppedAt returns the index of an entry before the marker that raised the format level beyond what the quarantine's author
-// supports, or 0. The author's state machine had stopped there, so its hash says nothing about the server's data. 0.2.0
-// hashes such a state while it exits.
+// stoppedAt detects an unfounded quarantine. It searches the log before the marker for an entry that raised the format
+// level beyond what the quarantining version supported, and returns its index, or 0. That version's state machine had
+// stopped at this entry, so its hash is no evidence of divergence. Version 0.2.0 hashes such a state while it exits.
 func stoppedAt(log raft.LogStore, q *divergence.Quarantine) uint64 {
 	supported := cmp.Or(q.SupportedLevel, kv.Level7)
 	if supported >= kv.LatestLevel() {

@@ -19,7 +19,7 @@ type DirRenamer interface {
 	RenameDir(from, to string) error
 }
 
-// A ClosedLog is the place of a log that is not open.
+// A ClosedLog is the location of a log that is not open.
 type ClosedLog struct {
 	Partition string
 	Dir       string // of the partition
@@ -27,10 +27,10 @@ type ClosedLog struct {
 	Identity  store.Identity
 
 	disks    Disks
-	journals []string // the directories that its journals may have
+	journals []string // the directories in which it may have journals
 }
 
-// ClosedLog returns the place of the log of the i-th store, which must not be open.
+// ClosedLog returns the location of the i-th store's log, which must not be open.
 func (set *Set) ClosedLog(i int) ClosedLog {
 	st, name := set.stores[i], store.PartitionName(i)
 	l := ClosedLog{Partition: name, Dir: filepath.Join(st.cfg.Path, "raft", name), StorePath: st.cfg.Path, Identity: st.id, disks: set.cfg.Disks}
@@ -55,10 +55,11 @@ func (l ClosedLog) QuerySize() (total, free int64) {
 	return total, free
 }
 
-// SetAside durably renames the log's journals by appending a suffix, and then its directory to a path on the same disk.
-// The store then has a lost log. After a crash the directory is either moved, or in place and possibly without its journals.
+// SetAside durably moves the log out of the way, after which the store treats it as lost. It first appends journalSuffix
+// to the names of the journals, and then moves the log's directory to a path on the same disk. A crash in between leaves
+// the directory in place, possibly without its journals.
 func (l ClosedLog) SetAside(to, journalSuffix string) error {
-	if err := store.MarkBootstrapped(l.StorePath, l.Partition); err != nil { // the empty log must not pass for a new one
+	if err := store.MarkBootstrapped(l.StorePath, l.Partition); err != nil { // the empty log must not be mistaken for that of a new server
 		return err
 	}
 	rename := renameDir

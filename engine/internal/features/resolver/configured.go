@@ -19,13 +19,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// A server enforces the acl block of its configuration from its start. It also writes the block to the cluster's state,
-// with ordinary commands, so that it holds on every other node.
+// A server enforces the acl block of its configuration as soon as it starts. It also writes the block to the cluster's
+// state with ordinary commands, so that all other nodes enforce it too.
 
 const (
 	replicateInterval = 250 * time.Millisecond
-	// initialPrefix and the hash of a secret name the record that the initial management token was created. The record
-	// keeps a deleted token from being created again. Older versions ignore it.
+	// initialPrefix, followed by the hash of a secret, names the record that marks the initial management token as
+	// created. The record keeps a deleted token from being created again. Older versions ignore it.
 	initialPrefix = "initial-management/"
 )
 

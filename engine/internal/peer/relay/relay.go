@@ -37,7 +37,7 @@ type Relay struct {
 	Context context.Context
 	// Servers returns host:port of the targets, in order of preference. The relay does not modify the slice.
 	Servers func() []string
-	// Transport connects to them, by Scheme, which is http by default.
+	// Transport connects to the servers. Scheme is their URL scheme, http by default.
 	Transport http.RoundTripper
 	Scheme    string
 	// Probes, if set, replaces Transport for probes, so that they do not wait for a connection behind a burst of requests.
@@ -45,7 +45,8 @@ type Relay struct {
 	Probes http.RoundTripper
 	// Window is how long a request waits for a server that can serve it.
 	Window time.Duration
-	// Traits says which writes may be retried, and which requests have no time limit. If it is nil, there are none.
+	// Traits reports which writes may be retried, and which requests have no time limit. If it is nil, no request has
+	// either trait.
 	Traits trait.Lookup
 	// Number adds a header with the number of a write; done reports that the write will not be sent again. If Number is nil or ok is
 	// false, the write is sent once.

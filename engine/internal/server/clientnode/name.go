@@ -20,9 +20,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// Two nodes with one name share their entries in the catalog, and each would remove the other's services. Their IDs do
-// not tell them apart, because a clone has the same. Their addresses do: a name belongs to the address at which gossip
-// knows it, until that member fails or leaves.
+// Two nodes with the same name would share their catalog entries, and each would remove the other's services. A cloned
+// machine also has the same node ID, so nodes are distinguished by address. A name belongs to the address that gossip has
+// for it, until that member fails or leaves.
 
 // nameTaken is the error of a node whose name belongs to a live node at another address.
 type nameTaken struct{ name, address string }
@@ -34,7 +34,8 @@ func (e *nameTaken) Error() string {
 // claimEvery is how often a node checks whether its name has become free.
 const claimEvery = 2 * time.Second
 
-// joinGossip starts gossip once no live member has this node's name. Until then even its leave would count against that one.
+// joinGossip starts gossip once no live member has this node's name. If it joined earlier and then left, the cluster would
+// mark the other member as having left.
 func (c *Client) joinGossip(seed string) {
 	for logged := false; !c.claimName(seed); logged = true {
 		if !logged {
@@ -75,8 +76,8 @@ func (c *Client) claimName(seed string) bool {
 	return c.taken.Load() == nil
 }
 
-// ownsEntry returns an error unless the leader has written a node's catalog entry for this node. It stops a node that
-// returns after another one has taken over its name.
+// ownsEntry returns an error unless a catalog entry has this node's address and ID. This stops a node that comes back
+// after another node has taken its name.
 func (c *Client) ownsEntry(entry *api.Node) error {
 	host, _ := contract.SplitAddress(c.cfg.AdvertiseAddress)
 	if !sameHost(entry.Address, host) || !strings.EqualFold(entry.ID, c.cfg.NodeID) {

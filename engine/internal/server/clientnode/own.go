@@ -21,8 +21,8 @@ type ownRequests struct {
 
 type tokenKey struct{}
 
-// withToken adds a token to the node's own requests. The servers take its identity from its certificate, and use the
-// token only for the permissions on services.
+// withToken adds a token to the node's own requests. The servers identify the node by its certificate, and use the token
+// only for permissions on services.
 func withToken(ctx context.Context, secret string) context.Context {
 	return context.WithValue(ctx, tokenKey{}, secret)
 }

@@ -22,7 +22,7 @@ func (a *Agent) compareLocked(l *Listing) {
 			a.mu.pending[k] = &record{version: a.mu.clock, service: service}
 		}
 	}
-	equal := func(k key) { // a rejected write has become unnecessary
+	equal := func(k key) { // the catalog already matches, so a rejected write need not be retried
 		if r := a.mu.pending[k]; r != nil && r.settled == r.version && rejected(r.err) {
 			delete(a.mu.pending, k)
 		}

@@ -95,7 +95,7 @@ func (a *Agent) endRound(err error) bool {
 func (a *Agent) round(full bool) (failure error) {
 	a.mu.Lock()
 	if r := a.mu.pending[nodeKey]; r != nil && r.settled < r.version {
-		full = true // it is written with the rest of the node's entry
+		full = true // writing the node's metadata requires its current catalog entry
 	}
 	a.mu.Unlock()
 	var listing Listing
@@ -121,7 +121,7 @@ func (a *Agent) round(full bool) (failure error) {
 	return failure
 }
 
-// own reads the node's entries. If the catalog rejects the node, that is the result for all pending ones.
+// own reads the node's entries from the catalog. If the catalog rejects the read, all pending entries get that error.
 func (a *Agent) own() (Listing, error) {
 	ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
 	defer cancel()
@@ -147,13 +147,13 @@ type write struct {
 // A batch identifies the entries that can share a registration.
 type batch struct{ service, token string }
 
-// planLocked orders the writes so that no service is without its checks in between: it removes services, writes each
-// service together with its checks, including rejected ones, and then removes checks. Only a check with a token of its own
-// is written separately.
+// planLocked orders the writes so that the catalog never has a service without its checks. It first removes services, then
+// writes each service together with its checks (including rejected ones), and finally removes checks. A check is written
+// separately only if it has its own token.
 func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 	var removedServices, registrations, removedChecks []write
-	removed, open := map[string]int{}, map[batch]int{} // indexes into the first two
-	written := map[string]bool{}                       // services
+	removed, open := map[string]int{}, map[batch]int{} // indexes into removedServices and registrations
+	written := map[string]bool{}                       // IDs of the services in registrations
 	for _, k := range slices.SortedFunc(maps.Keys(a.mu.pending), key.compare) {
 		r := a.mu.pending[k]
 		if r.settled == r.version && !retry && !written[r.service] {
@@ -181,7 +181,7 @@ func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 			registrations[i].register.Checks = append(registrations[i].register.Checks, a.healthLocked(c))
 			registrations[i].versions[k] = r.version
 		default:
-			if i, ok := removed[r.service]; ok { // it goes with its service
+			if i, ok := removed[r.service]; ok { // removing a service also removes its checks
 				removedServices[i].versions[k] = r.version
 			} else if _, reused := sameIn(a.mu.checks, k.id); reused {
 				a.settleLocked(k, r.version, nil)
@@ -194,8 +194,8 @@ func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 	return slices.Concat(removedServices, registrations, removedChecks)
 }
 
-// send executes a write. If it has several entries and is rejected, they are written separately: the status of a check
-// that the catalog already has must stay current.
+// send executes a write. If the catalog rejects a write with several entries, send retries each entry separately, so that
+// one bad entry does not block status updates of the other checks.
 func (a *Agent) send(w *write) error {
 	err := a.call(w)
 	if w.register == nil || len(w.versions) == 1 || !rejected(err) {

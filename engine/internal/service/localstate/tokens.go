@@ -94,8 +94,8 @@ func (a *Agent) retryLocked(k key) {
 	}
 }
 
-// audit finds the entries whose tokens do not permit their next change, until the agent is closed. The servers check a token
-// only when an entry is written, which for a healthy service may be months after the token has expired.
+// audit runs until the agent is closed, and looks for entries whose tokens would not permit another write. The servers
+// check a token only when an entry is written. For a healthy service, that may be months after the token has expired.
 func (a *Agent) audit() {
 	for wait := patience; retry.Sleep(a.ctx, wait); {
 		found, err := a.findUnpermitted()
@@ -187,7 +187,7 @@ func (a *Agent) tokenProblemLocked() *api.Problem {
 		reasons = append(reasons, fmt.Sprintf("%v, with %s: %v", k, cmp.Or(d.token.source, "no token"), d.err))
 	}
 	p := &api.Problem{Why: Summarize(reasons), Next: TokenRemedy}
-	switch { // without ACLs the audit finds nothing, so refused is true
+	switch { // without ACLs the audit finds nothing, so every denial comes from the servers and the first case applies
 	case refused || a.cfg.ACLs.Enforcement() == acl.Enforced:
 		p.Kind, p.What = string(health.Services), fmt.Sprintf("the servers refuse the tokens of %d of this node's services and checks", len(denied))
 		p.Next += " Until then, these entries can fail or be deregistered, but cannot be added or recover."

@@ -61,7 +61,7 @@ type DB struct {
 	states atomic.Pointer[states]
 }
 
-// states are what a reader can find. bbolt shows a commit to readers before it is durable.
+// states holds the two states that a reader may see, because bbolt shows a commit to readers before it is durable.
 type states struct{ durable, committing *state }
 
 // Create atomically and durably creates an empty database at path, by way of the file temp.
@@ -157,7 +157,7 @@ func (db *DB) verify(inspect func(*View) error) error {
 	return s.checkFreelist()
 }
 
-// reopenForWriting leaves the database with a manifest of its last transaction.
+// reopenForWriting reopens the database in read-write mode, and writes a manifest if its last transaction has none.
 func (db *DB) reopenForWriting(noFreelistSync bool) error {
 	if err := db.bolt.Close(); err != nil {
 		return err

@@ -69,8 +69,8 @@ func (db *DB) lostCommit(found, want uint64) error {
 	return db.corrupt("its meta pages end with transaction %d, but %d was committed", found, want)
 }
 
-// checkAnyMeta precedes a read transaction: if neither meta page is valid, bbolt panics while it holds its locks. One may
-// be invalid because a commit is writing it.
+// checkAnyMeta checks that at least one meta page is valid. It must precede a read transaction, because bbolt otherwise
+// panics while it holds its locks. One page may be invalid because a commit is writing it.
 //
 // It reads both pages, which bbolt then accesses through its mapping. A stalled disk thus blocks a system call instead of
 // a page fault, which would stop the whole process at the next garbage collection.
@@ -92,8 +92,8 @@ func (db *DB) checkAnyMeta() error {
 	return db.confirm(check)
 }
 
-// confirm repeats a check of the meta pages that found damage, while no commit can write them. The caller must not be in a
-// read transaction, for which a commit may wait.
+// confirm runs a check of the meta pages. If it finds damage, confirm repeats it with commits blocked, to rule out a
+// concurrent write. The caller must not be in a read transaction, because a commit may wait for that.
 func (db *DB) confirm(check func() error) error {
 	if err := check(); !errors.Is(err, vfs.ErrCorrupt) {
 		return err
@@ -127,8 +127,8 @@ func (db *DB) Scrub() (int, error) {
 	})
 }
 
-// ScrubView is like View, but reads the disk rather than the page cache. It returns how many bytes it read, and read
-// can ask for that number so far.
+// ScrubView is like View, but bypasses the page cache, and returns the number of bytes read. The callback can get the
+// running total from bytes.
 func (db *DB) ScrubView(read func(v *View, bytes func() int) error) (int, error) {
 	return db.uncached(func(c *counter) error {
 		return db.pinned(c, func(s *snapshot, st *state) error {

@@ -37,7 +37,7 @@ type Process struct {
 
 var errStopping = errors.New("the process is stopping")
 
-// restartPause equals the host agent's initial restart delay.
+// restartPause is the delay before an exited process is restarted.
 const restartPause = time.Second
 
 // Start starts a process. If keep is set, the process is restarted when it exits, as under a host agent. An engine

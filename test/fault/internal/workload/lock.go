@@ -46,7 +46,7 @@ type lockRound struct {
 	delay        time.Duration
 	validUntil   time.Duration // the earliest time at which the session may be invalid
 	gone         *op           // the first response that reported the session as invalid
-	invalidated  bool          // nothing more is needed for the key to become available
+	invalidated  bool          // the session is invalid or will expire, so the key becomes available
 	wins         records[lockWin]
 }
 
@@ -124,7 +124,7 @@ func (w *locks) acquire(how invalidation, delay time.Duration) *lockRound {
 	r := &lockRound{key: e.prefix + "lock/" + id, checkID: id, how: how, delay: delay, validUntil: never}
 	s := api.SessionOptions{LockDelay: delay, DeleteKeys: e.oneIn(3), Partition: w.partition}
 	if e.oldLevel.Load() {
-		r.delay = 0 // not guaranteed
+		r.delay = 0 // the lock delay is not guaranteed at an old format level
 	}
 	var also []allowedError
 	switch how {

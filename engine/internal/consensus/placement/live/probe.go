@@ -24,9 +24,9 @@ const (
 	maxRedial = 16 * time.Second
 	// idleTimeout is how long an accepted connection waits for the next request.
 	idleTimeout = 30 * time.Second
-	// The kernel's smoothed round-trip time moves by an eighth of a change per packet. A probe that exceeds it by
-	// laggingBy is therefore repeated immediately, up to maxRepeats times in a row. A busy process only causes a few
-	// more probes.
+	// The kernel's smoothed round-trip time lags, because each packet moves it by only an eighth of a change. A probe that
+	// takes laggingBy longer than that estimate is therefore repeated immediately, up to maxRepeats times in a row. If the
+	// cause was a busy process instead, the only cost is a few extra probes.
 	laggingBy  = 50 * time.Millisecond
 	maxRepeats = 7
 )
@@ -134,8 +134,8 @@ type roundTrip struct {
 	network time.Duration
 }
 
-// repeats returns the number of the next immediate repetition, or 0 if no repetition is needed. done is the number of
-// this one.
+// repeats returns done+1 if the probe should be repeated immediately, and 0 otherwise. done is the number of repetitions
+// so far.
 func (r roundTrip) repeats(done int) int {
 	if done == maxRepeats || r.elapsed < r.network+laggingBy {
 		return 0
