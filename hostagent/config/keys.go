@@ -33,7 +33,7 @@ var effectiveWithoutField = []string{
 	"tls_min_version", "tls.defaults.tls_min_version", "tls.https.tls_min_version", "tls.internal_rpc.tls_min_version",
 }
 
-// fieldKeys returns the keys of the fields of a type, which is that of the given key.
+// fieldKeys returns the keys of a type's fields, nested under the given key.
 func fieldKeys(t reflect.Type, key string) (all []string) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()

@@ -25,7 +25,7 @@ type option struct {
 }
 
 var (
-	// allOptions has each block before its keys.
+	// allOptions lists every option. A block comes before the keys in it.
 	allOptions = optionsOf(reflect.TypeFor[agentapi.Options](), "", nil)
 	// plainOptions are the options that the engine reads and File has no field for.
 	plainOptions = slices.DeleteFunc(slices.Clone(allOptions), func(o option) bool {
@@ -61,7 +61,7 @@ func isBlock(f reflect.StructField) bool {
 
 func isForServers(f reflect.StructField) bool { return f.Tag.Get("on") == "servers" }
 
-// copyPlainOptions sets the plain options of to, and leaves its others unchanged.
+// copyPlainOptions copies the plain options, and leaves the destination's other options unchanged.
 func copyPlainOptions(to *agentapi.Options, from agentapi.Options) {
 	for _, o := range plainOptions {
 		reflect.ValueOf(to).Elem().FieldByIndex(o.index).Set(reflect.ValueOf(from).FieldByIndex(o.index))

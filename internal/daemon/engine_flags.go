@@ -23,7 +23,8 @@ const (
 	pairs                   // a block with all KEY:VALUE
 )
 
-// consulFlags are the flags of "consul agent" and the keys that they set. One without usage has no effect, and is not in the help.
+// consulFlags are the flags of "consul agent" and the keys that they set. A flag without a usage text has no effect, and
+// is omitted from the help.
 var consulFlags = []struct {
 	name, key string
 	kind      flagKind

@@ -82,7 +82,7 @@ func StartTime(prefix, name string) (begun time.Time, ok bool) {
 
 // Errors of Candidates, wrapped.
 var (
-	// ErrNoArchive means that no name is that of a scheduled backup.
+	// ErrNoArchive means that none of the names belongs to a scheduled backup.
 	ErrNoArchive = errors.New("no backup was found")
 	// ErrSeveralClusters means that the backups are of more than one cluster or bootstrap.
 	ErrSeveralClusters = errors.New("the backups belong to several clusters")

@@ -33,7 +33,8 @@ func caCopies(spec *agentapi.Spec) []*pki.Keyring {
 	return all
 }
 
-// RecoverCA imports the CA from a data disk if the node has none. The caller has the turn and has mounted the disks.
+// RecoverCA imports the CA from a data disk if the node has none. The caller holds the agent's turn semaphore and has
+// mounted the disks.
 func (m *Manager) RecoverCA(spec *agentapi.Spec) []agentapi.Problem {
 	copies := caCopies(spec)
 	if len(copies) == 0 {
@@ -69,7 +70,8 @@ func (m *Manager) RecoverCA(spec *agentapi.Spec) []agentapi.Problem {
 	return nil
 }
 
-// CopyCA updates the copies of the CA on the data disks. The caller has the turn and has mounted the disks.
+// CopyCA updates the copies of the CA on the data disks. The caller holds the agent's turn semaphore and has mounted the
+// disks.
 func (m *Manager) CopyCA(spec *agentapi.Spec) error {
 	copies := caCopies(spec)
 	if len(copies) == 0 {
@@ -89,7 +91,8 @@ func (m *Manager) CopyCA(spec *agentapi.Spec) error {
 }
 
 // recopyCA updates the copies after the CA was changed, and reports whether a convergence has to retry that.
-// It writes only to disks that are mounted and that the last convergence copied to. The caller has the turn.
+// It writes only to disks that are mounted and that the last convergence copied to. The caller holds the agent's turn
+// semaphore.
 func (m *Manager) recopyCA() (retry bool) {
 	spec := m.host.Spec()
 	m.mu.Lock()

@@ -157,7 +157,7 @@ func expiringCA(p *agentapi.PKI, now time.Time) []agentapi.Problem {
 		At: end.Add(-caWarning), Beside: true, Kind: string(health.Certificate)}}
 }
 
-// exposedCA advises a rotation for as long as a client node trusts a CA whose key it had.
+// exposedCA recommends a rotation while a client node still trusts a CA whose private key it once had.
 func exposedCA(p *agentapi.PKI, since time.Time) []agentapi.Problem {
 	if p == nil || !p.Exposed {
 		return nil

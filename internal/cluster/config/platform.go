@@ -76,7 +76,7 @@ func (v *validator) checkPlatformOf(at, key string) {
 
 // checkNodes checks the names of the nodes, and what each needs for its role and its platform.
 func (v *validator) checkNodes() {
-	var names []string // of the nodes whose attributes are known to be set or not
+	var names []string // the nodes for which it is known which attributes are set
 	for _, name := range slices.Sorted(maps.Keys(v.Nodes)) {
 		at := "nodes." + name
 		if p := nodeName(name); p != nil {

@@ -155,7 +155,8 @@ func sideDiskSize(value string) *problem.Error {
 		Next: fmt.Sprintf("Set it to %d or more, or omit it.", spec.MinSideDiskGB)}
 }
 
-// absolutePath can fail only in Terraform, except for the root directory: a file's reader resolves its paths.
+// absolutePath requires a clean absolute path other than the root directory. Only Terraform passes relative or unclean
+// paths, because the paths of a cluster file are resolved when it is read.
 func absolutePath(value string) *problem.Error {
 	why := ""
 	switch {

@@ -100,8 +100,8 @@ func (n Node) health(role health.Role) health.Node {
 	return h
 }
 
-// hostFinding converts an agent's problem. One that has no kind and does not hinder the engine is advice, such as a
-// slow side disk. That includes what released agents repeat from the engine's report in their own words.
+// hostFinding converts an agent's problem. A problem that has no kind and does not hinder the engine, such as a slow side
+// disk, becomes advice. So do the problems that released agents repeat from the engine's report.
 func hostFinding(p agentapi.Problem, running bool) health.Finding {
 	f := health.Finding{Kind: health.KindOf(p.Kind), Severity: health.Warning, Summary: p.What, Detail: p.Why, Remedy: p.Next}
 	f.Transient = p.Passing || running && !p.Beside

@@ -27,9 +27,9 @@ type Update struct {
 	// Known is the last observed state of the nodes, and Created is true for those that have been created.
 	Known   map[string]Known
 	Created map[string]bool
-	// Recorded is the baseline of Terraform's last refresh. The operations then start from it instead of the new
-	// observation, because Terraform plans again during the apply and requires the same result. The refresh has also
-	// shown the observation's warnings. Recorded is nil for a caller without a state.
+	// Recorded is the baseline of Terraform's last refresh, or nil for a caller without a state. If it is set, the
+	// operations are computed from it instead of the new observation, because Terraform plans again during the apply and
+	// requires the same result. The observation's warnings are omitted, because the refresh has shown them.
 	Recorded *Baseline
 	// Replanning is set for Terraform's second plan, which shows no warnings and so skips the observations that they need.
 	Replanning bool
@@ -187,7 +187,8 @@ func (u Update) baseline(seen Observation) Baseline {
 		}
 		return b
 	}
-	// The record is relative to the old configuration, so its cloud steps and binary are replaced where the new one differs.
+	// The baseline was recorded for the old configuration. Replace its cloud steps and its binary if the new configuration
+	// changes them.
 	b := u.Recorded.Reconfigure(Reconfigured(u.Old, u.Want), seen.Platform)
 	if u.Want.Binary != u.Old.Binary || b.Binary == "" {
 		b.Binary = seen.Binary
@@ -201,8 +202,8 @@ func (u Update) NeedsNodes() bool {
 	return u.Recorded == nil || Converts(u.Want, u.Known) || namesStore || !u.Replanning && MirrorsWrites(u.Want)
 }
 
-// NeedsDryRun reports whether the plan depends on what the agents would do with their new specs. A refresh has already
-// recorded that for the old ones.
+// NeedsDryRun reports whether the plan depends on what the agents would do with their new specs. For unchanged specs, the
+// refresh has already recorded that.
 func (u Update) NeedsDryRun() bool {
 	changed := u.SecretsChanged || !reflect.DeepEqual(machineSettings(u.Old), machineSettings(u.Want))
 	return u.Want.Location.Remote() && (u.Recorded == nil || changed && !u.Replanning)

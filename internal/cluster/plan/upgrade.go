@@ -78,8 +78,8 @@ func SupportOf(a agentapi.Agent) build.Support {
 	return build.Release010
 }
 
-// CheckBinary returns why a binary must not replace that of an existing cluster, or nil. One that is older than an
-// installed binary needs evidence that the cluster uses nothing that it lacks.
+// CheckBinary returns why a binary must not be installed on an existing cluster, or nil. A downgrade requires evidence
+// that the cluster uses no feature that the older binary lacks.
 func CheckBinary(binary build.Support, want spec.Cluster, f Formats) *problem.Error {
 	lacks := lackedBy(binary, want)
 	if level := f.level(); level > binary.Level {

@@ -73,8 +73,8 @@ func levels(ctx context.Context, p platform.Platform, nodes observe.Nodes) map[s
 	return all
 }
 
-// checkNewBinary returns why the binary at path cannot run a new cluster, or nil. One that is not recognized puts no
-// data at risk.
+// checkNewBinary returns why the binary at path cannot run a new cluster, or nil. It accepts an unrecognized binary,
+// because a new cluster has no data to lose.
 func checkNewBinary(want spec.Cluster, path string) *problem.Error {
 	support, err := build.Inspect(path)
 	if err != nil {

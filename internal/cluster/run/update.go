@@ -27,8 +27,9 @@ type Target struct {
 	Secrets agentapi.Secrets
 }
 
-// ObserveUpdate adds what plan.Compute needs for u to seen, which has the machines and nodes that the caller has
-// observed already. It changes nothing, and stops as soon as the update is certain to be refused.
+// ObserveUpdate completes seen with everything that plan.Compute needs for u. The caller has already stored the machines
+// and nodes in seen. ObserveUpdate changes nothing in the cluster, and stops as soon as the update is certain to be
+// refused.
 func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Observation) plan.Observation {
 	refused := func() bool { return len(u.Refusals(seen).Errors) > 0 }
 	if t.Location != nil && seen.Nodes == nil && u.NeedsNodes() {

@@ -32,7 +32,7 @@ func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }
 func (b *testbed) totals() costs {
 	all := costs{}
 	for _, n := range b.nodes() {
-		cpu, _ := n.CPU() // exited reports a node that has exited
+		cpu, _ := n.CPU() // testbed.exited reports a node that has exited
 		all[n] = cost{milliseconds(cpu), float64(n.Written())}
 	}
 	return all
@@ -149,7 +149,7 @@ func (b *testbed) rest(ctx context.Context) error {
 // memory returns the highest resident and peak memory among nodes, in megabytes.
 func memory(nodes ...*node) (resident, peak float64) {
 	for _, n := range nodes {
-		u, _ := process.Total(n.Process) // exited reports a node that has exited
+		u, _ := process.Total(n.Process) // testbed.exited reports a node that has exited
 		resident, peak = max(resident, float64(u.Resident)/1e6), max(peak, float64(u.Peak)/1e6)
 	}
 	return resident, peak

@@ -19,8 +19,8 @@ var (
 	answeredCached   = figure{"HTTP with ?cached answered", percent}
 )
 
-// outage pauses all servers, and repeats at client nodes the requests that these have just answered. A request that
-// fails lowers a figure, and only a wrong response is an error. Elections are not counted.
+// outage pauses all servers, and then repeats requests that the client nodes have just served. A failed request only
+// lowers the measured result, but a wrong response is an error. Elections are not counted.
 func outage(ctx context.Context, t *trial) error {
 	s := t.size.small(1)
 	parse := s.instances(anyNode)

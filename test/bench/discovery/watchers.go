@@ -114,8 +114,8 @@ func (w *watcher) poll(ctx context.Context, index *uint64) error {
 	})
 }
 
-// await returns when the last watcher received the state that want returns for it. After the timeout, it returns the
-// current time and an error.
+// await waits until each watcher i has received the state want(i), and returns the time at which the last one did. After
+// the timeout, it returns the current time and an error.
 func (ws *watchers) await(ctx context.Context, want func(i int) int) (last time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, ws.timeout)
 	defer cancel()

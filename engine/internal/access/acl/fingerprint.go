@@ -10,7 +10,8 @@ import (
 )
 
 // Fingerprint identifies which names of a resource the identity may read. Identities with equal fingerprints may read the
-// same names, so they can share a result. It is empty for an identity that may read every name. r must have names.
+// same names, so they can share a result. It is empty for an identity that may read every name. r must be a resource whose
+// rules apply to names, such as nodes or services.
 func (i *Identity) Fingerprint(r Resource) string {
 	if i.MayAll(r, "", Read) {
 		return ""
@@ -21,7 +22,7 @@ func (i *Identity) Fingerprint(r Resource) string {
 		b = append(binary.AppendUvarint(append(b, kind, byte(a)), uint64(len(name))), name...)
 		return false
 	}
-	rules := i.rules.spelled[r] // they determine the folded ones
+	rules := i.rules.spelled[r] // the case-folded rules are derived from these
 	kind = 'e'
 	rules.exact.Root().Walk(add)
 	kind = 'p'

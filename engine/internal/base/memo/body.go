@@ -19,7 +19,7 @@ const (
 	chunkBytes = 64 << 10
 	// unpacedBytes is the size up to which a body is sent without queueing. It fits one TLS record.
 	unpacedBytes = 16 << 10
-	// blockedAfter is the time after which a write is taken to wait for the network, and not to use a core.
+	// blockedAfter is how long a write may take before it is assumed to be waiting for the network, not using a core.
 	blockedAfter = time.Millisecond
 	sliceBytes   = 24
 )
@@ -143,12 +143,13 @@ func (c *Cache) Gzip(ctx context.Context, b *Body) (*Body, error) {
 	return compressed, nil
 }
 
-// Send writes a body. Large bodies take turns, because thousands of goroutines that encrypt and copy would delay every other
-// goroutine by seconds. A reader that does not keep up loses its turn, and receives the rest at its own pace.
+// Send writes a body. It limits how many large bodies are written concurrently, because thousands of goroutines that
+// encrypt and copy would delay every other goroutine by seconds. If a write blocks on a slow reader, Send releases its
+// slot and writes the rest without one.
 func (c *Cache) Send(w io.Writer, b *Body) error {
-	var turn *time.Timer // leaves the gate when it fires; nil without a turn
+	var turn *time.Timer // releases the slot when it fires; nil if no slot is held
 	if c != nil && b.length > unpacedBytes {
-		c.sending <- struct{}{} // every turn is short, whatever its reader does
+		c.sending <- struct{}{} // needs no timeout, because a slow reader cannot keep a slot
 		turn = time.AfterFunc(blockedAfter, c.sending.leave)
 		defer func() {
 			if turn != nil && turn.Stop() {

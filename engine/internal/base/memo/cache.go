@@ -66,7 +66,7 @@ type Cache struct {
 		sync.Mutex
 		entries map[entryKey]*entry // Invariant: each has a value or a flight.
 		used    list.List           // the entries with a value, most recently used first
-		bytes   int                 // their sum
+		bytes   int                 // the total size of those entries
 	}
 }
 

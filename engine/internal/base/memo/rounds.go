@@ -30,8 +30,8 @@ type round[T any] struct {
 	err      error
 }
 
-// Do returns the result of call, or of an equivalent one by another caller. call must stop when ctx is done; another caller
-// then repeats it.
+// Do returns the result of call, or of an equivalent call by another caller. call must return when ctx is done. One of the
+// waiting callers then runs its own call instead.
 func (r *Rounds[T]) Do(ctx context.Context, call func() (T, error)) (T, error) {
 	for {
 		r.mu.Lock()

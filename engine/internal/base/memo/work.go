@@ -8,10 +8,10 @@ import "context"
 // freeBytes is how much JSON a read may process without queueing. Decoding it takes about half a millisecond.
 const freeBytes = 32 << 10
 
-// A gate has one element per goroutine that has entered, and is never closed. Goroutines enter in the order of arrival.
+// A gate is a semaphore that admits goroutines in the order of arrival. It is never closed.
 type gate chan struct{}
 
-// enter waits for a place. It reports to waits, which may be nil, if none is free.
+// enter acquires a slot. If it has to wait, it increments waits, which may be nil.
 func (g gate) enter(ctx context.Context, waits Counter) error {
 	select {
 	case g <- struct{}{}:

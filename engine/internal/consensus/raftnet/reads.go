@@ -55,8 +55,8 @@ func (t *Transport) confirmed(term uint64, since time.Time) bool {
 	return t.raft.Load().CurrentTerm() == term && !t.lease.since(term, time.Now()).Before(since)
 }
 
-// pingNearest sends a heartbeat to the nearest followers, and reports whether all responded in time. One that did not is
-// ranked last until it has responded to raft's heartbeats for a while.
+// pingNearest sends a heartbeat to the nearest followers, and reports whether all responded in time. A follower that did
+// not is ranked last until it has responded to raft's heartbeats for a while.
 func (t *Transport) pingNearest(term uint64) bool {
 	near := t.trips.nearest(t.lease.self, t.lease.voters())
 	responses := make(chan raft.ServerID, len(near)) // buffered: the receiver may have left

@@ -73,7 +73,7 @@ func (r *roundTrips) to(id raft.ServerID) time.Duration {
 	return min(r.followers[id].current, r.followers[id].previous)
 }
 
-// markSlow records that a follower did not respond. One without a measurement is ranked last anyway.
+// markSlow records that a follower did not respond. A follower without a measurement is ranked last anyway.
 func (r *roundTrips) markSlow(id raft.ServerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

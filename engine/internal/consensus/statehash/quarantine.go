@@ -70,8 +70,8 @@ func (c *Checker) saveState() error {
 	return err
 }
 
-// LoadQuarantine reports whether an earlier process quarantined the partition. A file that
-// does not parse counts as a quarantine. One that the log shows to be unfounded is lifted.
+// LoadQuarantine reports whether an earlier process quarantined the partition. A file that does not parse counts as a
+// quarantine. If the log shows that the quarantine is unfounded, LoadQuarantine lifts it.
 func (c *Checker) LoadQuarantine(id string) (bool, error) {
 	path := filepath.Join(c.r.Log().Dir, quarantineFile)
 	data, err := os.ReadFile(path)

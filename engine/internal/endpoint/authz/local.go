@@ -177,7 +177,7 @@ func (o Local) AddCheck(ctx context.Context, d servicedef.Check) error {
 	}))
 }
 
-// mayWriteCheck passes for an unknown check, so that the client gets 404 and registers it again.
+// mayWriteCheck allows a write to an unknown check, so that the client gets 404 and registers the check again.
 func (o Local) mayWriteCheck(has localstate.Owners, id string) error {
 	if !has.HasCheck(id) {
 		return nil

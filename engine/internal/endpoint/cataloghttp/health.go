@@ -113,7 +113,7 @@ func (e *Endpoints) HealthState(w http.ResponseWriter, r *http.Request, p *reque
 	return l.serve(e, w, r, p, c)
 }
 
-// namesOfCheck has the node's name as the check spells it.
+// namesOfCheck returns the names of a check's node and service. The node's name is spelled as in the check.
 func namesOfCheck(one kv.CheckRow) names {
 	return names{checkField(one.Check, "Node"), one.Service.Name()}
 }

@@ -40,7 +40,8 @@ const (
 
 // A listing describes a response that is a list of T.
 type listing[T any] struct {
-	// key identifies the results of rows and decode, together with version, the partition, ?tag and ?node-meta.
+	// key is the cache key for the results of rows and decode. It is combined with version, the partition, ?tag and
+	// ?node-meta.
 	key     string
 	version uint64
 	// rows yields the rows of the elements in the order of the response. Rows that an element does not depend on are zero.
@@ -51,7 +52,7 @@ type listing[T any] struct {
 	sight   sight
 }
 
-// An element is part of every version of a list in which its rows are unchanged.
+// An element is one item of a list. Successive versions of the list share it as long as its rows are unchanged.
 type element[T any] struct {
 	rows  kv.Instance
 	names names
@@ -62,8 +63,7 @@ type element[T any] struct {
 	value atomic.Pointer[T]
 }
 
-// identity returns rows that distinguish an element from the others of its list, whether that lists nodes, instances or
-// checks.
+// identity returns the rows that identify an element within its list. It works for lists of nodes, instances and checks.
 func identity(rows *kv.Instance) [3]kv.Row {
 	id := [3]kv.Row{rows.Node, rows.Service}
 	if len(rows.Checks) > 0 {

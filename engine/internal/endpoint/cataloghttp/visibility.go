@@ -18,7 +18,7 @@ import (
 // names are what a token must be allowed to read to see an entry. The service is empty for a node and its own checks.
 type names struct{ node, service string }
 
-// A sight is what a token sees of the entries that a request is about.
+// A sight describes which of a request's entries a token may see.
 type sight struct {
 	id *acl.Identity
 	// nodes and services are the fingerprints of the token's rules. They are empty if the rules hide none of the entries.
@@ -38,15 +38,17 @@ func (s sight) sees(n names) bool {
 	return (s.services == "" || n.service == "" || s.id.May(acl.Service, n.service, acl.Read)) && (s.nodes == "" || s.id.May(acl.Node, n.node, acl.Read))
 }
 
-// A scope is the entries that a request is about, before its parameters select among them. A response is marked as filtered
-// by ACLs if one of those is hidden, so that the mark does not reveal what a hidden entry contains.
+// A scope is the set of entries that a request covers before its parameters filter them. A response is marked as filtered
+// by ACLs if any entry of the scope is hidden. If the mark depended on the parameters, a client could use it to probe the
+// contents of hidden entries.
 type scope struct {
-	key     string // identifies all, together with version and the partition
+	key     string // the cache key of all; combined with version and the partition
 	version uint64
 	all     iter.Seq[names]
 }
 
-// within returns the sight of a scope, and marks the response if an entry is hidden.
+// within narrows the sight to a scope. If the token sees the whole scope, the result hides nothing. Otherwise within marks
+// the response as filtered.
 func (s sight) within(ctx context.Context, cache *memo.Cache, p *request.Params, c acl.View, of scope) (sight, error) {
 	if s.seesAll() {
 		return s, nil
@@ -87,7 +89,7 @@ func nodeScope(c kv.Catalog) scope {
 type members struct {
 	all       []names
 	spellings []string // of the service, usually one
-	version   uint64   // one at which all was the same. A change of health does not alter it.
+	version   uint64   // changes only when all does, so a change of health does not alter it
 }
 
 // serviceSight returns the sight of the service in the path. For a token that may read the service and every node, its cost

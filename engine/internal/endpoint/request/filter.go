@@ -71,7 +71,8 @@ func Select[K, T any](p *Params, all iter.Seq2[K, T], keep func(K, T)) error {
 	return nil
 }
 
-// Filtered returns the elements that ?filter selects by the fields of the response: ServiceMeta.version == "2".
+// Filtered returns the elements that match ?filter. A filter refers to fields of the response, as in ServiceMeta.version
+// == "2".
 func Filtered[T any](p *Params, all []T) ([]T, error) {
 	if p.Filter.Text == "" {
 		return all, nil

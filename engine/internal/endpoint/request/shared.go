@@ -26,8 +26,8 @@ func Format(p *Params, body *memo.Body) (*memo.Body, error) {
 	return memo.NewBody(bytes.Clone(indented.Bytes())), nil
 }
 
-// WriteBody responds with a JSON body that other requests may share. It compresses the body also for a relayed request,
-// because a server does that once, and a client node would do it for every response.
+// WriteBody responds with a JSON body that other requests may share. It compresses the body even for a relayed request:
+// the server compresses a shared body once, whereas the client node would do so for every response.
 func WriteBody(w http.ResponseWriter, r *http.Request, cache *memo.Cache, body *memo.Body) (err error) {
 	h := w.Header()
 	if body.Len() > compress.MinBytes && compress.Accepted(r) {

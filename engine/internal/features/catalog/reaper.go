@@ -13,7 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// reapAfter is how many settle times a node stays in the catalog without being a member. It is critical after the first.
+// reapAfter is how long a node that gossip does not know stays in the catalog, in multiples of gossip's SettleTime. The
+// node is marked critical after one SettleTime.
 const reapAfter = 3
 
 // reaper handles nodes that are in the catalog but unknown to gossip, which keeps failed members only in memory: nodes that died while
@@ -29,7 +30,7 @@ type absence struct {
 	next  time.Time // when it is to be marked or removed
 }
 
-// examine plans to mark or remove a node that gossip does not know, if its time has come.
+// examine plans to mark a node critical or to remove it, depending on how long it has been missing from gossip.
 func (r *reaper) examine(p *plan, now time.Time, key string, pool gossipView) {
 	catalog := p.state.Catalog()
 	passing := ClientRegistration(&gossip.Member{Status: gossip.Alive}, "").Check

@@ -19,7 +19,7 @@ const (
 	// nodesPerEntry is how many nodes are examined for one log entry. It bounds how long other writes wait behind the
 	// failure or removal of thousands of nodes.
 	nodesPerEntry = 64
-	// sweepPerTick is how many nodes are examined per tick although nothing is known to have changed.
+	// sweepPerTick is how many nodes each tick examines in addition to those that are known to have changed.
 	sweepPerTick = 10
 )
 
@@ -145,8 +145,8 @@ func (r *reconciler) left(node string) bool {
 	return slices.ContainsFunc(r.byKey[nodeKey(node)], func(m *gossip.Member) bool { return m.Name == node && m.Status == gossip.Left })
 }
 
-// tick queues the nodes that have changed in the catalog, and those that wait for something other than their own change.
-// It also queues a few others, so that a missed change is eventually repaired. It must follow observe.
+// tick queues the nodes that have changed in the catalog, the blocked and overdue nodes, and the servers. It also queues a
+// few others, so that a missed change is eventually repaired. It must be called after observe.
 func (r *reconciler) tick(now time.Time, catalog kv.Catalog) {
 	changed, ok := catalog.NodesChangedSince(r.seen)
 	if !ok {
@@ -206,7 +206,7 @@ func (r *reconciler) planClient(p *plan, member *gossip.Member) {
 	}
 }
 
-// known reports whether gossip or, for a server, raft decides about a node's health.
+// known reports whether a node is a gossip member or a server, so that gossip or raft determines its health.
 func (r *reconciler) known(key string) bool {
 	return slices.ContainsFunc(r.byKey[key], func(m *gossip.Member) bool { return m.Status != gossip.None }) ||
 		slices.ContainsFunc(r.servers, func(s contract.Member) bool { return nodeKey(s.Node) == key && (s.Alive || !r.pool.Reaped(s.Node)) })

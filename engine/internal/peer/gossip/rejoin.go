@@ -14,7 +14,7 @@ import (
 const (
 	// settleProbes is SettleTime in probe intervals. It exceeds the 30 intervals between two full state exchanges.
 	settleProbes = 45
-	// maxAwaited is how many remembered members are contacted per round. One that responds knows the others.
+	// maxAwaited is how many remembered members are contacted per round. Any member that responds knows the others.
 	maxAwaited = 16
 	// maxDials bounds the concurrent connections of reachable.
 	maxDials = 32

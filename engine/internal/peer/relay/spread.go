@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// The time between two attempts of a node to return to a server that it prefers is random within these bounds, so that a
-// restarted server receives its nodes gradually.
+// A node periodically tries to return to a server that it prefers. The interval is random within these bounds, so that
+// nodes return to a restarted server gradually.
 const (
 	minRebalanceInterval = 30 * time.Second
 	maxRebalanceInterval = 2 * time.Minute

@@ -25,8 +25,8 @@ type flight[T any] struct {
 	err     error
 }
 
-// do returns the result of the call in progress for a key, or else runs call in a goroutine. joined means that the call had
-// started before. The call's context has none of the values of ctx.
+// do returns the result of the call in progress for a key, or else runs call in a goroutine. joined reports whether the
+// call was already in progress. The call's context does not inherit the values of ctx.
 func (g *flights[T]) do(ctx context.Context, key string, call func(context.Context) (T, error)) (value T, joined bool, err error) {
 	g.mu.Lock()
 	f, joined := g.mu.open[key]

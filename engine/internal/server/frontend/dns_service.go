@@ -24,7 +24,8 @@ type dnsService struct {
 // dnsInstanceBytes estimates the memory of an instance in a dnsService, besides what grows with its JSON.
 const dnsInstanceBytes = 700
 
-// errNoService keeps unknown names, of which any client can invent many, from displacing values in the cache.
+// errNoService is returned for an unknown service so that the result is not cached. Any client could otherwise fill the
+// cache with invented names.
 var errNoService = errors.New("the service has no instances")
 
 // visibleService returns the instances of a service that a view may see. It builds them once per change of the service.

@@ -20,7 +20,7 @@ func (r *Refusal) Error() string { return r.Text }
 // A Rejection is an error of a Catalog that a retry will not change soon. Nothing was written.
 type Rejection struct{ Err error }
 
-// Error is that of Err.
+// Error returns the text of Err.
 func (r *Rejection) Error() string { return r.Err.Error() }
 
 // Unwrap returns Err.

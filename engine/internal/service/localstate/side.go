@@ -38,7 +38,7 @@ type sideRead struct {
 	err    error // of the disk; the content is unknown
 }
 
-// readSide reads the side file. One that is corrupt has no content.
+// readSide reads the side file. A corrupt file is treated as empty.
 func (a *Agent) readSide() sideRead {
 	b, err := readFile(a.cfg.SideFS, a.cfg.SideFile)
 	switch {

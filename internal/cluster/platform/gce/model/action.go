@@ -159,7 +159,7 @@ func (t Task) Only(verbs []Verb) Task {
 	return out
 }
 
-// impacts are those of actions that run while the other machines are changed too.
+// impacts maps verbs to their impact in a parallel task. steps determines the impact in a serial task.
 var impacts = map[Verb]platform.Impact{
 	WaitDisk: platform.Waits, WaitInstance: platform.Waits,
 	StartInstance: platform.Starts, ResumeInstance: platform.Starts,

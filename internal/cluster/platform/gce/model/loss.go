@@ -21,7 +21,8 @@ func (o Observed) HasData() bool {
 	return slices.ContainsFunc(o.Disks, hasStore) || slices.ContainsFunc(o.Instances, Instance.Local)
 }
 
-// Loss returns nil if a store of the cluster may exist, with an error unless one was found. o holds the resources of one cluster.
+// Loss describes the loss of all of a cluster's stores. It returns nil if a store exists, and an error if one may exist
+// but was not found. o must hold the resources of only that cluster.
 func (o Observed) Loss(cluster, id string) (*platform.Loss, error) {
 	if o.HasData() {
 		return nil, nil //nolint:nilnil // nothing is lost

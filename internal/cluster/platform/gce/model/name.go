@@ -36,7 +36,7 @@ const (
 	maxInstanceName = MaxName - len("-data-999")
 )
 
-// FitName returns name, or if it is longer than most, a prefix of it followed by a hash of the whole name.
+// FitName shortens a name that exceeds the length most, to a prefix followed by a hash of the whole name.
 func FitName(name string, most int) string {
 	if len(name) <= most {
 		return name
