@@ -52,7 +52,8 @@ func setAside(ctx context.Context, cfg Config, corrupt *corruptPartition) error 
 // askTimeout is longer than a request to the other servers can take.
 const askTimeout = 10 * time.Second
 
-// activeSettings returns the cluster's settings, or the cached ones while those in the state machine may be older.
+// activeSettings returns the cluster's settings. Until the replica has caught up, its state machine may be outdated, so
+// the cached settings are returned instead.
 func (n *Node) activeSettings(defaultPartition *replica.Replica) kv.Settings {
 	if defaultPartition.Status().CaughtUp {
 		return defaultPartition.State().Settings()

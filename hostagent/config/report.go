@@ -85,13 +85,14 @@ func (in Input) Validate(complete func(*Source) (*Config, error)) Report {
 	}
 }
 
-// blame returns the keys that an error is about, as refused: those of the source that it names, or else of the last one.
+// blame returns the keys that an error refers to, marked as refused. It takes them from the source that the error names,
+// or else from the last source.
 func (s *Source) blame(err error) (keys []Key) {
 	e, ok := errors.AsType[*agentapi.Error](err)
 	if !ok || e.Field == "" {
 		return nil
 	}
-	field, _, _ := strings.Cut(e.Field, " ") // some are of two keys
+	field, _, _ := strings.Cut(e.Field, " ") // some errors name two keys
 	source := ""
 	if at, ok := errors.AsType[*textfile.Error](e.Err); ok {
 		source = at.File
@@ -107,8 +108,8 @@ func (s *Source) blame(err error) (keys []Key) {
 	return keys
 }
 
-// Verdicts returns all keys with their verdicts in c, which is nil if the configuration is refused. Refused are the
-// misspelled security keys, and those that only an engine on loopback starts with.
+// Verdicts returns all keys with their verdicts. c is the resulting configuration, or nil if it was refused. A key is
+// marked as refused if it is a misspelled security key, or if the engine accepts it only when it listens on loopback.
 func (s *Source) Verdicts(c *Config) []Key {
 	if c == nil {
 		c = &Config{}
@@ -186,7 +187,7 @@ func currentName(key string) string {
 // wholeKeys are reported as one key, because their content is the user's or has its own validation.
 var wholeKeys = append([]string{"node_meta", "dns_config.service_ttl", "http_config.response_headers"}, definitionKeys...)
 
-// listKeys returns the keys that are set in a tree, after it has removed those for which drop returns true.
+// listKeys removes the keys for which drop returns true from a tree, and returns the remaining keys that are set.
 func listKeys(tree map[string]any, prefix string, drop func(key string) bool) (keys []Key) {
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
 		key, value := prefix+name, tree[name]

@@ -31,7 +31,8 @@ func TestChart(t *testing.T) {
 	if err := xml.Unmarshal([]byte(svg.String()), new(struct{})); err != nil {
 		t.Error(err)
 	}
-	// 10 ms is one fifth up the plot and 1 s three fifths, with a gap between them, and a cross.
+	// The path has a point for 10 ms at one fifth of the plot's height, a gap, a point for 1 s at three fifths, and a
+	// cross.
 	if want := `d="M56.0 194.0M65.2 114.0M62.2 111.0l6 6`; !strings.Contains(svg.String(), want) {
 		t.Errorf("want %s in\n%s", want, &svg)
 	}

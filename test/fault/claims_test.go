@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// claimTime is how long a node may be ready, or a cluster healthy, while no write succeeds, with the default timing.
-	// It allows 15 s to notice a fault, and a request that is sent then.
+	// claimTime is how long a node may report ready, or a cluster healthy, while no write succeeds. With the default
+	// timing, it allows 15 s to detect a fault, plus the duration of one request.
 	claimTime = 15*time.Second + requestTime
 	// claimInterval is the pause between the writes through one node.
 	claimInterval = 3 * time.Second
@@ -36,7 +36,7 @@ type claims struct {
 	bound      time.Duration
 
 	mu        sync.Mutex // guards the times here and in the nodes
-	unhealthy time.Time  // when the cluster was last not known to be healthy
+	unhealthy time.Time  // the last time at which the cluster was not confirmed healthy
 }
 
 // claimant is a node whose readiness is checked.
@@ -49,7 +49,7 @@ type claimant struct {
 
 	written time.Time // when writes through it last succeeded
 	failure error     // of its last write
-	unready time.Time // when it was last not known to be ready
+	unready time.Time // the last time at which it was not confirmed ready
 }
 
 // judge runs until stop is closed.

@@ -14,9 +14,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Rebuild creates a cluster that has lost all of its data again, under the same ID, and restores it. word identifies
-// the state that holds the cluster. Nothing is deleted before the binary and the snapshot are checked.
-// It resumes a rebuild that was interrupted at any point.
+// Rebuild recreates a cluster that has lost all of its data, under the same ID, and restores it. The parameter word is the
+// owner ID of the state that manages the cluster. Nothing is deleted before the binary and the snapshot are checked.
+// Rebuild also resumes an earlier rebuild that was interrupted at any point.
 func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	if p := checkNewBinary(w.Want, w.Binary); p != nil {
 		return p
@@ -63,8 +63,9 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 // ErrBackupsOnRemains is returned by Rebuild if it would delete disks that may have the only backups.
 var ErrBackupsOnRemains = errors.New("a backup directory may be on a boot or side disk")
 
-// checkRemains refuses to delete the servers' boot and side disks if backups are kept in a directory of the servers. A
-// snapshot file makes those backups unnecessary, because it was verified. A destination was not: only a server can read it.
+// checkRemains refuses to delete the servers' boot and side disks if backups are kept in a directory on the servers. It
+// allows the deletion when restoring from a snapshot file, because that file has been verified. A backup destination
+// cannot be verified in advance, because only a server can read it.
 func (w *Apply) checkRemains(ctx context.Context) error {
 	inDirectory := func(destination string) bool { return strings.HasPrefix(strings.ToLower(destination), "file://") }
 	onServers := inDirectory(w.Want.RestoreFrom) || w.Want.Backup != nil && inDirectory(w.Want.Backup.Destination)

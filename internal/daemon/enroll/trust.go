@@ -18,7 +18,7 @@ var errUntrusted = errors.New("its certificate is not signed by a CA that this n
 
 // trust is what a node knows about the CAs of its cluster.
 type trust struct {
-	// configured are from the CA file, and stored from the last server, the newest first.
+	// configured holds the CAs from the CA file. stored holds the CAs received from the last server, newest first.
 	configured, stored []*x509.Certificate
 }
 
@@ -27,7 +27,7 @@ func (t trust) retired(ca *x509.Certificate) bool {
 	return len(t.stored) > 0 && !slices.ContainsFunc(t.stored, ca.Equal) && pki.Succeeds(t.stored[0], ca)
 }
 
-// verify checks that chain, as in the enrollment protocol, is that of a server. It returns the CAs to trust from now on.
+// verify checks that a chain from the enrollment protocol belongs to a server. It returns the CAs to trust from now on.
 func (t trust) verify(chain []*x509.Certificate, now time.Time) ([]*x509.Certificate, error) {
 	leaf, offered := chain[0], chain[1:]
 	anchors := slices.DeleteFunc(slices.Concat(t.stored, t.configured), t.retired)

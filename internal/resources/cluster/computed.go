@@ -20,7 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
-// The maps effective and endpoints are planned node by node: Terraform replaces a resource that depends on an unknown value.
+// The maps "effective" and "endpoints" are planned node by node. If a whole map were unknown, Terraform could replace
+// every resource that depends on one of its elements.
 
 // planComputed sets the computed attributes to their values after a successful apply. moved are the nodes that get another address.
 func planComputed(ctx context.Context, m, was *model.Cluster, want spec.Cluster, now map[string]effectiveNode, specs map[string]*agentapi.Spec, moved []string) diag.Diagnostics {

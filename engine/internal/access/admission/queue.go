@@ -15,12 +15,13 @@ import (
 const (
 	// largeBytes is the size above which a body or a write is large.
 	largeBytes = 16 << 10
-	// windowBytes is how much the clients of a lane have in flight together. Two log entries keep the leader busy.
+	// windowBytes limits the bytes that all clients of a lane have in flight. It is enough for two log entries, which keep
+	// the leader busy.
 	windowBytes = 2 << 20
-	// The window grows by bytesPerMillisecond of the round trip to a majority, up to maxWindowBytes.
+	// The window grows by bytesPerMillisecond for each millisecond of the round trip to a majority, up to maxWindowBytes.
 	bytesPerMillisecond = 128 << 10
 	maxWindowBytes      = 8 << 20
-	// freeBytes is how much small writes may have in flight before their clients are distinguished.
+	// freeBytes is how many bytes of small writes may be in flight before writes are accounted per client.
 	freeBytes = 256 << 10
 	// writeOverhead is added to the size of a write, for the work that does not depend on its size.
 	writeOverhead = 1 << 10
@@ -41,8 +42,8 @@ type writeQueue struct {
 	}
 }
 
-// A lane is the small or the large writes of a partition. Clients that share an address are thus still not delayed by each
-// other's large writes.
+// A lane holds either the small or the large writes of a partition. They are separate so that, among clients that share an
+// address, one's large writes do not delay another's small writes.
 type lane struct {
 	partition string
 	large     bool
@@ -78,8 +79,8 @@ func (c *Controller) SetRoundTrip(trip time.Duration) {
 	c.queue.extra.Store(min(trip.Milliseconds()*bytesPerMillisecond, maxWindowBytes-windowBytes))
 }
 
-// Write waits for the turn of a write of size bytes. It calls client only under load. The caller must release the ticket
-// when the write has completed. The error is a *Refusal or that of ctx.
+// Write waits until a write of size bytes is admitted. It calls client only under load. The caller must release the ticket
+// when the write has completed. The error is a *Refusal or ctx's error.
 func (c *Controller) Write(ctx context.Context, partition string, size int, client func() Client) (Ticket, error) {
 	q := &c.queue
 	t, large := Ticket{queue: q, cost: int64(size) + writeOverhead}, size > largeBytes

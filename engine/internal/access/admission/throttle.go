@@ -9,16 +9,18 @@ import (
 )
 
 const (
-	// maxSlowdown is by how much a backlog of large writes may multiply the duration of small ones.
+	// maxSlowdown is the factor by which a backlog of large writes may slow down small ones.
 	maxSlowdown = 3
-	// maxHold guarantees large writes a window per 250 ms, which is 8 MiB/s.
+	// maxHold is the longest that the throttle holds back large writes. They can therefore use the window at least once
+	// per 250 ms, which is 8 MiB/s.
 	maxHold = 250 * time.Millisecond
 	// contentionTTL is how long a backlog, or a small write that competes with it, is remembered.
 	contentionTTL = time.Second
 )
 
-// A throttle slows a backlog of large writes down while it delays small ones. A share of the window is not enough for
-// that: a single large write in flight occupies the disks, the network and the CPUs that a small one needs.
+// A throttle slows down a backlog of large writes when that backlog delays small writes. Limiting large writes to a share
+// of the window is not enough: a single one in flight occupies the disks, the network and the CPUs that a small write
+// needs.
 //
 // It adjusts how long a completed large write keeps its part of the window, until two thirds of the small writes meet the
 // target. Concurrent updates may overwrite each other, which only loses a sample.
@@ -40,7 +42,7 @@ func (t *throttle) observe(took time.Duration, now time.Time) {
 		if took > maxSlowdown*usual {
 			hold = min(hold*9/8+time.Millisecond, maxHold)
 		} else {
-			hold = max((hold-time.Millisecond/2)*16/17, 0) // half as large a step
+			hold = max((hold-time.Millisecond/2)*16/17, 0) // a decrease is half as large as an increase
 		}
 		t.hold.Store(int64(hold))
 		t.sampled.Store(now.UnixNano())

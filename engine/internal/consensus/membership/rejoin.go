@@ -195,7 +195,7 @@ func (a *autopilot) grantRejoin(leads *replica.View, id string) (err error) {
 	} else { // an earlier demotion may not be committed yet
 		err = m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().Barrier(changeTimeout) })
 	}
-	if err == nil { // a server that still votes must not count as responding because of its request
+	if err == nil { // the request must not make a server that is still a voter count as responsive
 		a.granted = grant{id, time.Now()}
 		delete(a.healthySince, id) // a server that still runs must not regain its vote before it stops
 	}

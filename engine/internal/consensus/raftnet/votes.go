@@ -11,9 +11,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft stores a term, the term of a vote and its candidate in three writes, first on the candidate and then on the voter.
-// On a slow disk that outlasts every timeout. Votes stores all three when raft enters the term, and the candidate requests
-// votes meanwhile (campaign.go), so an election takes one write.
+// Raft needs three writes for a vote: the current term, the term of the vote and the candidate. It makes them first on the
+// candidate and then on the voter, which on a slow disk takes longer than any election timeout. Votes stores all three
+// values in one write when raft enters the term, and the candidate requests votes during its own write (campaign.go). An
+// election therefore takes as long as one write.
 //
 // INVARIANT: raft's main loop continues past a new term, or past a vote, only when it is durable. So no granted vote, no
 // acknowledgement and no act of a leader depends on anything that a power failure could undo.

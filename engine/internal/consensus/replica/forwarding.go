@@ -13,15 +13,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// Heartbeats arrive on a connection that the leader has dialed, so they say nothing about the one that carries this server's
-// writes. A follower therefore probes that connection, which also has it open before the first write.
+// Heartbeats arrive on a connection that the leader has dialed, so they do not show whether the connection that carries
+// this server's writes works. A follower therefore probes that connection, which also opens it before the first write.
 
 const (
 	// probeInterval is the pause between two probes of the leader.
 	probeInterval = 500 * time.Millisecond
 	// minForwardTimeout is the least time without data from the leader after which a follower is not ready.
 	minForwardTimeout = 3 * time.Second
-	// resetGrace is how much longer it takes until the connection is replaced. That must fit into the retry window.
+	// resetGrace is how long a connection may stay unresponsive beyond the forward timeout before it is replaced. The sum
+	// of the two must fit into the retry window.
 	resetGrace = 2 * time.Second
 )
 

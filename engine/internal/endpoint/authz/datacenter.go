@@ -22,7 +22,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// viaEntry marks a forwarded request in the Via header (RFC 9110, 7.6.3). Unlike the Holdfast- headers, it passes client nodes.
+// viaEntry marks a forwarded request in the Via header (RFC 9110, 7.6.3). Client nodes relay that header, unlike the
+// Holdfast- headers.
 const viaEntry = "1.1 holdfast-datacenter"
 
 // Forward sends a request to another datacenter. The node presents its own certificate there, and that cluster may have

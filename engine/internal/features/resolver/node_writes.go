@@ -15,9 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// A node proves its name with its certificate. That suffices for its node entry and the node's own checks, and for every
-// change that cannot bring it more of a service's traffic: deregistering the service, or reporting worse health. Any other
-// change of a service or its checks needs a token with service:write.
+// A node proves its name with its certificate. That is enough to write its node entry and its own checks. It is also
+// enough for changes that cannot attract more of a service's traffic: deregistering the service, or reporting worse
+// health. Any other change of a service or its checks needs a token with service:write.
 //
 // An instance whose token has expired can therefore still fail and be removed, but it cannot recover.
 
@@ -48,7 +48,7 @@ func (a *Resolver) AuthorizeNode(ctx context.Context, node, secret string, catal
 			err = id.Check(p.resource, p.name, acl.Write)
 		}
 		if err != nil {
-			if acl.Refused(err) && node != a.opts.Node { // a server reports its own
+			if acl.Refused(err) && node != a.opts.Node { // a server reports its own refusals separately
 				a.refusals.add(refusal{node, p}, err)
 			}
 			return err
@@ -65,8 +65,8 @@ type permission struct {
 
 func (p permission) String() string { return fmt.Sprintf("%v %.100q", p.resource, p.name) }
 
-// permissionsFor returns what a node's token must permit for a transaction. A check of the node needs no token, but one
-// that is presented must be sufficient.
+// permissionsFor returns the permissions that a node's token needs for a transaction. Writing a node check requires no
+// token, but if the node presents a token, it must permit that write.
 func permissionsFor(catalog kv.Catalog, ops []kv.TxnOp, presented bool) (needed []permission, err error) {
 	written := map[string]string{} // the names of services, by folded ID
 	for i := range ops {
@@ -107,7 +107,8 @@ func degrades(was, next string) bool {
 	return next == api.HealthCritical || was == api.HealthPassing && next == api.HealthWarning
 }
 
-// ResolveToken implements localstate.ACLs. It is Who, whose name the released httpapi.Access requires.
+// ResolveToken implements localstate.ACLs by calling Who. Who keeps its name because the released interface httpapi.Access
+// requires it.
 func (a *Resolver) ResolveToken(ctx context.Context, secret string) (*acl.Identity, error) {
 	return a.Who(ctx, secret)
 }

@@ -98,7 +98,7 @@ func exchangeLarge(conn net.Conn) error {
 	return err
 }
 
-// ping keeps small packets arriving over the current link, for as long as that works.
+// ping pings the server over the current link until the path is closed, and reconnects after a failure.
 func (p *path) ping() {
 	for pause := time.Duration(0); retry.Sleep(p.ctx, pause); {
 		conn, err := p.mux.dial(p.ctx, p.link.Load().connect, p.to, Route{Kind: KindPing})

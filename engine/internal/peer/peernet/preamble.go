@@ -27,8 +27,9 @@ import (
 //	         │ 1 refused  │ 2, LE  │      │
 //	         └────────────┴────────┴──────┘
 //
-// str is a length byte and that many bytes; length covers all four. from is the caller's node, and to is the server ID that
-// it expects. Hellos and gossip are addressed to a node instead. For gossip, an empty to accepts any node.
+// str is a length byte followed by that many bytes, and length covers all four strings. The field "from" is the caller's
+// node, and "to" is the server ID that it expects. Hellos and gossip are addressed to a node instead. For gossip, an empty
+// "to" accepts any node.
 //
 // In version 2 the caller's lineage.ID follows, as JSON, and length includes it. Version 1 means the zero ID, so servers
 // that know only version 1 connect to clusters that they bootstrapped and that were never recovered, and to no others.

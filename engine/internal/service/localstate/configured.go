@@ -12,7 +12,8 @@ import (
 )
 
 // SetDefinitions replaces the services, checks and node metadata from the configuration files. Checks keep their status.
-// It fails only for invalid definitions, and then changes nothing: Problems reports what the catalog or the disk refuses.
+// It fails only for invalid definitions, and then changes nothing. Errors of the catalog or the disk are reported by
+// Problems instead.
 func (a *Agent) SetDefinitions(ctx context.Context, d servicedef.Definitions) error {
 	set, err := d.Parse(a.cfg.Node, a.cfg.Scripts)
 	if err != nil {
@@ -77,7 +78,8 @@ func (a *Agent) defineLocked(set *servicedef.Set) *change {
 	return ch
 }
 
-// obsolete reports whether the files no longer define an entry, or define another one with the SameID.
+// obsolete reports whether an entry must be removed: either it came from the files and they no longer define it, or they
+// define an ID that differs from it only in case.
 func obsolete[V any](defined map[string]*V, id string, configured bool) bool {
 	if defined[id] != nil {
 		return false

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
-// checkFeasible checks that the project can create or change the machines as planned. It rejects a plan before a machine is
-// stopped for a type that its zone lacks, or deleted for an image that cannot boot on it.
+// checkFeasible checks that the project can create or change the machines as planned. Without it, an apply could stop a
+// machine to give it a type that its zone lacks, or delete one to replace it with an image that cannot boot.
 func (p *Platform) checkFeasible(ctx context.Context, c platform.Cluster, todo model.Plan, have model.Observed) error {
 	f := &preflightRun{p: p, ctx: ctx, c: c, have: have}
 	regions, kinds, images, nodes := map[string]bool{}, map[[2]string]bool{}, map[string]bool{}, map[string]string{}

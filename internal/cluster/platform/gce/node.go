@@ -115,7 +115,7 @@ func (c communicator) DialContext(ctx context.Context, network, address string) 
 var restoresAccess = []model.Verb{model.CreateFirewall, model.ChangeFirewall, model.SetTags, model.StartInstance, model.ResumeInstance, model.WaitInstance}
 
 // proxyWorks returns an error if the proxy command fails for every running machine of an existing cluster, and none of the
-// actions can change that. The apply could not be completed, so it does not start.
+// actions can fix that. This keeps an apply from starting when it could not finish.
 func (p *Platform) proxyWorks(ctx context.Context, c platform.Cluster, have model.Observed, actions []model.Action) error {
 	if len(p.cfg.Access.Proxy) == 0 || slices.ContainsFunc(actions, func(a model.Action) bool { return slices.Contains(restoresAccess, a.Do) }) {
 		return nil

@@ -149,8 +149,8 @@ func (c *Config) ingresses(ports agentapi.Ports) []ingress {
 	}
 }
 
-// rule completes a rule that has its name and targets. ok is false if none is needed: Google would read a rule without
-// sources or ports as one for all of them.
+// rule adds the sources and ports to f, which already has its name and targets. ok is false if there are no sources or no
+// ports. The rule must not be created then, because Google treats an empty list as allowing everything.
 func (in ingress) rule(f Firewall) (rule Firewall, ok bool) {
 	sorted := func(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 	f.Ranges, f.SourceTags = sorted(in.sources.Ranges), sorted(in.sources.Tags)
