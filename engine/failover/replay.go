@@ -45,8 +45,8 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 	p := replay{log: l, fenced: fenced, at: fenced, appends: !slices.ContainsFunc(runs, func(r run) bool { return r.other > fenced.seq })}
 	logged := time.Now()
 	for i := range runs {
-		// Rewrite the fence before each file. The value that was read may not be durable if its sync failed, and later
-		// values let an interrupted replay resume.
+		// Write the fence before each file. The first write makes the fence that was read durable, in case its earlier
+		// sync failed. The later writes record progress, so that an interrupted replay can resume.
 		if err := p.fence(); err != nil {
 			return err
 		}

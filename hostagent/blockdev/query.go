@@ -20,7 +20,7 @@ const AskTimeout = 2 * time.Second
 // kernel.
 var ErrHeld = errors.New("blocked by an unresponsive disk")
 
-// An querier runs queries that block for as long as a disk hangs. Neither a signal nor closing the file interrupts such a
+// A querier runs queries that block for as long as a disk hangs. Neither a signal nor closing the file interrupts such a
 // wait, so the goroutine is abandoned and exits when the disk recovers. At most one goroutine runs per device.
 type querier[T any] struct {
 	fn      func(ctx context.Context, about string) (T, error)

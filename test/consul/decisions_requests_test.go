@@ -62,7 +62,7 @@ func (g grant) rules() []rule { return slices.Concat(g.policies...) }
 
 func (g generator) grant() grant {
 	out := grant{manages: g.IntN(4) == 0, identity: g.of("", "", "", "web", "app")}
-	spellings := g.IntN(3) == 0 // the other tokens have no excuse for a difference
+	spellings := g.IntN(3) == 0 // only some tokens get rules that depend on case, so the others must match Consul exactly
 	for range 1 + g.IntN(2) {
 		var rules []rule
 		for _, resource := range []string{"key", "key", "node", "session", "service", "query", "event", "agent"} {
@@ -94,7 +94,8 @@ func (g generator) grant() grant {
 
 func secretOf(n int) string { return fmt.Sprintf("00000000-1111-4000-8000-%012d", n) }
 
-// requests create the token secretOf(n), and give the same to the anonymous token, which DNS uses.
+// requests returns the requests that create the token secretOf(n). They give the same permissions to the anonymous token,
+// which DNS uses.
 func (g grant) requests(n int) (all []request) {
 	var links []string
 	for i, rules := range g.policies {

@@ -90,8 +90,9 @@ func (w *world) restartWithPeers(rnd *rand.Rand, survivors []*server) {
 	}
 }
 
-// returnLost starts abandoned servers with their old logs and waits for them to exit. They stay down until the result is called.
-// Clients cannot reach them: until they meet a survivor, they cannot know that their cluster was replaced.
+// returnLost starts abandoned servers with their old logs and waits for them to exit. They stay down until release is
+// called. Clients are kept away from them, because these servers learn that their cluster was replaced only when they
+// contact a survivor.
 func (w *world) returnLost(rnd *rand.Rand, survivors, lost []*server, powerOn func()) (release func()) {
 	defer w.separate(namesOf(lost), append(namesOf(w.clients()), clientMachine))()
 	w.note("%v return", namesOf(lost))

@@ -76,7 +76,8 @@ func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error)
 	if err != nil {
 		return nil, err
 	}
-	// An empty file that a full disk kept repair from extending grows with the appends.
+	// Limit the segment to the file's length, unless the file is empty. A full disk may have kept repair from extending
+	// it, and it then grows with each append.
 	if size >= minSegmentSize && size < int64(info.SizeLimit) {
 		info.SizeLimit = uint32(size)
 	}

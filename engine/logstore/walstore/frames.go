@@ -24,9 +24,8 @@ import (
 //	entry        index, term, type, length and bytes of the data, the same of the extensions (varints), time
 //	index        the offset of each entry's frame (4)
 //
-// A batch is its entries, in the last batch of a segment an index, and a commit
-// whose CRC-32C runs from the end of the commit before (or the start of the
-// file) up to the commit's own header.
+// A batch consists of its entries and a commit. The last batch of a segment also has an index before the commit. The
+// commit's CRC-32C covers the bytes from the end of the previous commit (or the start of the file) up to its own header.
 const (
 	fileMagic      = 0x58eb6b0d
 	fileHeaderLen  = 32
@@ -36,7 +35,7 @@ const (
 	frameIndex  = 2
 	frameCommit = 3
 
-	// timeLen is the length of an entry's time, or one less.
+	// timeLen is the minimum length of an entry's encoded time, which may be one byte longer.
 	timeLen = 15
 	// minEntryLen is the length of an entry without data.
 	minEntryLen = 5 + timeLen
@@ -82,7 +81,7 @@ type batch struct {
 	entries []location
 	// indexStart is the offset of the index's payload if the batch seals the segment.
 	indexStart uint64
-	// committed is true if the frames lead to a commit, and sound if that also matches them.
+	// committed is true if the frames end in a commit. sound is true if that commit's type and checksum are also correct.
 	committed, sound bool
 }
 

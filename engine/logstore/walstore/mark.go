@@ -23,9 +23,10 @@ import (
 //
 //	"HFWALEND" | version (4) | segment ID (8) | last index (8) | file length (8) | CRC-32C of all this (4)
 //
-// It is written after the sync that it reports. Only a mark with a new tail or length is synced itself, so a power failure can
-// make the index lag, but not the length. The synced part of a segment only grows, and so does its file until it is sealed.
-// An old mark therefore remains true, also after a release that ignores the file has used the log. An invalid mark is ignored.
+// A mark is written after the sync that it reports. The mark itself is synced only when the tail or its length changes, so
+// after a power failure its index may lag, but its length does not. The synced part of a segment only grows, and so does
+// its file until it is sealed. An old mark therefore remains true, even if a release that ignores the file has used the
+// log since. An invalid mark is ignored.
 const (
 	markName   = "durable-end"
 	markHeader = "HFWALEND\x01\x00\x00\x00"

@@ -25,8 +25,9 @@ import (
 // problem's reason.
 type Rule func(value string) *problem.Error
 
-// rules has the rule of each attribute, by the Go type of its object and its name. "[]" stands for the elements of a
-// list, and an empty list is checked as an empty string. The engine options have their rules in their tags.
+// rules maps attributes to their rules. A key is the Go type of the attribute's object, a dot and the attribute's name.
+// "[]" stands for the elements of a list, and an empty list is checked as an empty string. The rules of engine options are
+// in their struct tags instead.
 var rules = map[string]Rule{
 	"Document.name":         matches("cluster name", `^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`, "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
 	"Document.stores":       NotEmpty,
@@ -117,7 +118,8 @@ func Is(what, next string, check func(string) error) Rule {
 	}
 }
 
-// holds returns a rule that accepts the values for which valid is true. otherwise completes the sentence "this is ...".
+// holds returns a rule that accepts the values for which valid is true. The argument otherwise describes an invalid value,
+// and completes the sentence "this is ...".
 func holds(what, otherwise, next string, valid func(string) bool) Rule {
 	return Is(what, next, func(value string) error {
 		if valid(value) {

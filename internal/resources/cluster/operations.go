@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// change is an update with the value of the "effective" attribute before it.
+// change is an update, together with the previous value of the "effective" attribute.
 type change struct {
 	plan.Update
 	now map[string]effectiveNode
@@ -48,8 +48,9 @@ func (r *Resource) reobserve(ctx context.Context, c change, last record) record 
 	return rec
 }
 
-// cloudMoved returns an error if the cloud resources that a change reconfigures differ from the record. Their steps are
-// the only ones that are computed from a new observation, and they would differ from those in a saved plan.
+// cloudMoved returns an error if the cloud resources that a change reconfigures have drifted since the record was written.
+// Unlike all other steps, the steps for these resources are computed from a new observation, so they would no longer match
+// a saved plan.
 func (r *Resource) cloudMoved(ctx context.Context, c change, rec record) *problem.Error {
 	names := rec.Settled(plan.Reconfigured(c.Old, c.Want))
 	if len(names) == 0 {

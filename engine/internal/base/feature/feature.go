@@ -43,8 +43,9 @@ type Replica interface {
 // A Leader is the replica during one term of leadership, after it has applied the entries of all earlier terms.
 type Leader interface {
 	Term() uint64
-	// Confirm returns nil if no other server had been elected when it was called. Like a default read it relies on the
-	// lease, and asks a majority if round trips are too long for that. Otherwise it returns contract.ErrNotLeader or ctx's error.
+	// Confirm returns nil if no other server had been elected at the time of the call, and otherwise contract.ErrNotLeader
+	// or ctx's error. Like a default read, it relies on the leader's lease. If round trips are too long for the lease, it
+	// contacts a majority instead.
 	Confirm(ctx context.Context) error
 	// LastContact returns when the server on a node last acknowledged this leader: now for the leader itself, and zero
 	// if it never has. isServer is false for a node that is not in the raft configuration.

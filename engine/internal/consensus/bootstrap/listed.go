@@ -18,9 +18,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
-// Without a configured cluster ID, the servers of a static list derive one from the list and keep it. A server that is added later
-// derives another one from the longer list, so it asks the others for theirs. It accepts an ID only from a server that has the same
-// cluster name and exactly the same list. Both configurations then name each other, which is never true of a foreign cluster.
+// Without a configured cluster ID, the servers of a static list derive an ID from the list and keep it. A server that is
+// added later would derive a different ID from the longer list, so it asks the other servers for theirs. It accepts an ID
+// only from a server that has the same cluster name and exactly the same list. Each of the two servers is then in the
+// other's configuration, which is never true of a foreign cluster.
 
 // listedTimeout is how long the listed servers have to respond.
 const listedTimeout = 3 * time.Second

@@ -113,7 +113,7 @@ func (e Evidence) Keep(path string, fits func(bytes int64) error) error {
 	return vfs.OS{}.SyncDir(string(e))
 }
 
-// copyFile copies what the disk holds, which the page cache may hide.
+// copyFile copies a file as it is on the disk, because the page cache may hide the corruption.
 func copyFile(from, to string) error {
 	in, err := vfs.OSUncached(from)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 // node is marked critical after one SettleTime.
 const reapAfter = 3
 
-// reaper handles nodes that are in the catalog but unknown to gossip, which keeps failed members only in memory: nodes that died while
-// the servers were down, were pruned, or came with a restored snapshot.
+// reaper handles nodes that are in the catalog but unknown to gossip. Gossip keeps failed members only in memory, so it
+// does not know nodes that died while the servers were down, were pruned, or came with a restored snapshot.
 type reaper struct {
 	missing map[string]absence // by nodeKey
 }

@@ -127,7 +127,7 @@ func (m *Mux) SetClusterID(clusterID string) {
 	m.mu.clusterID = clusterID
 }
 
-// SetServers sets the only nodes that may connect as servers, which is enforced only with TLS, and that tunnels may lead to.
+// SetServers sets the list of servers. Tunnels may lead only to these nodes. With TLS, only they may connect as servers.
 func (m *Mux) SetServers(servers []contract.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -193,8 +193,9 @@ func (m *Mux) serve(ln net.Listener) {
 	})
 }
 
-// takeSlot reserves a handshake. While handshakes complete, a burst of connections waits in the listener's backlog. Once they
-// have stalled it does not wait, because silent callers would then fill the backlog ahead of the servers.
+// takeSlot reserves one of the slots for handshakes. If all are in use, it waits up to slotTimeout, so that a burst of
+// connections queues in the listener's backlog. If handshakes have stalled, it fails immediately instead. Unresponsive
+// callers would otherwise fill the backlog ahead of the servers.
 func (m *Mux) takeSlot(stalled bool) bool {
 	select {
 	case m.slots <- struct{}{}:

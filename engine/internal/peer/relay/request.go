@@ -105,7 +105,7 @@ func (q *request) to(ctx context.Context, server string) *http.Request {
 		out.Body, out.ContentLength = io.NopCloser(bytes.NewReader(q.body)), int64(len(q.body))
 	}
 	if elapsed := time.Since(q.started); q.wait > 0 && elapsed > pause {
-		// Of a repeated parameter, servers use the first.
+		// Prepend the new value, because servers use the first occurrence of a repeated parameter.
 		out.URL.RawQuery = "wait=" + max(q.wait-elapsed, time.Millisecond).String() + "&" + out.URL.RawQuery
 	}
 	return out
@@ -135,9 +135,10 @@ func (q *request) unserved() time.Duration {
 	return time.Since(q.started) - time.Duration(q.served.Load())
 }
 
-// final reports whether the response to a retried write also holds for the earlier attempts. A rejection may not: the first attempt may
-// have deleted the caller's token, for example. Older servers mark no response; they return the first result of a successful write,
-// except that they generate another secret, and check lock delays before they look for duplicates.
+// final reports whether the response to a retried write is also the result of the earlier attempts. A rejection may not
+// be: the first attempt may have deleted the caller's token, for example. Current servers mark final responses with
+// resultHeader. Older servers do not, but they repeat the first result of a successful write, with two exceptions: they
+// generate a new token secret, and they check lock delays before they look for duplicates.
 func (q *request) final(resp *http.Response, body []byte) bool {
 	if resp.Header.Get(resultHeader) != "" {
 		return true

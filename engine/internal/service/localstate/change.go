@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	// leaderWait is how long a change waits for the catalog while no leader is known. That knowledge lags an election.
+	// leaderWait is how long a change waits for the catalog while no leader is known. It is not zero, because a node
+	// learns of a new leader with some delay.
 	leaderWait = time.Second
-	// syncWait is how long it waits while one is known, and how long it waits for a disk.
+	// syncWait is how long a change waits for a disk, and for the catalog while a leader is known.
 	syncWait = 8 * time.Second
-	// pollEvery is how often it checks those limits, and has a failed sync retried.
+	// pollEvery is how often a waiting change checks those limits and triggers a retry of a failed sync.
 	pollEvery = 100 * time.Millisecond
 )
 
@@ -30,7 +31,8 @@ type change struct {
 	volatile bool
 }
 
-// noteLocked schedules an entry for the catalog, and the file of a service for the disk. Either state may be absent.
+// noteLocked marks an entry as pending for the catalog, and its service's file as unsaved. existed and exists report
+// whether the entry is present before and after the change.
 func (a *Agent) noteLocked(ch *change, k key, service string, existed, exists bool) {
 	a.mu.clock++
 	a.markLocked(k, service, existed, exists)

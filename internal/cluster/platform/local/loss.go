@@ -31,7 +31,7 @@ func (l *Local) Loss(_ context.Context, id string) (*platform.Loss, error) {
 	case rec.ID != id && rec.ID != "":
 		return nil, nil //nolint:nilnil // another cluster is there
 	}
-	if !rec.Unrecorded { // look has refused remains with data
+	if !rec.Unrecorded { // without a record, look has already returned an error if any data remains
 		if has, err := l.hasData(rec); err != nil || has {
 			return nil, err
 		}

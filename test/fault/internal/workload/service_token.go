@@ -80,8 +80,8 @@ func (w *serviceTokens) register(to *target, t *token, id, name string) op {
 	}, notPersisted, permissionDenied, tokenNotFound)
 }
 
-// tryForbidden registers a service that a token does not allow. If the node may have accepted it, that has time to reach the
-// catalog.
+// tryForbidden registers a service that a token does not allow. If the node may have accepted the registration, it gives
+// the service time to reach the catalog, and checks that it did not.
 func (w *serviceTokens) tryForbidden(to *target, t *token, name string) {
 	e, s := w.e, w.newService(to)
 	w.forbidden.add(s)

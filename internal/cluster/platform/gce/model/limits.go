@@ -77,7 +77,7 @@ func SpeedOf(k DiskKind, sizeGB int64, machineType string) Speed {
 	return Speed{within(s.IOPS, top.IOPS), within(s.Throughput, top.Throughput)}
 }
 
-// within caps n at most, unless most is zero.
+// within limits n to the maximum most. A maximum of zero means no limit.
 func within(n, most int64) int64 {
 	if most > 0 {
 		return min(n, most)

@@ -36,11 +36,13 @@ func MetadataIsSet(value string) bool {
 	return err == nil && on
 }
 
-// OverridesOSLogin reports whether the machines disable the project's OS Login although the configuration does not say so.
+// OverridesOSLogin reports whether the project enables OS Login and the machines disable it only by default, not because
+// the configuration requests that.
 func (c Config) OverridesOSLogin(inProject bool) bool { return inProject && !c.OSLogin && !c.NoOSLogin }
 
-// withKeyDefault applies the default for project-wide SSH keys. They are blocked unless the cluster is older than that default,
-// because its operators may depend on them. Then a machine keeps its setting, and so does its successor.
+// withKeyDefault applies the default for project-wide SSH keys, which is to block them. Clusters that predate this default
+// are exempt, because their operators may depend on those keys. In such a cluster a machine keeps its current setting,
+// even when it is replaced.
 func (n WantedNode) withKeyDefault(have Observed) WantedNode {
 	blocks := len(have.Instances)+len(have.Disks) == 0 ||
 		slices.ContainsFunc(have.Disks, func(d Disk) bool { return d.Origin.BlocksKeys })
