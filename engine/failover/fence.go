@@ -55,8 +55,8 @@ type fenceFile struct {
 	writes atomic.Uint64
 }
 
-// openFence opens the fence of the log in dir. If the file is missing and may is true, it creates an empty fence. That
-// is unsafe while a side disk is armed, because its whole journal would be replayed over newer data.
+// openFence opens the fence of the log in dir. If the file is missing, the argument may permits creating an empty fence.
+// That is unsafe while a side disk is armed, because its whole journal would be replayed over newer data.
 func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence, error) {
 	path := filepath.Join(dir, fenceName)
 	f, err := fsys.OpenReadWrite(path)

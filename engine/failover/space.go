@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// A journal may always grow to its log's JournalBudget. If the log bounds its memory, the journal may also take from the
-// side disk's headroom, which all logs share. Files that the fence has passed are removed again.
+// A journal may always grow to its log's JournalBudget. If the log has a MemoryBudget, the journal may also use the side
+// disk's headroom, which all logs share. Surplus files are removed once the fence has passed their records.
 
 const (
 	// removeRate is how many surplus files of a journal are removed per sideCheckInterval. Freeing many blocks delays
 	// syncs.
 	removeRate = 16
-	// maxPacedSync is the side disk's latency above which a file is cheaper in one sync than in many.
+	// maxPacedSync is the side disk latency above which a new file is written with one sync instead of many small ones.
 	maxPacedSync = 20 * time.Millisecond
 	// maxTimeLeft caps the estimate for a journal that hardly grows.
 	maxTimeLeft = 30 * 24 * time.Hour

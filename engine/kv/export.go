@@ -41,8 +41,8 @@ type Export struct {
 	// CatalogBytes are the catalog's share of those.
 	Rows, RowBytes            int64
 	CatalogRows, CatalogBytes int64
-	// ACLRows and ACLBytes are the part of the catalog's share that is tokens, policies and roles. QueryRows and
-	// QueryBytes are the part that is prepared queries.
+	// ACLRows and ACLBytes count the tokens, policies and roles, and QueryRows and QueryBytes the prepared queries. They
+	// are included in CatalogRows and CatalogBytes.
 	ACLRows, ACLBytes     int64
 	QueryRows, QueryBytes int64
 

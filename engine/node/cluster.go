@@ -102,9 +102,10 @@ func (n *Node) updateServers(time.Time) {
 	}
 }
 
-// ListedClusterID asks cfg.Servers for their cluster's ID, for a new server whose cfg.ClusterID was derived from that list. Only
-// servers with the same cluster name and the same list count; without one, it returns cfg.ClusterID. If wait is not empty, it is
-// why the ID cannot be determined yet. The call opens no listener and takes a few seconds at most.
+// ListedClusterID asks cfg.Servers for their cluster's ID. It is for a new server whose cfg.ClusterID was derived from
+// that list. Only servers with the same cluster name and the same list count, and if none responds with an ID, the result
+// is cfg.ClusterID. A non-empty wait explains why the ID cannot be determined yet. The call opens no listener and takes a
+// few seconds at most.
 func ListedClusterID(ctx context.Context, cfg Config) (id, wait string) {
 	cfg.setDefaults()
 	front := frontend.New(cfg.frontend())

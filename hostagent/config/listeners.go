@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Listeners holds the listeners in addition to Config.HTTPAddress, Config.DNSAddress and TLS.HTTPSAddress, each of
-// which is empty if its protocol has no TCP listener.
+// Listeners holds the listeners other than Config.HTTPAddress, Config.DNSAddress and TLS.HTTPSAddress. Each of those three
+// is empty if its protocol has no TCP listener.
 type Listeners struct {
 	// HTTP, HTTPS and DNS are host:port, or unix://PATH.
 	HTTP, HTTPS, DNS []string

@@ -18,8 +18,8 @@ import (
 // gap is the number of spaces between columns.
 const gap = 2
 
-// A table's first row has the headings. If it is wider than the terminal, it is split into several tables that each start
-// with the first column. Output that is not a terminal is never split.
+// A table holds rows of cells, and its first row has the headings. A table that is wider than the terminal is split into
+// several tables that each start with the first column. Output that is not a terminal is never split.
 //
 // It is not an io.Writer, so that no value reaches it with its control characters unescaped.
 type table struct {

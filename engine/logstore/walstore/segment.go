@@ -16,9 +16,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// raft-wal verifies nothing when it reads an entry, so segments are read here. The file has one checksum per batch. To
-// keep a read from costing a whole batch, a segment keeps a checksum per entry in memory: computed from the data that is
-// appended, or from a batch while its checksum is verified.
+// raft-wal verifies nothing when it reads an entry, so this package reads segments itself. The file has only one checksum
+// per batch. To verify an entry without reading its whole batch, a segment keeps a checksum per entry in memory. These are
+// computed when entries are appended, or when an existing batch is verified.
 
 // segmentReader reads the entries of a segment and verifies each (types.SegmentReader).
 type segmentReader struct {

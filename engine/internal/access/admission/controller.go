@@ -114,8 +114,8 @@ func (c *Controller) Problem(now time.Time) *api.Problem {
 
 func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
-// Limits are the configurable limits of a node. The zero value imposes none, other than those that follow from the limit
-// of open files, and the default BodyTimeout.
+// Limits are the configurable limits of a node. With the zero value, only the default BodyTimeout and the limits that
+// follow from the maximum number of open files apply.
 type Limits struct {
 	// Memory is how many bytes the node may use. It determines the default of DataQuota and MaxConns, and the size of
 	// buffers. It is not detected here, because one process may run several nodes.

@@ -82,7 +82,7 @@ func (feed eventFeed) list(ctx context.Context) (all []eventResponse, index uint
 	return all, index, changed, nil
 }
 
-// Changed implements Waiter. It returns after unchanged, because a newer event may have a lower index.
+// Changed implements Waiter. It always returns the index that it was given, because a newer event may have a lower one.
 func (feed eventFeed) Changed(ctx context.Context, _ string, _ kv.Query, after uint64) (uint64, error) {
 	for {
 		_, index, changed, err := feed.list(ctx)

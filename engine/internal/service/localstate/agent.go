@@ -43,7 +43,7 @@ type Config struct {
 	Dir  string // the agent's directory, created on the first write; empty disables persistence
 	// FS holds Dir, and SideFS holds SideFile; the operating system's by default.
 	FS, SideFS vfs.FS
-	// SideFile receives the changes while Dir's disk is late; empty for none. Its directory is not created.
+	// SideFile receives the changes while writes to Dir are stalled. It is optional, and its directory must exist.
 	SideFile string
 	Catalog  Catalog
 	// HasLeader reports whether this node can reach a leader. It must not block. If it is nil, any failure of Catalog
@@ -58,7 +58,7 @@ type Config struct {
 	Probe  func(context.Context, *servicedef.Check) (status, output string) // if set, it replaces package probe
 	Dial   probe.Dialer                                                     // the operating system's by default
 	// RefusesLinkLocal reports whether checks that are not in Definitions must avoid link-local and metadata addresses. It
-	// fails while the node does not know. If it is nil, they must.
+	// returns an error while the node does not know the setting. If it is nil, those addresses are refused.
 	RefusesLinkLocal func(context.Context) (bool, error)
 
 	// Tokens has the node's own tokens, for the services that have none.
@@ -68,8 +68,8 @@ type Config struct {
 
 	// Definitions come from the configuration files.
 	Definitions servicedef.Definitions
-	// Scripts and TTLOnly restrict the checks that may be registered. Stored ones that they forbid become critical, and are
-	// not run. TTLOnly forbids those that use the network or run a command, unless they are in Definitions.
+	// Scripts and TTLOnly restrict the checks that may be registered. TTLOnly forbids checks that use the network or run a
+	// command, unless they are in Definitions. A stored check that is now forbidden becomes critical and is not run.
 	Scripts servicedef.Scripts
 	TTLOnly bool
 }
@@ -92,7 +92,7 @@ type Agent struct {
 		services map[string]*service
 		checks   map[string]*check
 		meta     map[string]string
-		// clock advances with every change. It starts above its values in earlier processes.
+		// clock advances with every change. It starts above any value that an earlier process used.
 		clock    uint64
 		changed  chan struct{} // closed by the next change
 		progress chan struct{} // closed by the next result of a write to the catalog or a disk

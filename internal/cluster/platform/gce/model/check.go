@@ -148,7 +148,8 @@ func addressKnown(want WantedNode, machine *Instance, disks map[string]Disk) str
 	return ""
 }
 
-// addressReserved is the node's reserved address. No disk records that of a client, or of a server after a total loss.
+// addressReserved returns the node's reserved address. It is needed where no disk records the address: for a client node,
+// and for a server after a total loss.
 func addressReserved(want WantedNode, reserved []Address) string {
 	for _, a := range reserved {
 		if a.Node == want.Name && (want.Client || a.fits(want.Instance)) {
