@@ -49,7 +49,7 @@ func (c *Command) validateAdvance() error {
 }
 
 // advance applies OpAdvance.
-func (t *txn) advance(f *frame) {
+func (t *txn) advance(f *frame, _ *Result) {
 	t.index = max(t.index, f.index) + 1
 	at := max(t.nextCatalogIndex(), f.index+1)
 	t.news().changed = at

@@ -169,7 +169,7 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: truncated command", ErrCorrupt)
 	}
 	f.op = Op(r.byte())
-	if !r.failed && (f.op == 0 || f.op > maxOp) {
+	if !r.failed && !f.op.known() {
 		return nil, fmt.Errorf("%w: unknown operation %d", ErrVersion, byte(f.op))
 	}
 	f.id.Origin = r.uint64()
@@ -196,8 +196,8 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 			return nil, err
 		}
 		f.keys = slices.ContainsFunc(ops, func(o txnOp) bool { return o.verb <= lastKeyVerb })
-	case f.op == OpSession:
-		if _, err := decodeSession(nil, f.value); err != nil {
+	case opDefs[f.op].checkValue != nil:
+		if err := opDefs[f.op].checkValue(f.value); err != nil {
 			return nil, err
 		}
 	}

@@ -31,69 +31,46 @@ var (
 	ErrStopped = errors.New("the state machine is stopped")
 )
 
-// Op is what a command does. The values are on disk: never renumber one.
-type Op byte
+// An opDef is the declaration of an operation in opDefs. Only name, level and apply are required.
+//
+// The functions must not call anything that reads opDefs, such as Op.Level, because that is an initialization cycle.
+type opDef struct {
+	name  string
+	level uint64 // the lowest level at which it may be written
+	index indexMode
+	// apply executes a command. The result is OK unless apply changes it.
+	apply func(*txn, *frame, *Result)
+
+	// needsKey makes Command.Validate reject an empty key.
+	needsKey bool
+	// validate replaces validateValue in Command.Validate.
+	validate func(*Command) error
+	// checkValue rejects a malformed value when the command is decoded, so that apply never sees one.
+	checkValue func([]byte) error
+
+	// addsData implements StateMachine.AddsData. If it is nil, every command adds data. The frame is passed by value,
+	// because a pointer would cost an allocation for each command.
+	addsData func(*view, frame) bool
+	// grows implements StateMachine.Grows. If it is nil, addsData decides.
+	grows func(*view, frame) bool
+}
+
+// An indexMode is how an operation affects the partition's index.
+type indexMode byte
 
 const (
-	// OpPut sets Key to Value and Flags.
-	OpPut Op = 1
-	// OpDelete removes Key. A missing key is not an error.
-	OpDelete Op = 2
-	// OpDeleteTree removes every key that starts with Key, all keys where it
-	// is empty.
-	OpDeleteTree Op = 3
-	// OpCAS puts if Key's ModifyIndex is Index, or if Index is 0 and the key does not exist.
-	OpCAS Op = 4
-	// OpDeleteCAS deletes if Key's ModifyIndex is Index. As in Consul, a key
-	// that is already gone is a success.
-	OpDeleteCAS Op = 5
-	// OpSettings atomically applies the changes in Settings to the cluster settings.
-	OpSettings Op = 6
-	// OpBarrier changes nothing. Its result confirms that all earlier entries are applied.
-	OpBarrier Op = 7
-	// OpLevel raises the partition's level to Index. Nothing visible to clients changes, so the partition's index does
-	// not advance, except from 0 to 1.
-	OpLevel Op = 8
-	// OpLoad adds the exported keys in Value to the load named Key. Index is the number of keys sent before. If it is
-	// 0, a new load replaces any other.
-	OpLoad Op = 9
-	// OpSwitch replaces all keys with the load named Key, if the load has Index keys and the checksum in Value.
-	// Otherwise it discards the load and leaves the keys unchanged.
-	OpSwitch Op = 10
-	// OpSession creates the session with the ID Key and the definition in Value (see NewSession). The result is not OK
-	// if the ID exists.
-	OpSession Op = 11
-	// OpEndSession invalidates the session Key, and releases or deletes the keys that it holds.
-	OpEndSession Op = 12
-	// OpLock puts Key and locks it for Session, unless another session holds it.
-	OpLock Op = 13
-	// OpUnlock puts Key and releases its lock, if Session holds it.
-	OpUnlock Op = 14
-	// OpTxn atomically applies the operations in Value (see AppendTxn). The result's message is an encoded TxnResult.
-	OpTxn Op = 15
-	// OpCatalog is like OpTxn, but also permits operations on nodes, services and checks. The partition's index
-	// advances only if keys or sessions are involved. The result's message is empty if there are no entries or errors.
-	OpCatalog Op = 16
-	// OpObjects is like OpCatalog, but also permits operations on objects (object.go).
-	OpObjects Op = 17
-	// OpExpireDelay removes the lock delay of Key if it started at Index. The partition's index does not change.
-	OpExpireDelay Op = 18
-	// OpAdvance raises the indexes of the partition and of its catalog above Index (advance.go).
-	OpAdvance Op = 19
-	// OpIdle starts, stops or advances the idle timers of sessions (idle.go). The partition's index does not change.
-	OpIdle Op = 20
-
-	maxOp = OpIdle
+	indexAdvances  indexMode = iota // the index advances by one before the command is applied
+	indexIfKeys                     // the index advances only if the transaction involves keys or sessions
+	indexUnmanaged                  // the index stays as it is, unless the apply function sets it
 )
+
+// known reports whether this binary supports the operation.
+func (o Op) known() bool { return o != 0 && o <= maxOp }
 
 // String is the operation's name in messages.
 func (o Op) String() string {
-	names := [...]string{OpPut: "put", OpDelete: "delete", OpDeleteTree: "delete-tree",
-		OpCAS: "cas", OpDeleteCAS: "delete-cas", OpSettings: "settings", OpBarrier: "barrier", OpLevel: "level",
-		OpLoad: "load", OpSwitch: "switch", OpSession: "session", OpEndSession: "end-session", OpLock: "lock", OpUnlock: "unlock", OpTxn: "txn", OpCatalog: "catalog", OpObjects: "objects",
-		OpExpireDelay: "expire-delay", OpAdvance: "advance", OpIdle: "idle"}
-	if int(o) < len(names) && names[o] != "" {
-		return names[o]
+	if o.known() {
+		return opDefs[o].name
 	}
 	return fmt.Sprintf("op(%d)", byte(o))
 }
@@ -124,29 +101,24 @@ type Command struct {
 
 // Validate returns an error if a node must not accept the command from a client.
 func (c *Command) Validate() error {
-	switch {
-	case c.Op == 0 || c.Op > maxOp:
+	if !c.Op.known() {
 		return fmt.Errorf("%w: unknown operation %v", ErrInvalid, c.Op)
+	}
+	switch def := &opDefs[c.Op]; {
 	case len(c.Key) > MaxKeyBytes:
 		return fmt.Errorf("%w: the key is %d bytes long, the limit is %d: use a shorter key", ErrInvalid, len(c.Key), MaxKeyBytes)
-	case c.Op == OpLoad:
-		return c.validateLoad()
-	case c.Op == OpAdvance:
-		return c.validateAdvance()
-	case c.Op == OpIdle:
-		return c.validateIdle()
-	case c.Op.hasTxn():
-		return c.validateTxn()
-	case c.Op == OpSession:
-		return c.validateSession()
-	case len(c.Value) > MaxValueBytes:
-		return fmt.Errorf("%w: the value has %d bytes, the limit is %d: split it over several keys", ErrInvalid, len(c.Value), MaxValueBytes)
-	case c.Key == "" && (c.Op == OpPut || c.Op == OpDelete || c.Op == OpCAS || c.Op == OpDeleteCAS || c.Op >= OpEndSession):
+	case c.Key == "" && def.needsKey:
 		return fmt.Errorf("%w: a %v needs a key", ErrInvalid, c.Op)
-	case c.Op == OpSettings && len(c.Settings) == 0:
-		return fmt.Errorf("%w: the settings change is empty", ErrInvalid)
-	case c.Op == OpLevel && (c.Index < FirstLevel || c.Index > LatestLevel()):
-		return fmt.Errorf("%w: unknown level %d, this binary supports %d to %d", ErrInvalid, c.Index, FirstLevel, LatestLevel())
+	case def.validate != nil:
+		escaping := *c // passing c itself would move every caller's command to the heap
+		return def.validate(&escaping)
+	}
+	return c.validateValue()
+}
+
+func (c *Command) validateValue() error {
+	if len(c.Value) > MaxValueBytes {
+		return fmt.Errorf("%w: the value has %d bytes, the limit is %d: split it over several keys", ErrInvalid, len(c.Value), MaxValueBytes)
 	}
 	return nil
 }

@@ -72,8 +72,8 @@ func (t *txn) delayLocks(keys [][]byte, delay time.Duration) {
 }
 
 // expireDelay applies OpExpireDelay.
-func (t *txn) expireDelay(key []byte, index uint64) {
-	if t.hasDelay(key, index) {
-		t.tables[tableDelays].delete(key, t.index)
+func (t *txn) expireDelay(f *frame, _ *Result) {
+	if t.hasDelay(f.key, f.index) {
+		t.tables[tableDelays].delete(f.key, t.index)
 	}
 }

@@ -62,7 +62,7 @@ func (c *Command) validateIdle() error {
 }
 
 // idle applies OpIdle.
-func (t *txn) idle(f *frame) {
+func (t *txn) idle(f *frame, _ *Result) {
 	// The index of a table must not be 0, or snapshots omit it.
 	timers, clock, at := &t.tables[tableIdle], t.idleClock(), max(t.index, 1)
 	start := func(name []byte) {

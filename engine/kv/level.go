@@ -3,6 +3,8 @@
 
 package kv
 
+import "fmt"
+
 // A level is the version of everything that the servers of a partition write for each other: operations in the log and
 // records in snapshots. A server stops at an operation or record that it does not know. The features of a level are
 // therefore written only once every server supports it and the partition has been raised to it. The level is replicated
@@ -25,6 +27,11 @@ const (
 	// Deprecated: Use LatestLevel. The value of a released constant cannot change.
 	MaxLevel = 5
 
+	loadLevel    = 2
+	sessionLevel = 3
+	catalogLevel = 4
+	objectLevel  = 5
+
 	// strictLevel is the level from which replicas are byte-equal and the state machine enforces
 	// lock delays. Below it, entries are applied exactly as earlier releases apply them.
 	strictLevel = 6
@@ -40,40 +47,36 @@ const (
 // LatestLevel returns the newest level that this binary supports.
 func LatestLevel() uint64 { return Level9 }
 
-// Level returns the lowest level at which the operation may be written.
+// Level returns the lowest level at which the operation may be written. It is FirstLevel for 0, and the latest level for
+// any other unknown operation.
 func (o Op) Level() uint64 {
-	switch {
-	case o <= OpBarrier:
-		return FirstLevel
-	case o <= OpSwitch:
-		return 2
-	case o <= OpTxn:
-		return 3
-	case o <= OpCatalog:
-		return 4
-	case o <= OpObjects:
-		return 5
-	case o == OpAdvance:
-		return Level7
-	case o == OpIdle:
-		return Level8
+	if o > maxOp {
+		return LatestLevel()
 	}
-	return 6
+	return max(FirstLevel, opDefs[o].level)
+}
+
+func (c *Command) validateLevel() error {
+	if c.Index < FirstLevel || c.Index > LatestLevel() {
+		return fmt.Errorf("%w: unknown level %d, this binary supports %d to %d", ErrInvalid, c.Index, FirstLevel, LatestLevel())
+	}
+	return c.validateValue()
 }
 
 // raise applies OpLevel.
-func (t *txn) raise(level uint64) {
+func (t *txn) raise(f *frame, _ *Result) {
+	level := f.index
 	if t.level < strictLevel && level >= strictLevel {
 		// Replicas may hold different tombstones and floors. None of those is above the last change of any key, so this
 		// makes them equal without lowering an index.
 		t.stone = newTombstones(t.changed)
 	}
-	if t.level < OpCatalog.Level() && level >= Level9 {
+	if t.level < catalogLevel && level >= Level9 {
 		// The partition has never had a catalog or ACLs, so a strict default cannot lock out any client.
 		t.settings.Founded = level
 	}
 	t.level = max(t.level, level)
-	if t.level >= OpSession.Level() {
+	if t.level >= sessionLevel {
 		t.index = max(t.index, 1) // clients block on index 1 for the first key, so no key may have it
 	}
 }

@@ -63,6 +63,16 @@ func (v *view) locksOf(session string) [][]byte {
 	return keys
 }
 
+func (t *txn) applyLock(f *frame, res *Result) {
+	if res.OK, res.Message = t.lock(f.key, f.value, f.flags, f.session); res.Message != "" {
+		res.Code = CodeNoSession
+	}
+}
+
+func (t *txn) applyUnlock(f *frame, res *Result) {
+	res.OK = t.unlock(f.key, f.value, f.flags, f.session)
+}
+
 // lock applies OpLock. It writes the key if the session holds or can acquire the lock. why is set if the failure is
 // permanent.
 func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, why string) {

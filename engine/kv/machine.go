@@ -4,7 +4,6 @@
 package kv
 
 import (
-	"errors"
 	"fmt"
 	"sync/atomic"
 )
@@ -47,6 +46,13 @@ type StateMachine struct {
 	ended  []Ended // returned by TakeEnded
 	scans  scanSet
 	waits  waits
+
+	// scratch belongs to Apply, and is zero between calls. The functions in opDefs receive pointers to its fields, so
+	// local variables would cost two allocations for each entry.
+	scratch struct {
+		txn   txn
+		frame frame
+	}
 }
 
 // New returns an empty state machine.
@@ -103,21 +109,22 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 		return nil, err
 	}
 	// Decode the whole entry first, so that the second pass cannot stop halfway with the dedup table ahead of the keys.
-	var f frame
+	t, f := &m.scratch.txn, &m.scratch.frame
+	defer func() { *t, *f = txn{}, frame{} }()
 	n := 0
 	for rest := b; len(rest) > 0; n++ {
 		if rest, err = f.decode(rest); err != nil {
 			return nil, fmt.Errorf("command %d of the entry: %w", n, err)
 		}
 	}
-	results := make([]Result, 0, n)
-	t := begin(m.view.Load())
+	results := make([]Result, n)
+	*t = *begin(m.view.Load())
 	t.changes.noted = m.waits.n.Load() > 0
-	for len(b) > 0 {
+	for i := range results {
 		if b, err = f.decode(b); err != nil {
 			return nil, err
 		}
-		results = append(results, m.applyOnce(t, &f))
+		m.applyOnce(t, f, &results[i])
 	}
 	m.publish(t.commit())
 	m.waits.wake(&t.changes)
@@ -125,22 +132,22 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 	return results, nil
 }
 
-// applyOnce applies a command and records its result. For a retry, it returns the recorded result.
-func (m *StateMachine) applyOnce(t *txn, f *frame) Result {
+// applyOnce applies a command and records its result. For a retry, it sets res to the recorded result.
+func (m *StateMachine) applyOnce(t *txn, f *frame, res *Result) {
 	var o *origin
 	if f.id.Origin != 0 {
 		o = m.dedup.origin(f.id)
-		if res, seen := o.lookup(f.id.Seq, t.index); seen {
-			return res
+		if first, seen := o.lookup(f.id.Seq, t.index); seen {
+			*res = first
+			return
 		}
 	}
-	res := t.apply(f)
+	t.apply(f, res)
 	m.buried.bury(t)
 	if o != nil {
-		o.remember(f.id.Seq, res)
+		o.remember(f.id.Seq, *res)
 	}
 	m.dedup.expire(t.index)
-	return res
 }
 
 // txn applies commands to a private copy of a view. Everything it can reach is
@@ -185,82 +192,41 @@ func (t *txn) commit() *view {
 }
 
 // apply executes one command.
-func (t *txn) apply(f *frame) Result {
-	switch f.op {
-	case OpLevel:
-		t.raise(f.index)
-		return Result{Index: t.index, OK: true}
-	case OpAdvance:
-		t.advance(f)
-		return Result{Index: t.index, OK: true}
-	case OpIdle:
-		t.idle(f)
-		return Result{Index: t.index, OK: true}
-	case OpExpireDelay:
-		t.expireDelay(f.key, f.index)
-		return Result{Index: t.index, OK: true}
+func (t *txn) apply(f *frame, res *Result) {
+	def := &opDefs[f.op]
+	if def.index != indexUnmanaged {
+		t.catalogAt = t.nextCatalogIndex()
+		if t.indexUnchanged = def.index == indexIfKeys && !f.keys; !t.indexUnchanged {
+			t.index++
+		}
+		t.expireLoad()
 	}
-	t.catalogAt = t.nextCatalogIndex()
-	if t.indexUnchanged = f.op >= OpCatalog && !f.keys; !t.indexUnchanged {
-		t.index++
-	}
-	t.expireLoad()
-	res := Result{Index: t.index, OK: true}
-	switch f.op {
-	case OpPut:
-		t.put(f.key, f.value, f.flags)
-	case OpCAS:
-		old, exists := t.tree.get(f.key)
-		if res.OK = exists == (f.index != 0) && (!exists || t.of(old.modify) == f.index); res.OK {
-			t.put(f.key, f.value, f.flags)
-		}
-	case OpDelete:
-		t.delete(f.key)
-	case OpDeleteCAS:
-		old, exists := t.tree.get(f.key)
-		if res.OK = !exists || t.of(old.modify) == f.index; res.OK && exists {
-			t.delete(f.key)
-		}
-	case OpDeleteTree:
-		t.deleteTree(f.key)
-	case OpSettings:
-		if t.level >= Level7 && f.flags&IfUnchanged != 0 && f.index != t.settings.Index {
-			res.OK = false
-			break
-		}
-		next, err := t.settings.change(f.settings, t.index, t.Level())
-		if err != nil {
-			res.OK, res.Message = false, err.Error()
-			res.Code = CodeBadValue
-			if errors.Is(err, ErrUnknownSetting) {
-				res.Code = CodeUnknownSetting
-			}
-			break
-		}
-		t.settings = next
-	case OpBarrier:
-	case OpLoad:
-		t.addToLoad(f, &res)
-	case OpSwitch:
-		t.switchToLoad(f, &res)
-	case OpSession:
-		t.newSession(f, &res)
-	case OpEndSession:
-		t.endSession(f.key)
-	case OpLock:
-		if res.OK, res.Message = t.lock(f.key, f.value, f.flags, f.session); res.Message != "" {
-			res.Code = CodeNoSession
-		}
-	case OpUnlock:
-		res.OK = t.unlock(f.key, f.value, f.flags, f.session)
-	case OpTxn:
-		t.transact(f, &res)
-	case OpCatalog, OpObjects:
-		t.transact(f, &res)
+	*res = Result{Index: t.index, OK: true}
+	def.apply(t, f, res)
+	if def.index != indexAdvances {
 		res.Index = t.index
 	}
-	return res
 }
+
+func (t *txn) applyPut(f *frame, _ *Result) { t.put(f.key, f.value, f.flags) }
+
+func (t *txn) applyCAS(f *frame, res *Result) {
+	old, exists := t.tree.get(f.key)
+	if res.OK = exists == (f.index != 0) && (!exists || t.of(old.modify) == f.index); res.OK {
+		t.put(f.key, f.value, f.flags)
+	}
+}
+
+func (t *txn) applyDelete(f *frame, _ *Result) { t.delete(f.key) }
+
+func (t *txn) applyDeleteCAS(f *frame, res *Result) {
+	old, exists := t.tree.get(f.key)
+	if res.OK = !exists || t.of(old.modify) == f.index; res.OK && exists {
+		t.delete(f.key)
+	}
+}
+
+func (t *txn) applyDeleteTree(f *frame, _ *Result) { t.deleteTree(f.key) }
 
 func (t *txn) put(key, value []byte, flags uint64) {
 	t.write(item{key: key, value: value, flags: flags})

@@ -88,7 +88,11 @@ func (c *Command) validateSession() error {
 	case len(c.Value) > MaxSessionBytes:
 		return fmt.Errorf("%w: the session has %d bytes, the limit is %d: use fewer checks and a shorter name", ErrInvalid, len(c.Value), MaxSessionBytes)
 	}
-	_, err := decodeSession(nil, c.Value)
+	return checkSession(c.Value)
+}
+
+func checkSession(value []byte) error {
+	_, err := decodeSession(nil, value)
 	return err
 }
 
@@ -107,7 +111,9 @@ func (t *txn) newSession(f *frame, res *Result) {
 	t.changes.tables[tableSessions] = true
 }
 
-// endSession applies OpEndSession. A missing session is ignored.
+func (t *txn) applyEndSession(f *frame, _ *Result) { t.endSession(f.key) }
+
+// endSession invalidates a session. A missing session is ignored.
 func (t *txn) endSession(id []byte) {
 	old := t.tables[tableSessions].get(id)
 	if old == nil {

@@ -74,6 +74,29 @@ func (s Settings) Lenient() []Setting {
 // strict reports whether the default of a setting is its strict value in this cluster.
 func (s Settings) strict(row *Setting) bool { return row.Strict != "" && s.Founded >= row.Level }
 
+func (c *Command) validateSettings() error {
+	if len(c.Settings) == 0 {
+		return fmt.Errorf("%w: the settings change is empty", ErrInvalid)
+	}
+	return c.validateValue()
+}
+
+func (t *txn) applySettings(f *frame, res *Result) {
+	if t.level >= Level7 && f.flags&IfUnchanged != 0 && f.index != t.settings.Index {
+		res.OK = false
+		return
+	}
+	next, err := t.settings.change(f.settings, t.index, t.Level())
+	if err != nil {
+		res.OK, res.Code, res.Message = false, CodeBadValue, err.Error()
+		if errors.Is(err, ErrUnknownSetting) {
+			res.Code = CodeUnknownSetting
+		}
+		return
+	}
+	t.settings = next
+}
+
 // change returns the settings after applying changes at index. If any change is invalid, it returns an error and
 // applies none.
 func (s Settings) change(changes map[string]*string, index, level uint64) (Settings, error) {

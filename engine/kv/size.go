@@ -75,17 +75,23 @@ func (m *StateMachine) Grows(cmd []byte) bool {
 	if _, err := f.decode(cmd); err != nil {
 		return true
 	}
-	v := m.view.Load()
-	switch f.op {
-	case OpPut, OpCAS:
-		return v.grows(txnOp{verb: VerbSet, key: f.key, value: f.value})
-	case OpLock:
-		return v.grows(txnOp{verb: VerbLock, key: f.key, value: f.value, session: f.session})
-	case OpTxn, OpCatalog, OpObjects:
-		ops, err := decodeTxn(f.value, maxVerb)
-		return err != nil || slices.ContainsFunc(ops, v.grows)
+	if grows := opDefs[f.op].grows; grows != nil {
+		return grows(m.view.Load(), f)
 	}
 	return m.AddsData(cmd)
+}
+
+func putGrows(v *view, f frame) bool {
+	return v.grows(txnOp{verb: VerbSet, key: f.key, value: f.value})
+}
+
+func lockGrows(v *view, f frame) bool {
+	return v.grows(txnOp{verb: VerbLock, key: f.key, value: f.value, session: f.session})
+}
+
+func txnGrows(v *view, f frame) bool {
+	ops, err := decodeTxn(f.value, maxVerb)
+	return err != nil || slices.ContainsFunc(ops, v.grows)
 }
 
 func (v *view) grows(o txnOp) bool {
@@ -113,17 +119,20 @@ func (m *StateMachine) AddsData(cmd []byte) bool {
 	if _, err := f.decode(cmd); err != nil {
 		return true
 	}
-	v := m.view.Load()
-	switch f.op {
-	case OpDelete, OpDeleteTree, OpDeleteCAS, OpEndSession, OpExpireDelay, OpSettings, OpBarrier, OpLevel, OpSwitch, OpAdvance, OpIdle:
-		return false
-	case OpUnlock:
-		return v.addsData(txnOp{verb: VerbUnlock, key: f.key, value: f.value, session: f.session})
-	case OpTxn, OpCatalog, OpObjects:
-		ops, err := decodeTxn(f.value, maxVerb)
-		return err != nil || slices.ContainsFunc(ops, v.addsData)
-	}
-	return true
+	addsData := opDefs[f.op].addsData
+	return addsData == nil || addsData(m.view.Load(), f)
+}
+
+// never is the addsData of an operation that is accepted on a full disk.
+func never(*view, frame) bool { return false }
+
+func unlockAddsData(v *view, f frame) bool {
+	return v.addsData(txnOp{verb: VerbUnlock, key: f.key, value: f.value, session: f.session})
+}
+
+func txnAddsData(v *view, f frame) bool {
+	ops, err := decodeTxn(f.value, maxVerb)
+	return err != nil || slices.ContainsFunc(ops, v.addsData)
 }
 
 func (v *view) addsData(o txnOp) bool {

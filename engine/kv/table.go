@@ -12,43 +12,7 @@ import (
 
 // State other than keys is stored in tables of named rows, which have create and modify indexes like keys. Each table's
 // own file defines the format of its rows. Snapshots, checksums, sizes, exports, restores and blocking queries follow
-// tableDefs, so a new kind of state needs only an entry there, the operations that change it, and the code that reads it.
-
-// tableID identifies a table. The values are on disk: never renumber one.
-type tableID byte
-
-const (
-	noTable          tableID = 0  // the table of queries that read keys
-	tableSessions    tableID = 1  // sessions by their ID (session.go)
-	tableLocks       tableID = 2  // the keys that a session holds, each with the session's ID (lock.go)
-	tableNodes       tableID = 3  // catalog.go
-	tableServices    tableID = 4  // catalog.go
-	tableChecks      tableID = 5  // catalog.go
-	tableNews        tableID = 6  // catalog.go
-	tableACL         tableID = 7  // object.go
-	tableQueries     tableID = 8  // object.go
-	tableDelays      tableID = 9  // the keys that are under a lock delay (delay.go)
-	tableLockIndexes tableID = 10 // the LockIndex of keys that a restore removed (load_locks.go)
-	tableIdle        tableID = 11 // the idle timers of sessions and nodes (idle.go)
-)
-
-// tableDefs declares every table. Replicas of different versions must agree on it, so a released entry never changes.
-var tableDefs = [...]tableDef{
-	tableSessions:    {name: "sessions", since: OpSession, restore: restoreReplaces, query: QuerySessions},
-	tableLocks:       {name: "locks", since: OpSession, restore: restoreReplaces},
-	tableNodes:       {name: "nodes", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryNodes},
-	tableServices:    {name: "services", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryServices},
-	tableChecks:      {name: "checks", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryChecks},
-	tableNews:        {name: "catalog_indexes", since: OpCatalog, restore: restoreReplaces, catalog: true, query: QueryCatalog},
-	tableACL:         {name: "acl", since: OpObjects, restore: restoreReplaces, catalog: true, query: QueryACL},
-	tableQueries:     {name: "prepared_queries", since: OpObjects, restore: restoreReplaces, catalog: true, query: QueryPrepared},
-	tableDelays:      {name: "lock_delays", since: OpExpireDelay, restore: restoreKeeps},
-	tableLockIndexes: {name: "lock_indexes", since: OpExpireDelay, restore: restoreKeeps},
-	tableIdle:        {name: "idle_timers", since: OpIdle, restore: restoreClears},
-}
-
-// tables is the first unused ID.
-const tables = tableID(len(tableDefs))
+// tableDefs in schema.go.
 
 // A tableDef is the declaration of a table.
 type tableDef struct {

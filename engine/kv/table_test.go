@@ -50,3 +50,15 @@ func TestTablesFollowTheirDeclaration(t *testing.T) {
 		}
 	}
 }
+
+// A gap in opDefs would be an operation that can be decoded but not applied.
+func TestOperationsAreDeclaredCompletely(t *testing.T) {
+	names := map[string]bool{"": true}
+	for op := OpPut; op <= maxOp; op++ {
+		def := opDefs[op]
+		if names[def.name] || def.level < FirstLevel || def.apply == nil {
+			t.Errorf("operation %d needs a unique name, a level and an apply function: %+v", op, def)
+		}
+		names[def.name] = true
+	}
+}
