@@ -6,7 +6,6 @@ package api_test
 import (
 	"errors"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -84,7 +83,7 @@ func TestUnlockWithoutRight(t *testing.T) {
 		}))
 		l, err := c.Lock(ctx, "jobs/.lock", api.LockOptions{Limit: 2})
 		must(t, err)
-		if err := l.Unlock(ctx); err == nil || !strings.Contains(err.Error(), "Permission denied") {
+		if err := l.Unlock(ctx); !errors.As(err, new(*api.TxnError)) {
 			t.Errorf("Unlock: %v", err)
 		}
 		if n := denied.Load(); n > most {

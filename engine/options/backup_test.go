@@ -28,28 +28,31 @@ func TestBackupRefusals(t *testing.T) {
 	if refused := (Backup{Destination: "file:///b"}).WithDefaults().Validate(); refused != nil {
 		t.Errorf("the defaults are refused: %v", refused)
 	}
-	for want, edit := range map[string]func(*Backup){
-		`backup.destination = "": not a supported destination`:                    func(b *Backup) { b.Destination = "" },
-		`backup.destination = "/b": not a supported destination`:                  func(b *Backup) { b.Destination = "/b" },
-		`backup.destination = "file://b": not an absolute, normalized path`:       func(b *Backup) { b.Destination = "file://b" },
-		`backup.destination = "file:///a/../b": not an absolute, normalized path`: func(b *Backup) { b.Destination = "file:///a/../b" },
-		`backup.destination = "s3:///b": it has no bucket name`:                   func(b *Backup) { b.Destination = "s3:///b" },
-		`backup.destination = "s3://b": it contains credentials`:                  func(b *Backup) { b.Destination = "s3://id:secret@b" },
-		`backup.destination = "…": not a URL`:                                     func(b *Backup) { b.Destination = "s3://id:secret%@b" },
-		`backup.destination = "s3://b": it has an unknown parameter "k"`:          func(b *Backup) { b.Destination = "s3://b?k=secret" },
-		`backup.destination = "gs://b": it has an unknown parameter`:              func(b *Backup) { b.Destination = "gs://b?region=secret" },
-		`backup.destination = "s3://b": its endpoint does not use TLS`:            func(b *Backup) { b.Destination = "s3://b?endpoint=http://10.0.0.1" },
-		`backup.destination = "s3://b": its endpoint is not a server address`:     func(b *Backup) { b.Destination = "s3://b?endpoint=https://u:secret@h" },
-		`backup.interval = "60": not a duration of at least one minute`:           func(b *Backup) { b.Interval = "60" },
-		`backup.interval = "1s": not a duration of at least one minute`:           func(b *Backup) { b.Interval = "1s" },
-		`backup.retain_count = "-1": less than 1`:                                 func(b *Backup) { b.RetainCount = -1 },
-		`backup.retain_age = "30d": not a positive duration`:                      func(b *Backup) { b.RetainAge = "30d" },
-		`backup.credentials_file = "key.json": not an absolute, normalized path`:  func(b *Backup) { b.CredentialsFile = "key.json" },
+	for _, tc := range []struct {
+		field, value string
+		edit         func(*Backup)
+	}{
+		{"backup.destination", "", func(b *Backup) { b.Destination = "" }},
+		{"backup.destination", "/b", func(b *Backup) { b.Destination = "/b" }},
+		{"backup.destination", "file://b", func(b *Backup) { b.Destination = "file://b" }},
+		{"backup.destination", "file:///a/../b", func(b *Backup) { b.Destination = "file:///a/../b" }},
+		{"backup.destination", "s3:///b", func(b *Backup) { b.Destination = "s3:///b" }},
+		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://id:secret@b" }},
+		{"backup.destination", "…", func(b *Backup) { b.Destination = "s3://id:secret%@b" }},
+		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?k=secret" }},
+		{"backup.destination", "gs://b", func(b *Backup) { b.Destination = "gs://b?region=secret" }},
+		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?endpoint=http://10.0.0.1" }},
+		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?endpoint=https://u:secret@h" }},
+		{"backup.interval", "60", func(b *Backup) { b.Interval = "60" }},
+		{"backup.interval", "1s", func(b *Backup) { b.Interval = "1s" }},
+		{"backup.retain_count", "-1", func(b *Backup) { b.RetainCount = -1 }},
+		{"backup.retain_age", "30d", func(b *Backup) { b.RetainAge = "30d" }},
+		{"backup.credentials_file", "key.json", func(b *Backup) { b.CredentialsFile = "key.json" }},
 	} {
 		b := Backup{Destination: "file:///b"}.WithDefaults()
-		edit(&b)
-		if refused := b.Validate(); refused == nil || !strings.HasPrefix(refused.Error(), want) || strings.Contains(refused.Error(), "secret") {
-			t.Errorf("got %v, want %s", refused, want)
+		tc.edit(&b)
+		if refused := b.Validate(); refused == nil || refused.Field != tc.field || refused.Value != tc.value || strings.Contains(refused.Error(), "secret") {
+			t.Errorf("got %v, want an error for %s = %q", refused, tc.field, tc.value)
 		}
 	}
 }

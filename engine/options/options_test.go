@@ -20,17 +20,20 @@ func TestLogStoreDefaults(t *testing.T) {
 }
 
 func TestLogStoreRefusals(t *testing.T) {
-	for want, edit := range map[string]func(*RaftLogStore){
-		`raft_logstore.backend = "bolt": not known. Use one of wal, boltdb.`:   func(l *RaftLogStore) { l.Backend = "bolt" },
-		`raft_logstore.verification.interval = "60": not a positive duration`:  func(l *RaftLogStore) { l.Verification.Interval = "60" },
-		`raft_logstore.verification.interval = "-1s": not a positive duration`: func(l *RaftLogStore) { l.Verification.Interval = "-1s" },
-		`raft_logstore.wal.segment_size_mb = "-1": outside 1 to 1024`:          func(l *RaftLogStore) { l.WAL.SegmentSizeMB = -1 },
-		`raft_logstore.wal.segment_size_mb = "1025": outside 1 to 1024`:        func(l *RaftLogStore) { l.WAL.SegmentSizeMB = 1025 },
+	for _, tc := range []struct {
+		field, value string
+		edit         func(*RaftLogStore)
+	}{
+		{"raft_logstore.backend", "bolt", func(l *RaftLogStore) { l.Backend = "bolt" }},
+		{"raft_logstore.verification.interval", "60", func(l *RaftLogStore) { l.Verification.Interval = "60" }},
+		{"raft_logstore.verification.interval", "-1s", func(l *RaftLogStore) { l.Verification.Interval = "-1s" }},
+		{"raft_logstore.wal.segment_size_mb", "-1", func(l *RaftLogStore) { l.WAL.SegmentSizeMB = -1 }},
+		{"raft_logstore.wal.segment_size_mb", "1025", func(l *RaftLogStore) { l.WAL.SegmentSizeMB = 1025 }},
 	} {
 		l := RaftLogStore{}.WithDefaults()
-		edit(&l)
-		if refused := l.Validate(); refused == nil || !strings.HasPrefix(refused.Error(), want) {
-			t.Errorf("got %v, want %s", refused, want)
+		tc.edit(&l)
+		if refused := l.Validate(); refused == nil || refused.Field != tc.field || refused.Value != tc.value {
+			t.Errorf("got %v, want an error for %s = %q", refused, tc.field, tc.value)
 		}
 	}
 }

@@ -5,8 +5,8 @@ package agent_test
 
 import (
 	"encoding/json"
+	"errors"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -123,7 +123,7 @@ func TestAmongStores(t *testing.T) {
 	if err != nil || string(got) != "in p2" {
 		t.Errorf("%q %v", got, err)
 	}
-	if _, err := c.GetValue(t.Context(), "k", api.Read{}); err == nil || !strings.Contains(err.Error(), "k") {
+	if _, err := c.GetValue(t.Context(), "k", api.Read{}); !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("the partitions share their keys: %v", err)
 	}
 }

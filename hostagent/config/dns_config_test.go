@@ -4,7 +4,6 @@
 package config
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -39,7 +38,7 @@ dns_config {
 			`recursors = ["a b"]`: "recursors", `alt_domain = "a..b"`: "alt_domain",
 			`dns_config { service_ttl { web = "5" } }`: "dns_config.service_ttl.web", `dns_config { udp_answer_limit = -1 }`: "dns_config.udp_answer_limit",
 		} {
-			if _, err := load(text); err == nil || !strings.Contains(err.Error(), key) {
+			if _, err := load(text); refusedKey(err) != key {
 				t.Errorf("%s: %v", text, err)
 			}
 		}

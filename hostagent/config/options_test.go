@@ -5,8 +5,8 @@ package config
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -56,7 +56,15 @@ func TestPlainOptions(t *testing.T) {
 	if changed.GossipKeyVersion != "2" || changed.LoadBalancer.DrainTime != "4s" || changed.Hash() == c.Hash() {
 		t.Errorf("after a second file: %+v, with hash %s, which was %s", changed.Options, changed.Hash(), c.Hash())
 	}
-	if _, err := load(string(text), `load_balancer { drain_time = "soon" }`); err == nil || !strings.Contains(err.Error(), "load_balancer.drain_time") {
+	if _, err := load(string(text), `load_balancer { drain_time = "soon" }`); refusedKey(err) != "load_balancer.drain_time" {
 		t.Errorf("an invalid value: got %v, want an error that names its key", err)
 	}
+}
+
+// refusedKey returns the configuration key that err is about, or "" if it names none.
+func refusedKey(err error) string {
+	if e, ok := errors.AsType[*agentapi.Error](err); ok {
+		return e.Field
+	}
+	return ""
 }

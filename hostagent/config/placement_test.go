@@ -4,7 +4,6 @@
 package config
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -31,7 +30,7 @@ func TestLeaderPlacement(t *testing.T) {
 		t.Errorf("the change requires a restart: %v", changes)
 	}
 	for _, key := range []string{"mode", "preferred_locality"} {
-		if _, err := load(key + ` = "east"`); err == nil || !strings.Contains(err.Error(), "leader_placement."+key) {
+		if _, err := load(key + ` = "east"`); refusedKey(err) != "leader_placement."+key {
 			t.Errorf("with an invalid %s: %v", key, err)
 		}
 	}

@@ -94,7 +94,7 @@ func TestUnenforcedKeys(t *testing.T) {
 		for _, address := range []string{`bind_addr = "10.0.0.1"`, `client_addr = "0.0.0.0"`} {
 			f, _ := decode(t, tc.base, tc.text, address)
 			_, err := f.Config()
-			if (err != nil) != (tc.key != "") || err != nil && !strings.Contains(err.Error(), tc.key+" cannot be enforced") {
+			if (err != nil) != (tc.key != "") || refusedKey(err) != tc.key {
 				t.Errorf("%s with %s: %v", tc.text, address, err)
 			}
 		}

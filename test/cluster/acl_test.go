@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -87,7 +88,7 @@ func TestSwitchACLsOn(t *testing.T) {
 			if err == nil {
 				t.Fatal("the restarted server accepted a write without a token")
 			}
-			if !strings.Contains(err.Error(), "Permission denied") {
+			if !errors.Is(err, api.ErrTokenRequired) {
 				return err
 			}
 			return nil
@@ -121,7 +122,7 @@ func TestSwitchACLsOn(t *testing.T) {
 
 		for _, name := range c.Names() {
 			Eventually(t, name+" to deny an anonymous read", func() error {
-				if _, err := c.apiClientWithToken("", name).GetValue(t.Context(), "k", api.Read{}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
+				if _, err := c.apiClientWithToken("", name).GetValue(t.Context(), "k", api.Read{}); !errors.Is(err, api.ErrTokenRequired) {
 					return fmt.Errorf("got %w", err)
 				}
 				return nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -202,7 +203,7 @@ func TestRemoveServer(t *testing.T) {
 			return client.RemoveServer(t.Context(), "", id)
 		}
 		for at, id := range map[string]string{leader: leader, gone: leader} {
-			if err := remove(at, id); err == nil || !strings.Contains(err.Error(), "409") && !strings.Contains(err.Error(), "refused") {
+			if err := remove(at, id); !isConflict(err) {
 				t.Errorf("%s removes %s: %v", at, id, err)
 			}
 		}
@@ -558,7 +559,7 @@ func TestTransferLeader(t *testing.T) {
 			return client.TransferLeader(t.Context(), "", id)
 		}
 		for at, id := range map[string]string{leader: "nobody", to: leader} {
-			if err := ask(at, id); err == nil || !strings.Contains(err.Error(), "refused") {
+			if err := ask(at, id); !isConflict(err) {
 				t.Errorf("transfer from %s to %s: got %v, want a refusal", at, id, err)
 			}
 		}
@@ -572,4 +573,10 @@ func TestTransferLeader(t *testing.T) {
 		}
 		c.Put(to, "k", "v2")
 	})
+}
+
+// isConflict reports whether a node refused a request because of the cluster's state.
+func isConflict(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Status == http.StatusConflict
 }

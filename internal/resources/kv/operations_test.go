@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 
@@ -160,7 +159,7 @@ func TestWrite(t *testing.T) {
 	t.Run("no leader", func(t *testing.T) {
 		e := &engine{refuse: http.StatusInternalServerError}
 		err := (&Resource{env: &env.Env{}}).write(t.Context(), e.at(t, mine), 0)
-		if err == nil || !unavailable(err) || !strings.Contains(err.Error(), "No cluster leader") {
+		if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != http.StatusInternalServerError || !unavailable(err) {
 			t.Error(err)
 		}
 	})

@@ -113,7 +113,8 @@ func TestText(t *testing.T) {
 	if _, err := Read(path, 2); err == nil || !strings.Contains(err.Error(), "is larger than 2 bytes") {
 		t.Error(err)
 	}
-	if _, err := Read(path, 3); err == nil || !strings.HasPrefix(err.Error(), path+":1:3: this is not UTF-8 text") {
+	_, err := Read(path, 3)
+	if e, ok := errors.AsType[*Error](err); !ok || e.File != path || e.Line != 1 || e.Column != 3 {
 		t.Error(err)
 	}
 	if _, err := Read(path+"none", 3); !errors.Is(err, os.ErrNotExist) {

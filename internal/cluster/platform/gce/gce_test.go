@@ -154,6 +154,7 @@ func TestOneAtATime(t *testing.T) {
 	var asked []string
 	down := 0
 	larger := func(cfg *Config) { cfg.MachineType, cfg.External = "c3-standard-8", true }
+	errNoLeader := errors.New("no leader")
 	may := func(s platform.Stop) error {
 		if s.Address == "" || !slices.Contains(s.Changes, "stop machine orders-"+s.Node) {
 			t.Errorf("%+v", s)
@@ -165,7 +166,7 @@ func TestOneAtATime(t *testing.T) {
 			}
 		}
 		if len(asked) == 2 {
-			return errors.New("no leader")
+			return errNoLeader
 		}
 		return nil
 	}
@@ -173,7 +174,7 @@ func TestOneAtATime(t *testing.T) {
 		t.Errorf("Ensure stops machines; %v", err)
 	}
 	_, err := ensureAll(t.Context(), c.open(larger), modeltest.Cluster(), may)
-	if err == nil || !strings.Contains(err.Error(), "no leader") {
+	if !errors.Is(err, errNoLeader) {
 		t.Errorf("%v", err)
 	}
 	if diff := cmp.Diff([]string{"a", "b"}, asked); diff != "" || down > 0 {
@@ -275,9 +276,10 @@ func TestSilentMachine(t *testing.T) {
 // A machine whose SSH server does not respond is reported with its last serial console output.
 func TestUnreachableMachine(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	p := c.openWith(&reached{failed: errors.New("no SSH server responds")})
+	errNoSSH := errors.New("no SSH server responds")
+	p := c.openWith(&reached{failed: errNoSSH})
 	_, err := p.Ensure(t.Context(), modeltest.Cluster("a"), nil)
-	if err == nil || !strings.Contains(err.Error(), "no SSH server responds") || !strings.Contains(err.Error(), "orders-a login:") {
+	if !errors.Is(err, errNoSSH) || !strings.Contains(err.Error(), "orders-a login:") {
 		t.Errorf("%v", err)
 	}
 }

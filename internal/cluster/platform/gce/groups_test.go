@@ -30,7 +30,7 @@ func TestGroupsFollowReplacements(t *testing.T) {
 	}
 	p, cl := c.open(grouped), modeltest.Cluster()
 	cl.Nodes = append(cl.Nodes, platform.Node{Name: "app", Client: true})
-	if _, err := ensureAll(t.Context(), p, cl, nil); err == nil || !strings.Contains(err.Error(), "cannot be added to instance group backends") {
+	if _, err := ensureAll(t.Context(), p, cl, nil); !errors.Is(err, model.ErrNotFound) {
 		t.Errorf("without the group: %v", err)
 	}
 	c.outOfBand("create group", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
