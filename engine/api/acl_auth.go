@@ -112,7 +112,7 @@ func (c *Client) DeleteACLBindingRule(ctx context.Context, id string) error {
 	return c.deleteACL(ctx, "binding-rule/", id)
 }
 
-// Login exchanges a bearer token for an ACL token, and returns that with its secret.
+// Login exchanges a bearer token for an ACL token, and returns the ACL token with its secret.
 func (c *Client) Login(ctx context.Context, l ACLLogin) (t ACLToken, err error) {
 	body, err := json.Marshal(l)
 	if err != nil {

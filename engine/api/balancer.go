@@ -24,7 +24,7 @@ const (
 // LoadBalancer is the status of a node that has a health port. Durations are measured by the node, so they do not depend
 // on the reader's clock.
 type LoadBalancer struct {
-	// Address is the load balancer's, if the node listens there.
+	// Address is the address of the load balancer, if the node also listens on it.
 	Address    string        `json:"address,omitempty"`
 	HealthPort int           `json:"health_port"`
 	State      BalancerState `json:"state"`

@@ -66,8 +66,8 @@ type Client struct {
 	first      atomic.Uint32 // the address that last worked
 }
 
-// Limits of the default transport. idleConnsPerNode is the number of requests that the busiest application is expected
-// to have in flight, so that it reuses connections instead of opening one per request.
+// Limits of the default transport. idleConnsPerNode matches the number of requests that the busiest application is expected
+// to have in flight, so that the application reuses connections instead of opening one per request.
 const (
 	connectTimeout      = 3 * time.Second
 	idleConnsPerNode    = 1024
@@ -152,8 +152,9 @@ func (t roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// send returns a dialError for a write whose context ends before it has a connection. The transport returns only the
-// context's error, whether or not it has sent the request.
+// send sends a request. If the context of a write is done before the write has a connection, send returns a dialError to
+// show that nothing was sent. The transport itself returns only the context's error, whether or not it has sent the
+// request.
 func (t roundTripper) send(req *http.Request) (*http.Response, error) {
 	if req.Method == http.MethodGet {
 		return t.Transport.RoundTrip(req)
@@ -380,7 +381,7 @@ type tlsConn struct {
 	*tls.Conn
 	once      sync.Once
 	firstRead chan struct{} // closed when the first Read has returned
-	rejected  error         // set before that, if it received an alert
+	rejected  error         // set before firstRead is closed, if that Read received a TLS alert
 }
 
 // Read implements net.Conn.

@@ -55,7 +55,7 @@ type Damage struct {
 	FoundAt time.Time `json:"found_at"`
 }
 
-// RepairState is how far a server is with the repair of its corrupt files.
+// RepairState is the progress of a server's repair of its corrupt files.
 type RepairState string
 
 const (

@@ -62,7 +62,8 @@ type dataResponse struct {
 	// Boot identifies the engine process. If it changes, the engine has restarted with a new history.
 	Boot string    `json:"boot"`
 	Node nodeState `json:"node"`
-	// Latest is the newest row of one second, whatever the range: commands applied, writes, and their 99th percentile.
+	// Latest holds values from the newest one-second row, whichever range was requested: the commands applied, the writes,
+	// and the 99th percentile of their latency.
 	Latest column `json:"latest"`
 	// At is the node's current time and Times are the times of the rows, all in Unix milliseconds on the same clock.
 	// StepMS is the interval between rows, and SpanMS is the retention period.
@@ -119,7 +120,7 @@ type Peers interface {
 // peerTimeout is shorter than the time that node.js waits for a response.
 const peerTimeout = 2500 * time.Millisecond
 
-// forward serves a request whose ?node names another server, and reports whether it was one.
+// forward passes a request to another server if ?node names one, and reports whether it handled the request.
 func (c *Console) forward(w http.ResponseWriter, r *http.Request) bool {
 	query := r.URL.Query()
 	name := query.Get("node")

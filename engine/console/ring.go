@@ -53,7 +53,7 @@ func (r *ring) put(at int64, row []float64) {
 
 func (r *ring) index(row int) int { return (r.head + row) % len(r.times) }
 
-// after returns a copy of the rows that are newer than at.
+// after returns a copy of the rows that are newer than the given time, in Unix milliseconds.
 func (r *ring) after(at int64) (times []int64, cols [][]float64) {
 	first := r.n
 	for first > 0 && r.times[r.index(first-1)] > at {

@@ -34,7 +34,7 @@ type armState struct {
 	journal *journal // nil if it is not open
 	stale   bool     // journal must be reopened: a write failed, or its file system was replaced
 	mounts  uint64   // Side.mounts when journal was opened
-	epoch   uint64   // the highest in the journal's files, or 0
+	epoch   uint64   // the highest epoch in the journal's files, or 0
 	armed   bool     // the journal may be written
 	want    bool     // the state that the applier should record
 	err     error    // why the disk is not armed; nil while it is
@@ -73,7 +73,8 @@ func (l *Log) runArmer() {
 func (l *Log) checkSide() time.Duration {
 	l.mu.Lock()
 	now := l.clock.now()
-	// Disarming costs the primary two syncs, so the side disk must be much slower than its call in progress too.
+	// Disarming costs the primary two syncs. The side disk is therefore disarmed only if it is also much slower than the
+	// primary's call in progress.
 	limit := max(l.sideLimitLocked(), lateFactor*min(l.mu.call.age(now), maxSlow))
 	if l.slownessLocked() > 0 {
 		l.side.remeasure()
@@ -158,7 +159,7 @@ func (l *Log) reopenJournal(old *journal, mounts uint64) time.Duration {
 		return reopenJournalAfter
 	}
 	if l.mu.closed {
-		_ = j.Close() // it has no needed records, and Close does not know it
+		_ = j.Close() // it has no needed records, and Log.Close does not know about this journal
 		return sideCheckInterval
 	}
 	a := &l.mu.side

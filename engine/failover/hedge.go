@@ -131,12 +131,13 @@ func (h *histogram) percentile(p float64) time.Duration {
 	return 0
 }
 
-// A recent holds the last three durations of something, the newest first.
+// A recent holds the last three measured durations, the newest first.
 type recent [3]time.Duration
 
 func (r *recent) add(d time.Duration) { *r = recent{d, r[0], r[1]} }
 
-// median ignores a single stall, and a single fast call among slow ones.
+// median returns the median of the three durations. It thereby ignores a single stall, and a single fast call among slow
+// ones.
 func (r *recent) median() time.Duration { return max(min(r[0], r[1]), min(max(r[0], r[1]), r[2])) }
 
 // WriteLatency returns how long a write currently takes to become durable on either disk: the median of the last three, or
@@ -166,11 +167,11 @@ const (
 	slowHoldFactor = 100
 )
 
-// sustained is the latency that the last two calls both had.
+// sustained returns the lower latency of the last two calls, so that a single slow call does not count.
 func (r *recent) sustained() time.Duration { return min(r[0], r[1]) }
 
-// slownessLocked returns the latency that both disks have in common, or 0 if the configured threshold is well above it.
-// The side disk's counts twice, because an append may cost the primary two syncs.
+// slownessLocked returns the latency that both disks have in common, or 0 if the configured threshold is well above it. The
+// side disk's latency counts twice, because an append may cost the primary two syncs.
 func (l *Log) slownessLocked() time.Duration {
 	matters := func(d time.Duration) bool { return 2*lateFactor*d > l.mu.threshold }
 	slow := min(l.mu.calls.sustained(), maxSlow)
@@ -183,12 +184,12 @@ func (l *Log) slownessLocked() time.Duration {
 	return slow
 }
 
-// thresholdLocked is when an operation is overdue.
+// thresholdLocked returns the latency at which an operation is overdue.
 func (l *Log) thresholdLocked() time.Duration {
 	return max(l.mu.threshold, 2*lateFactor*l.slownessLocked())
 }
 
-// hedgeAfterLocked is when an operation of size bytes is late.
+// hedgeAfterLocked returns the delay after which an operation of size bytes is late.
 func (l *Log) hedgeAfterLocked(now time.Time, size int) time.Duration {
 	return max(l.mu.hedge.after(now, size, l.mu.threshold), lateFactor*l.slownessLocked())
 }

@@ -207,7 +207,7 @@ func (m *machine) try(index, term uint64, data string) error {
 	return err
 }
 
-// load appends one small entry every interval for the duration long, and returns the highest latency.
+// load appends one small entry every interval for the given duration, and returns the highest latency.
 func (m *machine) load(interval, long time.Duration) time.Duration {
 	m.t.Helper()
 	m.mu.Lock()

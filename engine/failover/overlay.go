@@ -27,7 +27,7 @@ type overlay struct {
 	spans       []span
 }
 
-// A span is the entries of an append that are still part of the log. It starts after the previous span.
+// A span consists of the entries of an append that are still part of the log. It starts after the previous span.
 type span struct {
 	op   *op
 	last uint64
@@ -35,7 +35,7 @@ type span struct {
 
 func (o *overlay) empty() bool { return o.last == 0 }
 
-// append replaces the log from by's first index onward with its entries.
+// append replaces the log with the entries of the given operation, from the index of its first entry onward.
 func (o *overlay) append(by *op) error {
 	from := by.firstIndex()
 	if err := contiguous(by.logs); err != nil {
@@ -96,10 +96,10 @@ func (o *overlay) truncatePrefix(first uint64) {
 // reset removes everything.
 func (o *overlay) reset() { *o = overlay{} }
 
-// applied drops the spans of operations up to by, which the primary now has.
+// applied drops the spans of the operations up to the given sequence number, which the primary now has.
 func (o *overlay) applied(by seq) { o.drop(o.after(by)) }
 
-// spill replaces the spans of the operations that spilled represents with a single span.
+// spill replaces the spans of all the operations that a spilled operation stands for with a single span.
 func (o *overlay) spill(spilled *op) {
 	if from, to := o.after(spilled.spilled.from-1), o.after(spilled.seq); from < to {
 		o.spans = slices.Replace(o.spans, from, to, span{spilled, o.spans[to-1].last})

@@ -257,8 +257,8 @@ type op struct {
 	// the last one, and their total size.
 	spilled *extent
 
-	// done receives one value when the operation is acknowledged or abandoned. It has depth 1 and is never closed.
-	// Waiters for an operation that is ahead put the value back.
+	// done receives one value when the operation is acknowledged or abandoned. It has depth 1 and is never closed. An
+	// operation from StoreAhead may have several waiters, so each of them puts the value back.
 	done  chan error
 	since time.Time     // when it was submitted
 	hedge time.Duration // H, the delay after which it is late

@@ -37,7 +37,7 @@ func (l *Log) Scrub(ctx context.Context, pace func(bytes int) error) error {
 	if err := l.scrubJournal(step); err != nil {
 		return err
 	}
-	l.primaryM.RLock() // not held during the scrub, which would delay a reopening, and with it all reads
+	l.primaryM.RLock() // not held during the scrub: that would delay reopening the primary, and with it all reads
 	primary := l.primary
 	l.primaryM.RUnlock()
 	if primary == nil {

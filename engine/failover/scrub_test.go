@@ -73,7 +73,7 @@ func TestScrubAndRewriteMetadata(t *testing.T) {
 func TestScrubDuringFailovers(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1) // one, by the scrubber
+		done := make(chan error, 1) // receives one result, from the scrubber
 		go func() {
 			var err error
 			for err == nil {

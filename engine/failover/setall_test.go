@@ -70,8 +70,8 @@ func TestSetAllIsOneWrite(t *testing.T) {
 	})
 }
 
-// Without a batch on the primary, no power failure leaves a vote for the old candidate in the new term, or another vote in
-// a term that is still current.
+// Even if the primary cannot store several keys atomically, no power failure leaves a vote for the old candidate in the new
+// term, or another vote in a term that is still current.
 func TestSetAllCrashes(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		if err := m.vote(1, "a"); err != nil {

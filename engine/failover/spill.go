@@ -30,7 +30,8 @@ type extent struct {
 	first, last uint64 // indexes
 }
 
-// positionLocked returns where an operation is in the queue. No later one may be spilled.
+// positionLocked returns the position of operation s in the queue. The result is valid only if no later operation has been
+// spilled.
 func (l *Log) positionLocked(s seq) int {
 	return len(l.mu.queue) - int(l.mu.led.last+1-s) //nolint:gosec // within the queue
 }
@@ -68,8 +69,9 @@ func (l *Log) spillLocked() {
 	}
 }
 
-// mergeable returns how many operations, and how many bytes, form one append with the first, which must be an append. The
-// others must fit into limit and be accepted.
+// mergeable returns how many operations at the start of ops can be merged into one append, and their size in bytes. ops[0]
+// must be an append, and always counts. Each further operation must continue the previous one, keep the size within limit,
+// and satisfy accept.
 func mergeable(ops []*op, limit int, accept func(*op) bool) (n, size int) {
 	for n, size = 1, ops[0].size; n < len(ops); n++ {
 		o := ops[n]

@@ -181,7 +181,7 @@ func TestClosingCanceled(t *testing.T) {
 		data := m.stall.Hang(onData, vfstest.Before)
 		m.append(2, 1, "b")
 		m.append(3, 1, "c")
-		m.log.SetLimits(time.Hour, 0) // the epoch closes with 3
+		m.log.SetLimits(time.Hour, 0) // the epoch closes with entry 3 as its last record
 		done := make(chan error, 1)
 		go func() { done <- m.try(4, 1, "d") }()
 		synctest.Wait()

@@ -59,7 +59,7 @@ func TestDecisions(t *testing.T) {
 		exact, list          = kv.SettingExactRules, kv.SettingKeyListPolicy
 		register, deregister = "PUT /v1/catalog/register", "PUT /v1/catalog/deregister"
 		txn, results         = "PUT /v1/txn", `"Results":[{`
-		lost, gained         = "lost", "gained" // with the setting
+		lost, gained         = "lost", "gained" // the permission is lost or gained when the setting is enabled
 		always, never        = "always", "never"
 	)
 	for _, tc := range []struct {

@@ -259,7 +259,7 @@ func TestRevocationEndsRequests(t *testing.T) {
 		{"GET /v1/health/service/web?index=1000", http.StatusForbidden},
 		{"GET /v1/agent/service/web?hash=HASH", http.StatusForbidden},
 		{"GET /v1/kv/k?index=1000&dc=west", http.StatusForbidden},
-		{"GET /v1/agent/monitor", http.StatusOK}, // it was sent at the start
+		{"GET /v1/agent/monitor", http.StatusOK}, // the status was sent when the stream started
 	} {
 		for _, changes := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {

@@ -108,8 +108,8 @@ func TestUnknownFieldsOfSessionsAndHeartbeats(t *testing.T) {
 	g.expect("GET /v1/agent/checks", g.first, "", http.StatusOK, `"Status":"passing"`)
 }
 
-// TestClientDeletions has the deletions of a Terraform destroy: one of an object that is gone, and one of the token that a
-// request has before Authorize adds the owner token.
+// TestClientDeletions covers the deletions of a Terraform destroy: deleting an object that is already gone, and deleting
+// the token that the request itself carries until Authorize adds the owner token.
 func TestClientDeletions(t *testing.T) {
 	g := startGuarded(t, "deny")
 	g.set(kv.SettingExactRules, true)
