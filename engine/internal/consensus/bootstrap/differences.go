@@ -21,7 +21,8 @@ type Differences struct {
 	since    map[string]time.Time // by api.Problem.What
 	reported []api.Problem
 
-	// servers are the members that say they are servers, until outdated is closed. Both are for Compare only.
+	// servers caches the gossip members that claim to be servers. It is valid until outdated is closed. Only Compare uses
+	// these two fields.
 	servers  []gossip.Member
 	outdated <-chan struct{}
 }
@@ -58,7 +59,8 @@ func (d *Differences) Problems() []api.Problem {
 	return d.reported
 }
 
-// membersOf returns the members that are servers in gossip or in raft. It visits the others only after gossip has changed.
+// membersOf returns the members that are servers in gossip or in raft. It scans the whole member list only after gossip has
+// changed.
 func (d *Differences) membersOf(pool *gossip.Pool, peers []api.RaftServer) (all []api.Member) {
 	changed := pool.Changed()
 	members := pool.Members()

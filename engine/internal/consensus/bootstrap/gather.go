@@ -50,7 +50,8 @@ type Founding struct {
 
 const (
 	gatherInterval = 250 * time.Millisecond
-	// bootstrapVoteTime is how long a bootstrap vote binds a server to one that does not respond.
+	// bootstrapVoteTime is how long a server keeps its promise to bootstrap with a set of servers while one of them does
+	// not respond.
 	bootstrapVoteTime = 30 * time.Second
 	// maxAddresses limits the number of addresses that are contacted.
 	maxAddresses = 256

@@ -63,7 +63,7 @@ func TestRegistry(t *testing.T) {
 		if gone := r.Scrubbed(nil, started, false); len(gone) != 0 {
 			t.Errorf("an incomplete scrub removed %v", gone)
 		}
-		// The scrub confirms a, and may have passed c before a read found it.
+		// The scrub confirms file a. It may have passed file c before a read found the damage, so only b is removed.
 		if gone := r.Scrubbed([]*vfs.CorruptError{a}, started, true); len(gone) != 1 || gone[0].Err != b || len(r.All()) != 2 || reported != 3 {
 			t.Errorf("the scrub removed %v and left %v, after %d reports", gone, r.All(), reported)
 		}

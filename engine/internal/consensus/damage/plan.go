@@ -24,7 +24,8 @@ const (
 	Log Kind = iota
 	// Snapshot is a file of a raft snapshot. A new snapshot supersedes it.
 	Snapshot
-	// Failover is the fence or the record of the side disks. It is written again from memory, like the next two.
+	// Failover is the fence or the record of the side disks. Like the kinds Lineage and Identity, it is repaired by
+	// rewriting it from memory.
 	Failover
 	Lineage
 	Identity
@@ -46,8 +47,8 @@ func KindOf(path, dir string) Kind {
 	return Log
 }
 
-// MaxRounds is how many completed repairs from memory a file may outlast. The first may leave an entry next to the
-// corrupt one, and the second may only close its segment.
+// MaxRounds is how many completed repairs from memory a file may outlast. More than one may be needed: the first repair may
+// leave an entry next to the corrupt one, and the second may only close that entry's segment.
 const MaxRounds = 3
 
 // An Action is what a running server does about its corrupt files.

@@ -24,7 +24,7 @@ type Finding struct {
 	ReadAt time.Time
 	// Rounds counts the repairs from memory that have left a corrupt file of its kind.
 	Rounds int
-	// Kept means that the evidence is safe from a repair.
+	// Kept means that the corrupt file has been saved as evidence, so a repair cannot destroy it.
 	Kept bool
 }
 
@@ -59,7 +59,7 @@ func (r *Registry) Report(err error) {
 
 func (r *Registry) add(files []*vfs.CorruptError, readAt time.Time) bool {
 	var added []*vfs.CorruptError
-	now := time.Now() // one time, and so one directory of evidence
+	now := time.Now() // the findings share one time, and therefore one evidence directory
 	r.mu.Lock()
 	for _, file := range files {
 		if i := r.indexLocked(file.Path); i < 0 {
@@ -107,8 +107,9 @@ func (r *Registry) Update(path string, change func(*Finding)) {
 	}
 }
 
-// CountRound records a repair from memory of one kind of file of the partition in dir. before are the findings that it
-// started with. A corrupt replacement continues their count, so that repairs on a failing disk end.
+// CountRound records that the files of one kind, in the partition in dir, have been repaired from memory. The slice before
+// holds the findings from the start of that repair. If a replacement file is corrupt too, it continues their count, so that
+// repairs on a failing disk eventually stop.
 func (r *Registry) CountRound(before []Finding, kind Kind, dir string) {
 	rounds := 0
 	for _, f := range before {

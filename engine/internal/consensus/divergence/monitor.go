@@ -29,7 +29,7 @@ const (
 	// restFactor is the time between two markers as a multiple of the time that hashing
 	// takes: hashing uses at most 0.5 % of one CPU, whatever the size of the data.
 	restFactor = 200
-	// soon replaces the interval while a server has not hashed its state.
+	// soon is the longest interval between markers while a server has not hashed its state.
 	soon = 5 * time.Second
 )
 
@@ -210,7 +210,7 @@ func (m *Monitor) Awaits(id string) bool {
 	case p.report == nil || p.differs != nil:
 		return true
 	case m.own == nil:
-		return p.report.Marker != 0 // the leader must learn that this server missed it
+		return p.report.Marker != 0 // the leader must learn that this server missed the marker
 	default:
 		return p.at(m.own) == nil
 	}

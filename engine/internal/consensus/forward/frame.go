@@ -134,7 +134,7 @@ func appendReply(b []byte, id uint64, kind Kind, r *Reply) []byte {
 	b = append(b, byte(r.Outcome))
 	switch {
 	case r.Outcome == OK && kind == KindApply:
-		// Nearly always shorter than 128 bytes: the length is one byte, set afterwards.
+		// A result is nearly always shorter than 128 bytes, so reserve one byte for its length and set it afterwards.
 		at := len(b)
 		b = kv.AppendResult(append(b, 0), &r.Result)
 		if n := len(b) - at - 1; n < 0x80 {

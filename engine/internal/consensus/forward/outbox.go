@@ -32,7 +32,7 @@ type outbox struct {
 		sync.Mutex
 		frames   [][]byte // unsealed, oldest first; only the last one grows
 		long     []appender
-		longNext bool   // a short frame went last
+		longNext bool   // the last frame was a short one, so a long item goes next
 		spare    []byte // a frame's buffer for reuse
 		bytes    int    // of frames
 		writing  bool

@@ -104,14 +104,14 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			if err := m.createLog(level); err != nil {
 				return fmt.Errorf("bootstrapping the log: %w", err)
 			}
-			err := m.run(m.node) // before the state changes: a new server has no vote floor to restore
+			err := m.run(m.node) // before setState, because a new server has no vote floor to restore
 			m.setState(quorum.Bootstrapped)
 			return err
 		case quorum.Join:
 			if founder && len(m.lineage.Record().ID.Recoveries) == 0 {
 				// This server missed the bootstrap. Its identity is as old as the store, so it has lost nothing, and the
 				// initial configuration already includes it.
-				if err := m.createLog(kv.FirstLevel); err != nil { // the leader has the rest
+				if err := m.createLog(kv.FirstLevel); err != nil { // the leader sends the remaining entries
 					return fmt.Errorf("bootstrapping the log after the other servers: %w", err)
 				}
 				m.setState(quorum.Bootstrapped) // it restores its vote floor, because the store may be a copy

@@ -44,7 +44,7 @@ type healthTracker struct {
 
 	mu struct {
 		sync.Mutex                   // held while state changes
-		term       uint64            // of since and callers
+		term       uint64            // the term to which since and callers belong
 		since      time.Time         // the first observation as the leader of term
 		callers    map[string]caller // by node
 	}

@@ -128,7 +128,7 @@ func (m *Manager) hello() hello {
 		h.ID, h.Asks = m.r.ID(), !m.isConfigured()
 		if slices.ContainsFunc(m.r.Raft().Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
 			h.State = quorum.Bootstrapped // a joining server has been admitted
-			m.setState(h.State)           // and remembers that, in case it is removed
+			m.setState(h.State)           // the state is kept, in case the server is removed later
 		}
 	}
 	h.Lineage = new(m.lineageReport())
@@ -172,7 +172,7 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 	}
 	w := helloResponse{hello: m.hello()}
 	if err := m.checkLineage(&h); err != nil {
-		// For versions that cannot compare lineages.
+		// This explains the refusal to a sender whose version cannot compare lineages.
 		w.Why = err.Error()
 		if own := w.Lineage.Record; own.ID.Compare(h.lineagePeer().Record.ID) == lineage.Older && !own.Recovery.Servers.Has(raft.ServerID(h.ID)) {
 			w.Replaced = noReplacement

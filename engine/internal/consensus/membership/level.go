@@ -35,8 +35,8 @@ func (m *Manager) Level(ctx context.Context) (api.Level, error) {
 	return all, nil
 }
 
-// RaiseLevel raises the format level to the latest that all servers support. It is forwarded to the leader, because no
-// server may join meanwhile.
+// RaiseLevel raises the format level to the latest that all servers support. The request is forwarded to the leader, which
+// can keep servers from joining meanwhile.
 func (m *Manager) RaiseLevel(ctx context.Context) error {
 	v := m.r.View()
 	switch {

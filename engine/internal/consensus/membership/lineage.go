@@ -80,7 +80,8 @@ func (l *lineageTracker) use(r lineage.Record) {
 
 // lineageReport returns what this server reports in a hello.
 func (m *Manager) lineageReport() lineage.Peer {
-	// The order matters: a request never appears with the lineage that it produced, and the position is final once suspended.
+	// The order of these reads matters. It ensures that a recovery request is never reported together with the lineage that
+	// it produced, and that the position of a suspended server is final.
 	self := lineage.Peer{Record: m.lineage.Record(), Suspended: m.lineage.suspended.Load()}
 	if request := m.lineage.request.Load(); request != nil {
 		self.Request = request.servers
@@ -107,7 +108,8 @@ func (h *hello) runsRaft() bool {
 	return h.State == quorum.Bootstrapped && (h.Lineage == nil || h.Lineage.Term > 0)
 }
 
-// checkLineage returns ErrOtherLineage if nothing that the sender of h reports about the cluster applies to this server.
+// checkLineage returns ErrOtherLineage if the sender of h belongs to another lineage. In that case, nothing that it reports
+// about the cluster applies to this server.
 func (m *Manager) checkLineage(h *hello) error {
 	other := h.lineagePeer()
 	if !m.r.Running() || h.State != quorum.Bootstrapped && other.Term == 0 {

@@ -88,10 +88,10 @@ func (m *Manager) SetServers(servers []contract.Server) {
 // Votes reports whether this server is meant to be a voter.
 func (m *Manager) Votes() bool { return m.votes.Load() }
 
-// Others returns that list without this server. Callers must not change it.
+// Others returns the servers that the cluster is meant to have, without this one. Callers must not change the result.
 func (m *Manager) Others() []contract.Server { return m.others.all() }
 
-// Servers returns that list with this server.
+// Servers returns the servers that the cluster is meant to have, including this one.
 func (m *Manager) Servers() []contract.Server {
 	return append(slices.Clone(m.others.all()), contract.Server{Name: m.node, Address: m.address, Voter: m.votes.Load()})
 }
@@ -106,7 +106,7 @@ func (m *Manager) Start() error {
 		return err
 	}
 	if m.opts.Joins && state == quorum.Blank {
-		state = quorum.Lost // which waits for a server that has a log
+		state = quorum.Lost // in this state it waits for a server that has a log
 	}
 	if err := m.lineage.load(m); err != nil {
 		return err

@@ -25,7 +25,8 @@ const (
 	fastWrite = 100 * time.Millisecond
 	// SlowWrite is the latency above which a leader's disks count as slow.
 	SlowWrite = speedupFactor * fastWrite
-	// stallPause is the base of the backoff for stalls. A stall of longStall overrides it.
+	// stallPause is the initial backoff between attempts to step down for a stall. A stall that has lasted for longStall
+	// overrides the backoff.
 	stallPause = time.Second
 	longStall  = 3 * time.Second
 	// ackTime is how long a follower with working disks has to acknowledge entries, in addition to the writes themselves.
@@ -182,7 +183,7 @@ func (s Symptom) limit() time.Duration {
 	if b.Count == 0 {
 		return s.Limit
 	}
-	// The pause between attempts is over when the trouble has lasted this long.
+	// afterPause returns how long the trouble will have lasted when the pause between attempts is over.
 	afterPause := func(base time.Duration) time.Duration { return s.For + b.double(base) - b.Age }
 	switch s.Trouble {
 	case Stalled:

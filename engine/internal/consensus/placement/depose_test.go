@@ -121,7 +121,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// A trouble without a successor does not hide one that has one.
+// A trouble for which there is no successor does not hide a less urgent trouble for which there is one.
 func TestDecideConsidersAllTroubles(t *testing.T) {
 	h := Health{Symptoms: []Symptom{{Trouble: Stalled, For: time.Minute, Limit: time.Second}, {Trouble: Uncommitted, For: time.Minute, Limit: 5 * time.Second}}}
 	for _, id := range []string{"b", "c"} {

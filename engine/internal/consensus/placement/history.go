@@ -36,7 +36,7 @@ type Move struct {
 	To     string        `json:"to"`
 	Reason Reason        `json:"reason"`
 	Age    time.Duration `json:"age"`
-	// Latency is the target's quorum latency at the time, or 0, and Policy the policy at the time.
+	// Latency is the target's quorum latency at the time of the move, or 0. Policy is the policy that was active then.
 	Latency time.Duration           `json:"latency,omitempty"`
 	Policy  options.LeaderPlacement `json:"policy"`
 }
@@ -91,8 +91,8 @@ func (h History) Fail(before History) History {
 	return h
 }
 
-// backoff returns how much longer a move has to wait. Leaving a slow leader waits one doubling less, and not at all after
-// a single move.
+// backoff returns how much longer a move has to wait. For a move away from a slow leader, the pause is doubled one time
+// fewer, and there is no pause after a single earlier move.
 func (h History) backoff(reason Reason) time.Duration {
 	doublings := h.Attempts - 1
 	if reason == SlowLeader {

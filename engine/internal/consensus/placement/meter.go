@@ -11,7 +11,7 @@ import (
 const (
 	// Window is how long a round-trip sample counts. The minimum within it ignores queueing and retransmissions.
 	Window = 4 * time.Second
-	// usualPeriod is how long the lowest quorum latency is remembered: for one to two periods.
+	// usualPeriod determines how long the lowest quorum latency is remembered, which is between one and two such periods.
 	usualPeriod = 30 * time.Minute
 )
 
@@ -27,9 +27,9 @@ type Measurement struct {
 // A Meter turns round-trip samples into a Measurement. The zero value is ready to use.
 type Meter struct {
 	samples []sample // oldest first
-	voters  []string // to which lowest refers
+	voters  []string // the voters for which lowest was measured
 	lowest  [2]time.Duration
-	period  time.Time // the start of lowest[0]; lowest[1] is of the period before
+	period  time.Time // when the period of lowest[0] started; lowest[1] belongs to the previous period
 }
 
 type sample struct {

@@ -42,7 +42,7 @@ type Report struct {
 	Policy   options.LeaderPlacement `json:"policy"` // with defaults
 	Locality string                  `json:"locality,omitempty"`
 	Uptime   time.Duration           `json:"uptime"`
-	// Unfit is why the server should not become leader. While it is empty, FitFor is for how long it has been.
+	// Unfit is why the server should not become leader. If it is empty, FitFor is how long the server has been fit.
 	Unfit  string        `json:"unfit,omitempty"`
 	FitFor time.Duration `json:"fit_for,omitempty"`
 }

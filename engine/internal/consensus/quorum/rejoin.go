@@ -9,12 +9,12 @@ import (
 	"slices"
 )
 
-// MayRejoin decides whether the server with an ID may give up its corrupt log and join again. voters are the nodes that
-// are meant to vote. It returns the reason against that, or the change that must be committed first, if any.
+// MayRejoin decides whether the server with an ID may give up its corrupt log and join again. voters are the nodes that are
+// meant to vote. It returns the reason for a refusal, or the change that must be committed first, if any.
 //
-// The other voters must be a healthy majority of the current configuration, so that they have every committed entry.
-// The server then loses its vote, which is a durable record of the permission. No other server gets one while a node that
-// is meant to vote is regaining its vote.
+// The other voters must be a healthy majority of the current configuration, so that they have every committed entry. The
+// server then loses its vote, which is a durable record of the permission. No other server gets permission while a node
+// that is meant to vote is regaining its vote.
 func MayRejoin(v *View, id string, voters []string, r Rules) (c Change, why string) {
 	i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.ID == id })
 	if i < 0 {

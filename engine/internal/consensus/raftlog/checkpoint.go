@@ -39,7 +39,8 @@ type Checkpoints struct {
 	}
 }
 
-// checkpointData is a checkpoint's Data: an empty batch, which advances the index in no version.
+// checkpointData is the Data of a checkpoint: an empty batch, which does not advance the state machine's index in any
+// version.
 var checkpointData = kv.AppendBatchHeader(nil)
 
 // NewCheckpoints adds verification to a log store. It returns nil if verification is off. corrupt receives the errors that
@@ -183,7 +184,7 @@ func (c *Checkpoints) Status() *api.Verification {
 		return nil
 	}
 	c.mu.Lock()
-	repaired := c.mu.repaired // first, so that it does not exceed the failures
+	repaired := c.mu.repaired // read before the failures, so that it cannot exceed their count
 	c.mu.Unlock()
 	s := c.log.Status()
 	v := &api.Verification{

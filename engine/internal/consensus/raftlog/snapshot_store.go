@@ -204,7 +204,7 @@ func (s *Snapshots) Select(logs raft.LogStore) error {
 	return nil
 }
 
-// checkLog checks that the log continues after index from, up to the newest snapshot that is bypassed.
+// checkLog checks that the log continues after the given index, up to the newest snapshot that is bypassed.
 func (s *Snapshots) checkLog(logs raft.LogStore, from uint64, bypassed []snapshot) error {
 	first, err := logs.FirstIndex()
 	if err != nil {

@@ -60,7 +60,7 @@ func (a *appendConns) take(to peernet.Peer) (c *appendConn, legacy bool) {
 
 func (a *appendConns) keep(to peernet.Peer, c *appendConn) {
 	a.mu.Lock()
-	other := a.mu.idle[to] // from a request that outlasted its term
+	other := a.mu.idle[to] // non-nil if a request outlasted its term and returned its connection
 	a.mu.idle[to] = c
 	a.mu.Unlock()
 	if other != nil {

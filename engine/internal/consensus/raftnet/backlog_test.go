@@ -64,7 +64,7 @@ func TestBacklogOverSlowLink(t *testing.T) {
 // the leader.
 func TestBacklog(t *testing.T) {
 	for name, tc := range map[string]struct {
-		passed, size     int    // the entries of raft's request, and the bytes of every entry
+		passed, size     int    // the number of entries in raft's request, and the size of each entry in bytes
 		last, unreadable uint64 // in the log
 		deposed          bool
 		want             []uint64 // the last index of each request

@@ -68,8 +68,8 @@ func claimOf(req *raft.RequestVoteRequest) position {
 	return position{Term: req.LastLogTerm, Index: req.LastLogIndex}
 }
 
-// requestEarly sends a vote request to the other voters, without waiting for them. It does nothing while a leader is
-// heard, as in a transfer.
+// requestEarly sends a vote request to the other voters, without waiting for them. It does nothing while this server still
+// hears from a leader, as during a leadership transfer.
 func (t *Transport) requestEarly(req *raft.RequestVoteRequest) {
 	if t.checkLease() != nil || t.mayCampaign() != nil || t.ahead != nil && !t.ahead.Durable(req.LastLogIndex) {
 		return
@@ -89,7 +89,8 @@ func (t *Transport) requestEarly(req *raft.RequestVoteRequest) {
 	t.campaign.early = early
 }
 
-// RequestVote implements raft.Transport. If the early request is granted, that is the response.
+// RequestVote implements raft.Transport. If the voter has granted the matching early request, it returns that response
+// instead of sending another request.
 func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	t.campaign.mu.Lock()
 	e := t.campaign.early[id]

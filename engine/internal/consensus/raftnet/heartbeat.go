@@ -23,7 +23,7 @@ import (
 // current term, and raft has no request that may change either. Any other heartbeat waits for the main loop. While that
 // loop hangs, the transport still records who leads.
 //
-// One change is announced by no request: raft's timeout expires and it starts an election while a heartbeat is on the fast
+// One change happens without any request: raft's timeout expires and it starts an election while a heartbeat is on the fast
 // path. Raft requests pre-votes first, and those wait until the fast path is empty (awaitHeartbeats).
 
 // exclusive is the weight of exclusive access to Transport.barrier. A heartbeat on the fast path has weight 1.

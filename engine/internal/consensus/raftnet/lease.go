@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxReadLease bounds the lease regardless of the leader's own timeouts. A follower may run with a lower
-// raft_multiplier than its leader, and at the lowest it refuses votes for 1.2 times this long (silence.go).
+// maxReadLease bounds the lease regardless of the leader's own timeouts. A follower may run with a lower raft_multiplier
+// than its leader, but even at the lowest multiplier it refuses votes for 1.2 times this duration (silence.go).
 const maxReadLease = 500 * time.Millisecond
 
 // lease tracks when a majority last confirmed this server as leader. Raft has its own lease, but checks it in its main

@@ -225,7 +225,7 @@ func TestPipelineExtendsLease(t *testing.T) {
 
 func TestAnnounce(t *testing.T) {
 	for name, tc := range map[string]struct {
-		reported, commit uint64 // by the append of entries 1 to 5; afterwards
+		reported, commit uint64 // the commit index in the append of entries 1 to 5, and the commit index afterwards
 		deposed, want    bool
 	}{
 		"a new commit":                   {commit: 5, want: true},

@@ -76,8 +76,8 @@ func (t *Transport) contact() contact {
 	return t.mu.contact
 }
 
-// checkLease returns errLeaseHeld until the read lease that this server last extended has expired. Appends extend
-// it before the first heartbeat states it.
+// checkLease returns errLeaseHeld until the read lease that this server last extended has expired. Appends can extend the
+// lease before a heartbeat has stated its length, in which case maxReadLease is assumed.
 func (t *Transport) checkLease() error {
 	if c := t.contact(); time.Since(c.at) < withMargin(min(cmp.Or(c.lease, maxReadLease), maxReadLease)) {
 		return errLeaseHeld

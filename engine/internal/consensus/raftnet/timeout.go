@@ -53,8 +53,8 @@ func (t *Transport) voteTook(term uint64, took time.Duration) {
 	t.adjustElectionTimeout()
 }
 
-// awaitCandidate delays a campaign of this server while the candidate of its last vote may still be collecting slower votes.
-// It returns false if a leader appears meanwhile.
+// awaitCandidate delays a campaign of this server while the candidate that it last voted for may still be collecting slower
+// votes. It returns false if a leader appears meanwhile.
 func (t *Transport) awaitCandidate() bool {
 	e := &t.timer
 	e.mu.Lock()

@@ -55,7 +55,7 @@ type Transport struct {
 	ballot    ballot
 	campaign  campaign
 	timer     electionTimer
-	votersOf  atomic.Pointer[raft.Server] // the first server of the configuration that the lease knows
+	votersOf  atomic.Pointer[raft.Server] // identifies the configuration whose voters the lease has, by the address of its first element
 
 	requests chan raft.RPC // admit, deliver, deliverExclusively → raft; unbuffered; never closed
 	ctx      context.Context
@@ -218,7 +218,7 @@ const timeoutNowWait = 100 * time.Millisecond
 func (t *Transport) timeoutNow(rpc raft.RPC) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeoutNowWait)
 	defer cancel()
-	if err := t.mayCampaign(); err != nil { // its new term would depose the leader, and elect no other
+	if err := t.mayCampaign(); err != nil { // its campaign would depose the leader with a new term, without electing a successor
 		rpc.Respond(&raft.TimeoutNowResponse{}, err)
 	} else if t.deliverExclusively(ctx, rpc) != nil {
 		rpc.Respond(&raft.TimeoutNowResponse{}, errStalledNode)
@@ -309,7 +309,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 		return err
 	}
 	if isHeartbeat(args) && resp.Term > args.Term {
-		return errSuperseded // raft ignores the term, and would keep leading for as long as its appends do not arrive
+		return errSuperseded // raft ignores the term in a heartbeat's response, and would keep leading for as long as its appends do not arrive
 	}
 	if !resp.Success {
 		return nil

@@ -133,7 +133,7 @@ func TestVoterWritesOnce(t *testing.T) {
 		_, others, votes := newElector(t, time.Hour)
 		for _, step := range []struct {
 			name, from  string
-			term, index uint64 // of the request, and of the candidate's last entry; b's is 1
+			term, index uint64 // the request's term and the candidate's last index; b's last index is 1
 			granted     bool
 			writes      []string
 		}{
@@ -240,7 +240,7 @@ func TestPowerFailureDuringVote(t *testing.T) {
 	}
 }
 
-// A test of the disks that overlaps a vote stores the term of that vote, or precedes it.
+// A disk test that overlaps a vote either stores the term of that vote or is written before it.
 func TestRewriteKeepsTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _, _ := newElector(t, time.Hour)
@@ -267,7 +267,8 @@ func TestRewriteKeepsTheTerm(t *testing.T) {
 	})
 }
 
-// After a power failure, the voters would repeat their votes for a candidate that has lost the entry.
+// An early vote request must not name an entry that is not durable yet. Otherwise, after a power failure, the voters would
+// repeat their votes for a candidate that has lost the entry.
 func TestEarlyRequestNamesOnlyDurableEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeaderLog(t, "a", "b", "c")
@@ -333,7 +334,7 @@ func TestFormerLeaderBlocksNoElection(t *testing.T) {
 			}
 		}
 		heartbeat()
-		heartbeat() // the first waited for the write of its term
+		heartbeat() // again, because the first heartbeat had to wait until its term was written
 		vote := &raft.RequestVoteRequest{RPCHeader: raftnettest.Header("c"), Term: 3, LeadershipTransfer: true}
 		if err := others.RequestVote("b", "b", vote, new(raft.RequestVoteResponse)); err != nil {
 			t.Fatal(err)
@@ -348,7 +349,7 @@ func TestFormerLeaderBlocksNoElection(t *testing.T) {
 	})
 }
 
-// Raft counts every response to a heartbeat as support.
+// A heartbeat must fail if its response has a newer term, because raft counts every response to a heartbeat as support.
 func TestHeartbeatFailsInOldTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, others, _ := newElector(t, time.Hour)

@@ -125,7 +125,8 @@ type Lag struct {
 	current time.Time
 }
 
-// CurrentAsOf records the latest commit index, and returns when the newest one that is now applied was received.
+// CurrentAsOf records the latest commit index. It returns the time at which the follower received the newest commit index
+// that it has applied.
 func (l *Lag) CurrentAsOf(latest Commit, applied uint64) time.Time {
 	l.pending = append(l.pending[max(0, len(l.pending)-maxPending):], latest)
 	for len(l.pending) > 0 && l.pending[0].Index <= applied {
@@ -137,11 +138,12 @@ func (l *Lag) CurrentAsOf(latest Commit, applied uint64) time.Time {
 // A Voter is another voter, as the leader reaches it.
 type Voter struct {
 	ID string
-	// Sends means that the leader's connections to it carry packets of any size, and LosesLarge that they carry only small ones.
+	// Sends means that the leader's connections to the voter carry packets of any size. LosesLarge means that they carry
+	// only small packets.
 	Sends, LosesLarge bool
-	// Returns means that its own connections to the leader are not known to fail.
+	// Returns means that the voter's own connections to the leader are not known to fail.
 	Returns bool
-	// Successor means that it responds, keeps up with the log, and reaches a majority itself.
+	// Successor means that the voter responds, keeps up with the log, and reaches a majority itself.
 	Successor bool
 }
 
@@ -173,7 +175,7 @@ func (vs Voters) Blocking() (ids []string) {
 	return ids
 }
 
-// BetterLeader returns a voter through which a majority could write, if that is not true of the leader.
+// BetterLeader returns a voter through which a majority could write, if a majority cannot write through the current leader.
 func (vs Voters) BetterLeader() (id string, ok bool) {
 	i := slices.IndexFunc(vs, func(v Voter) bool { return v.Successor })
 	if i < 0 || vs.majority(func(v Voter) bool { return v.Sends && v.Returns }) {

@@ -133,7 +133,7 @@ func (p *Repairer) step(ctx context.Context) bool {
 			err = p.fromMemory(ctx, plan.Kinds, findings)
 		}
 		if err == nil {
-			return !slices.Contains(plan.Kinds, damage.Identity) // identity repairs have no limit on their rounds
+			return !slices.Contains(plan.Kinds, damage.Identity) // repairs of the identity have no limit on their rounds, so they do not count as progress
 		}
 		if ctx.Err() == nil {
 			p.setState(api.RepairFromMemory, err, "The server retries automatically")
@@ -199,7 +199,7 @@ func (p *Repairer) fromMemory(ctx context.Context, kinds []damage.Kind, findings
 func (p *Repairer) replace(ctx context.Context, kind damage.Kind) error {
 	switch kind {
 	case damage.Snapshot:
-		_, _ = p.advance(ctx) // raft often needs no new entry, and reports it otherwise
+		_, _ = p.advance(ctx) // raft often needs no new entry for a snapshot; if it does, Compact reports the error
 		if err := p.r.Compact(false); err != nil {
 			return fmt.Errorf("taking a snapshot: %w", err)
 		}
@@ -257,7 +257,7 @@ func currentIdentity(id store.Identity, partition, server string, level uint64, 
 // rejoin stops the node if the leader permits it to rejoin. Its next start sets the data aside.
 func (p *Repairer) rejoin(ctx context.Context, cause damage.Finding) error {
 	log := p.r.Log()
-	// SetAside checks the same after the restart, when a refusal would leave the server down.
+	// SetAside makes the same checks after the restart, but a refusal at that point would leave the server down.
 	if err := cmp.Or(damage.CheckRecurring(log.StorePath), fitsCopy(log.Dir, log.StorePath, log.QuerySize)); err != nil {
 		return err
 	}

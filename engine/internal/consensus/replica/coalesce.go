@@ -318,7 +318,7 @@ const (
 
 // pacing decides when the leader starts a log entry while earlier ones are in flight.
 type pacing struct {
-	least, most int                  // least entries may always be in flight, and never more than most
+	least, most int                  // up to `least` entries may always be in flight, and never more than `most`
 	roundTrip   func() time.Duration // to a majority
 }
 

@@ -21,7 +21,8 @@ import (
 const (
 	catchUpInterval = 10 * time.Millisecond
 	contactInterval = 100 * time.Millisecond
-	// shortWait is how long a request waits if it should fail quickly, but not just before the node could serve it.
+	// shortWait is how long a request waits when it should fail quickly. The short wait keeps it from failing just before
+	// the node could serve it.
 	shortWait = time.Second
 )
 
@@ -40,7 +41,8 @@ type freshness struct {
 
 	startedEmpty atomic.Bool // there was no log
 
-	// What the log entries after the snapshot may do, as found at the start.
+	// These record whether the log entries after the snapshot may change settings, change ACLs or enable ACLs. They are
+	// determined at the start.
 	logChangesSettings, logChangesACLs, logEnablesACLs atomic.Bool
 
 	outOfService     context.Context // canceled when inService fails
@@ -77,8 +79,8 @@ func (r *Replica) inspectAtStart(e *raft.Log) {
 	r.fresh.logEnablesACLs.CompareAndSwap(false, effect.EnablesACLs)
 }
 
-// resetInspection is called when a snapshot is restored. At its start raft first reads the last entry, which the
-// snapshot may cover.
+// resetInspection is called when a snapshot is restored. While raft starts, it discards what inspectAtStart has found so
+// far, because raft first reads the last entry, which the snapshot may cover.
 func (r *Replica) resetInspection() {
 	if !r.Running() {
 		r.fresh.logChangesSettings.Store(false)

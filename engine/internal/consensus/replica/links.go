@@ -22,7 +22,8 @@ const (
 	linkCheckInterval = 250 * time.Millisecond
 	// badLinksFor is how long the links must fail before the first transfer, which gives tunnels time to replace them.
 	badLinksFor = time.Second
-	// The pause between transfers doubles from minLinkBackoff to maxLinkBackoff, until the latter has passed without one.
+	// The pause between transfers doubles from minLinkBackoff to maxLinkBackoff. It starts over once maxLinkBackoff has
+	// passed without a transfer.
 	minLinkBackoff = 2 * time.Second
 	maxLinkBackoff = time.Minute
 )

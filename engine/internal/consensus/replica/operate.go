@@ -47,7 +47,7 @@ const operationTimeout = 15 * time.Second
 func (r *Replica) Operate(ctx context.Context, o Operation, id string) error {
 	v := r.View()
 	if v.Self || v.Addr == "" {
-		return o.Do(ctx, id) // which refuses unless this server leads
+		return o.Do(ctx, id) // Do refuses unless this server leads
 	}
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
@@ -65,8 +65,9 @@ func (r *Replica) Operate(ctx context.Context, o Operation, id string) error {
 	return nil
 }
 
-// AwaitSuccessor waits briefly until this server knows a leader other than that of a view, so that its next response names it.
-// If it is the new leader itself, it also waits until it is ready, because it refuses operations before that.
+// AwaitSuccessor waits briefly until this server knows a leader other than the one in the given view, so that its next
+// response names the new leader. If this server is the new leader, it also waits until it is ready, because it refuses
+// operations until then.
 func (r *Replica) AwaitSuccessor(ctx context.Context, before *View) {
 	poll(ctx, func() bool {
 		now := r.View()

@@ -108,7 +108,8 @@ func (r *Replica) requireLevel(ctx context.Context, op kv.Op, c contract.Consist
 }
 
 // readWindow is how long a read waits for a leader. Consul's lock client repeats a failed watch as a consistent read
-// several times before it reports the lock as lost, so the time that the node has been without a leader counts for those.
+// several times before it reports the lock as lost, so for consistent reads, the time that the node has already been
+// without a leader is deducted.
 func (r *Replica) readWindow(c contract.Consistency) time.Duration {
 	if c != contract.Consistent || r.view.Load().Addr != "" {
 		return r.opts.RetryWindow

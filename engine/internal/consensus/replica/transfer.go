@@ -67,7 +67,8 @@ func (r *Replica) TransferLeader(ctx context.Context, t Transfer) error {
 
 	r.deferWrites.Store(true)
 	defer r.deferWrites.Store(false)
-	// Raft would also wait for this, but within the one election timeout that it allows for the whole transfer.
+	// Wait until the target has all entries. Raft would also wait for this, but within the one election timeout that it
+	// allows for the whole transfer.
 	poll(ctx, func() bool { return r.trans.Ack(to.ID).Last >= r.raft.LastIndex() || deposed() })
 	if err := ctx.Err(); err != nil {
 		return err
@@ -79,7 +80,8 @@ func (r *Replica) TransferLeader(ctx context.Context, t Transfer) error {
 	r.confirmReads()
 	start := time.Now()
 	err = r.WaitFor(ctx, func() raft.Future { return r.raft.LeadershipTransferToServer(to.ID, to.Address) })
-	// On slow links raft times out while the target is being elected. A write at that point would make it lose.
+	// On slow links raft times out while the target is being elected. A write at that point would make the target lose the
+	// election.
 	if err == nil || time.Since(start) >= r.opts.Timing.ElectionTimeout && poll(ctx, deposed) {
 		return nil
 	}
@@ -203,8 +205,8 @@ func (r *Replica) forceElection(to raft.Server) {
 	}
 }
 
-// forceElectionBetweenHeartbeats calls forceElection once a heartbeat has returned, so that the request finds its connection
-// idle. A path that drops large packets may not let the handshake of another one pass.
+// forceElectionBetweenHeartbeats calls forceElection once a heartbeat has returned, so that the request finds its
+// connection idle. A path that drops large packets may not let the handshake of a new connection pass.
 func (r *Replica) forceElectionBetweenHeartbeats(to raft.Server) {
 	term, before := r.raft.CurrentTerm(), r.trans.Ack(to.ID).Sent
 	poll(r.ctx, func() bool { return r.trans.Ack(to.ID).Sent.After(before) })

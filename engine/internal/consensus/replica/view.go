@@ -26,8 +26,8 @@ type View struct {
 	Self bool
 	// Ready means that it has also applied all entries of earlier terms, and may serve reads.
 	Ready bool
-	// confirm means that another server may have been told to start an election, which does not wait for this one's lease
-	// to expire. For the rest of the term a majority confirms default reads, like consistent ones.
+	// confirm means that another server may have been told to start an election, which does not wait for this server's
+	// lease to expire. For the rest of the term a majority confirms default reads, like consistent ones.
 	confirm bool
 	// Changed is closed when the view is replaced.
 	Changed chan struct{}

@@ -50,7 +50,8 @@ func (c *settingsCache) put(s kv.Settings) {
 	}
 }
 
-// start starts to write. Until all logs are open, the identities have another writer.
+// start starts the goroutine that writes the cache. It must not be called before all logs are open, because until then
+// other code writes the identities.
 func (c *settingsCache) start(level func(store int) uint64) {
 	c.started, c.level, c.recorded = true, level, map[int]uint64{}
 	go c.run()

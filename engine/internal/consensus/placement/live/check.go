@@ -34,7 +34,7 @@ func (c *check) finish(got *response, err error) {
 	switch {
 	case err == nil:
 		c.result = placement.Check{Report: &got.Report, Disk: got.Disk}
-	case !errors.Is(err, peernet.ErrRejected): // which is the response of a version without probes
+	case !errors.Is(err, peernet.ErrRejected): // a rejection is not a failure: it is how a version without probes responds
 		c.err = err
 	}
 	close(c.done)

@@ -169,8 +169,8 @@ func (p *Placer) refresh() {
 	p.opts.OnLatency(p.mu.own.Latency)
 }
 
-// view returns the voters with this server in the place of the leader. since is when it started to lead; if that is zero,
-// nothing is known about replication.
+// view returns the voters with this server in the place of the leader. The parameter since is when this server started to
+// lead. If it is zero, nothing is known about replication.
 func (p *Placer) view(since time.Time) *placement.View {
 	others, _ := p.otherVoters()
 	v := &placement.View{Others: make([]placement.Voter, len(others))}
