@@ -16,7 +16,7 @@ import (
 // until it is written, or until a snapshot or a backup replaces the state.
 type Row struct {
 	row    *row
-	loaded uint64 // of its table
+	loaded uint64 // the index of its table's latest load
 	table  tableID
 }
 

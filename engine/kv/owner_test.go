@@ -30,7 +30,7 @@ func TestOwnedObjects(t *testing.T) {
 		apply(t, m, set(ACL, fmt.Sprint("token/", i), "method/a"))
 	}
 	m = throughSnapshot(t, m)
-	apply(t, m, set(ACL, "method/a", "")) // an update keeps them
+	apply(t, m, set(ACL, "method/a", "")) // updating the auth method keeps its tokens
 	if got := len(m.Catalog().Objects(ACL, "token/")); got != 2*MaxTxnOps+1 {
 		t.Errorf("%d tokens after an update", got)
 	}
@@ -47,7 +47,7 @@ func TestSettingsIfUnchanged(t *testing.T) {
 	m := New()
 	apply(t, m, Command{Op: OpLevel, Index: Level7})
 	index := m.Settings().Index
-	for _, value := range []string{"false", "true"} { // the second one is too late
+	for _, value := range []string{"false", "true"} { // the second write is refused, because the first one changed the index
 		apply(t, m, Command{Op: OpSettings, Flags: IfUnchanged, Index: index, Settings: map[string]*string{SettingCleanupDeadServers: &value}})
 		if got := m.Settings().Set[SettingCleanupDeadServers]; got != "false" {
 			t.Errorf("%q after writing %q", got, value)

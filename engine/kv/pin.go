@@ -24,13 +24,13 @@ func (c Catalog) Pin(ops []TxnOp) []TxnOp {
 			index = rows.of(old.modify)
 		}
 		switch {
-		case index == run.t.catalogAt: // an earlier operation wrote the row, and is pinned
+		case index == run.t.catalogAt: // an earlier operation wrote the row, and that operation is pinned
 		case act == actSet || act == actDelete:
 			o.Verb, o.Index = o.Verb+1, index
 		case act == actDeleteCAS && index == 0:
 			o.Index = 0
 		case o.Index != index:
-			o.Index = math.MaxUint64 // it fails in c, and must not match a later row
+			o.Index = math.MaxUint64 // the operation fails in c, and must not match a later version of the row
 		}
 		if i < len(pinned)-1 {
 			run.simulate(o)
@@ -39,8 +39,8 @@ func (c Catalog) Pin(ops []TxnOp) []TxnOp {
 	return pinned
 }
 
-// Outdated reports whether an operation on the catalog has failed that succeeds in c, which means that the catalog has
-// changed since.
+// Outdated reports whether one of the failed catalog operations would succeed in c, which means that the catalog has
+// changed since c was read.
 func (c Catalog) Outdated(ops []TxnOp, failures []TxnError) bool {
 	run := c.simulation()
 	for i := range ops {

@@ -52,7 +52,7 @@ func Convert(ctx context.Context, dir string, o Options) (Conversion, error) {
 	return c, nil
 }
 
-// convert implements Convert. It calls at before each step, for tests.
+// convert implements Convert. For tests, it calls the function `at` before each step.
 func convert(ctx context.Context, dir string, o Options, at func(step string)) (c Conversion, err error) {
 	if err := o.Validate(); err != nil {
 		return c, err

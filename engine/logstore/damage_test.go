@@ -206,7 +206,7 @@ func (im image) damages(seed uint64, n int) (all []damage) {
 			}
 		}
 		all = append(all, damage{file: name, kind: "truncate"}, damage{file: name, kind: "flip", offset: len(b) - 1})
-		if name != "raft.db" { // this looks like a new log; only the store knows that it had one
+		if name != "raft.db" { // without raft.db the directory looks like a new log; only the store knows that it had one
 			all = append(all, damage{file: name, kind: "remove"})
 		}
 		for range min(n, len(used)) {
@@ -234,7 +234,8 @@ func (d damage) corrupt(t *testing.T, dir string, err error) bool {
 	return err != nil
 }
 
-// verify fails unless every read returns the truth or corruption. It reports whether any returned corruption.
+// verify fails unless every read returns either the correct data or a corruption error. It reports whether any returned
+// corruption.
 func (im image) verify(t *testing.T, dir string, d damage, r logReader) (found bool) {
 	t.Helper()
 	first, err1 := r.FirstIndex()

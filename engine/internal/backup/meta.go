@@ -24,7 +24,8 @@ var (
 
 const (
 	format = "holdfast"
-	// version 2 differs from 1 only in this number. Consul restores any archive of version 1, and crashes on ours.
+	// version is the format version of new archives. Version 2 differs from version 1 only in this number: Consul tries to
+	// restore any archive of version 1, and crashes on Holdfast's.
 	version      = 2
 	firstVersion = 1
 )
@@ -45,7 +46,8 @@ type Meta struct {
 	Node       string // the node that wrote the archive
 	Created    time.Time
 	Partitions []Partition
-	// DataQuota is that of the node, in bytes. It is 0 if there is no quota, and in archives of 0.2.0 and earlier.
+	// DataQuota is the data quota of the node that wrote the archive, in bytes. It is 0 if there is no quota, and in
+	// archives of 0.2.0 and earlier.
 	DataQuota int64 `json:",omitempty"`
 
 	// Stale means that the archive was taken without confirming with a leader that the state is current. LastContact is

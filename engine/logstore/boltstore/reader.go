@@ -40,8 +40,8 @@ func openReader(path string, o boltfile.Options) (*reader, error) {
 	return r, err
 }
 
-// inspect checks that no entry is missing or, if another program wrote last, lists the entries. A damaged value is left to
-// the read that needs it, because a snapshot may cover it.
+// inspect checks that no entry is missing. If another program was the last to write the file, it builds the list of entries
+// instead. A damaged value is left to the read that needs it, because a snapshot may cover it.
 func (r *reader) inspect(v *boltfile.View) error {
 	if len(v.Summary()) > 0 {
 		return r.walk(v, 0, math.MaxUint64, func(_, _ uint64, _ []byte) error { return nil })

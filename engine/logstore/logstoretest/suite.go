@@ -141,7 +141,7 @@ func Check(t testing.TB, s raft.LogStore, want []*raft.Log) {
 		if err := s.GetLog(w.Index, &got); err != nil {
 			t.Fatalf("GetLog(%d): %v", w.Index, err)
 		}
-		// cmp takes seconds for a megabyte.
+		// Compare the data separately, because package cmp takes seconds for a megabyte.
 		if bytes.Equal(w.Data, got.Data) {
 			got.Data = w.Data
 		}

@@ -65,7 +65,7 @@ type tokensRecord struct {
 
 // agentTokens are the tokens of a running node. All copies of its Config share them.
 type agentTokens struct {
-	current atomic.Pointer[tokenSet] // set, over configured; readers never wait for the disk
+	current atomic.Pointer[tokenSet] // mu.set takes precedence over mu.configured; readers never wait for the disk
 
 	mu struct {
 		sync.Mutex

@@ -37,8 +37,9 @@ func uniformPolicy(id, name, description string, access Access) api.ACLPolicy {
 	return api.ACLPolicy{ID: id, Name: name, Description: description, Rules: b.String(), Hash: HashSecret(b.String())[:32]}
 }
 
-// BootstrapResetIndex reports whether ACL bootstrap is closed, and the index that an operator needs to reopen it. It is
-// closed by its record or, as earlier versions wrote that only at a bootstrap, by any management token.
+// BootstrapResetIndex reports whether ACL bootstrap is closed, and the index that an operator needs to reopen it. Bootstrap
+// is closed if the bootstrap record exists. Any valid management token closes it too, because earlier versions wrote the
+// record only during a bootstrap.
 func BootstrapResetIndex(c kv.Catalog) (index uint64, closed bool) {
 	if o, ok := c.Object(kv.ACL, BootstrapName); ok {
 		return o.ModifyIndex, true

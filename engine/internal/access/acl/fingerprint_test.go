@@ -16,7 +16,7 @@ func TestEqualFingerprintsReadTheSame(t *testing.T) {
 	decisions := map[string]string{"": fmt.Sprint([]bool{true, true, true, true, true, true, true, true, true})}
 	const identities = 20_000
 	for range identities {
-		rules := []Rule{{Resource: Key, Name: fmt.Sprint(random.Int()), Access: Read}} // it must not prevent sharing
+		rules := []Rule{{Resource: Key, Name: fmt.Sprint(random.Int()), Access: Read}} // an unrelated rule, which must not prevent sharing
 		for range random.IntN(3) {
 			rules = append(rules, Rule{Resource: Node, Name: names[random.IntN(5)], Prefix: random.IntN(2) == 0, Access: []Access{Deny, Read}[random.IntN(2)]})
 		}

@@ -39,7 +39,8 @@ func bindingRuleOf(o *kv.Object) api.ACLBindingRule {
 	return r
 }
 
-// Owner is the kv.Object.Session of a token or binding rule that is deleted with an auth method. It is empty for no method.
+// Owner returns the value of kv.Object.Session for a token or binding rule that is deleted together with an auth method. It
+// returns the empty string if method is empty.
 func Owner(method string) string {
 	if method == "" {
 		return ""

@@ -41,8 +41,9 @@ func (c *Controller) Handler(next http.Handler, traitsOf trait.Lookup, identify 
 				defer resource.release(client, amount)
 			} else {
 				refusal = resource.refusal
-				// A client that retries must not hold connections instead. A client node may keep spare ones: it shares
-				// them among all retries, and would need a handshake for each.
+				// Close the connection, so that a client that keeps retrying cannot use up connections instead. A client
+				// node may keep its connection unless connections are scarce: it shares them among all retries, and would
+				// otherwise need a handshake for each.
 				if conn == nil || !conn.Relayed || conn.Scarce.Load() {
 					w.Header().Set("Connection", "close")
 				}

@@ -89,7 +89,7 @@ func (q *Quota) exempt(state *kv.StateMachine, cmd []byte) bool {
 		return false
 	}
 	if _, pending := state.Catalog().Object(kv.ACL, migrateproto.Record); len(rows) == 1 && rows[0] == migrateproto.Record {
-		return pending // an abort rewrites the record, and a new migration must not close a full cluster
+		return pending // an abort must be able to rewrite the record, but a new migration must not close a full cluster to clients
 	}
 	size := state.ACLBytes()
 	q.aclCeiling.CompareAndSwap(0, size+aclReserve)
@@ -135,8 +135,8 @@ func (q *Quota) Measure() {
 	}
 }
 
-// CheckedLoad starts the name of a load that its sender checks with CheckRestore. The leader does not check it again, so a
-// dry run on the sender has the same result.
+// CheckedLoad is the prefix of the name of a load that its sender checks with CheckRestore. The leader does not check it
+// again, so a dry run on the sender has the same result.
 const CheckedLoad = "checked-"
 
 // A Restore describes a snapshot that is to replace a cluster's data.
@@ -151,10 +151,10 @@ type Restore struct {
 
 // CheckRestore returns an error that wraps ErrQuota if a server with this usage and memory must refuse a restore.
 //
-// Data can exceed the quota, because concurrent writes are admitted together and some writes are exempt. A snapshot above the
-// quota is therefore accepted if this cluster held it, or one with about the same quota. The snapshot itself claims that, and
-// the servers may have had more memory then. It must therefore also leave the server enough memory to run, both next to the
-// data that it replaces and afterwards.
+// Data can exceed the quota, because concurrent writes are admitted together and some writes are exempt. A snapshot above
+// the quota is therefore accepted if it comes from this cluster, or from a cluster with about the same quota. The only
+// evidence for that is the snapshot's own metadata, and the servers may have had more memory at the time. The snapshot must
+// therefore also leave the server enough memory to run, both next to the data that it replaces and afterwards.
 func CheckRestore(r Restore, usage api.DataUsage, memory int64) error {
 	quota := usage.QuotaBytes
 	about := quota + quota/16 // default quotas differ slightly between machines of one type
@@ -166,7 +166,7 @@ func CheckRestore(r Restore, usage api.DataUsage, memory int64) error {
 	case r.Bytes > max(about, memory/2):
 		return fmt.Errorf("%w: the snapshot needs more than the quota of %s, and more than half of the %s of memory. Give the servers more memory, or raise limits.data_quota",
 			ErrQuota, mebibytes(quota), mebibytes(memory))
-	case usage.Bytes+r.Bytes > memory-min(baseMemory/2, memory/4): // with the default quota, both may exceed it by baseMemory/4
+	case usage.Bytes+r.Bytes > memory-min(baseMemory/2, memory/4): // with the default quota, the current data and the snapshot may each exceed the quota by baseMemory/4
 		return fmt.Errorf("%w: the snapshot needs more than the quota of %s, and does not fit in %s of memory next to the current %s of data. Delete data first, or give the servers more memory",
 			ErrQuota, mebibytes(quota), mebibytes(memory), mebibytes(usage.Bytes))
 	}

@@ -33,7 +33,7 @@ type rateLimiter struct {
 	mu struct {
 		sync.Mutex
 		total   bucket
-		clients map[Client]bucket // of those that sent a request within the last two seconds
+		clients map[Client]bucket // only the clients that sent a request within the last two seconds
 		pruned  time.Time
 	}
 }

@@ -33,7 +33,8 @@ type jwtConfig struct {
 	BoundIssuer      string
 	BoundAudiences   []string
 
-	// The first two replace a missing exp or nbf claim. The third applies to all times.
+	// If a token lacks the exp or nbf claim, ExpirationLeeway or NotBeforeLeeway is used to derive it from the token's
+	// other times. ClockSkewLeeway applies to all times.
 	ExpirationLeeway, NotBeforeLeeway, ClockSkewLeeway leeway
 
 	// The keys are names of claims or JSON pointers, the values the names of fields of the identity.

@@ -18,7 +18,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// A keySource provides the public keys of an issuer. refresh asks for newer ones than those of the last call.
+// A keySource provides the public keys of an issuer. With refresh, get tries to obtain newer keys than the last call
+// returned.
 type keySource interface {
 	get(ctx context.Context, refresh bool) ([]jose.JSONWebKey, error)
 }
@@ -104,7 +105,8 @@ func (r *remote) keySet(ctx context.Context, address string) (keys []jose.JSONWe
 const (
 	// fetchInterval limits the requests to an issuer that logins can cause.
 	fetchInterval = time.Second
-	// keysFresh is how long keys are used without fetching them again, and keysStale how long if that fails.
+	// keysFresh is how long keys are used without fetching them again. keysStale is how long they remain in use if fetching
+	// fails.
 	keysFresh = 5 * time.Minute
 	keysStale = time.Hour
 )
@@ -115,7 +117,7 @@ type cachedKeys struct {
 	last  atomic.Pointer[fetched]
 }
 
-// fetched is the newest successful result, and the newest attempt.
+// fetched holds the keys of the last successful fetch, and the time and error of the last attempt.
 type fetched struct {
 	keys      []jose.JSONWebKey
 	at, tried time.Time

@@ -19,7 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// ErrRejected is wrapped by the errors of Verify that the bearer token causes. Any other means that it could not be checked.
+// ErrRejected is wrapped by the errors of Verify that the bearer token causes. Any other error means that the token could
+// not be checked.
 var ErrRejected = errors.New("the bearer token is not valid")
 
 func rejected(format string, args ...any) error {
@@ -83,7 +84,8 @@ func (m *Method) Verify(ctx context.Context, bearer string) (Identity, error) {
 	return m.verifier.verify(ctx, bearer)
 }
 
-// decodeConfig refuses unknown fields, unless they are empty: Consul's client sends those of the type oidc that way.
+// decodeConfig refuses unknown fields unless they are empty, because Consul's client also sends the fields of the type
+// oidc, with empty values.
 func decodeConfig(raw json.RawMessage, config any) error {
 	var fields map[string]json.RawMessage
 	if len(raw) > 0 && json.Unmarshal(raw, &fields) != nil {

@@ -186,7 +186,7 @@ func (g *gsBucket) url(api, name string, q url.Values) string {
 func (g *gsBucket) do(ctx context.Context, method, target string, header http.Header, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, body)
 	if err != nil {
-		return nil, fmt.Errorf("the bucket %s returned an invalid upload URL", g.bucket) // all others are built here
+		return nil, fmt.Errorf("the bucket %s returned an invalid upload URL", g.bucket) // every other URL is built by this package, and is valid
 	}
 	maps.Copy(req.Header, header)
 	resp, err := g.http.Do(req)

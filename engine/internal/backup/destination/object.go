@@ -51,7 +51,7 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 	if err == nil {
 		return nil
 	}
-	if download.r == nil || download.failed || ctx.Err() != nil { // only its content can show that it is corrupt
+	if download.r == nil || download.failed || ctx.Err() != nil { // the download failed, which does not show that the object is corrupt
 		return fmt.Errorf("%s %w: %w", name, ErrUnverified, err)
 	}
 	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)

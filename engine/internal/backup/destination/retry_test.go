@@ -138,7 +138,8 @@ func onBuckets(t *testing.T, name string, faults map[string][]int, test func(*te
 	}
 }
 
-// writeBack writes a file, which ends with the error end, and compares what is read back.
+// writeBack writes a file and compares what is read back. If end is not nil, the writer returns it after the file's
+// contents.
 func writeBack(t *testing.T, s Store, file []byte, end error) error {
 	return s.Write(t.Context(), "a.snap", func(w io.Writer) error {
 		_, err := w.Write(file)
@@ -174,7 +175,7 @@ func TestWriteObject(t *testing.T) {
 		end        error
 		method     string
 		faults     []int
-		requests   int // of that method, unless 0
+		requests   int // the expected number of requests with that method; not checked if 0
 		fail, kept bool
 	}{
 		"several parts":         {file: make([]byte, partSize+1), kept: true},

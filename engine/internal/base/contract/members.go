@@ -34,7 +34,7 @@ type Member struct {
 	Voter    bool
 	// Alive reports whether the server has acknowledged the leader within the last few seconds.
 	Alive                    bool
-	CreateIndex, ModifyIndex uint64 // of Members.Index
+	CreateIndex, ModifyIndex uint64 // values of Members.Index
 
 	// The remaining fields are volatile. Healthy reports whether the server responds promptly and lags little, so that the
 	// leader can count on it. Since is when that last changed.

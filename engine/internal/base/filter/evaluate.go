@@ -64,7 +64,7 @@ type evaluation struct {
 	lists   map[string]bool // fields of the element that are lists of structs
 
 	element   any
-	variables []variable // of the enclosing any and all, innermost last
+	variables []variable // of the enclosing "any" and "all" expressions, innermost last
 }
 
 type variable struct {
@@ -169,7 +169,7 @@ func (e *evaluation) compare(x *grammar.MatchExpression, from any, path []string
 	return ok, nil
 }
 
-// quantify evaluates any and all.
+// quantify evaluates the quantifiers "any" and "all".
 func (e *evaluation) quantify(x *grammar.CollectionExpression) (bool, error) {
 	all := x.Op == grammar.CollectionOpAll
 	from, path, _ := e.scope(x.Selector.Path)

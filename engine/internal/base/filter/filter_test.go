@@ -83,7 +83,7 @@ func FuzzMatch(f *testing.F) {
 }
 
 func reference(text string) (matches, valid bool) {
-	defer func() { _ = recover() }() // then it is not valid
+	defer func() { _ = recover() }() // an expression that causes a panic is not valid
 	e, err := bexpr.CreateEvaluator(text)
 	if err == nil {
 		matches, err = e.Evaluate(entry.Service)

@@ -22,9 +22,9 @@ import (
 // Limits that are checked before a filter is parsed.
 const (
 	maxBytes = 32 << 10
-	// maxDepth is for parentheses and braces together.
+	// maxDepth limits the nesting of parentheses and braces, counted together.
 	maxDepth = 8
-	// maxOperators is for and, or and not, each of which is a level of recursion in the parser.
+	// maxOperators limits the number of the operators "and", "or" and "not". Each is a level of recursion in the parser.
 	maxOperators = 1500
 	// maxWeight bounds the parser's backtracking. A byte weighs 1, and four times as much per enclosing parenthesis.
 	maxWeight = 96 << 10
@@ -48,7 +48,7 @@ type Filter struct {
 // A comparison is a term without its selector: it applies to the field V of an operand.
 type comparison struct {
 	*bexpr.Evaluator
-	regexpSize int // 0 unless the operator is matches
+	regexpSize int // 0 unless the operator is "matches"
 }
 
 type operand struct{ V any }
@@ -123,7 +123,7 @@ func checkShape(text string) (weight int, err error) {
 	return weight, nil
 }
 
-// checkLiteral adds a quoted string to the budget if it follows the operator matches.
+// checkLiteral adds a quoted string to the budget for regular expressions if it follows the operator "matches".
 func checkLiteral(before, quoted string, regexps *pattern.Budget) error {
 	if !strings.HasSuffix(strings.TrimRight(before, " \t\r\n"), "matches") {
 		return nil
@@ -190,7 +190,8 @@ func (f *Filter) compile(e grammar.Expression, regexps *pattern.Budget) (err err
 	return fmt.Errorf("unsupported expression %T", e)
 }
 
-// escaper removes quotes, which would end a literal, and slashes, with which it could be a JSON pointer.
+// escaper replaces quotes and slashes with escape sequences. A quote would end the literal, and a literal with slashes
+// could be taken for a JSON pointer.
 var escaper = strings.NewReplacer(`\\`, `\\`, `\"`, `\x22`, "/", `\x2f`)
 
 func literal(s string) string {

@@ -180,7 +180,7 @@ func (e *Endpoints) written(ctx context.Context, name string) *kv.Object {
 	return &o
 }
 
-// clusterWide has the fields with which Consul's clients place an ACL object.
+// clusterWide has the fields with which Consul's clients select the partition and namespace of an ACL object.
 type clusterWide struct{ Partition, Namespace, AuthMethodNamespace string }
 
 func (s clusterWide) CheckRequest() error {

@@ -130,7 +130,7 @@ func AuditFailure(ctx context.Context, err error) {
 
 // AuditSettings adds changed settings to the audit line, each as its own field, so that truncation cannot hide one.
 func AuditSettings(ctx context.Context, settings map[string]*string) {
-	const most = 32 // more than there are: the request has not been validated
+	const most = 32 // more than the number of settings; needed because the request has not been validated yet
 	for _, name := range slices.Sorted(maps.Keys(settings))[:min(most, len(settings))] {
 		value := "(default)"
 		if v := settings[name]; v != nil {
@@ -160,7 +160,7 @@ func (g *Guard) Audited(action string, needs Right, serve request.Handler, w htt
 			fields = append(fields, name, cmp.Or(query.Get(name), "true"))
 		}
 	}
-	entry, err := &auditEntry{}, errAborted // which remains if the handler panics
+	entry, err := &auditEntry{}, errAborted // err stays errAborted if the handler panics
 	defer func() {
 		fields = append(fields, entry.details...)
 		if entry.secret {
@@ -170,7 +170,7 @@ func (g *Guard) Audited(action string, needs Right, serve request.Handler, w htt
 		switch failure := cmp.Or(entry.failure, err); {
 		case failure == nil:
 			g.audit.write(hclog.Info, "administrative action", r, 0, append(fields, "result", "success"))
-		case !request.Denied(err): // Refuse logs the others
+		case !request.Denied(err): // Refuse logs denied requests
 			dropped, ok := 0, true
 			if needs.kind == open || needs.kind == ofData { // no permission has been checked
 				dropped, ok = g.audit.allow()

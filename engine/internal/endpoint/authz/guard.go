@@ -129,7 +129,8 @@ type Replica interface {
 	Readable(ctx context.Context) error
 }
 
-// readable must precede the permission check of a stale read: by catching up, a node may learn that ACLs are enabled.
+// readable must be called before the permission check of a stale read: by catching up, a node may learn that ACLs are
+// enabled.
 func (g *Guard) readable(ctx context.Context) error {
 	if g.replica != nil {
 		return g.replica.Readable(ctx)

@@ -76,7 +76,8 @@ var (
 
 func perData(forward forwardRule) Right { return Right{kind: ofData, forward: forward} }
 
-// controlling returns the right for a route whose writes can give control of a cluster.
+// controlling returns the right for a route whose writes can give control of a cluster. Forwarding such a write to another
+// datacenter requires ACL and operator write permission.
 func (needs Right) controlling() Right {
 	needs.forward = forwardControl(needs.forward)
 	return needs
@@ -111,8 +112,8 @@ const (
 	AwaitUnlessStale
 	// AwaitWrites does not delay reads.
 	AwaitWrites
-	// AwaitIfUninformed delays writes while the node has no record of the ACL settings, because it later writes them into
-	// the catalog without a token.
+	// AwaitIfUninformed delays writes while the node has no record of the ACL settings, because the node later copies those
+	// writes into the catalog without a token.
 	AwaitIfUninformed
 	// AwaitNever delays no request. The Guard still waits when the handler reads or writes data.
 	AwaitNever
@@ -147,7 +148,7 @@ func (g *Guard) Admit(r *http.Request, needs Right, await Await, p *request.Para
 		return nil
 	case ofData: // reject an invalid token early
 		_, err := g.Identity(r.Context())
-		nodeState := p.Traits.Has(trait.Local) && !p.Traits.Has(trait.PerDatacenter) // which needs no leader
+		nodeState := p.Traits.Has(trait.Local) && !p.Traits.Has(trait.PerDatacenter) // the node's own state needs no leader
 		if errors.Is(err, contract.ErrNotReady) && !p.Stale && !nodeState {
 			_, err = g.SettledIdentity(r.Context(), contract.Default) // waits for a leader
 		}

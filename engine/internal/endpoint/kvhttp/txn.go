@@ -109,7 +109,7 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 	if err != nil {
 		return err
 	}
-	for i, e := range res.Errors { // the state machine's text is part of the replicated state
+	for i, e := range res.Errors { // the text is replaced here, because the state machine's text is part of the replicated state
 		if e.Op < len(all) && (all[e.Op].Verb == kv.VerbLock || all[e.Op].Verb == kv.VerbUnlock) && all[e.Op].Session == "" {
 			res.Errors[i].What = "missing session"
 		}
@@ -136,7 +136,8 @@ func (e *Endpoints) transact(w http.ResponseWriter, r *http.Request, p *request.
 	return a.Entries[0].Value, nil
 }
 
-// servicesOfChecks returns a function that adds the name and tags of its service to a check. They are not stored with it.
+// servicesOfChecks returns a function that fills in the service name and tags of a check, which are not stored with the
+// check.
 func (e *Endpoints) servicesOfChecks(ctx context.Context, p *request.Params) func(*api.HealthCheck) {
 	read := sync.OnceValues(func() (acl.View, error) {
 		view, _, err := e.guard.Catalog(ctx, p.Partition, p.Consistency())

@@ -175,7 +175,7 @@ func (a Autopilot) configuration(index uint64) autopilotConfiguration {
 	}
 }
 
-// parse reads a new configuration. As in Consul, omitted fields take their defaults, which are the values of a.
+// parse reads a new configuration. As in Consul, omitted fields take their defaults, which are the receiver's values.
 func (a Autopilot) parse(body []byte) (Autopilot, error) {
 	c := a.configuration(0)
 	err := request.DecodeStrictly(body, &c)
@@ -218,7 +218,7 @@ func (e *Endpoints) AutopilotConfiguration(w http.ResponseWriter, r *http.Reques
 		consistency = contract.Default
 	}
 	if _, _, err := e.guard.Catalog(r.Context(), "default", consistency); err != nil && r.Method != http.MethodGet && !errors.Is(err, contract.ErrRefused) {
-		return err // without a leader, a read returns what this server has
+		return err // only a write fails: without a leader, a read returns this server's local settings
 	}
 	settings := e.cfg.Backend.Settings()
 	current, index := e.cfg.Autopilot.with(&settings), max(settings.Index, 1)

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// RefuseLinkLocalHeader is "true" in a ready server's response to /_status/ready if the setting checks.refuse_link_local
-// is. Client nodes learn the setting from it, because they may have no token that can read settings.
+// RefuseLinkLocalHeader is "true" in a ready server's response to /_status/ready if the setting checks.refuse_link_local is
+// enabled. Client nodes learn the setting from it, because they may have no token that can read settings.
 const RefuseLinkLocalHeader = "Holdfast-Refuse-Link-Local"
 
 // ReadinessReporter is a Backend that reports whether it can serve. Any other Backend is ready until it drains.
@@ -53,7 +53,7 @@ func (e *Endpoints) Ready(w http.ResponseWriter, _ *http.Request, _ *request.Par
 
 func (e *Endpoints) Stores(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	s := e.cfg.Backend.Stores()
-	if r.TLS != nil || request.OriginOf(r.Context()) != nil { // this route needs no token
+	if r.TLS != nil || request.OriginOf(r.Context()) != nil { // hide the configuration, because this route needs no token
 		s.Config = nil
 	}
 	if s.Stores == nil {

@@ -21,7 +21,7 @@ import (
 // Path is the prefix of all profiles.
 const Path = "/debug/pprof/"
 
-// maxSeconds is below the write timeout of the HTTP server.
+// maxSeconds limits the duration of a recording. It is below the write timeout of the HTTP server.
 const maxSeconds = 240
 
 // Serve responds with the profile of a name, or with the list of names. A recording stops early when stopping is closed.

@@ -116,7 +116,7 @@ func ReadOptional(w http.ResponseWriter, r *http.Request, v any) error {
 // IsDefault reports whether the name of a partition or namespace selects the default one.
 func IsDefault(name string) bool { return cmp.Or(name, "default") == "default" }
 
-// Scope has the fields with which Consul's clients place an entry.
+// Scope has the fields with which Consul's clients select the partition, namespace and peer of an entry.
 type Scope struct{ Partition, Namespace, PeerName string }
 
 // CheckRequest refuses namespaces and peers.

@@ -45,7 +45,8 @@ func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreO
 }
 
 // RestoreInitial is Restore for a cluster that clients could not write to yet. With OnlyEmpty it skips the partitions that
-// hold keys, which an interrupted attempt has restored. closed is called last before anything is replaced, and may refuse.
+// hold keys, which an interrupted attempt has restored. The function closed is called just before anything is replaced. If
+// it returns an error, the restore is abandoned.
 func (bs *Backups) RestoreInitial(ctx context.Context, r io.Reader, o contract.RestoreOptions, closed func(context.Context) error) error {
 	return bs.run(ctx, r, &restore{options: o, closed: closed})
 }
@@ -117,7 +118,7 @@ func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error
 				what = "may or may not have been restored"
 			}
 			err = fmt.Errorf("the partition %q %s (restored before it: %d): %w", p.Name, what, done, err)
-			if done > 0 { // otherwise the client would receive only the error's class
+			if done > 0 { // remove the error's class, or the client would receive only that class and not this text
 				err = errors.New(err.Error())
 			}
 			return err

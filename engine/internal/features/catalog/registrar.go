@@ -25,7 +25,8 @@ import (
 type Servers interface {
 	// Members returns the servers as the leader sees them or, for a stale read, as this server last saw them.
 	Members(context.Context, contract.Consistency) (contract.Members, contract.Meta, error)
-	// LastKnown returns the latter, and a channel that is closed when they change. Their index is 0 until a leader has reported them.
+	// LastKnown returns the servers as this server last saw them, and a channel that is closed when they change. Their
+	// index is 0 until a leader has reported them.
 	LastKnown() (contract.Members, <-chan struct{})
 }
 

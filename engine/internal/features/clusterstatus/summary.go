@@ -16,7 +16,7 @@ import (
 // Cluster is the response of /_status/cluster.
 type Cluster struct {
 	Name string `json:"name"`
-	// Observer is the server that collected the status, and At when it had it.
+	// Observer is the server that collected the status, and At is when it did so.
 	Observer string         `json:"observer"`
 	At       time.Time      `json:"at"`
 	Health   health.Verdict `json:"health"`

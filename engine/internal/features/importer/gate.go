@@ -44,7 +44,7 @@ type record struct {
 	// the record has the CreateIndex Created: a restore gives all data new indexes.
 	KeyIndex, Created uint64
 	ClusterID         string
-	// Runs makes every Begin change the record.
+	// Runs counts the calls of Begin, so that each of them changes the record.
 	Runs uint64
 }
 
@@ -200,7 +200,7 @@ func (g *Gate) Begin(ctx context.Context, b migrateproto.Begin) (*migrateproto.P
 		}
 	}
 	if r.Created != o.CreateIndex || r.ClusterID != g.opts.ClusterID {
-		res, err := g.replica.Apply(ctx, kv.Command{Op: kv.OpBarrier}) // follows every write that was admitted
+		res, err := g.replica.Apply(ctx, kv.Command{Op: kv.OpBarrier}) // the barrier is applied after every write that was already admitted
 		if err != nil {
 			return nil, err
 		}
@@ -267,7 +267,7 @@ func (g *Gate) advance(ctx context.Context, cmd kv.Command) error {
 	return err
 }
 
-// fence returns an operation that changes nothing, and fails unless the record is still o.
+// fence returns an operation that changes nothing, and fails unless the record is unchanged since it was read as o.
 func fence(o *kv.Object) kv.TxnOp {
 	if o.ModifyIndex == 0 {
 		return kv.ACL.DeleteIf(recordName, 0)

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// refusalTime is how long a refusal is reported. Nodes repeat a refused write more often.
+	// refusalTime is how long a refusal is reported. Nodes repeat a refused write at shorter intervals, so a lasting
+	// refusal stays visible.
 	refusalTime = 30 * time.Second
 	maxRefusals = 1000
 )
@@ -26,7 +27,7 @@ type refusal struct {
 	permission
 }
 
-// refusals are the recent ones. A server reports them because the cluster's status does not query client nodes.
+// refusals holds the recent refusals. A server reports them because the cluster's status does not query client nodes.
 type refusals struct {
 	mu struct {
 		sync.Mutex

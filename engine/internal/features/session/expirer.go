@@ -16,8 +16,8 @@ import (
 const (
 	// checkInterval is how often the leader checks for expired sessions.
 	checkInterval = time.Second
-	// ttlFactor times its TTL is how long a session lives without a renewal. Consul does the same, and clients rely on it:
-	// Patroni requests half of the time that it needs.
+	// A session lives for ttlFactor times its TTL without a renewal. Consul does the same, and clients rely on it: Patroni
+	// requests half of the time that it needs.
 	ttlFactor = 2
 	// sessionsPerEntry is how many invalidations share a log entry.
 	sessionsPerEntry = 256
@@ -34,7 +34,7 @@ type expirer struct {
 		until   map[string]time.Time     // when each session expires, by ID
 		expired map[string]bool          // invalidation in progress, so no longer renewable
 	}
-	all []kv.Session // as of the index at; both are for expireSessions only
+	all []kv.Session // the sessions as of the index in the next field; only expireSessions uses these two
 	at  uint64
 }
 

@@ -76,7 +76,8 @@ func (m *Manager) renew(ctx context.Context, l feature.Leader, id string) (kv.Se
 	if _, err := m.replica.Apply(ctx, kv.StopIdleSession(id)); err != nil {
 		return kv.Session{}, fmt.Errorf("%w: %w", contract.ErrNotLeader, err) // the caller retries
 	}
-	// If a successor has applied the command, it had already deducted the timer.
+	// Restart the TTL again, which confirms the leadership: if a successor has applied the command, it had already deducted
+	// the timer.
 	return m.restartTTL(ctx, l, id)
 }
 

@@ -62,7 +62,7 @@ func (t *delayTimers) dueLocked(by time.Time) int {
 	return n
 }
 
-// take removes the timers that are due. next fires with the earliest remaining one.
+// take removes the timers that are due. The channel next fires when the earliest remaining timer is due.
 func (t *delayTimers) take() (due []timer, next <-chan time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -32,7 +32,8 @@ const (
 	pendingSuffix = ".pending"
 )
 
-// ErrKeyringUnreadable means that the node does not gossip, because its only other key may have been retired.
+// ErrKeyringUnreadable means that the node does not gossip because it cannot read its stored keyring. It does not fall back
+// to the configured key, which may have been retired.
 var ErrKeyringUnreadable = errors.New("the stored gossip keyring cannot be read")
 
 // keyringFile stores the keyring of a pool. A nil keyringFile stores nothing.
@@ -46,7 +47,8 @@ type keyringFile struct {
 	}
 }
 
-// openKeyring reads the keyring that descends from the configured key. Only if none was stored, it is that key alone.
+// openKeyring reads the keyring that descends from the configured key. If no keyring was stored, the keyring consists of
+// the configured key alone.
 func openKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile, error) {
 	sum := sha256.Sum256(configured)
 	name := fmt.Sprintf("%s%x.json", keyringPrefix, sum[:4])
@@ -71,11 +73,11 @@ func openKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile,
 	}
 	f.ring = ring
 
-	entries, _ := os.ReadDir(dir) // files that remain are not used
+	entries, _ := os.ReadDir(dir) // after an error, old keyring files remain, but they are never used
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), keyringPrefix) && !strings.HasPrefix(e.Name(), name) {
 			log.Warn("deleting a gossip keyring because encrypt has changed", "file", e.Name())
-			_ = os.Remove(filepath.Join(dir, e.Name())) // as above
+			_ = os.Remove(filepath.Join(dir, e.Name())) // if this fails, the file remains but is never used
 		}
 	}
 	return f, nil
@@ -102,7 +104,7 @@ func (f *keyringFile) save() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for { // a change during the write loses its pending file, and so must be written too
+	for { // repeat, because a change during the write loses its pending file and must be written too
 		keys := slices.Clone(f.ring.GetKeys())
 		if slices.EqualFunc(keys, f.mu.saved, bytes.Equal) {
 			return nil

@@ -125,7 +125,7 @@ func Next(request Servers, self Peer, peers []Peer) Step {
 	servers := slices.Clone(request)
 	for i := range servers {
 		if servers[i].ID == self.ID {
-			servers[i].Suffrage = raft.Voter // no other server can be elected first
+			servers[i].Suffrage = raft.Voter // the source must be a voter, because no other server can be elected first
 		}
 	}
 	return Step{Action: Recover, Recovery: Recovery{Source: self.ID, Base: self.Last, Term: term + 1, Servers: servers}}

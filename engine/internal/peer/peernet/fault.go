@@ -33,8 +33,8 @@ type evidence struct {
 	pings    bool // pings got prompt responses before and after the probe
 	stalled  bool // the probe connected, and then timed out
 	connects bool // it completed its handshake before that
-	// lost means that large packets do not pass on an established connection, and late that they did after their timeout.
-	// A handshake that times out shows neither, because a busy server delays it too.
+	// lost means that large packets do not pass on an established connection. late means that they passed, but only after
+	// their timeout. A handshake that times out shows neither, because a busy server delays it too.
 	lost, late bool
 }
 

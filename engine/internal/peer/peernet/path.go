@@ -56,7 +56,7 @@ type path struct {
 	retired     *link         // a direct link that accepts no new connections, and whose established ones work
 	probe       *probe        // of the current link; may be nil
 	trip        time.Duration // of the last ping
-	seen        uint64        // reads at the time heard
+	seen        uint64        // the value of reads at the time in heard
 	heard       time.Time
 	checked     time.Time // when the current link was last tested
 	dialed      time.Time // when a probe of it was last opened

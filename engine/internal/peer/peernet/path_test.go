@@ -215,7 +215,8 @@ func TestPathWithoutNewConnections(t *testing.T) {
 	})
 }
 
-// Pings are prompt and probes time out. A fault would make the server unready, and a move would abort a snapshot's transfer.
+// Under load, pings are prompt but probes time out. This must not count as a fault, which would make the server unready, or
+// move the connections, which would abort a snapshot's transfer.
 func TestPathUnderLoad(t *testing.T) {
 	for name, slow := range map[string]func(size int) bool{
 		"large packets are retransmitted": func(size int) bool { return size >= largeBytes },

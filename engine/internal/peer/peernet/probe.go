@@ -15,8 +15,8 @@ const (
 	// minProbeTimeout is the least time that a probe gets. On a slow network it gets probeTrips round trips.
 	minProbeTimeout = time.Second
 	probeTrips      = 10
-	// lossFactor times that is how long large packets must be missing to count as lost. A congested link drops them too, but
-	// TCP's retransmissions get them through.
+	// Large packets count as lost once they have been missing for lossFactor times the probe's timeout. A congested link
+	// drops them too, but TCP's retransmissions get them through.
 	lossFactor = 3
 	// maxProbeTrip is the round trip above which a failed probe proves nothing, because a handshake may time out.
 	maxProbeTrip = HandshakeTimeout / 4
@@ -73,7 +73,7 @@ func (b *probe) repeat(timeout time.Duration) error {
 		return err
 	case <-time.After(time.Until(b.started.Add(timeout))):
 	}
-	if len(b.result) > 0 { // both were ready
+	if len(b.result) > 0 { // the result arrived together with the timeout
 		return b.repeat(timeout)
 	}
 	return errOverdue

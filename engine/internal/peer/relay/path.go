@@ -43,7 +43,7 @@ func (r *Relay) testPath(server string, previous error) error {
 	switch {
 	case err == nil:
 		return nil
-	case ctx.Err() != nil && (connected.Load() || errors.Is(previous, errLargePackets)): // a TLS handshake is large too
+	case ctx.Err() != nil && (connected.Load() || errors.Is(previous, errLargePackets)): // a TLS handshake has large packets too, so it can hang for the same reason
 		return errLargePackets
 	}
 	return fmt.Errorf("new connections fail, although an established one works: %w", err)

@@ -51,7 +51,7 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 		if req.blocking {
 			expired = req.unserved() >= r.Window
 		}
-		// A first attempt that used up the window is still followed by one at a ready server.
+		// If the first attempt used up the whole window, one more attempt is still made at a ready server.
 		if expired && (h == down || len(tried) > 1 || len(tried) == 1 && h != ready) {
 			break
 		}
@@ -136,7 +136,7 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	watchdog := time.AfterFunc(watchInterval, func() { abandon(a.watch(ctx)) })
 	finish := func() {
 		watchdog.Stop()
-		a.markMonitored() // the watchdog would do that after send has decided whether to retry
+		a.markMonitored() // the watchdog would do this too late, after send has decided whether to retry
 		unlink()
 		abandon(nil)
 	}

@@ -121,7 +121,7 @@ func (t *Tracker) Handler(ready func() bool) http.Handler {
 		switch {
 		case r.URL.Path != CheckPath:
 			status, body = http.StatusNotFound, ""
-		case r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions: // HAProxy's default
+		case r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions: // OPTIONS is HAProxy's default method
 			w.Header().Set("Allow", "GET,HEAD,OPTIONS")
 			status, body = http.StatusMethodNotAllowed, ""
 		case !t.check(ready()):

@@ -84,8 +84,8 @@ type tokenCheck struct {
 const (
 	// tokenTime is how long a cached token is used without consulting the servers.
 	tokenTime = time.Second
-	// resolvedTime replaces tokenTime for the response that ACLs are disabled, and for a token while no server
-	// responds.
+	// resolvedTime is used instead of tokenTime in two cases: for the response that ACLs are disabled, and for a cached
+	// token while no server responds.
 	resolvedTime = 10 * time.Second
 	maxResolved  = 10_000
 )
@@ -100,7 +100,7 @@ func (a *tokenCache) On() (on, allows bool) {
 // Settled implements httpapi.Access.
 func (a *tokenCache) Settled(context.Context) error { return nil }
 
-// Holder implements httpapi.Access. Servers execute queries.
+// Holder implements httpapi.Access. It knows no token, because only servers execute prepared queries.
 func (a *tokenCache) Holder(context.Context, string) (*acl.Identity, error) {
 	return nil, acl.ErrUnknown
 }

@@ -47,7 +47,7 @@ func TestRecursors(t *testing.T) {
 			}
 		}
 	}
-	// Without the timeout of a query, which a loaded machine could exceed.
+	// Call resolve directly to avoid the timeout of a query, which a loaded machine could exceed.
 	q := question("mail.service.consul. A").Question[0]
 	r, err := (&lookup{Server: s}).resolve(t.Context(), q, parse(q.Name, s.domains))
 	if err != nil || len(r.answer) != 2 || r.answer[1].String() != "mail.node.example.test.\t0\tIN\tA\t192.0.2.1" {

@@ -37,7 +37,7 @@ func sampledQueries() map[string]*dns.Msg {
 	return all
 }
 
-// It fails if lookup.enough returns maxAnswers.
+// The cost of a response does not grow with the number of instances. The test fails if lookup.enough returns maxAnswers.
 func TestResponseDoesNotCostTheService(t *testing.T) {
 	small, large := serverOfMany(100), serverOfMany(2000)
 	for name, query := range sampledQueries() {

@@ -25,19 +25,19 @@ type Gossip struct {
 	// AwaitJoin is for a client node without Join and Lookup. It uses the members that it remembers, or else waits for
 	// PUT /v1/agent/join.
 	AwaitJoin bool
-	// JoinEvery is the longest time between two attempts to join: 30 s.
+	// JoinEvery is the longest time between two attempts to join. The default is 30 s.
 	JoinEvery time.Duration
 	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes and is the same on all nodes, or is nil.
 	Key []byte
 	// RejoinAfterLeave makes a node that has left rejoin the members that it remembers at its next start.
 	RejoinAfterLeave bool
-	// ReconnectTimeout is how long a failed node is remembered: 72 h.
+	// ReconnectTimeout is how long a failed node is remembered. The default is 72 h.
 	ReconnectTimeout time.Duration
 	// AdvertiseReconnectTimeout, if set, is how long the other nodes remember this client node after it has failed.
 	AdvertiseReconnectTimeout time.Duration
 	// KeyID identifies the key of a client node that renews its own certificate.
 	KeyID string
-	// Probe is how often a node probes another one: 1 s.
+	// Probe is how often a node probes another one. The default is 1 s.
 	Probe time.Duration
 }
 

@@ -55,7 +55,7 @@ func (f *Frontend) newHTTP(cfg httpapi.Config, anyHost bool) *http.Server {
 	cfg.Addresses = httpapi.Addresses{Server: o.AdvertiseAddress, DNS: o.DNSAddress, Domain: o.Domain}
 	cfg.Hosts = append(httpapi.LoopbackNames(), o.HTTPHosts...)
 	if anyHost {
-		cfg.Hosts = []string{"*"} // TLS proves to the client that the name is this node's, or no browser can connect
+		cfg.Hosts = []string{"*"} // either TLS proves to the client that the name is this node's, or no browser can reach the listener
 	}
 	cfg.Admission, cfg.Drainer, cfg.Cache = f.admit, &f.balancer, f.cache
 	s := httpapi.NewServer(cfg)

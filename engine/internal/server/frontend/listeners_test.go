@@ -10,7 +10,7 @@ import (
 )
 
 func TestUnixSocketReplacesOnlyStaleSockets(t *testing.T) {
-	t.Chdir(t.TempDir()) // the path of a socket is short
+	t.Chdir(t.TempDir()) // so that the path of the socket is short enough
 	first, err := listenUnix("s", SocketPermissions{})
 	if err != nil {
 		t.Fatal(err)

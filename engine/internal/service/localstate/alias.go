@@ -77,7 +77,8 @@ func aliasResult(d *servicedef.Check, target *Listing) (status, output string) {
 	}
 	status = api.HealthPassing
 	for _, c := range target.Checks {
-		// An alias would stay critical if it counted itself, or a node's alias that counts it.
+		// An alias would stay critical forever if it counted itself, or an alias check of the node that in turn counts this
+		// alias.
 		circular := c.Type == string(servicedef.Alias) && (c.ServiceID == "" || c.CheckID == d.CheckID && c.ServiceID == d.ServiceID)
 		if !circular && (c.ServiceID == "" || SameID(c.ServiceID, d.AliasService)) && Worse(c.Status, status) {
 			status = c.Status

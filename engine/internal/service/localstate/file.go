@@ -116,7 +116,7 @@ func (a *Agent) loadLocked(files map[string]*file, side sideRead) {
 	var unsaved []string
 	for _, f := range side.files {
 		a.mu.onSide[f.ID] = true
-		if old := files[f.ID]; old == nil || old.Serial <= f.Serial { // an equal file may not be synced yet
+		if old := files[f.ID]; old == nil || old.Serial <= f.Serial { // with an equal serial, the file on the data disk may not have been synced yet
 			files[f.ID], unsaved = f, append(unsaved, f.ID)
 		}
 	}
@@ -171,7 +171,8 @@ func stored(token string, configured bool) string {
 	return token
 }
 
-// writeFile replaces a file durably. It removes an empty one, unless that has to override a copy on the side disk.
+// writeFile replaces a file durably. It removes an empty file instead, unless the empty file has to override a copy on the
+// side disk.
 func (a *Agent) writeFile(f *file, onSide bool) error {
 	name := a.fileOf(f.ID)
 	if f.empty() && !onSide {

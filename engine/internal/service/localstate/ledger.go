@@ -56,7 +56,7 @@ type record struct {
 	version uint64 // the clock at its last change
 	service string // the ID of the service that it is, or belongs to
 	unsent  bool   // the catalog cannot have it yet, so that its removal needs no write
-	token   string // of the request that made the last change, if it replaces the entry's
+	token   string // the token of the request that made the last change, if it is used instead of the entry's token
 	// settled is the last version that the catalog has accepted or, if err is a Rejection, rejected. err is the result of
 	// the last attempt.
 	settled uint64
@@ -86,7 +86,7 @@ func (a *Agent) settleLocked(k key, version uint64, err error) {
 		delete(a.mu.pending, k)
 	case err == nil || rejected(err):
 		if r.settled, r.err = version, err; r.version == version {
-			r.token = "" // retries use the entry's
+			r.token = "" // retries use the entry's token
 		}
 	default:
 		r.settled, r.err = 0, err

@@ -55,7 +55,7 @@ func (o Owners) ServiceOfCheck(id string) string {
 	return ""
 }
 
-// NamesOfServices is ServiceName for all services that have the SameID.
+// NamesOfServices is like ServiceName, but returns the names of all services whose ID matches id according to SameID.
 func (o Owners) NamesOfServices(id string) (names []string) {
 	for other := range o.agent.mu.services {
 		if SameID(other, id) {
@@ -65,7 +65,7 @@ func (o Owners) NamesOfServices(id string) (names []string) {
 	return names
 }
 
-// ServicesOfChecks is ServiceOfCheck for all checks that have the SameID.
+// ServicesOfChecks is like ServiceOfCheck, but covers all checks whose ID matches id according to SameID.
 func (o Owners) ServicesOfChecks(id string) (services []string) {
 	for other, c := range o.agent.mu.checks {
 		if SameID(other, id) {

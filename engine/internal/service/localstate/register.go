@@ -43,7 +43,7 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 		}
 	}
 	for _, d := range s.Checks {
-		d.Token = "" // the request's token counts, as in Consul
+		d.Token = "" // the check uses the request's token instead, as in Consul
 		a.putCheckLocked(ch, d.CheckID, a.successorLocked(d, false))
 	}
 	a.mu.Unlock()
@@ -67,7 +67,7 @@ func (a *Agent) AddCheck(ctx context.Context, d servicedef.Check, by *Caller) er
 		return err
 	}
 	d.Token = ""
-	_, maintenance := MaintenanceOf(d.CheckID) // an operator's token is not stored for it
+	_, maintenance := MaintenanceOf(d.CheckID) // an operator's token is not stored for a maintenance check
 	if s := a.mu.services[d.ServiceID]; s != nil && !maintenance && s.token != by.token() {
 		d.Token = a.ownToken(by)
 	}

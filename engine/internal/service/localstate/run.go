@@ -63,7 +63,7 @@ func (a *Agent) setLocked(c *check, status, output string) {
 		output = strings.Clone(output[:limit]) // a substring would retain all of it
 	}
 	was := c.status
-	c.status, c.output = status, strings.ToValidUTF8(output, "?") // as it comes back from the catalog
+	c.status, c.output = status, strings.ToValidUTF8(output, "?") // the catalog returns the output in this form too
 	c.noteCritical()
 	if was != status {
 		a.noteLocked(&change{}, checkKey(c.def.CheckID), c.def.ServiceID, true, true)

@@ -50,7 +50,8 @@ func (a *Agent) diskHangsLocked() bool {
 	return !a.mu.writing.IsZero() && time.Since(a.mu.writing) >= diskWait
 }
 
-// savedLocked reports whether a change need not wait for the disks any longer, and the error that keeps it from them.
+// savedLocked reports whether a change need not wait for the disks any longer, and returns the error that prevents saving
+// it, if any.
 func (a *Agent) savedLocked(ch *change, waited time.Duration) (done bool, err error) {
 	for _, service := range ch.files {
 		switch u := a.mu.unsaved[service]; {
@@ -78,7 +79,7 @@ func (a *Agent) absent(ctx context.Context, err error) error {
 	return cmp.Or(a.await(ctx, ch), err)
 }
 
-// save writes the files until the agent is closed, and once more then.
+// save writes the files until the agent is closed, and one last time when it closes.
 func (a *Agent) save() {
 	for {
 		var retry <-chan time.Time

@@ -33,7 +33,7 @@ type fakeNetwork struct {
 	names   map[string]string // the IP addresses of each host, separated by spaces
 	reached []string
 	refuses bool
-	unknown error // of the setting
+	unknown error // why the setting is not known
 }
 
 func (n *fakeNetwork) dial(_ context.Context, _, address string, permit probe.Permit) (net.Conn, error) {

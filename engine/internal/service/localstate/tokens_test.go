@@ -149,7 +149,7 @@ func (c guarded) Register(ctx context.Context, r api.CatalogRegistration, token 
 	return c.memory.Register(ctx, r, token)
 }
 
-// A service that reached the catalog before its failing check would count as healthy.
+// A refused service must reach the catalog together with its checks. Without its failing check, it would count as healthy.
 func TestRefusedChecksReturnWithTheirService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		withToken := func(token string) servicedef.Definitions {
@@ -180,7 +180,8 @@ func (c countedLookups) ResolveToken(ctx context.Context, secret string) (*acl.I
 	return c.oneToken.ResolveToken(ctx, secret)
 }
 
-// After an upgrade, every node of a cluster may have services without a token, for as long as they run.
+// The audit must be cheap: after an upgrade, every node of a cluster may have services without a token, for as long as they
+// run.
 func TestAuditIsRareWithoutEnforcement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32

@@ -101,7 +101,7 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryRes
 		proximity.Sort(found, from, r.Coordinates(), func(e *api.ServiceEntry) string { return e.Node.Node })
 	}
 	result := &api.QueryResult{Service: q.Service.Service, Nodes: limited(found, a.Limit), DNS: q.DNS, Datacenter: r.Datacenter}
-	if len(found) > 0 || !c.ID.May(acl.Service, q.Service.Service, acl.Read) { // another datacenter may have no ACLs
+	if len(found) > 0 || !c.ID.May(acl.Service, q.Service.Service, acl.Read) { // do not fail over without permission, because another datacenter may have no ACLs
 		return result, nil
 	}
 	f := &q.Service.Failover
@@ -188,8 +188,8 @@ func From(c acl.View, near, agent, address string) string {
 	return near
 }
 
-// nodeAt returns the first visible node with an address, or the empty string. Like a list of all nodes, it reports whether any
-// is hidden.
+// nodeAt returns the first visible node with an address, or the empty string. Like a list of all nodes, it marks the
+// response as filtered if any node is hidden from the caller.
 func nodeAt(c acl.View, address string) string {
 	if c.Hidden != nil && !c.ID.MayAll(acl.Node, "", acl.Read) {
 		for node := range c.All.NodeRows() {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// metadataServices are those that are not link-local.
+// metadataServices are the addresses of cloud metadata services that are not link-local.
 var metadataServices = []netip.Prefix{
 	netip.MustParsePrefix("fd00:ec2::/64"),          // AWS: instance metadata and pod identities
 	netip.MustParsePrefix("fd20:ce::254/128"),       // Google Cloud

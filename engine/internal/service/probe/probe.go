@@ -82,7 +82,8 @@ func (p Prober) connect(ctx context.Context, c *servicedef.Check) error {
 	return err
 }
 
-// datagram fails only if the address refuses it: many UDP services do not respond to what they cannot parse.
+// datagram sends a UDP datagram, and fails only if the address refuses it: many UDP services do not respond to what they
+// cannot parse.
 func (p Prober) datagram(ctx context.Context, address string) error {
 	conn, err := p.dial(ctx, "udp", address, nil)
 	if err != nil {

@@ -44,7 +44,7 @@ type checkRequest struct {
 	ID         string
 	ScriptArgs []string
 
-	// Refused.
+	// A definition that sets one of these fields is refused.
 	Script, Shell, DockerContainerID, OSService string
 }
 
@@ -99,7 +99,8 @@ func ParseCheck(b []byte) (Check, error) {
 // ParseService parses the body of a service's registration, and completes it. It does not validate the service.
 func ParseService(b []byte) (Service, error) { return parseService(b, 0) }
 
-// parseService uses warning if only the passing weight is set. Consul's default is 0 in requests, and 1 in files.
+// parseService parses a service. The parameter warning is the warning weight to use if only the passing weight is set.
+// Consul's default for it is 0 in requests, and 1 in files.
 func parseService(b []byte, warning int) (Service, error) {
 	var r serviceRequest
 	if err := decode(b, &r); err != nil {

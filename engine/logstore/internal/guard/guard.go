@@ -60,8 +60,8 @@ func (g *Guard) Leave() {
 	}
 }
 
-// Mutate runs a mutation, after the caller has called Enter. An error of check leaves the log usable, but an error of
-// do is sticky. check may be nil.
+// Mutate runs a mutation, after the caller has called Enter. An error from the function `check` leaves the log usable, but
+// an error from `do` is sticky. `check` may be nil.
 func (g *Guard) Mutate(what string, check, do func() error) error {
 	if err := g.Err(); err != nil {
 		return err

@@ -160,7 +160,7 @@ func (a *Agent) runOnce(ctx context.Context, leads bool, changed <-chan struct{}
 		if err != nil {
 			return 0, err
 		}
-		if a.cfg.Prefix() != a.prefix { // the new archive may lack data that the older ones have
+		if a.cfg.Prefix() != a.prefix { // the prefix has changed, so the new archive may lack data that the older ones have: delete nothing
 			return 0, nil
 		}
 		a.lastWritten = made

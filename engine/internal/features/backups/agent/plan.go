@@ -31,7 +31,8 @@ func archives(files []destination.File, prefix string) []Archive {
 	return all
 }
 
-// fromFuture reports whether an archive was dated by a wrong clock. It is kept until that time, and replaces no other.
+// fromFuture reports whether an archive was dated by a wrong clock. Such an archive is kept until its date arrives, and
+// does not cause another archive to be deleted.
 func (k *Archive) fromFuture(now time.Time) bool { return k.Begun.After(now.Add(backup.ClockSkew)) }
 
 // newest returns the most recent archive that is not dated in the future.
