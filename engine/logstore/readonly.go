@@ -31,7 +31,7 @@ type ReadOnly struct {
 
 // reader is the read-only interface of a backend.
 type reader interface {
-	// FirstIndex, LastIndex and GetLog are those of Store.
+	// FirstIndex, LastIndex and GetLog behave as they do in Store.
 	FirstIndex() (uint64, error)
 	LastIndex() (uint64, error)
 	GetLog(index uint64, log *raft.Log) error

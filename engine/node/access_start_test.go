@@ -21,7 +21,8 @@ func TestStartingServerDoesNotGuessACLs(t *testing.T) {
 		c.Isolate("a", true)
 		c.Config("a").RetryWindow = 200 * time.Millisecond
 
-		// Client nodes would adopt "deny" from it, although the cluster allows by default.
+		// The restarted server must not report a default policy. Client nodes would adopt "deny" from it, although the
+		// cluster allows by default.
 		n := c.Start("a")
 		resp, err := clientOf(n).Get("http://" + n.HTTPAddr() + "/v1/status/leader")
 		if err != nil {
@@ -32,7 +33,7 @@ func TestStartingServerDoesNotGuessACLs(t *testing.T) {
 			t.Errorf("a server that has not caught up reports the default policy %q", policy)
 		}
 
-		// With an empty store, it would later write an anonymous service into the catalog.
+		// A server that guessed with an empty store would later write an anonymous service into the catalog.
 		c.Stop("a")
 		dir := c.Config("a").Stores[0].Path
 		if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {

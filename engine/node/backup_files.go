@@ -53,8 +53,9 @@ func FetchBackup(ctx context.Context, b options.Backup, name, file string) (*Arc
 	return fetchBackup(ctx, b, name, file, backup.Verify)
 }
 
-// FetchEncryptedBackup is FetchBackup for an archive that may be encrypted, and stays so. identity is the text of an age
-// identity file. If it is empty, an encrypted archive is not verified, and its metadata is nil.
+// FetchEncryptedBackup is FetchBackup for an archive that may be encrypted. The saved file stays encrypted. identity is
+// the text of an age identity file. If identity is empty, an encrypted archive is not verified, and its metadata is
+// nil.
 func FetchEncryptedBackup(ctx context.Context, b options.Backup, name, file, identity string) (*ArchiveMeta, error) {
 	return fetchBackup(ctx, b, name, file, func(r io.Reader) (*ArchiveMeta, error) {
 		plain, err := backupcrypt.Decrypt(r, backupcrypt.Identity(identity))
@@ -92,8 +93,8 @@ func fetchBackup(ctx context.Context, b options.Backup, name, file string, verif
 // ArchiveMeta is the metadata of an archive.
 type ArchiveMeta = backup.Meta
 
-// SaveArchive replaces a file with an archive once that is completely on disk and was verified by reading it back. Until
-// then it has a temporary name. If the process is killed, the next one removes that file.
+// SaveArchive saves the archive that fill writes to the file name. It writes to a temporary file, verifies that file by
+// reading it back, and only then replaces name. If the process is killed, the next process removes the temporary file.
 func SaveArchive(ctx context.Context, name string, fill func(io.Writer) error) (m *ArchiveMeta, err error) {
 	return SaveEncryptedArchive(ctx, name, nil, fill)
 }

@@ -12,7 +12,8 @@ import (
 )
 
 type (
-	// Listeners add listeners to a node's first one of each protocol, or disable those.
+	// Listeners configures additional listeners for each protocol, and can disable the node's main HTTP and HTTPS
+	// listeners.
 	Listeners = frontend.Listeners
 	// SocketPermissions are the permissions of a node's Unix sockets.
 	SocketPermissions = frontend.SocketPermissions

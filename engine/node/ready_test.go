@@ -125,7 +125,8 @@ func TestRestartedServerResolvesNoEmptyCatalog(t *testing.T) {
 	}
 }
 
-// A follower that hears its leader but cannot apply the log does not take its own level for the cluster's.
+// A follower that is in contact with its leader but cannot apply the log must not mistake its own format level for the
+// cluster's.
 func TestLaggingServerUsesLeadersLevel(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := cluster.New(t, cluster.Options{Unused: true, Absent: "c", Configure: func(cfg *node.Config) {
@@ -209,7 +210,8 @@ func TestRestartedServerKeepsACLs(t *testing.T) {
 	}
 }
 
-// A leader applies other entries once its followers have them. A power failure must not erase an applied ACL change.
+// A leader applies most entries as soon as its followers have them. An ACL change must also wait for the leader's own
+// disk, because a power failure must not erase an applied ACL change.
 func TestACLChangeWaitsForLeadersDisk(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startSettled(t, cluster.Options{})
@@ -320,7 +322,7 @@ func TestAPIOpensAfterCatchingUp(t *testing.T) {
 		c.Put("a", "k", "v")
 		c.Stop("a")
 		index := c.Put("b", "k", "while a was down").Index
-		c.Config("a").Timing = node.Timing{HeartbeatTimeout: 3 * time.Second} // it waits longer for a leader
+		c.Config("a").Timing = node.Timing{HeartbeatTimeout: 3 * time.Second} // the server then waits longer for a leader
 		if got := c.Start("a").Stores().Stores[0].Partitions[0].Index; got < index {
 			t.Errorf("the API opened at index %d of %d", got, index)
 		}

@@ -56,7 +56,8 @@ func (n *Node) RestoreBackup(ctx context.Context, r api.BackupRestore) (api.Back
 	})
 }
 
-// restoreDuringSetup restores an archive and records that. With OnlyEmpty it resumes an interrupted attempt.
+// restoreDuringSetup restores an archive and records the restore in the cluster's setup state. With o.OnlyEmpty, it
+// resumes an interrupted attempt.
 func (n *Node) restoreDuringSetup(ctx context.Context, archive io.Reader, o httpapi.RestoreOptions) error {
 	if err := n.backups.RestoreInitial(ctx, archive, o, n.gate.Require); err != nil {
 		return err

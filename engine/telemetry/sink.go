@@ -57,7 +57,7 @@ var Process = sync.OnceValue(func() *Sink {
 	s := New()
 	cfg := metrics.DefaultConfig("")
 	cfg.EnableHostname = false
-	cfg.EnableRuntimeMetrics = false // they stop the world, and Prometheus collects its own
+	cfg.EnableRuntimeMetrics = false // collecting them stops the world, and the Prometheus handler has its own
 	if _, err := metrics.NewGlobal(cfg, s); err != nil {
 		panic(err) // only an invalid filter fails, and no filter is set
 	}
@@ -75,7 +75,7 @@ type Series struct {
 		value      float64 // of a gauge
 		count      uint64  // count and sum are totals since the start
 		sum        float64
-		epoch      int64 // number of the interval that now covers
+		epoch      int64 // number of the interval that the field now aggregates
 		now, prior aggregate
 		buckets    *buckets // since the start; nil without a histogram
 	}
@@ -247,8 +247,9 @@ func (s *Series) SetBool(b bool) {
 // AddDuration adds a sample in milliseconds.
 func (s *Series) AddDuration(d time.Duration) { s.Add(float64(d) / float64(time.Millisecond)) }
 
-// A sample of milliseconds also has a histogram if the catalogue lists its name with this suffix. The histogram is a
-// metric of its own, in seconds, so the sample keeps its name, type and unit.
+// histogramSuffix selects the samples that also have a histogram: those whose name, plus this suffix, is in the
+// catalogue. Such samples are in milliseconds. The histogram is a metric of its own, in seconds, so the sample keeps
+// its name, type and unit.
 const histogramSuffix = ".seconds"
 
 // bounds are the upper bounds of the buckets, in milliseconds.

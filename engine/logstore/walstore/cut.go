@@ -29,7 +29,7 @@ func (w *segmentWriter) ForceSeal() (uint64, error) {
 	return indexStart, err
 }
 
-// cutSealed shrinks every sealed segment. Earlier versions did not do that, and a crash may have undone it.
+// cutSealed shrinks every sealed segment. Earlier versions did not shrink them, and a crash may have undone a shrink.
 func (f *files) cutSealed(segments []types.SegmentInfo) {
 	for _, s := range segments {
 		if !s.SealTime.IsZero() {

@@ -97,8 +97,9 @@ func (m *metaDB) Close() error {
 	return m.db.Close()
 }
 
-// checkSegments compares the list of segments with itself, the directory and the mark, before anything acts on it. The list
-// has no checksum if an earlier release wrote it, and raft-wal deletes every segment that is not in it.
+// checkSegments checks that the list of segments is consistent, and that it agrees with the directory and with the
+// durable mark (mark.go), before anything acts on it. The list has no checksum if an earlier release wrote it, and
+// raft-wal deletes every segment that is not in it.
 func checkSegments(fsys vfs.FS, dir string, state types.PersistentState, durable *mark) error {
 	path := filepath.Join(dir, MetaFileName)
 	listed := map[uint64]string{}
@@ -128,7 +129,7 @@ func checkSegments(fsys vfs.FS, dir string, state types.PersistentState, durable
 		if _, err := fmt.Sscanf(name, "%020d-%016x.wal", &base, &id); err != nil || !strings.HasSuffix(name, ".wal") {
 			continue
 		}
-		// A segment is listed before its file is created.
+		// A segment is listed before its file is created, so a crash cannot explain a file that the list has never had.
 		if want, ok := listed[id]; id >= state.NextSegmentID || ok && name != want {
 			return corrupt(path, "it does not list segment %s", name)
 		}

@@ -165,8 +165,8 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 			return nil, err
 		}
 	}
-	// Preallocate the tail, because one that grows with its appends has no known length to check later. On a full disk
-	// it must grow anyway.
+	// Preallocate the tail, because a file that grows with its appends has no known length to check later. If the disk
+	// is full, the error is ignored and the file grows with its appends after all.
 	if least := int64(min(info.SizeLimit, firstSegmentSize)); in.size < least && scan.indexStart == 0 {
 		if err := file.Allocate(least); err != nil && !errors.Is(err, syscall.ENOSPC) {
 			return nil, fmt.Errorf("extending segment %s: %w", path, err)
@@ -189,9 +189,10 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 	return scan.survey, nil
 }
 
-// recordUnknownEnd records a tail that is missing or short, and whose length no mark states. The cause may be damage,
-// or a crash during its creation, after which earlier releases let the file grow with its appends. If no term is
-// stored, the server has not acknowledged anything, so nothing is recorded.
+// recordUnknownEnd records that entries from index next on may be lost. It is called for a tail that is missing or
+// short, if no mark states the tail's length. The cause may be damage, or a crash during the file's creation, after
+// which earlier releases let the file grow with its appends. If no term is stored, the server has not acknowledged
+// anything, so nothing is recorded.
 func (m *meta) recordUnknownEnd(path string, next uint64) error {
 	if term, err := m.term(); err != nil || term == 0 {
 		return err

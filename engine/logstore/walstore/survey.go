@@ -38,18 +38,20 @@ type survey struct {
 	entries []location
 	// gaps are the damaged parts that a later batch follows.
 	gaps []gap
-	// last and end delimit the last sound batch, and indexStart is set if that seals the segment.
+	// last and end are the offsets at which the last sound batch starts and ends. indexStart is set if that batch seals
+	// the segment.
 	last, end  int64
 	indexStart uint64
 	// rest is what follows the last gap or sound batch, unless the segment is sealed.
 	rest batch
-	// dirty is where the bytes that are not zero end, or rest.start if that is later. It is 0 for an intact sealed segment.
+	// dirty is the offset after the last non-zero byte, or rest.start if that is later. It is 0 for an intact sealed
+	// segment.
 	dirty int64
-	// foreign is true for an intact file that is another segment.
+	// foreign is true if the file is intact but holds a different segment.
 	foreign bool
 }
 
-// A gap is a damaged part of a segment, which held the entries below next.
+// A gap is a damaged part of a segment. next is the index of the first entry after it.
 type gap struct {
 	offset int64
 	next   uint64
@@ -90,7 +92,7 @@ func (f *frames) survey(info types.SegmentInfo) (*survey, error) {
 // laterBatch finds the first batch that starts after a bad one and before end, and returns its offset and first index, or zeros. A batch
 // is recognized by its checksum or by the commit before it.
 func (f *frames) laterBatch(bad batch, badIndex, base uint64, end int64) (start int64, index uint64) {
-	// The length of the last entry that was read may be the damage, so the search resumes inside that entry.
+	// The damage may be in the length field of the last entry that was read, so the search resumes inside that entry.
 	resume := func(b batch) int64 {
 		if len(b.entries) == 0 {
 			return b.start + frameHeaderLen
@@ -122,7 +124,8 @@ func (f *frames) surveySealed(info types.SegmentInfo) (*survey, error) {
 	if err != nil || len(s.gaps) == 0 {
 		return s, err
 	}
-	// What the search found after a gap could be the data of an entry, so the index must confirm it.
+	// A batch that the search found after a gap may really be data inside an entry, so the segment's index must confirm
+	// the offset of each such entry.
 	for i := s.gaps[0].next - s.base; i < uint64(len(s.entries)); i++ {
 		listed := f.at(int64(info.IndexStart+4*i), 4) //nolint:gosec // checkSegments bounds IndexStart
 		if len(listed) < 4 || binary.LittleEndian.Uint32(listed) != s.entries[i].offset {
@@ -169,7 +172,7 @@ func (s *survey) requireSealed(path string, info types.SegmentInfo) error {
 	if err := s.require(path, info.MinIndex, info.MaxIndex); err != nil {
 		return err
 	}
-	// An index that is a batch of its own is not covered by any entry.
+	// If the index was written as a separate batch, checking the entries has not verified it.
 	if s.indexStart == 0 && uint64(s.rest.start+frameHeaderLen) == info.IndexStart { //nolint:gosec // an offset
 		return corrupt(path, "the index at offset %d fails its checksum", info.IndexStart)
 	}

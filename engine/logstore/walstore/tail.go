@@ -23,7 +23,7 @@ type tailScan struct {
 	damage error
 	// torn is set if the remains of a batch follow the last sound one.
 	torn bool
-	// truncated is set if damage is about entries that may have followed lastIndex.
+	// truncated is set if the damage is a shortened file, which may have lost entries after lastIndex.
 	truncated bool
 }
 
@@ -52,7 +52,7 @@ func scanTail(f *frames, path string, info types.SegmentInfo, durable mark) (tai
 	case s.foreign || f.complete(s.rest, t.dirty, s.next()):
 		t.lastIndex = max(t.lastIndex, s.next()+uint64(max(len(s.rest.entries), 1))-1) //nolint:gosec // a length
 	default:
-		// A single word that is not a frame header is damage to unused space.
+		// A single stray word that is not a frame header counts as damage to unused space, not as a torn batch.
 		start, _ := f.written(t.rest.start, t.dirty)
 		typ, value := f.header(start)
 		t.torn = t.dirty-start > frameHeaderLen || value != 0 && (typ == frameEntry || typ == frameCommit)
@@ -70,11 +70,13 @@ func (t tailScan) endUnknown(size int64) bool {
 	return t.indexStart == 0 && (t.dirty > t.rest.start || size < t.rest.start+frameHeaderLen)
 }
 
-// complete reports whether every sector of a bad last batch was written. index is that of its first entry.
+// complete reports whether every sector of a bad last batch was written. index is the log index of the batch's first
+// entry.
 func (f *frames) complete(b batch, dirty int64, index uint64) bool {
 	end := b.end
 	if !b.committed {
-		// A frame header is damaged, or the write stopped early. In that case the data ends with a sector.
+		// Either a frame header is damaged, or the write stopped early. If it stopped early, the data ends at a sector
+		// boundary.
 		first := max(b.start, fileHeaderLen)
 		typ, _ := f.header(first)
 		own, _ := f.varint(first + frameHeaderLen)

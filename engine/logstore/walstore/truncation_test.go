@@ -48,7 +48,8 @@ func truncated(t *testing.T, mem *vfstest.Mem, path string, length int) *vfstest
 	return mem
 }
 
-// lossyLengths are those that remove the file, all of it, whole batches or a part of one.
+// lossyLengths returns lengths for truncated that lose entries: they remove the file, all of its content, whole batches
+// or a part of one.
 func lossyLengths(ends []int) []int {
 	return []int{-1, 0, 20, ends[0] - 1, ends[0], ends[0] + 3, ends[0] + sectorLen, ends[1], ends[2] - frameHeaderLen}
 }
@@ -96,8 +97,9 @@ func TestTruncatedTailIsCorrupt(t *testing.T) {
 	}
 }
 
-// TestShortTailOfUnknownLength covers tails that a release wrote, with no mark or that of an earlier segment. A release lets a
-// file grow with its appends if a crash left it empty, so the log must open. It reports that entries may be missing.
+// TestShortTailOfUnknownLength covers tails that an earlier release wrote, which have no mark or the mark of an earlier
+// segment. Such a release lets a file grow with its appends if a crash left it empty, so the log must open. It must
+// also report that entries may be missing.
 func TestShortTailOfUnknownLength(t *testing.T) {
 	for name, old := range map[string][]byte{"no mark": nil, "an earlier mark": (&mark{last: 70, length: memSegment}).encode()} {
 		t.Run(name, func(t *testing.T) {
