@@ -91,11 +91,11 @@ type Agent struct {
 	sup     supervisor
 	dirs    *status.Dirs   // inspects the store directories
 	side    *status.Dirs   // inspects the side disk and backup directories
-	disks   status.Bounded // bounds disk operations, keyed by path or allDisksKey
+	disks   status.Bounded // applies timeouts to disk operations, keyed by path or allDisksKey
 
 	certs    *certs.Manager
 	speed    *diskspeed.Meter
-	program  *enginebinary.Program // of the engine
+	program  *enginebinary.Program // the engine's binary
 	applying applying
 	sum      func() string // SHA-256 of the agent's binary
 	token    sync.Mutex    // held while creating the engine's token

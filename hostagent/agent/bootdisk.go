@@ -27,10 +27,10 @@ func (a *Agent) stayResident(ctx context.Context) {
 		a.log.Warn(p.What, "why", p.Why, "next", p.Next)
 		a.unlocked = []agentapi.Problem{{Kind: p.Kind, What: p.What, Why: p.Why, Next: p.Next + ".", At: a.started, Beside: true}}
 	}
-	a.sum() // reads the whole program
+	a.sum() // reads the whole binary now, so that the status need not read the disk later
 }
 
-// ownProblems are those of the agent's own process.
+// ownProblems returns the problems of the agent's own process.
 func (a *Agent) ownProblems() (found []agentapi.Problem) {
 	found = append(found, a.unlocked...)
 	if a.opts.LogProblems != nil {
@@ -52,8 +52,8 @@ type lastKnown[T any] struct {
 	}
 }
 
-// get returns the result of read, or the last one for the same subject if read is blocked. The first read of a subject
-// gets more time, because it has no earlier result.
+// get calls read and returns its result. If read blocks, get returns the previous result for the same subject. The
+// first read of a subject gets more time, because there is no earlier result to return.
 func (k *lastKnown[T]) get(subject string, read func() T) (value T) {
 	bound := inspectTimeout
 	k.mu.Lock()
@@ -76,7 +76,8 @@ func (k *lastKnown[T]) get(subject string, read func() T) (value T) {
 	return value
 }
 
-// problems reports that the last get timed out. That may be a single slow read, so the problem is passing.
+// problems returns a problem if the last call of get timed out. The cause may be a single slow read, so the problem is
+// marked as transient (Passing).
 func (k *lastKnown[T]) problems() []agentapi.Problem {
 	k.mu.Lock()
 	defer k.mu.Unlock()

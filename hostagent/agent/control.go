@@ -121,8 +121,8 @@ func (a *Agent) needSpec() error {
 	return nil
 }
 
-// awaitEngine waits until an engine with a PID other than before responds, or clearly will not. The latter is not an error: the
-// status reports the reason.
+// awaitEngine waits until a new engine responds, or clearly will not. before is the PID of the previous engine. An
+// engine that does not come up is not an error: the status reports the reason.
 func (a *Agent) awaitEngine(ctx context.Context, before int) error {
 	ctx, cancel := context.WithTimeout(ctx, startBound+stopBound)
 	defer cancel()

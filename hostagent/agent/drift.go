@@ -24,7 +24,8 @@ import (
 // reloadBound is how long a convergence waits for an engine to report a reloaded configuration.
 const reloadBound = 3 * time.Second
 
-// drift is how the configuration of a running engine differs from the spec, by remedy.
+// drift lists the differences between a running engine's configuration and the spec, grouped by what removes them: a
+// restart, a reload, or a change to a systemd drop-in.
 type drift struct {
 	restart, reload []agentapi.Change
 	overridden      []agentapi.Override
@@ -35,11 +36,11 @@ type drift struct {
 func valueChanges(actual, want map[string]string, spec *agentapi.Spec) []agentapi.Change {
 	return slices.DeleteFunc(agentapi.Compare(actual, want, spec.Node), func(c agentapi.Change) bool {
 		switch {
-		case c.Attribute == "locality": // the default never causes a restart
+		case c.Attribute == "locality": // the platform's default locality never causes a restart
 			return spec.Locality == "" && c.From == ""
-		case c.Attribute == "side_disk.path": // wal_failover.mode differs too
+		case c.Attribute == "side_disk.path": // an added or removed side disk already appears as a change of wal_failover.mode
 			return c.From == "" || c.To == ""
-		case strings.HasPrefix(c.Attribute, "log_sinks."): // they are from another file
+		case strings.HasPrefix(c.Attribute, "log_sinks."): // sinks are not compared if they come from different logs.yaml files
 			return actual["log.config_file"] != want["log.config_file"]
 		}
 		return false
@@ -55,7 +56,8 @@ func classify(changes []agentapi.Change, running *api.RunningConfig, own string,
 		if !ok && len(running.Files) > 0 {
 			source = running.Files[0]
 		}
-		// An earlier file only counts for what the agent's file does not set.
+		// foreign is true if the value does not come from the agent's file. A file that precedes the agent's counts as
+		// the source only for attributes that the agent's file does not set.
 		foreign := !slices.Contains(running.Files, own) || source != own && (ok || c.To == agentapi.OptionDefault(c.Attribute))
 		switch {
 		case foreign && len(dropIns) > 0:
@@ -77,7 +79,7 @@ func (a *Agent) drift(running *api.RunningConfig, spec *agentapi.Spec) drift {
 	}
 	want, err := a.engineValues(spec)
 	if err != nil {
-		return drift{} // the convergence reports it
+		return drift{} // the convergence reports this error
 	}
 	changes := valueChanges(running.Values, want, spec)
 	var dropIns []string
@@ -132,7 +134,7 @@ func (a *Agent) awaitReload(ctx context.Context, spec *agentapi.Spec) {
 }
 
 // pendingEngine returns what the next PUT repairs without a restart: values that the engine can reload, and edits to
-// engine.json that it has not read yet. The caller has the turn.
+// engine.json that it has not read yet. The caller holds the turn.
 func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
 	a.mu.Lock()
 	spec := a.mu.spec

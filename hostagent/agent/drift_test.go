@@ -85,7 +85,7 @@ func TestDrift(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Error(diff)
 			}
-			if len(d.overridden) > 0 { // a problem without a kind would be no warning in a plan
+			if len(d.overridden) > 0 { // a problem without a kind would not become a warning in a plan
 				p := d.problems()[0]
 				if health.KindOf(p.Kind) != health.Overridden || !strings.Contains(p.What, files[1]) || !strings.Contains(p.Next, dropIns[0]) {
 					t.Errorf("the problem is %+v", p)

@@ -89,8 +89,8 @@ func (a *Agent) engineValues(spec *agentapi.Spec) (map[string]string, error) {
 	return values, nil
 }
 
-// gossipKey returns the key for spec: the one in secrets, or else the stored one if its version is still wanted. A dry
-// run needs no key.
+// gossipKey returns the gossip key for spec: the key in secrets, or else the stored key if spec has the same
+// gossip_key_version as the current spec. A dry run needs no key.
 func gossipKey(current *agentapi.Spec, stored string, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (string, error) {
 	if current == nil || current.GossipKeyVersion != spec.GossipKeyVersion {
 		stored = ""

@@ -37,7 +37,7 @@ func (a *Agent) programChange(pid int, version string) []agentapi.Change {
 	exe := "/proc/" + strconv.Itoa(pid) + "/exe"
 	differs := a.otherProgram.get(exe, func() bool {
 		differs, err := a.program.Differs(exe)
-		return differs && err == nil // it fails if the engine has just exited
+		return differs && err == nil // Differs fails if the engine has just exited
 	})
 	if !differs {
 		return nil

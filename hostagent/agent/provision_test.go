@@ -295,7 +295,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	collect := func() { // records the current content of the agent's files
 		t.Helper()
 		err := filepath.WalkDir(n.dir, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !d.Type().IsRegular() || d.Name() == enginebinary.Name { // which has these tests in it
+			if err != nil || !d.Type().IsRegular() || d.Name() == enginebinary.Name { // skip the engine's binary: it is this test binary, which contains the secrets
 				return err
 			}
 			b, err := os.ReadFile(path)

@@ -113,7 +113,7 @@ func TestReload(t *testing.T) {
 	step("once", false, "ready true")
 }
 
-// missing detects the spec's mounts that are absent from the mount table.
+// TestMissing checks that the agent detects the spec's mounts that are absent from the mount table.
 func TestMissing(t *testing.T) {
 	mount := func(id int, point string) mountinfo.Mount {
 		return mountinfo.Mount{ID: id, Parent: min(id-1, 1), Minor: uint32(id), Root: "/", Point: point}

@@ -73,7 +73,7 @@ func (a *Agent) queryEngine(ctx context.Context, run engineRun, spec *agentapi.S
 // deviates reports whether an engine runs with other values than those of the spec that it was started with.
 func (a *Agent) deviates(run engineRun, spec *agentapi.Spec) bool {
 	return slices.ContainsFunc(a.drift(run.config, run.spec).restart, func(c agentapi.Change) bool {
-		return c.Attribute != "gossip_key" || run.spec.GossipKeyVersion == spec.GossipKeyVersion // the previous key is not kept
+		return c.Attribute != "gossip_key" || run.spec.GossipKeyVersion == spec.GossipKeyVersion // the previous gossip key is not stored, so it cannot be compared
 	})
 }
 

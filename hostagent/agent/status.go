@@ -143,7 +143,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 			for _, p := range stores.Problems {
 				problems = append(problems, agentapi.Problem{What: p.What, Why: p.Why, Next: p.Next + ".", At: time.Now(), Beside: true, Kind: p.Kind})
 			}
-			run.config, stores.Config = stores.Config, nil // the status has the differences
+			run.config, stores.Config = stores.Config, nil // the status shows the differences instead of the whole configuration
 			run = a.learn(run, stores.ConfigHash)
 			if spec.IsClient() {
 				var err error

@@ -30,7 +30,8 @@ type trialClock struct {
 // restart gives the engine its full time again. A stalled disk is not evidence against a binary.
 func (c *trialClock) restart(now time.Time) { c.read = now }
 
-// late records an observation of the node, and reports whether the trial that started at began has timed out.
+// late records an observation of the node, and reports whether the trial has timed out. began is the start of the
+// trial.
 func (c *trialClock) late(began, now time.Time, st agentapi.Status) bool {
 	blocked := c.seen.After(began) && now.Sub(c.seen) > observationGap // the agent was blocked on the boot disk
 	if blocked || isLoading(st.Engine) && now.Sub(began) <= st.ReadTime() {

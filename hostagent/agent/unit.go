@@ -72,7 +72,7 @@ func (r unitRecord) change(p supervise.Identity) []agentapi.Change {
 
 // restartsFor reports whether the running engine needs a restart once a plan is carried out.
 func (a *Agent) restartsFor(plan servicePlan) bool {
-	if a.sup == nil { // a preview
+	if a.sup == nil { // Preview runs without a supervisor
 		return false
 	}
 	p := a.sup.State().Process

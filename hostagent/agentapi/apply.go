@@ -35,8 +35,8 @@ type Applying struct {
 	SilentMS int64  `json:"silent_ms"` // milliseconds since its last heartbeat
 }
 
-// Next returns the current apply after heartbeat c, given that the receiver's last heartbeat was silent ago. heard
-// reports whether c is that apply.
+// Next returns the current apply after heartbeat c. silent is the time since the last heartbeat of the receiver, now.
+// heard reports whether c was accepted as the current apply.
 func (now Applying) Next(silent time.Duration, c Apply) (next Applying, heard bool) {
 	free := now.ID == "" || now.ID == c.ID || now.ID == c.Instead || silent > ApplySilence
 	switch {

@@ -35,10 +35,11 @@ func (lb LoadBalancer) Times() (drain, rejoin time.Duration) {
 	return drain, rejoin
 }
 
-// balancerRolloutOptions never reach the engine.
+// balancerRolloutOptions lists the load balancer options that are never passed to the engine, and so need no restart.
 var balancerRolloutOptions = []string{"load_balancer.dns_name", "load_balancer.drain_time", "load_balancer.rejoin_time"}
 
-// Check returns an error if the block conflicts with the other listeners of a node. secured means that it has TLS.
+// Check returns an error if the block conflicts with the other listeners of a node. secured means that the node has
+// TLS.
 func (lb LoadBalancer) Check(p Ports, secured bool) *Error {
 	switch {
 	case lb.HealthPort != 0 && slices.Contains([]int{p.Server, p.HTTP, p.HTTPS, p.DNS}, lb.HealthPort):
@@ -49,7 +50,8 @@ func (lb LoadBalancer) Check(p Ports, secured bool) *Error {
 	return nil
 }
 
-// checkBalancer also refuses the address of a node: backends route the load balancer's address to themselves.
+// checkBalancer runs LoadBalancer.Check, and also refuses a load balancer address that belongs to a server, because
+// each backend routes the load balancer's address to itself.
 func (s *Spec) checkBalancer() *Error {
 	for _, server := range s.Servers {
 		if host, _, _ := net.SplitHostPort(server.Address); host == s.LoadBalancer.Address && host != "" {

@@ -243,7 +243,8 @@ func (s *Spec) checkOptions() *Error {
 	return cmp.Or(CheckDNSPort(s.Ports), s.checkBalancer(), CheckLocality("locality", s.Locality), CheckLocality("default_locality", s.DefaultLocality))
 }
 
-// plaintextProblems returns an error for each listener without TLS that is beyond loopback without the opt-in.
+// plaintextProblems returns an error for each listener without TLS on an address other than loopback, unless
+// allow_plaintext is set.
 func (o Options) plaintextProblems() (all []*Error) {
 	if o.AllowPlaintext != nil && *o.AllowPlaintext {
 		return nil

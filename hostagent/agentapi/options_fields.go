@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// eachOption calls visit for every field of the struct v, and of the objects in it. at is the path of v.
+// eachOption calls visit for every field of the struct v, including the fields of nested structs. The parameter at is
+// the attribute path of v.
 func eachOption(at string, v reflect.Value, visit func(at string, tag reflect.StructTag, v reflect.Value)) {
 	for field, value := range v.Fields() {
 		name := strings.TrimPrefix(at+"."+field.Tag.Get("tfsdk"), ".")

@@ -63,7 +63,7 @@ func googleName(f googleFacts) string {
 	case f.vendor == googleVendor:
 		return vendorDesignator(f.designators)
 	case f.model == googlePersistent:
-		return "" // requires a query of the disk; see scan.ask
+		return "" // requires a query of the disk; see scan.queryDisks
 	case strings.HasPrefix(f.name, "nvme") && strings.HasPrefix(f.model, googleLocal):
 		_, number, ok := strings.Cut(strings.TrimPrefix(f.name, "nvme"), "n")
 		controller, wrong := strconv.ParseUint("0"+strings.TrimPrefix(f.model, googleLocal), 10, 16)

@@ -177,8 +177,8 @@ func Tree(devices []Device) []Node {
 	return roots
 }
 
-// buildNode builds the subtree of one device. above holds its ancestors, to break the cycles that sysfs can show while a
-// device stack is being rebuilt.
+// buildNode builds the subtree of one device. The parameter above holds the device's ancestors, to break the cycles
+// that sysfs can show while a device stack is being rebuilt.
 func buildNode(devices []Device, position map[string]int, at int, parent *Device, above []int) Node {
 	d := &devices[at]
 	n := Node{Device: d, Parent: parent}

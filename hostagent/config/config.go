@@ -80,7 +80,7 @@ type Config struct {
 	// DerivedID is true if the cluster ID was not configured but derived from the list of servers. Every server derives
 	// the same ID.
 	DerivedID bool
-	// Running is what the engine reports of its configuration. It is nil for one that reads no files.
+	// Running is the configuration as the engine reports it. It is nil for an engine that reads no configuration files.
 	Running *api.RunningConfig
 	// Definitions, NodeMeta and the switches of script checks are as in File.
 	Definitions                     Definitions
@@ -88,7 +88,7 @@ type Config struct {
 	ScriptChecks, LocalScriptChecks bool
 	// Invalid holds the errors of invalid definitions, which the engine has removed from Definitions.
 	Invalid []error
-	// Defaults are those that the configuration was built with.
+	// Defaults is the set of defaults that the configuration was built with.
 	Defaults Defaults
 	// PIDFile is where the engine writes its process ID, or empty.
 	PIDFile string
@@ -229,7 +229,7 @@ func (f *File) Config() (*Config, error) {
 	return c, nil
 }
 
-// common sets what servers and client nodes have in common, before their addresses are used.
+// common fills in the settings that servers and client nodes share. It must run before the node's addresses are used.
 func (f *File) common(c *Config) error {
 	c.Definitions, c.NodeMeta, c.PIDFile, c.Defaults = f.Definitions, f.NodeMeta, f.PIDFile, f.Defaults
 	c.ScriptChecks, c.LocalScriptChecks = f.EnableScriptChecks, f.EnableLocalScriptChecks

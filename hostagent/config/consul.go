@@ -76,8 +76,8 @@ func (f *File) consulDefaults(c *Config) (err error) {
 	return nil
 }
 
-// needsNetwork reports whether the node expects nodes on other machines. Consul always binds all addresses by default,
-// which would make a single node without certificates need the opt-in.
+// needsNetwork reports whether the node expects nodes on other machines. Consul binds all addresses by default. Doing
+// that in every case would force a single node without certificates to set allow_plaintext.
 func (f *File) needsNetwork() bool {
 	if f.AdvertiseAddr != "" {
 		return true

@@ -152,7 +152,7 @@ func rename(tree map[string]any) error {
 	}
 	if backup, ok := tree["backup"].(map[string]any); ok {
 		if list, ok := backup["recipients"].([]any); ok {
-			backup["recipients"] = strings.TrimSuffix(fmt.Sprintln(list...), "\n") // separated by spaces
+			backup["recipients"] = strings.TrimSuffix(fmt.Sprintln(list...), "\n") // the field holds the keys separated by spaces
 		}
 	}
 	if place, ok := tree["locality"].(map[string]any); ok {

@@ -174,7 +174,8 @@ func (e *engine) poll(v view, pattern string) (got string, ok bool) {
 	}
 }
 
-// shows records an observation: validate calls the keys obeyed, and because of them a view matches a pattern.
+// shows checks that holdfast validate reports the keys as obeyed, and waits until the view that they affect matches the
+// pattern. It records the keys as observed.
 func (e *engine) shows(keys string, v view, pattern string) {
 	e.Helper()
 	for key := range strings.FieldsSeq(keys) {
@@ -261,7 +262,8 @@ func (e *engine) dial(address string) net.Conn {
 	return conn
 }
 
-// lacks returns a view that is "true" if another view has the text has, and not the text missing.
+// lacks returns a view that is "true" if the text of v contains the argument has and does not contain the argument
+// missing.
 func lacks(v view, has, missing string) view {
 	return func() string {
 		if text := v(); !strings.Contains(text, has) || strings.Contains(text, missing) {

@@ -83,7 +83,7 @@ func observeClient(l *lab) {
 		err := syscall.Stat(socket, &info)
 		return fmt.Sprintf("%o %d %d %v", info.Mode&0o777, info.Uid, info.Gid, err)
 	}
-	c.consul = true // only then can a client node do without retry_join
+	c.consul = true // only with Consul's defaults can a client node start without retry_join
 	rejoin := client + `rejoin_after_leave = true ports { dns = -1 serf_lan = -1 } addresses { http = "$IP unix://` + socket + `" } unix_sockets { mode = "0604" } `
 	if asRoot {
 		c.start(rejoin + `unix_sockets { user = "` + owner + `" group = "` + owner + `" }`)

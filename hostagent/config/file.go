@@ -130,7 +130,7 @@ type File struct {
 	// Options holds the engine options that have no field above. Do not add a field for a new one; see options.go.
 	Options agentapi.Options `json:"-"`
 
-	// Defaults are those that the keys were merged into.
+	// Defaults is the set of defaults that the keys were merged into.
 	Defaults Defaults `json:"-"`
 
 	// StaysOnTerminate is true if leave_on_terminate is explicitly false. It matters only for a client node.

@@ -30,7 +30,8 @@ type Source struct {
 	files []places
 	// keys lists the keys of all sources. dropped lists the keys that are treated as unset.
 	keys, dropped []Key
-	// values are the attributes so far, and sources the files other than the first that set them.
+	// values holds the attributes of the sources merged so far. sources maps an attribute to the file that set it,
+	// unless that is the first file.
 	values, sources map[string]string
 }
 

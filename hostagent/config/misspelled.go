@@ -43,7 +43,8 @@ func correctSpelling(key string) string {
 	return "Check the spelling of the key, or remove it"
 }
 
-// meant returns the name in the block of an unknown key that is nearest to the key's own, or the empty string.
+// meant returns the name that the user probably meant by an unknown key: the most similar known name in the same block.
+// It returns the empty string if no name is similar.
 func meant(key string) string {
 	key = withoutIndexes(key)
 	block := key[:strings.LastIndexByte(key, '.')+1]

@@ -96,7 +96,7 @@ func TestMisspelledSecurityKeysAreRefused(t *testing.T) {
 	}
 }
 
-// These keys of Consul are in a protected block, or their names are close to that of one.
+// These keys of Consul are in a protected block, or their names are close to the name of such a block.
 func TestConsulKeysAreNotMisspellings(t *testing.T) {
 	for _, text := range []string{
 		`limits { http_max_conns_per_client = 9 https_handshake_timeout = "5s" kv_max_value_size = 9 txn_max_req_len = 9 }`,

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// attributeOf has the keys that a node spec names differently.
+// attributeOf maps configuration keys to their attribute names in a node spec, where the two differ.
 var attributeOf = map[string]string{
 	"node_name": "node", "bind_addr": "bind_address", "encrypt": "gossip_key", "log_level": "log.level", "log_config_file": "log.config_file",
 	"leave_on_terminate": "server.leave_on_terminate", "leave_on_interrupt": "server.leave_on_interrupt",
@@ -51,7 +51,8 @@ func (f *File) Values() map[string]string {
 	return values
 }
 
-// record notes the attributes that the last file changed, or the flags if name is empty.
+// record notes name as the source of the attributes that have changed since the last call. An empty name stands for the
+// flags.
 func (s *Source) record(name string) {
 	values := s.File.Values()
 	if s.values != nil {

@@ -118,7 +118,7 @@ func TestApply(t *testing.T) {
 }
 
 // The engine's files are owned by its user, even if an earlier run was interrupted between creating them and changing
-// their owner. The test fails if own is not called, is called only after Make, or is not recursive.
+// their owner. The test fails if ensureOwner is not called, is called only after Make, or is not recursive.
 func TestOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("requires root to change file owners")

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A route is a kind of sink. Each line is formatted once per route.
+// A route is a combination of format and channel that sinks can share. Each line is formatted once per route.
 type route struct {
 	format    Format
 	auditOnly bool
@@ -45,8 +45,8 @@ func (w *lines) LevelWrite(level hclog.Level, p []byte) (int, error) {
 // Write implements io.Writer.
 func (w *lines) Write(p []byte) (int, error) { return w.LevelWrite(hclog.Info, p) }
 
-// adapter makes hclog format a line for another route, if that has sinks. The logger's level applies, except to audit
-// sinks.
+// adapter makes hclog format a line for another route, if that route has sinks. The logger's level applies, except to
+// audit sinks.
 type adapter struct {
 	l     *Logs
 	route route

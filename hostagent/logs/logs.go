@@ -283,7 +283,7 @@ func (l *Logs) stalled(s *sink) {
 		ctx, cancel := context.WithTimeout(context.Background(), fatalFlushTimeout)
 		defer cancel()
 		others := slices.DeleteFunc(slices.Clone(l.routes().all), func(o *sink) bool { return o == s })
-		_ = flush(ctx, others) // as far as they can
+		_ = flush(ctx, others) // best effort
 		l.opts.Fatal(fmt.Errorf("%w: %s accepted no write within %v", ErrStalled, s.key, l.opts.MaxSync))
 	})
 }

@@ -104,7 +104,7 @@ func (c *Certs) reloadLocked(seen stamp) error {
 	return nil
 }
 
-// poll reloads the files if one was replaced since the last load, or if must is true.
+// poll reloads the files if one was replaced since the last load. The parameter must forces a reload.
 func (c *Certs) poll(must bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -255,7 +255,8 @@ func (c *Certs) Node(s tls.ConnectionState) (string, error) {
 	return name, err
 }
 
-// MayServe reports whether the certificate at the other end of such a connection allows its node to be a server.
+// MayServe reports whether the certificate at the other end of a connection of Server or Dial allows its node to be a
+// server.
 func (c *Certs) MayServe(s tls.ConnectionState) bool {
 	_, clientNode, err := c.current.Load().node(s)
 	return err == nil && !clientNode

@@ -27,7 +27,7 @@ type nextLeaf struct {
 	Rotation string `json:"rotation"`
 }
 
-// Trust makes the CAs of in the newest trusted ones, and deletes the CA key if the keyring has one.
+// Trust makes in.CAs the newest trusted CAs, and deletes the CA key if the keyring has one.
 func (k *Keyring) Trust(o Owner, in Exported, now time.Time) error {
 	const name = "the bundle"
 	k.mu.Lock()
@@ -48,7 +48,7 @@ func (k *Keyring) Trust(o Owner, in Exported, now time.Time) error {
 		return err
 	}
 	if len(trusted) > 0 && trusted[0].Equal(cas[0]) {
-		cas = nil // a CA that was removed does not return
+		cas = nil // do not trust retired CAs again
 	}
 	for _, c := range trusted {
 		if !slices.ContainsFunc(cas, c.Equal) {
@@ -150,7 +150,7 @@ func (k *Keyring) finishLeafLocked(rec *keyringRecord) error {
 	if err := k.fsys.Rename(k.dir.requestKey(), k.dir.Node().Key); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := writeOn(k.fsys, k.dir.Node().Cert, rec.NextLeaf.Cert); err != nil { // it syncs the directory
+	if err := writeOn(k.fsys, k.dir.Node().Cert, rec.NextLeaf.Cert); err != nil { // writeOn also syncs the directory
 		return err
 	}
 	rec.Rotation, rec.NextLeaf = rec.NextLeaf.Rotation, nil

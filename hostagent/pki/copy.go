@@ -15,9 +15,9 @@ import (
 )
 
 // CopyTo makes another keyring of the same node hold exactly the CAs of this one, and the newest CA's key encrypted to
-// its own host key. It writes nothing if that is so already. A keyring that cannot be updated, because it is damaged or
-// has another owner, is deleted and created again. One that cannot be read or written, or has a newer CA, is kept.
-// The node's certificate and key are not copied.
+// its own host key. It writes nothing if the copy is up to date. A keyring that cannot be updated, because it is
+// damaged or has another owner, is deleted and created again. A keyring that cannot be read or written, or has a newer
+// CA, is kept, and CopyTo returns an error. The node's certificate and key are not copied.
 func (k *Keyring) CopyTo(to *Keyring, now time.Time) error {
 	want, err := k.Held(now)
 	if err != nil {

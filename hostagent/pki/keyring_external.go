@@ -97,9 +97,9 @@ func (s Scope) Check(f Files, want Identity, clientNode bool, now time.Time) err
 	return err
 }
 
-// SetExternal stores certificates of an external CA, which replace those of the cluster's own CA for good. With keepCAs,
-// the CAs that are trusted now stay trusted. Without f.Cert the node keeps its certificate, and nothing is stored if it
-// has none. The caller must Check f.
+// SetExternal stores certificates of an external CA, which replace those of the cluster's own CA permanently. With
+// keepCAs, the CAs that are trusted now stay trusted. Without f.Cert the node keeps its certificate, and nothing is
+// stored if it has none. The caller must Check f.
 func (k *Keyring) SetExternal(f Files, keepCAs bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -127,13 +127,13 @@ func (k *Keyring) SetExternal(f Files, keepCAs bool) error {
 	if err != nil {
 		return err
 	}
-	if _, err := k.hostLocked(); err != nil { // it creates the directory
+	if _, err := k.hostLocked(); err != nil { // hostLocked creates the directory
 		return err
 	}
 	return writeOn(k.fsys, k.dir.external(), text)
 }
 
-// TrustsOthers reports whether the node has a certificate, and trusts other CAs than exactly those in cas, which is PEM.
+// TrustsOthers reports whether the node has a certificate and its trusted CAs differ from cas, which is PEM.
 func (k *Keyring) TrustsOthers(cas []byte) bool {
 	current, err := k.Files()
 	if err != nil {

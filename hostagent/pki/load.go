@@ -82,7 +82,8 @@ func loadOwn(p Paths, trust Trust, leaf *x509.Certificate, want Identity, now ti
 	return b, nil
 }
 
-// verify checks the chain of the bundle's own certificate, and sets signer. A node also accepts connections with it.
+// verify checks the chain of the bundle's own certificate, and sets b.signer. If node is true, the certificate must
+// also be valid for accepting connections.
 func (b *Bundle) verify(intermediates []*x509.Certificate, node bool, now time.Time) error {
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	if node {

@@ -18,7 +18,8 @@ import (
 // missed rotations uses it to authenticate the current CA with an earlier one. It is not a certificate chain: TLS does not
 // accept a CA because of it.
 
-// successionOID is derived from a UUID, in the arc that is set aside for that. Go cannot parse the components of 2.25.
+// successionOID identifies that extension. It is derived from a UUID, under an arc that is reserved for such OIDs. The
+// standard arc for UUIDs, 2.25, has components that are too large for Go to parse.
 var successionOID = asn1.ObjectIdentifier{1, 2, 840, 113556, 1, 8000, 2554, 40213, 7718, 61042, 19377, 42859, 9310274, 5528061}
 
 // maxEndorsements limits the size of a CA's certificate, and so how many rotations a node may miss.

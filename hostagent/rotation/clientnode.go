@@ -41,14 +41,15 @@ func split(names []string, want Want) (servers, clients []string) {
 	return servers, clients
 }
 
-// provide returns the next step for a client node that depends only on the server source, or nil.
+// provide returns the next Trust or Sign step for a client node, or nil if it needs none. The step involves only that
+// node and the server named by source.
 func provide(nodes map[string]agentapi.PKI, name string, want ClientNode, newest, source string) (*Step, error) {
 	p := nodes[name]
 	supported := p.SupportsRoles && nodes[source].SupportsRoles
 	trusts := len(p.CAs) > 0 && p.CAs[0].Fingerprint == newest
 	switch {
 	case !supported && trusts && p.CAKey:
-		return nil, nil // it issues its own certificates until it is upgraded
+		return nil, nil // the client node issues its own certificates until it is upgraded
 	case !p.SupportsRoles:
 		return nil, fmt.Errorf("%w: upgrade %s, and try again", ErrOutdated, name)
 	case !supported:

@@ -12,7 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Server a and client node web. In the nodes' descriptions, the names in old have agents of an earlier release.
+// The cluster has the server a and the client node web. In each case, the field old names the nodes whose agents run an
+// earlier release.
 func TestClientNodes(t *testing.T) {
 	const server = "a cas=ca1 key cert=ca1\n"
 	for name, tc := range map[string]struct {

@@ -37,7 +37,8 @@ type modelNode struct {
 	name   string
 	pki    agentapi.PKI
 	silent bool
-	// The certificates that the engine uses. It loads new ones after until more queries.
+	// cas and cert are the certificates that the engine uses. The field until counts the queries that remain before the
+	// engine loads new ones.
 	cas   []agentapi.Certificate
 	cert  *agentapi.Certificate
 	until int

@@ -101,14 +101,15 @@ var (
 // mark precedes the suffix that Continue adds to a rotation value.
 const mark = "+"
 
-// Continue returns the rotation value for a CA that replaces one with the value have, when the configured value has not
-// changed. The result still satisfies the configured value, so it does not trigger another rotation.
+// Continue returns the rotation value for a new CA when the configured value has not changed. have is the value of the
+// CA that is being replaced, and again becomes the suffix that makes the new value different. The result still
+// satisfies the configured value, so it does not trigger another rotation.
 func Continue(have, again string) string {
 	base, _, _ := strings.Cut(have, mark)
 	return base + mark + again
 }
 
-// satisfies reports whether a CA with the rotation value have meets the wanted value.
+// satisfies reports whether a CA's rotation value (have) meets the wanted value.
 func satisfies(have, want string) bool {
 	return want == "" || have == want || strings.HasPrefix(have, want+mark)
 }

@@ -92,8 +92,8 @@ func seconds(s string) (time.Time, error) {
 	return time.Unix(n, 0), err
 }
 
-// ended returns the PID of a process that exited between two polls, or 0. known reports whether now has its exit
-// status.
+// ended returns the PID of a process that exited between two polls, or 0. known reports whether the later poll, now,
+// has the exit status of that process.
 func ended(old, now lastProcess) (pid int, known bool) {
 	switch {
 	case now.code > 0 && (now.pid != old.pid || old.code == 0):

@@ -57,7 +57,7 @@ type Supervisor struct {
 
 	mu struct {
 		sync.Mutex
-		f        facts // all but now, present and killed
+		f        facts // all facts except the fields now, present and killed
 		proc     Process
 		restarts int
 		lastExit string

@@ -45,7 +45,7 @@ type Unit struct {
 
 	mu struct {
 		sync.Mutex
-		f        unitFacts // wanted, ready, due and replace; the rest is in unit
+		f        unitFacts // only wanted, ready, due and replace are set; the other facts come from unit
 		unit     unitState
 		proc     *watched // the process of the unit
 		left     *watched // a predecessor that was killed but has not exited
@@ -249,7 +249,7 @@ func (u *Unit) tail(ctx context.Context, pid int) string {
 	return out[max(0, len(out)-tailBytes):]
 }
 
-// watch returns the unit's main process, reusing was if that is the same process.
+// watch returns the unit's main process. It reuses the previous result, was, if that is the same process.
 func (u *Unit) watch(was *watched, s unitState) (*watched, error) {
 	if s.mainPID == 0 {
 		return nil, nil

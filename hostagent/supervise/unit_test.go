@@ -460,7 +460,7 @@ func TestUnitAsksWithPausesAfterAnEnd(t *testing.T) {
 	})
 }
 
-// brokenSystemd fails once after is set.
+// brokenSystemd fails every command while its field after is not zero.
 type brokenSystemd struct {
 	*fakeSystemd
 	after, asked atomic.Int32

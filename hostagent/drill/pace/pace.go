@@ -142,8 +142,8 @@ func (l *Load) Waiting() time.Duration {
 	return max(0, time.Since(l.start)-time.Duration(oldest))
 }
 
-// Stop stops the load after all operations that are already due have completed, or after grace. It returns the number
-// of operations that were due but never sent. It must be called only once.
+// Stop stops the load after all operations that are already due have completed, or when the grace period expires. It
+// returns the number of operations that were due but never sent. It must be called only once.
 func (l *Load) Stop(grace time.Duration) (unsent int) {
 	end := time.Since(l.start)
 	l.end.Store(int64(end))

@@ -32,9 +32,9 @@ type Hang struct {
 	}
 }
 
-// Hang freezes the file system whose root is dir, and returns once it is frozen. It is thawed by Release, or after the
-// duration most. If ctx is done before Hang returns, the file system is thawed again. The caller may close dir
-// afterwards.
+// Hang freezes the file system whose root is dir, and returns once it is frozen. It is thawed by Release, or at the
+// latest after the duration in the parameter most. If ctx is done before Hang returns, the file system is thawed again.
+// The caller may close dir afterwards.
 func (t *Thawer) Hang(ctx context.Context, dir *os.File, most time.Duration) (*Hang, error) {
 	if most <= 0 || most > Most {
 		return nil, fmt.Errorf("stall %s for %v: %w: the duration must be positive and at most %v", dir.Name(), most, unix.EINVAL, Most)

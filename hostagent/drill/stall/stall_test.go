@@ -231,7 +231,8 @@ func TestThawerStopped(t *testing.T) {
 		if _, err := syscall.Wait4(pid, &status, syscall.WUNTRACED, nil); err != nil || !status.Stopped() {
 			t.Fatalf("the thawer did not stop: status %#x, %v", status, err)
 		}
-		// The thawer's timer starts after began, so before this it cannot have fired.
+		// The thawer's timer starts after began. Once the hang's duration has passed, the timer may have fired before
+		// the thawer was stopped, so try again.
 		if began, _, _ := h.Times(); time.Since(began) >= most {
 			if err := errors.Join(syscall.Kill(pid, syscall.SIGCONT), h.Release()); err != nil {
 				t.Fatal(err)

@@ -89,7 +89,7 @@ func (m *Manager) PendingSignature(spec *agentapi.Spec) (ops []agentapi.Operatio
 	}
 	held, err := m.keyring.Held(time.Now())
 	if err != nil || len(held.CAs) == 0 {
-		return nil // Reconcile reports it
+		return nil // Reconcile reports this problem
 	}
 	add := func(text string) {
 		ops = append(ops, agentapi.Operation{Part: agentapi.PartCertificates, Field: "tls", Text: text})

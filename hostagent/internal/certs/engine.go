@@ -48,9 +48,9 @@ type certFile struct {
 	text []byte
 }
 
-// outdatedCopies returns the engine's files that differ from the keyring, in the order in which to replace them: a CA is
-// trusted before its certificate is used. Between key and certificate the pair does not match. A running engine then keeps
-// the previous pair, and one that is starting is started again.
+// outdatedCopies returns the engine's files that differ from the keyring, in the order in which to replace them: a CA
+// is trusted before its certificate is used. After the key is replaced and before the certificate is, the two do not
+// match. A running engine then keeps the previous pair, and an engine that starts at that moment is restarted.
 func (m *Manager) outdatedCopies(at nodedir.EngineFiles) ([]certFile, error) {
 	files, err := m.keyring.Files()
 	if err != nil {
@@ -67,7 +67,7 @@ func (m *Manager) installCertificates(at nodedir.EngineFiles) (changed bool, err
 	if err := makeCerts(at); err != nil {
 		return false, err
 	}
-	if !m.keyring.IsExternal() { // those were checked when they arrived
+	if !m.keyring.IsExternal() { // external certificates were checked when they arrived
 		if _, err := m.keyring.Load(time.Now()); err != nil {
 			return false, err // keep the copies, which may still work
 		}
@@ -173,7 +173,7 @@ func (m *Manager) behind(ctx context.Context, spec *agentapi.Spec, held pki.Held
 		return "" // an engine reads the copies when it starts
 	}
 	if _, err := m.engineCertificates(running); err != nil && m.keyring.IsExternal() {
-		return "" // its chain has expired: the node is cut off already, and must not delay new certificates
+		return "" // the engine's chain has expired: the node is already cut off, and must not delay new certificates
 	}
 	in, err := m.probe(ctx, running)
 	switch {

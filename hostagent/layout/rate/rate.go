@@ -130,8 +130,8 @@ type writeStats struct {
 
 func (t writeStats) perSecond() float64 { return float64(t.n) / t.past.Seconds() }
 
-// writes writes and syncs b sequentially within the first size bytes of f, for the duration long and at least once. At
-// the end of the range it wraps around, or returns if once is true.
+// writes repeatedly writes and syncs b, sequentially within the first size bytes of f. It writes at least once, and
+// stops after the duration in the parameter long. At the end of the range it wraps around, or returns if once is true.
 func writes(ctx context.Context, f *os.File, b []byte, size int64, long time.Duration, once bool) (writeStats, error) {
 	n, begun := 0, time.Now()
 	for {
