@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package cli is the command line of the holdfast binary. The commands are in the packages under internal, one
+// Package cli is the command line of the holdfast binary. The commands are in its subpackages, one
 // package per subject; internal/command is the framework that they share.
 //
 // Data goes to standard output, messages to standard error. Commands that print a table print JSON with -json.

@@ -29,7 +29,8 @@ func printMethod(w io.Writer, m api.ACLAuthMethod) error {
 	return command.PrintJSON(w, m.Config)
 }
 
-// defineMethod defines the flags of an auth method's fields. The result applies those that were given.
+// defineMethod defines the flags of an auth method's fields. The returned function copies the flags that were set into
+// an auth method.
 func defineMethod(env *command.Env, flags *flag.FlagSet) func(*api.ACLAuthMethod) error {
 	config := flags.String("config", "", "configuration as a `JSON` object, @FILE, or - for standard input")
 	flags.String("description", "", "`text` that describes the auth method")

@@ -26,7 +26,8 @@ func printRule(w io.Writer, r api.ACLBindingRule) error {
 	return nil
 }
 
-// defineRule defines the flags of a binding rule's fields. The result applies those that were given.
+// defineRule defines the flags of a binding rule's fields. The returned function copies the flags that were set into a
+// binding rule.
 func defineRule(flags *flag.FlagSet) func(*api.ACLBindingRule) {
 	flags.String("bind-name", "", "`name` of what is granted; may contain ${value.FIELD}")
 	flags.String("bind-type", "", "`type` of what is granted: service (for a new rule, the default), node, role or policy")

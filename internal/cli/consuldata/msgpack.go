@@ -124,7 +124,8 @@ func (p msgpackReader) discard(n uint64) error {
 	return readError(err)
 }
 
-// key reads the record of a key. size is that of the value, which is omitted if it exceeds the limit.
+// key reads the record of a key. size is the length of the key's value. A value that exceeds the limit is omitted from
+// the result.
 func (p msgpackReader) key() (key migrateproto.Key, size uint64, err error) {
 	k, fields, err := p.head()
 	if err == nil && k != table {

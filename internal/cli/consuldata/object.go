@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
-// Fields are those of an object in a response or snapshot of Consul.
+// Fields holds the fields of an object from a Consul response or snapshot.
 type Fields map[string]any
 
 // Text returns a field that is a string, or "".
@@ -55,7 +55,7 @@ func (f Fields) unsupported(kind migrateproto.Kind) string {
 	return ""
 }
 
-// Object converts an object of Consul. node is that of a service. It modifies f.
+// Object converts a Consul object. For a service, node names the node that it is registered on. Object modifies f.
 func (f Fields) Object(kind migrateproto.Kind, node string) (o migrateproto.Object, err error) {
 	delete(f, "Hash")
 	delete(f, "ExpirationTTL")

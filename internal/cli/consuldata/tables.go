@@ -44,11 +44,11 @@ const SerfHealth = "serfHealth"
 // Snapshot is everything in a snapshot but its keys.
 type Snapshot struct {
 	migrateproto.Tables
-	// Index is the raft index at which it was taken.
+	// Index is the raft index at which the snapshot was taken.
 	Index uint64
 	// Mesh counts intentions and configuration entries.
 	Mesh int
-	// Datacenter is that of its nodes, or "" if they do not record it.
+	// Datacenter is the datacenter of the snapshot's nodes, or "" if they do not record it.
 	Datacenter string
 }
 

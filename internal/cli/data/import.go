@@ -109,7 +109,8 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 		return &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("the cluster already has %d of the %d keys, such as %q", there, len(in.keys), example),
 			Next: "Use -force to overwrite them with the values in the file."}
 	}
-	// A client node reports no usage, and the status needs a permission that an import does not.
+	// Check the quota only if the usage is available. A client node does not report it, and reading the status needs a
+	// permission that an import does not need.
 	if status, err := c.Stores(ctx); err == nil && status.Data != nil {
 		if err := migrate.CheckQuota(*status.Data, growth); err != nil {
 			return &agentapi.Error{What: "nothing was imported", Why: err.Error(), Next: "Give the servers more memory, raise limits.data_quota, or delete data.", Err: err}
@@ -210,12 +211,12 @@ type importSource struct {
 	file       io.ReadSeeker
 	isSnapshot bool
 
-	// Set by each. contents is nil for an export.
+	// The method each sets these fields. contents is nil for an export.
 	read     bool
 	contents *consuldata.Snapshot
 	skipped  []migrate.Item
 	// keys is set by validate.
-	keys map[string]int64 // with the size that the quota counts
+	keys map[string]int64 // the size of each key, as the quota counts it
 }
 
 // validate reads the whole file.

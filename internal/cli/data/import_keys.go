@@ -46,8 +46,8 @@ type importer struct {
 	lastProgress time.Time
 }
 
-// run writes the keys that each yields. After an error the import is partial, and i.done is a lower bound for the
-// number of keys written.
+// run writes the keys that the function each yields. After an error the import is partial, and i.done is a lower bound
+// for the number of keys written.
 func (i *importer) run(ctx context.Context, each func(key func(consuldata.Entry) error) error) error {
 	i.lastProgress = time.Now()
 	group, ctx := errgroup.WithContext(ctx)

@@ -162,7 +162,7 @@ func (o *migrateOptions) awaitCutover(ctx context.Context) <-chan struct{} {
 	if o.cutoverFile == "" {
 		o.Progress("Following changes. To cut over, stop all writers and press Enter")
 		o.Env.DiscardInput()
-		go func() { // it ends with the process if nothing is typed
+		go func() { // runs until the process exits if nothing is typed
 			if _, err := bufio.NewReader(o.Env.Stdin).ReadString('\n'); err == nil {
 				close(requested)
 			}

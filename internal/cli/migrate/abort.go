@@ -19,8 +19,9 @@ type Aborted struct {
 	KeptTokens []string `json:"kept_tokens"`
 }
 
-// Abort deletes what an incomplete migration has created, and opens the target. What it has overwritten keeps the new value.
-// Copied management tokens remain, because one may have replaced the target's token with the same secret.
+// Abort deletes what an incomplete migration has created, and opens the target to clients. Keys and objects that the
+// migration has overwritten keep their new values. Copied management tokens remain, because one of them may have
+// replaced a token of the target that had the same secret.
 func Abort(ctx context.Context, t Target, info Info) (Aborted, error) {
 	done := Aborted{KeptTokens: []string{}}
 	if info.Pending == nil {

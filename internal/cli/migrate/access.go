@@ -75,7 +75,8 @@ func configureConsul(what string) string {
 	return "Set " + what + " in the configuration of Consul's agents, and restart them."
 }
 
-// widerObjects compares the ACL objects that the target will have with those of the source. Both lists must have their final marks.
+// widerObjects compares the ACL objects that the target will have with those of the source. The Unsupported fields of
+// both lists must be final (see decide).
 func widerObjects(from, to *Info, source, target objects, c *consent) []Widening {
 	return slices.Concat(widerAnonymous(from, source, target, c), staleVersions(source, target, c), widerLogins(from, source), widerScopes(from, to, source), widerSpelling(from, to, source))
 }
@@ -84,7 +85,8 @@ func causeOf(o *migrateproto.Object) string { return fmt.Sprintf("%s %s", o.Kind
 
 const makeCopyable = "Change it in the source so that it can be copied."
 
-// widerAnonymous covers the one token that works in the target even if it is not copied.
+// widerAnonymous compares the anonymous tokens. Unlike any other token, the anonymous token works in the target even if
+// it is not copied.
 func widerAnonymous(from *Info, source, target objects, c *consent) []Widening {
 	ref := migrateproto.Ref{Kind: migrateproto.KindToken, ID: migrateproto.AnonymousID}
 	switch ours, theirs := source.byRef()[ref], target.byRef()[ref]; {
@@ -96,8 +98,8 @@ func widerAnonymous(from *Info, source, target objects, c *consent) []Widening {
 	return nil
 }
 
-// staleVersions finds ACL objects that cannot be copied and remain active in the target in another version. What never left the
-// target does not count.
+// staleVersions finds ACL objects that cannot be copied, and of which the target keeps a different version active. In a
+// reverse migration, it ignores objects that were never copied out of the target.
 func staleVersions(source, target objects, c *consent) (all []Widening) {
 	existing, aliases := target.byRef(), target.byAlias()
 	for i := range source {
@@ -158,8 +160,8 @@ func widerLogins(from *Info, source objects) (all []Widening) {
 	return all
 }
 
-// restricts reports whether a policy or role can take away what another policy grants. A read rule does so if it is more
-// specific than a write rule.
+// restricts reports whether a policy or role can take away what another policy grants. A deny rule can, and so can a
+// read rule that is more specific than a write rule.
 func restricts(o *migrateproto.Object, byRef map[migrateproto.Ref]*migrateproto.Object) bool {
 	if o.Policy != nil {
 		return mayHaveRule(o.Policy, "", func(r aclrules.Rule) bool {
@@ -172,12 +174,13 @@ func restricts(o *migrateproto.Object, byRef map[migrateproto.Ref]*migrateproto.
 	})
 }
 
-// mayHaveRule reports whether a policy has a matching rule. Rules that cannot be parsed may have one if they contain word.
+// mayHaveRule reports whether a policy has a rule for which matches returns true. If the rules cannot be parsed, it
+// reports whether their text contains word.
 func mayHaveRule(p *api.ACLPolicy, word string, matches func(aclrules.Rule) bool) bool {
 	if aclrules.Validate(p.Rules) != nil {
 		return strings.Contains(strings.ToLower(p.Rules), word)
 	}
-	rules, _ := aclrules.Parse(p.Rules) // they are valid
+	rules, _ := aclrules.Parse(p.Rules) // validated above
 	return slices.ContainsFunc(rules, matches)
 }
 
@@ -223,7 +226,8 @@ func scopesOf(o *migrateproto.Object) (scopes [][]string) {
 	return scopes
 }
 
-// widerSpelling finds restrictions that rely on a source that ignores letter case.
+// widerSpelling finds deny rules that rely on the source ignoring letter case. Consul would apply them to one spelling
+// only.
 func widerSpelling(from, to *Info, source objects) (all []Widening) {
 	if from.Enforces.ExactRules || to.Product != Consul {
 		return nil

@@ -43,18 +43,19 @@ func hasStatus(err error, status int) bool {
 	return ok && e.Status == status
 }
 
-// client sends requests to one cluster. It never repeats one: after a transient error, the next goes to the next address.
+// client sends requests to one cluster. It never retries a request. After a transient error, it sends the next request
+// to the next address.
 type client struct {
 	http    *http.Client
 	bases   []*url.URL
 	header  http.Header
 	current atomic.Uint32
-	index   atomic.Uint64 // the highest of any response
+	index   atomic.Uint64 // the highest index of any response
 }
 
 func newClient(cfg api.Config) (*client, error) {
 	c := &client{header: cfg.Header, http: &http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a redirect would get the token
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // following a redirect would send the token to another server
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext, TLSClientConfig: cfg.TLS,
 			TLSHandshakeTimeout: 30 * time.Second, MaxIdleConnsPerHost: concurrency + 1, IdleConnTimeout: time.Minute, DisableCompression: true,
@@ -96,11 +97,11 @@ func (c *client) tokenHash() string {
 type request struct {
 	method, path, query string
 	body                []byte
-	anonymous           bool // it is sent with the anonymous token
+	anonymous           bool // send the request with the anonymous token
 }
 
-// do sends a request, and passes the body of a successful response to read. It returns the response's index, also with an
-// error for its status.
+// do sends a request, and passes the body of a successful response to read. It returns the response's index even if the
+// response has an error status.
 func (c *client) do(ctx context.Context, r request, read func(*json.Decoder) error) (index uint64, err error) {
 	at := c.current.Load()
 	u := *c.bases[int(at)%len(c.bases)]
@@ -159,7 +160,7 @@ func isTransient(e *api.Error) bool {
 	switch e.Status {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return true
-	case http.StatusInternalServerError: // Consul also refuses invalid writes with it
+	case http.StatusInternalServerError: // Consul also uses this status to refuse invalid writes
 		return e.Method == http.MethodGet || strings.HasPrefix(e.Path, migrateproto.Path) || strings.Contains(e.Body, "leader") || strings.Contains(e.Body, "EOF")
 	}
 	return false

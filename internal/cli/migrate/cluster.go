@@ -22,13 +22,14 @@ const (
 	File     Product = "a Consul snapshot"
 )
 
-// Info describes a Source or Target. Of State, only Holdfast fills in more than Datacenter, ACL and Enforces.
+// Info describes a Source or Target. Only a Holdfast cluster fills in all of State. Other products set only Datacenter,
+// ACL and Enforces.
 type Info struct {
 	Product Product
 	migrateproto.State
 	// Notes describe data that is never copied.
 	Notes []string
-	// TokenHash is the hash of the token that accesses it.
+	// TokenHash is the hash of the token with which the migration accesses the cluster.
 	TokenHash string
 }
 
@@ -40,7 +41,8 @@ func (i *Info) Name() string {
 	return string(i.Product) + " " + i.Datacenter
 }
 
-// origin names the cluster whose data this is. A snapshot has that of the Consul datacenter that saved it, if it records one.
+// origin names the cluster that the data comes from. For a snapshot, that is the Consul datacenter that saved it, if
+// the snapshot records one.
 func (i *Info) origin() string {
 	if i.Product == File && i.Datacenter != "" {
 		return (&Info{Product: Consul, State: i.State}).Name()
@@ -48,14 +50,15 @@ func (i *Info) origin() string {
 	return i.Name()
 }
 
-// A Source is read. All reads are consistent, and fail if they cannot return everything.
+// A Source is a cluster or snapshot that a migration reads. All reads are consistent, and fail if they cannot return
+// everything.
 type Source interface {
 	Describe(ctx context.Context) (Info, error)
 	// KeyIndex returns a number that changes whenever a key does.
 	KeyIndex(ctx context.Context) (uint64, error)
-	// Keys calls fn for every key of one state. fn may keep the key.
+	// Keys calls fn for every key of one consistent state of the source. fn may retain the key.
 	Keys(ctx context.Context, fn func(*migrateproto.Key) error) error
-	// Tables returns everything else. Callers must not modify what its objects point to.
+	// Tables returns all data other than keys. Callers must not modify what the returned objects point to.
 	Tables(ctx context.Context) (migrateproto.Tables, error)
 	// Unstorable returns for each object of another cluster why the source could not hold it, or "".
 	Unstorable(ctx context.Context, objects []migrateproto.Object) ([]string, error)
@@ -63,10 +66,10 @@ type Source interface {
 	Index() uint64
 }
 
-// A Target is written. Apply is safe for concurrent use with changes of different keys.
+// A Target is a cluster that a migration writes to. Concurrent calls of Apply are safe if they change different keys.
 type Target interface {
 	Source
-	// Checksum covers the keys that are not unsupported.
+	// Checksum returns a checksum of all keys, except the unsupported ones.
 	Checksum(ctx context.Context) (migrateproto.Checksum, error)
 	// Check returns for each object why it cannot be written, or "". Tables must have been called.
 	Check(ctx context.Context, objects []migrateproto.Object) ([]string, error)

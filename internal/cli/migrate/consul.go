@@ -28,7 +28,7 @@ type consul struct {
 	// omit some fields. last is the result of that call.
 	cache map[migrateproto.Ref]migrateproto.Object
 	last  migrateproto.Tables
-	// services are those of the external nodes, as of servicesIndex.
+	// services caches the services of the external nodes, by node, as of servicesIndex.
 	services      map[string][]migrateproto.Object
 	servicesIndex uint64
 	// agentServices are the names of services by node, as of the first call of Tables.

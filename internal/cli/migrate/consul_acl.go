@@ -46,8 +46,9 @@ type agentSelf struct {
 	}
 }
 
-// enforcement returns the ACL mode of Consul's servers, and whether they enforce the key list policy. The configuration of a
-// client agent may differ from theirs, so unless a server reports both, anonymous reads test them.
+// enforcement returns the ACL mode of Consul's servers, and whether they enforce the key list policy. The configuration
+// of a client agent may differ from theirs, so unless the agent is a server and reports both values, enforcement
+// determines them with anonymous reads.
 func (c *consul) enforcement(ctx context.Context, enabled bool, self *agentSelf) (mode migrateproto.ACLMode, keyList bool, err error) {
 	debug := &self.DebugConfig
 	policy := migrateproto.ACLMode(cmp.Or(debug.ACLResolverSettings.ACLDefaultPolicy, debug.ACLDefaultPolicy))
@@ -81,8 +82,9 @@ func (c *consul) enforcement(ctx context.Context, enabled bool, self *agentSelf)
 	return "", false, partial("the ACL configuration of this agent does not match what its servers enforce", "Set -consul-addr to the address of a Consul server.", nil)
 }
 
-// checkToken reports whether ACLs are enabled. They then require a token that may read everything, because Consul omits the rest
-// from lists, and older versions do so silently. A deny rule takes precedence over global-management.
+// checkToken reports whether ACLs are enabled. If they are, it returns an error unless the token may read everything,
+// because Consul omits unreadable entries from lists, and older versions do so silently. Even global-management is not
+// enough if another policy of the token has a deny rule, which takes precedence.
 func (c *consul) checkToken(ctx context.Context) (enabled bool, err error) {
 	policies, err := c.ownPolicies(ctx)
 	switch {

@@ -125,7 +125,8 @@ func (c *consul) complete(ctx context.Context, kind migrateproto.Kind, stubs []m
 	if err != nil || !slices.Contains(missing, true) {
 		return stubs, err
 	}
-	// An object was deleted meanwhile only if a new list lacks it too. A proxy, or a failure to resolve the token, gives the same errors.
+	// An object that could not be read counts as deleted only if a new list lacks it too, because a proxy, or a failure
+	// to resolve the token, causes the same errors as a deletion.
 	again, err := c.list(ctx, kind)
 	if err != nil {
 		return nil, err
@@ -190,8 +191,8 @@ func (c *consul) readCatalog(ctx context.Context, t *migrateproto.Tables) error 
 	return err
 }
 
-// servicesOf returns the services of nodes. It reuses cached results while index, that of the service list, is
-// unchanged.
+// servicesOf returns the services of nodes. index is the index of the service list. Cached results are reused while it
+// is unchanged.
 func (c *consul) servicesOf(ctx context.Context, nodes []migrateproto.Object, index uint64) ([]migrateproto.Object, error) {
 	found := make([][]migrateproto.Object, len(nodes))
 	err := inParallel(ctx, len(nodes), func(ctx context.Context, i int) error {

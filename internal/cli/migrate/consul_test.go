@@ -24,8 +24,9 @@ type reply struct {
 	filtered bool
 }
 
-// fakeConsul is an empty Consul server with default deny. replies override its responses by path; "anonymous" is the one for all
-// anonymous reads, and "anonymous list" that for anonymous lists of keys. The tests in test/consul use the real program.
+// fakeConsul is an empty Consul server with default deny. replies overrides its responses, by path. The key "anonymous
+// list" matches anonymous lists of keys, and "anonymous" matches all other anonymous reads. The tests in test/consul
+// use the real Consul.
 func fakeConsul(t *testing.T, replies map[string]reply) api.Config {
 	all := map[string]reply{
 		"/v1/acl/token/self":   {body: `{"Policies": [{"ID": "` + migrateproto.ManagementID + `"}]}`},

@@ -166,7 +166,7 @@ func (c *consul) delete(ctx context.Context, r migrateproto.Ref) error {
 		d.ServiceID = r.ID
 	case r.Kind == migrateproto.KindCheck:
 		d.CheckID = r.ID
-	case r.Kind == migrateproto.KindToken && r.ID == migrateproto.AnonymousID: // it can only lose its policies
+	case r.Kind == migrateproto.KindToken && r.ID == migrateproto.AnonymousID: // it cannot be deleted, so remove its policies
 		return c.send(ctx, http.MethodPut, consulPaths[r.Kind].one+"/"+r.ID, struct{ Description string }{"Anonymous Token"}, nil)
 	default:
 		delete(c.ids, r)

@@ -25,7 +25,8 @@ type snapshotFile struct {
 	contents *consuldata.Snapshot
 }
 
-// FromSnapshot returns a source for a file of which contents were read.
+// FromSnapshot returns a Source for a snapshot file. contents is the result of reading that file with
+// consuldata.ReadSnapshot.
 func FromSnapshot(file io.ReadSeeker, contents *consuldata.Snapshot) Source {
 	return &snapshotFile{file, contents}
 }

@@ -111,7 +111,7 @@ const (
 func batches(objects []migrateproto.Object) (all [][]migrateproto.Object) {
 	start, size := 0, 0
 	for i := range objects {
-		text, _ := json.Marshal(&objects[i]) // the request reports an error
+		text, _ := json.Marshal(&objects[i]) // sending the request reports any encoding error
 		if size += len(text); size >= batchBytes || i+1-start == batchItems || i+1 == len(objects) {
 			all, start, size = append(all, objects[start:i+1]), i+1, 0
 		}

@@ -61,7 +61,7 @@ type keyPass struct {
 	findings
 	r      *runner
 	out    *keyWriter
-	locked []*migrateproto.Key // they wait for their sessions
+	locked []*migrateproto.Key // locked keys, which finish handles once the sessions are known
 	locks  []Lock
 	report time.Time // when progress was last reported
 }
@@ -95,7 +95,7 @@ func (p *keyPass) compare(k *migrateproto.Key) error {
 	}
 	if k.Unsupported != "" {
 		p.unsupported, p.skipped = append(p.unsupported, Item{migrateproto.KindKey, name, k.Unsupported}), append(p.skipped, migrateproto.KeyRef(name))
-		if exists && !state.copied { // an outdated copy is deleted
+		if exists && !state.copied { // keep only a key that the target had itself; prune deletes an outdated copy
 			r.keys[name] = state
 		}
 		return nil
@@ -106,7 +106,7 @@ func (p *keyPass) compare(k *migrateproto.Key) error {
 	switch {
 	case !exists:
 		count.Create++
-	case state.digest == digest: // its index must not be below that of the source
+	case state.digest == digest: // same value: rewrite the key only if its index is below the source's
 		write = r.pending != nil && state.copied && state.index < k.ModifyIndex
 	case state.copied:
 		count.Update++

@@ -81,8 +81,8 @@ func isBuiltin(r migrateproto.Ref) bool {
 	return r.Kind == migrateproto.KindPolicy && (r.ID == migrateproto.ManagementID || r.ID == migrateproto.ReadOnlyID)
 }
 
-// portable returns a sorted copy of the objects that a migration is about. It omits what every cluster has, what has expired
-// or belongs to a session, and links to deleted objects.
+// portable returns a sorted copy of the objects that a migration should copy. It omits built-in objects, expired
+// tokens, queries that belong to a session, and links to deleted objects.
 func portable(list []migrateproto.Object, withACLs bool, now time.Time) objects {
 	all := objects(slices.DeleteFunc(slices.Clone(list), func(o migrateproto.Object) bool {
 		return o.Kind.IsACL() && !withACLs || isBuiltin(o.Ref) || o.Query != nil && o.Query.Session != "" ||
@@ -128,7 +128,8 @@ func (all objects) relink(id func(migrateproto.Ref) string) {
 	}
 }
 
-// adoptIDs gives objects the IDs of their namesakes in a target that chooses IDs itself.
+// adoptIDs gives each object the ID of the target's object with the same alias (see aliasOf). It is for a target that
+// chooses IDs itself.
 func (all objects) adoptIDs(target objects) {
 	own, theirs, adopted := all.byRef(), target.byRef(), map[migrateproto.Ref]string{}
 	namesakes := map[migrateproto.Ref][]*migrateproto.Object{}
@@ -195,8 +196,9 @@ func dependencies(o *migrateproto.Object) (refs []migrateproto.Ref) {
 // A checker returns for each object why a cluster cannot store it, or "".
 type checker func(context.Context, []migrateproto.Object) ([]string, error)
 
-// screen marks the objects that a cluster cannot store. has are that cluster's own objects, and check is its verdict. The same
-// function decides what a migration skips and what the way back must not delete.
+// screen sets Unsupported on the objects that a cluster cannot store. The parameter has lists the objects that the
+// cluster already stores, and check asks the cluster about the others. The same function decides what a migration skips
+// and what a reverse migration must not delete.
 func (all objects) screen(ctx context.Context, has objects, check checker) error {
 	stored := has.byRef()
 	var unknown objects
@@ -236,7 +238,7 @@ func (all objects) markDependents() {
 	}
 }
 
-// needed returns the token with a secret hash, and the roles and policies that it links to.
+// needed returns the token whose secret has the hash tokenHash, and the roles and policies that it links to.
 func (all objects) needed(tokenHash string) map[migrateproto.Ref]bool {
 	needed := map[migrateproto.Ref]bool{}
 	for i := range slices.Backward(all) {

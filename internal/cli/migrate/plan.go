@@ -31,14 +31,14 @@ type objectPlan struct {
 	findings
 	delete []migrateproto.Ref
 	put    objects
-	// deferred are deleted by the next plan, when the token in use no longer links to them.
+	// deferred lists the objects that the next plan deletes, when the token in use no longer links to them.
 	deferred []Item
 }
 
 const sourceLacksIt = "the source does not have it"
 
-// decide plans the changes for two lists that have been screened. It completes their marks, and sets c.kept. sessions are those of
-// the target.
+// decide plans the changes for two lists that screen has processed. It marks further objects as unsupported, such as
+// the dependents of unsupported ones, and sets c.kept. sessions are the target's sessions.
 func decide(source, target objects, sessions []api.Session, c *consent) *objectPlan {
 	if c.back {
 		c.history.protect(source, target)

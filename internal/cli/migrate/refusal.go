@@ -130,7 +130,7 @@ func keyBytes(k *migrateproto.Key) int64 {
 
 // objectBytes estimates the size of an object's row.
 func objectBytes(o *migrateproto.Object) int64 {
-	text, _ := json.Marshal(o) // the request reports an error
+	text, _ := json.Marshal(o) // sending the request reports any encoding error
 	return kv.EntryBytes(&kv.Entry{Value: text})
 }
 

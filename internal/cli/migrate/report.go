@@ -22,12 +22,13 @@ type Report struct {
 	// Equal means that it is complete, that nothing was left behind, and that the target has nothing else. It does not cover NotCopied.
 	Equal  bool    `json:"equal"`
 	Counts []Count `json:"counts"`
-	// Unsupported cannot be copied. Conflicts would overwrite data of the target.
+	// Unsupported lists what cannot be copied, and Conflicts lists what would overwrite data of the target.
 	Unsupported []Item `json:"unsupported"`
 	Conflicts   []Item `json:"conflicts"`
 	// Deleted is what a dry run would delete from the target, or what a migration has deleted.
 	Deleted []Item `json:"deleted"`
-	// Started means that the migration got past its refusals. If it is not complete, some of Deleted may be gone.
+	// Started means that the migration passed its initial checks and began to write. If it is not complete, some of the
+	// items in Deleted may already be gone.
 	Started bool `json:"started"`
 	// Kept is what the source lacks and the target keeps, although the options permit deletions.
 	Kept []Item `json:"kept"`
@@ -37,25 +38,26 @@ type Report struct {
 	NotCopied []string `json:"not_copied"`
 	Locks     []Lock   `json:"locks"`
 	Warnings  []string `json:"warnings"`
-	// SourceIndex is the highest index of the source. Those of a Holdfast target continue above it.
+	// SourceIndex is the highest index of the source. The indexes of a Holdfast target continue above it.
 	SourceIndex uint64 `json:"source_index"`
 	// CutoverSeconds is the time from the request for the cutover until the migration was complete.
 	CutoverSeconds float64 `json:"cutover_seconds,omitempty"`
 }
 
-// Count is about one kind of data. Create, Update and Delete are what a dry run would write, or all writes of a migration.
+// Count holds the totals for one kind of data. Create, Update and Delete count the writes that a dry run would make, or
+// all writes of a migration.
 type Count struct {
 	Kind migrateproto.Kind `json:"kind"`
-	// Total is how many the source has that can be copied.
+	// Total is the number of items in the source that can be copied.
 	Total  int `json:"total"`
 	Create int `json:"create"`
 	Update int `json:"update"`
 	Delete int `json:"delete"`
-	// Keep is how many only the target has, and keeps.
+	// Keep is the number of items that only the target has, and that it keeps.
 	Keep int `json:"keep"`
 }
 
-// Item is a key or object, and the reason why a list has it.
+// Item is a key or object in one of a report's lists, with the reason why it is listed.
 type Item struct {
 	Kind   migrateproto.Kind `json:"kind"`
 	Name   string            `json:"name"`
@@ -78,7 +80,7 @@ type findings struct {
 	unsupported, conflicts []Item
 	deleted, kept          []Item
 	wider                  []Widening
-	// skipped is what the receipt lists.
+	// skipped lists what was not copied. It is recorded in the migration's receipt.
 	skipped []migrateproto.Ref
 	// growth is approximately how many bytes the writes add to the target. Deletions are not subtracted, because they may come last.
 	growth int64
@@ -115,7 +117,8 @@ func (f *findings) addWrites(pass *findings) {
 	}
 }
 
-// fill sets the counts and items of a report from the latest comparisons, and the writes from those given.
+// fill sets the counts and items of a report. Writes and deletions come from writes, and everything else from the
+// comparisons in latest.
 func (r *Report) fill(writes *findings, latest ...*findings) {
 	r.Counts, r.Unsupported, r.Conflicts = []Count{}, []Item{}, []Item{}
 	r.Deleted, r.Kept, r.WiderAccess = append([]Item{}, writes.deleted...), []Item{}, []Widening{}
@@ -148,7 +151,7 @@ func (r *Report) Differences() (notCopied, onlyInTarget int) {
 	return notCopied, onlyInTarget
 }
 
-// NotCopied describes what stays behind of a source's tables.
+// NotCopied describes the data in a source's tables that a migration does not copy.
 func NotCopied(t *migrateproto.Tables) (notes []string) {
 	if n := len(t.Sessions); n > 0 {
 		notes = append(notes, fmt.Sprintf("Sessions (%d): their clients must create new ones", n))

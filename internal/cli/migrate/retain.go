@@ -50,7 +50,7 @@ func historyOf(from, to *Info, o *Options) history {
 	return h
 }
 
-// of returns the provenance of a key or object with the indexes that it has in the target.
+// of returns the provenance of a key or object. created and modified are its indexes in the target.
 func (h history) of(ref migrateproto.Ref, created, modified uint64) provenance {
 	switch r := h.receipt; {
 	case r != nil && created <= r.Index && r.Skips(ref):

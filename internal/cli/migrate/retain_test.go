@@ -67,8 +67,8 @@ func without(all objects, deleted func(migrateproto.Ref) bool) objects {
 	}), true, time.Time{})
 }
 
-// The way back deletes exactly what was deleted in Holdfast and is no longer needed in Consul. This also holds if Holdfast has
-// learned to store everything meanwhile.
+// A reverse migration deletes exactly what was deleted in Holdfast and is no longer needed in Consul. This also holds
+// if Holdfast has learned to store everything meanwhile.
 func TestWayBackLosesNothing(t *testing.T) {
 	t.Parallel()
 	const moved, later = 10, 11
@@ -85,7 +85,7 @@ func TestWayBackLosesNothing(t *testing.T) {
 		copied := decide(source, nil, nil, &consent{copied: never, created: never}).put
 		h := history{receipt: migrateproto.NewReceipt("Consul", moved, true, leftBehind(source, nil))}
 		switch seed % 3 {
-		case 0: // an upgrade
+		case 0: // Holdfast was upgraded, and can now store everything
 			check = refusing(never)
 			fallthrough
 		case 1:

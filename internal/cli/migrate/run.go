@@ -21,7 +21,8 @@ type Options struct {
 	// Overwrite permits changes of what the target held before, and Prune the deletion of what the source lacks. Either permits a
 	// target that is not empty.
 	Overwrite, Prune bool
-	// PruneUncopied extends Prune to what the source could store, but has no record of having received from the target.
+	// PruneUncopied makes Prune also delete data that the source could store, even though the source has no record of
+	// having received that data from the target.
 	PruneUncopied bool
 	// AllowWiderAccess permits a target that grants more than the source.
 	AllowWiderAccess bool
@@ -135,7 +136,7 @@ func (r *runner) persist(ctx context.Context) error {
 }
 
 func (r *runner) migrate(ctx context.Context) error {
-	if r.completing { // the response may have been lost
+	if r.completing { // the response to Complete may have been lost
 		now, err := r.target.Describe(ctx)
 		if r.report.Complete = err == nil && now.Pending == nil; err != nil || r.report.Complete {
 			return err
@@ -267,7 +268,7 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 	if !retry.Sleep(ctx, r.Quiet-time.Since(start)) {
 		return "", ctx.Err()
 	}
-	seen := r.source.Index() // the next read shows everything up to it
+	seen := r.source.Index() // the read below reflects every change up to this index
 	tables, err := r.source.Tables(ctx)
 	if err != nil {
 		return "", err

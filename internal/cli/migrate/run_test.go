@@ -229,7 +229,7 @@ func TestMigration(t *testing.T) {
 	if back := must(run(to, from, Options{Prune: true}, faulty{}))(t); back.Equal || len(back.Deleted) != 1 || back.Deleted[0].Name != "secret" {
 		t.Errorf("the way back: %+v", back)
 	}
-	from.expectKeys("app/a=changed", "app/c=new", "ephemeral=held", "lock=held") // the migration skipped ephemeral
+	from.expectKeys("app/a=changed", "app/c=new", "ephemeral=held", "lock=held") // the key "ephemeral" stays, because the first migration skipped it
 }
 
 func TestResumeAndAbort(t *testing.T) {

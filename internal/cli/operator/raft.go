@@ -136,7 +136,7 @@ func (s *serverCall) remove(ctx context.Context) error {
 	}
 	node := nodename.OfServer(*s.id) // a node that joined later has a different ID in each partition
 	for i := range groups {
-		if server, _ := groups[i].find(node); server.Leader { // refused, so it goes first and nothing is changed
+		if server, _ := groups[i].find(node); server.Leader { // removing a leader is refused, so try that partition first, before anything has changed
 			groups[0], groups[i] = groups[i], groups[0]
 		}
 	}
@@ -160,8 +160,9 @@ func (s *serverCall) remove(ctx context.Context) error {
 	return nil
 }
 
-// alreadyRemoved succeeds for a known node and an explicit partition. Scripts for versions that removed a server from
-// one partition at a time name the others after the default one.
+// alreadyRemoved handles a server that is not in the raft configuration. That is not an error if the node is a known
+// member and a partition other than the default one was specified. Earlier versions removed a server from one partition
+// at a time, so scripts written for them remove it from the default partition first and then from each of the others.
 func (s *serverCall) alreadyRemoved(ctx context.Context, address string) error {
 	return s.at(ctx, address, func(ctx context.Context, c *api.Client) error {
 		node := nodename.OfServer(*s.id)
@@ -184,7 +185,7 @@ func (s *serverCall) at(ctx context.Context, address string, request func(contex
 	return to.Call(ctx, request)
 }
 
-// groups queries the leader of a partition, or of every partition if it is empty.
+// groups queries the leader of a partition, or of every partition if the name is empty.
 func (s *serverCall) groups(ctx context.Context, partition string) ([]raftGroup, error) {
 	cfg, err := s.Config()
 	if err != nil {

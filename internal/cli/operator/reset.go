@@ -62,7 +62,7 @@ type reset struct {
 func (r *reset) run(ctx context.Context, path string) error {
 	id, err := store.Read(path)
 	var lock *store.Lock
-	if err == nil || errors.Is(err, store.ErrCorrupt) { // an engine may have opened it before it became corrupt
+	if err == nil || errors.Is(err, store.ErrCorrupt) { // an engine may have opened the store before its identity became corrupt
 		lock, err = store.LockDir(path)
 	}
 	if errors.Is(err, store.ErrLocked) {

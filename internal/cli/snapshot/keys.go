@@ -27,7 +27,7 @@ func (f *identityFile) read() (backupcrypt.Identity, error) {
 	switch {
 	case *f == "":
 		return "", nil
-	case strings.Contains(string(*f), "AGE-SECRET-KEY-"): // the error of opening it would print the key
+	case strings.Contains(string(*f), "AGE-SECRET-KEY-"): // the error from opening it as a file would print the key
 		return "", command.Usage("-identity-file takes the path of a file, not the key")
 	}
 	text, err := textfile.ReadKeys(string(*f), maxKeyFile)
@@ -62,7 +62,7 @@ func (f *recipientFlags) read() ([]string, error) {
 				all = append(all, line)
 			}
 		}
-		if len(all) == before { // the snapshot would not be encrypted
+		if len(all) == before { // without a key, the snapshot would not be encrypted
 			return nil, command.Usage("-recipients-file: %s has no keys", name)
 		}
 	}

@@ -115,7 +115,7 @@ func (o *snapshotRestore) reportDryRun(effects []string, refusal error) error {
 	return refusal
 }
 
-// restoreEffects holds what decides the effects of a restore on tokens and locks.
+// restoreEffects holds the facts that determine how a restore affects tokens and locks.
 type restoreEffects struct {
 	replacesACLs    bool
 	snapshotHasACLs bool
@@ -123,7 +123,8 @@ type restoreEffects struct {
 	oldLevel        bool   // a restored partition is below level 6
 }
 
-// inspect tolerates failed queries: they need operator:read, which a restore does not.
+// inspect gathers the facts for restoreEffects. It tolerates failed queries, because they need operator:read and a
+// restore does not.
 func (o *snapshotRestore) inspect(ctx context.Context, c *api.Client, m *node.ArchiveMeta) restoreEffects {
 	var e restoreEffects
 	if s, err := c.Settings(ctx); err == nil {
