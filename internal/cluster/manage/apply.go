@@ -102,7 +102,7 @@ func (c *Cluster) Destroy(ctx context.Context, s *Observation, step func(format 
 	if s.ID == "" {
 		return nil
 	}
-	if s.unopened { // another apply may have opened it while the user confirmed
+	if s.unopened { // another apply may have opened the cluster to clients while the user confirmed
 		hold, err := s.at.Ownership(ctx, s.ID)
 		if err != nil {
 			return err

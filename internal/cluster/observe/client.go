@@ -130,7 +130,8 @@ func (ns Nodes) AwaitingSetup() Nodes {
 	return closed
 }
 
-// BootstrapOpen reports whether the cluster is known to allow ACL bootstrap. settings are those that it has.
+// BootstrapOpen reports whether the cluster is known to allow ACL bootstrap. settings are the cluster's current
+// settings.
 func (ns Nodes) BootstrapOpen(ctx context.Context, p platform.Platform, settings map[string]string) bool {
 	if settings["acl.enabled"] != "true" || ns.Leader() == "" {
 		return false

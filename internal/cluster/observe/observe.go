@@ -31,7 +31,8 @@ const (
 	AgentTimeout = 20 * time.Second
 	// PendingTimeout limits the wait for an agent that inspects disks and files.
 	PendingTimeout = 30 * time.Second
-	// parallel is how many agents are queried concurrently. Agents that time out should do so together.
+	// parallel is how many agents are queried concurrently. It is high so that the timeouts of unresponsive agents
+	// overlap instead of adding up.
 	parallel = 64
 )
 

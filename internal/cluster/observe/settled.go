@@ -58,7 +58,8 @@ func Settled(ctx context.Context, p platform.Platform, names []string) Nodes {
 	return nodes
 }
 
-// Unresponsive returns those of the named nodes whose engine is hung. It waits only if there is a candidate.
+// Unresponsive returns those of the named nodes whose engine is hung. It waits only for engines that did not respond to
+// their agent.
 func Unresponsive(ctx context.Context, p platform.Platform, names []string) []string {
 	probes := Agents(ctx, p, names).probe(ctx, p)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(probes)), func(name string) bool { return !probes[name]() })

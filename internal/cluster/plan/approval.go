@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Allows reports whether the approved operations show the effect that needed has on its node.
+// Allows reports whether the approved operations, ops, cover the effect that the operation needed has on its node.
 func (ops Operations) Allows(needed Operation) bool {
 	if needed.Effect == "" || needed.Effect == EffectStart {
 		return true
@@ -18,7 +18,7 @@ func (ops Operations) Allows(needed Operation) bool {
 	return slices.ContainsFunc(ops, func(o Operation) bool { return o.Node == needed.Node && o.shows(needed) })
 }
 
-// shows reports whether approving o includes approving needed, which concerns the same node.
+// shows reports whether approving o also approves the operation needed, which concerns the same node.
 func (o Operation) shows(needed Operation) bool {
 	switch {
 	case o.Kind == KindCreate: // the node serves nothing yet

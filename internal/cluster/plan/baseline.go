@@ -40,11 +40,12 @@ type NodeBaseline struct {
 	// Version and Binary identify the agent's binary.
 	Version string `json:"version,omitempty"`
 	Binary  string `json:"binary,omitempty"`
-	// Backend is that of the logs on disk.
+	// Backend is the backend of the logs on disk.
 	Backend  string   `json:"backend,omitempty"`
 	StoreIDs []string `json:"store_ids,omitempty"`
 	NoSpec   bool     `json:"no_spec,omitempty"`
-	// Drift leads from the agent's spec to the configuration, and RestartRequired from the running engine to the agent's spec.
+	// Drift lists the changes from the agent's spec to the configuration. RestartRequired lists the changes from the
+	// running engine's configuration to the agent's spec.
 	Drift           []agentapi.Change `json:"drift,omitempty"`
 	RestartRequired []agentapi.Change `json:"restart_required,omitempty"`
 	// Pending is what an apply would do on the host even if the configuration stays the same.
@@ -121,7 +122,7 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 			case unmounted:
 				is.Pending = append(is.Pending, Operation{Kind: KindPlatform, Node: n.Name, Effect: EffectRestart, Reasons: []string{c.Attribute}, Conditional: true,
 					Text: "mount " + disk + " again, and restart the engine if its device changes"})
-			case isPeer && !hasMachine && c.From != "" && c.To != "": // its address is unknown
+			case isPeer && !hasMachine && c.From != "" && c.To != "": // the peer's address is unknown, so this is not drift
 			default:
 				is.Drift = append(is.Drift, c)
 			}
@@ -144,7 +145,8 @@ func Unmounted(c agentapi.Change) (disk string, ok bool) {
 	return disk, ok && c.To == ""
 }
 
-// Specs returns the specs that want means for the nodes whose machines are known. The baseline is relative to old.
+// Specs derives the specs from the configuration want, for the nodes whose machines are known. The baseline must be
+// relative to the configuration old.
 func (b Baseline) Specs(id string, old, want spec.Cluster) map[string]*agentapi.Spec {
 	machines := map[string]platform.Machine{}
 	for _, name := range want.Names() {

@@ -34,11 +34,11 @@ func NeedsDrain(nodes []Node, name string, drain time.Duration) bool {
 	return slices.ContainsFunc(nodes, func(n Node) bool { return n.Name != name && !n.Client })
 }
 
-// MayDrain returns why the load balancer may not have seen another server healthy yet, or the empty string. Servers that
-// are down are left to MayStop.
+// MayDrain returns why the named server may not be drained yet, or the empty string. The load balancer must first have
+// seen the other servers healthy. MayStop handles servers that are down.
 func MayDrain(nodes []Node, name string, rejoin time.Duration) string {
 	unchecked := rejoin
-	if own := balancerOf(nodes, name); own != nil && own.Checked { // otherwise the load balancer may not exist yet
+	if own := balancerOf(nodes, name); own != nil && own.Checked { // without a health check so far, the load balancer may not exist yet
 		unchecked += FirstCheckGrace
 	}
 	for _, n := range nodes {

@@ -29,7 +29,8 @@ func (s Restart) Operation() Operation {
 	return o
 }
 
-// restart returns what a running engine needs after the changes of its spec and, if upgrade is set, of its agent's binary.
+// restart returns the restart that a running engine needs after the given changes to its spec and, if upgrade is set,
+// after its agent gets a new binary.
 func (n NodeBaseline) restart(want spec.Cluster, name string, changes []agentapi.Change, upgrade bool) Restart {
 	required := compose(n.RestartRequired, slices.DeleteFunc(slices.Clone(changes), func(c agentapi.Change) bool { return !c.Restart }))
 	r := Restart{Node: name, Why: Changes(required), Reasons: attributes(required)}
@@ -73,7 +74,7 @@ func attributes(changes []agentapi.Change) []string {
 // Warnings returns the warnings about the upgrades and restarts among the operations.
 func (ops Operations) Warnings(want spec.Cluster) []problem.Error {
 	if p := upgradeNotice(want, ops.Of(KindUpgrade)); p != nil {
-		return []problem.Error{*p} // it describes the restarts
+		return []problem.Error{*p} // the upgrade notice also describes the restarts
 	}
 	if names := ops.Of(KindRestart).Nodes(); len(names) > 0 {
 		return []problem.Error{{What: "This change restarts engines",

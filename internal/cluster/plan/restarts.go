@@ -109,7 +109,7 @@ func (n Node) problem(matches func(health.Finding) bool) string {
 	return ""
 }
 
-// problemOf is problem for findings of the given kinds.
+// problemOf is like the method problem, but matches findings of the given kinds.
 func (n Node) problemOf(kinds ...health.Kind) string {
 	return n.problem(func(f health.Finding) bool { return slices.Contains(kinds, f.Kind) })
 }
@@ -235,7 +235,8 @@ func Failback(nodes []Node) string {
 	return "wait for the log to fail back to its data disk on " + strings.Join(logs, ", ")
 }
 
-// AfterFailback returns the nodes without the failovers of those whose data disks are not stalled. It is for plans only.
+// AfterFailback returns the nodes as they will be after failback: it removes the failover findings of nodes whose data
+// disks are not stalled. It is for plans only.
 func AfterFailback(nodes []Node) []Node {
 	nodes = slices.Clone(nodes)
 	for i := range nodes {

@@ -49,7 +49,8 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 	return ops.withDrains(old, want).With(settings(old.Settings, want.Settings)...)
 }
 
-// nodeOperations returns the operations for a node that stays in the cluster. changes lead from its spec to the wanted one.
+// nodeOperations returns the operations for a node that stays in the cluster. changes lists the differences between its
+// current spec and the wanted one.
 func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []agentapi.Change) Operations {
 	n := b.Nodes[name]
 	ops := platformOperations(want.Location, name, b.Platform[name])
@@ -90,7 +91,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		add(RestartsHung(name, restart.Reasons...))
 	case !n.Running:
 		start := StartsEngine(name)
-		start.Reasons = restart.Reasons // its supervisor may start it first, with the old spec
+		start.Reasons = restart.Reasons // the engine's supervisor may start it first, with the old spec
 		add(start)
 	case restart.Convert == "" && len(restart.Reasons) > 0:
 		add(restart.Operation())

@@ -43,7 +43,7 @@ type deployment struct {
 	api     *google // for changes by other tools
 }
 
-// deploy creates a cluster with those servers. If released is set, its resources are those of release 0.2.
+// deploy creates a cluster with the given servers. If released is set, it creates the resources as release 0.2 did.
 func deploy(t *testing.T, project emulator.Config, released bool, servers []string, changes ...func(*Config)) *deployment {
 	t.Helper()
 	project.Zones = []string{"us-east4-a", "us-east4-b", "us-central1-a", "us-west2-a"}
@@ -88,7 +88,7 @@ func (d *deployment) platform(more ...func(*Config)) *Platform {
 	return d.openWith(d.on, slices.Concat(d.changes, more)...)
 }
 
-// cluster returns the cluster as a state knows it.
+// cluster returns the cluster as a Terraform state describes it, with all nodes known to exist.
 func (d *deployment) cluster() platform.Cluster {
 	known := map[string]bool{}
 	for name := range d.want.Nodes {
@@ -218,7 +218,8 @@ func TestEvidenceSweep(t *testing.T) {
 			intact := d.labels()
 			resources := sortedKeys(intact)
 			cases := 0
-			// try applies after damage. With sampled, the short form runs only some of the cases.
+			// try calls damage, applies, and checks the result. If sampled is set, a short test run skips most such
+			// cases.
 			try := func(what string, sampled bool, damage func(), check func(planned []string, err error)) {
 				cases++
 				for i, restore := range []bool{true, false} {
@@ -240,7 +241,7 @@ func TestEvidenceSweep(t *testing.T) {
 						t.Fatalf("%s: planned %q: %v", what, planned, err)
 					}
 					now := d.labels()
-					for r, labels := range now { // a hold that is recorded again starts over
+					for r, labels := range now { // a restored ownership label starts with a new revision, so ignore the revision
 						if h := model.ParseOwnership(labels[model.LabelHold]); h != nil && h.OwnerID == testWord && h.Protected {
 							labels[model.LabelHold] = intact[r][model.LabelHold]
 						}
@@ -253,7 +254,7 @@ func TestEvidenceSweep(t *testing.T) {
 			for _, r := range resources {
 				for _, key := range sortedKeys(intact[r]) {
 					what := r + " without " + key
-					only := key == model.LabelHold && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the hold
+					only := key == model.LabelHold && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the ownership label
 					try(what, true, func() { d.relabel(func(l map[string]string) { delete(l, key) }, r) }, repaired(what, !only))
 				}
 				try(r+" relabelled", false, func() { d.relabel(replaceLabels, r) }, repaired(r+" relabelled", true))
@@ -265,7 +266,7 @@ func TestEvidenceSweep(t *testing.T) {
 			try("address unlisted", true, func() { d.Unlist("addresses/holdfast-orders-a") }, anything)
 			try("zone out", true, func() { d.SetOut("us-east4-a", true) }, func([]string, error) { d.SetOut("us-east4-a", false) })
 
-			// The reads fail while the data is unlisted, so that those which find it are among them.
+			// Fail each read while the data is unlisted, so that the reads that search for it by name are failed too.
 			hide := func() { d.Unlist("disks/orders-a-data-1", "instances/orders-a") }
 			hide()
 			_, _ = d.apply("unlisted", true)
@@ -388,7 +389,8 @@ func TestPrivateImageIsCheckedFirst(t *testing.T) {
 	}
 }
 
-// TestUnprovenDisk covers a detached disk of a release without its labels. It is neither adopted nor counted as lost.
+// TestUnprovenDisk covers a detached disk that an earlier release created and that has lost its labels. It is neither
+// adopted nor counted as lost.
 func TestUnprovenDisk(t *testing.T) {
 	d := deploy(t, emulator.Config{}, true, []string{"a"})
 	const data = "disks/orders-a-data-1"

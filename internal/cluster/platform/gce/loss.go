@@ -45,7 +45,8 @@ func (p *Platform) Loss(ctx context.Context, id string) (*platform.Loss, error) 
 	return loss, nil
 }
 
-// idle returns nil if the machine is stopped, or if its agent reports that no engine runs. An engine has all data in memory.
+// idle returns nil if the machine is stopped, or if its agent reports that no engine runs. A running engine has all
+// data in memory, so its data is not lost even if its disks are.
 func (p *Platform) idle(ctx context.Context, i model.Instance) error {
 	if i.Stopped() {
 		return nil
@@ -62,8 +63,8 @@ func (p *Platform) idle(ctx context.Context, i model.Instance) error {
 	return nil
 }
 
-// Reset implements platform.Resetter. Only disks record a hold, and none survives. Nothing is deleted unless the
-// cluster can be created again.
+// Reset implements platform.Resetter. Ownership is recorded only on the disks, so the record does not survive a reset.
+// Nothing is deleted unless the cluster can be created again.
 func (p *Platform) Reset(ctx context.Context, c platform.Cluster, progress func(string)) error {
 	defer p.progress.to(progress)()
 	p, err := p.located(ctx, c)
@@ -92,7 +93,8 @@ func (p *Platform) Reset(ctx context.Context, c platform.Cluster, progress func(
 	return err
 }
 
-// rebuildable runs the preflight for the project as it will be without the remains of the servers.
+// rebuildable runs the preflight against the project as it will be after the servers' remaining machines and disks are
+// deleted.
 func (p *Platform) rebuildable(ctx context.Context, c platform.Cluster, all model.Observed) error {
 	ofServer := func(labels map[string]string) bool {
 		return labels[model.LabelCluster] == c.ID && !model.IsClientPart(labels)

@@ -112,7 +112,7 @@ func (p *Platform) bucketNotices(ctx context.Context, c platform.Cluster, b Buck
 func (p *Platform) LoginNotices(ctx context.Context, c platform.Cluster) []problem.Error {
 	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
-		return nil // Pending reports it
+		return nil // Pending reports this error
 	}
 	return p.loginNotices(ctx, have.Of(c.ID))
 }

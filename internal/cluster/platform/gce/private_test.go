@@ -54,7 +54,8 @@ func (c *cloud) hostRules() []model.Firewall {
 	return rules
 }
 
-// refuses checks that do fails with class and words, and starts no operation.
+// refuses checks that the function do fails with an error of the given class that contains all the words, and that it
+// starts no operation.
 func (c *cloud) refuses(do func() error, class error, words ...string) {
 	c.t.Helper()
 	c.ForgetCalls()

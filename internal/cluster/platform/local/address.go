@@ -190,7 +190,7 @@ func (l *Local) portsFree(node string, addr netip.Addr, ports agentapi.Ports) er
 		at := netip.AddrPortFrom(addr, uint16(port))
 		until := time.Now().Add(ownerWait)
 		for {
-			last := time.Now().After(until) // before the attempt, which is slow on a busy machine
+			last := time.Now().After(until) // read the clock before the attempt, which is slow on a busy machine
 			told, err := l.portFree(node, at)
 			if err == nil {
 				break

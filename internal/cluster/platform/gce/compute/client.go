@@ -263,7 +263,7 @@ func (c *Client) Mutate(ctx context.Context, call, name string, begin func(ctx c
 // ErrClosed is returned after Close.
 var ErrClosed = errors.New("the platform is closed")
 
-// probeTimeout is the least time that an attempt gets, and all that a call gets during an outage.
+// probeTimeout is the minimum timeout of an attempt. During an outage, it is the total time that a call gets.
 const probeTimeout = 5 * time.Second
 
 // outage records that the API has failed for a whole retry period. A plan consists of several calls in sequence, and
@@ -293,7 +293,8 @@ func (o *outage) responded(now time.Time) {
 	o.mu.responded, o.mu.until = now, time.Time{}
 }
 
-// exhausted records a call that has given up. It is an outage unless another call got a response meanwhile.
+// exhausted records that a call has used up its retry period. That starts an outage, unless another call got a response
+// meanwhile.
 func (o *outage) exhausted(began, now time.Time, retryFor time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -73,7 +73,7 @@ func (c *Client) joinGroup(ctx context.Context, a model.Action) error {
 	}
 	g := model.Group{Zone: i.Zone, Name: a.Name}
 	if members, listErr := c.ListMembers(ctx, map[string]model.Group{g.Zone: g}, nil); listErr == nil && slices.Contains(members[g], i.Name) {
-		return nil // an interrupted apply has added it
+		return nil // an interrupted apply has already added the machine
 	}
 	return &problem.Cause{What: fmt.Sprintf("machine %s cannot be added to instance group %s", i.Name, a.Name), Err: err,
 		Next: "Check that the group exists, is unmanaged, and has the machine's network and subnetwork, and that the machine is in no other load-balanced group."}

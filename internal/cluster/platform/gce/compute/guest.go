@@ -21,8 +21,8 @@ import (
 // key type to the key in base64.
 const keysPath = "hostkeys/"
 
-// AwaitHostKeys waits up to patience for a machine to publish its host keys. If patience is zero, it reads them once and
-// returns nil if they are missing or may not be read.
+// AwaitHostKeys waits for a machine to publish its host keys, with patience as the timeout. If patience is zero, it
+// reads them once, and returns nil if they are missing or the credentials may not read them.
 func (c *Client) AwaitHostKeys(ctx context.Context, i model.Instance, patience time.Duration) ([]string, error) {
 	give := time.Now().Add(patience)
 	for pause := c.InitialBackoff; ; pause = min(pause*2, 5*time.Second) {

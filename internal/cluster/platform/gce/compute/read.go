@@ -26,7 +26,8 @@ func (c *Client) Observe(ctx context.Context, cfg model.Config) (model.Observed,
 	return c.Inspect(ctx, cfg, false)
 }
 
-// Inspect is observe. exhaustive is as in search.
+// Inspect is like Observe. If exhaustive is set, it also requests the data disks of every configured node by name; see
+// search.
 func (c *Client) Inspect(ctx context.Context, cfg model.Config, exhaustive bool) (model.Observed, error) {
 	var out model.Observed
 	var labelled listing

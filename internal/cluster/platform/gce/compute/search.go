@@ -81,7 +81,7 @@ func (c *Client) search(ctx context.Context, cfg model.Config, o model.Observed,
 		case len(missing) > 0:
 			more, err = c.getAll(ctx, missing)
 			for _, at := range missing {
-				absent[at] = true // unless it is in more
+				absent[at] = true // harmless for a part that getAll found, which l then contains
 			}
 		default:
 			return o, nil

@@ -48,7 +48,7 @@ func (c *Client) Act(ctx context.Context, cfg model.Config, a model.Action) erro
 	return c.ChangeInstance(ctx, a)
 }
 
-// settle polls look until it returns a stable status or the resource no longer exists.
+// settle calls the function look until it returns a stable status or the resource no longer exists.
 func (c *Client) settle(ctx context.Context, look func(context.Context) (string, error)) error {
 	const patience = 10 * time.Minute
 	ctx, cancel := context.WithTimeout(ctx, patience)

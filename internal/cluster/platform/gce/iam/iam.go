@@ -37,7 +37,8 @@ var methods = map[string][]string{
 	"images.insert":        {"images.create", "images.setLabels", "disks.useReadOnly"},
 	"images.patch":         {"images.update"},
 	"images.setLabels":     {"images.setLabels"},
-	// Without images.list, the permissions on the image's project are tested instead.
+	// This call needs images.list. If the credentials lack it, the permissions on the image's project are tested
+	// instead.
 	"images.testIamPermissions": {},
 
 	"instanceGroups.addInstances":  {"instanceGroups.update", "instances.use"},

@@ -43,7 +43,8 @@ type Cluster struct {
 	Clients, DNS, Datacenters Sources
 	// DNSPort and HealthPort are 0 if the nodes have no such listener. Clients and Google's health checks may reach HealthPort.
 	DNSPort, HealthPort int
-	// InstanceGroups are the links or paths of unmanaged instance groups. Each server is kept in the one of its zone.
+	// InstanceGroups are the links or paths of unmanaged instance groups. Each server is kept in the group for its
+	// zone.
 	InstanceGroups []string
 	// ByServiceAccount makes the firewall rules identify the machines by service account instead of by network tag. Any
 	// instance with that account then counts as a node.

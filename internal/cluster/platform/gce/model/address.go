@@ -53,6 +53,7 @@ func planAddress(cluster string, machine Instance, have Observed) []Action {
 	}
 	a := Address{Name: AddressName(machine.Labels[LabelName], machine.Node()), Region: RegionOf(machine.Zone), IP: machine.Address, Subnetwork: machine.Subnetwork,
 		Cluster: cluster, Node: machine.Node(), Zone: machine.Zone}
-	// Only another reservation proves the permission. Without that permission, a plan that showed the action would never be empty.
+	// Only an existing reservation proves that the credentials may reserve addresses. Without that permission, a plan
+	// that showed the action would never be empty, so the action is hidden until a reservation exists.
 	return []Action{{Do: ReserveAddress, Name: a.Name, Why: a.IP, Address: a, Quiet: len(have.Reserved) == 0}}
 }

@@ -21,7 +21,7 @@ func validConfig() Config {
 	}
 }
 
-// New reports all invalid values together, without calling the API.
+// Validate reports all invalid values together, without calling the API.
 func TestValidate(t *testing.T) {
 	for _, tc := range []struct {
 		name   string

@@ -128,7 +128,7 @@ func reassigned(planned, now map[string]string) bool {
 	return now[LabelCluster] != "" && now[LabelCluster] != planned[LabelCluster]
 }
 
-// takesAlong reports whether deleting the machine would delete an attached disk that is not its node's.
+// takesAlong reports whether deleting the machine would delete an attached disk that does not belong to its node.
 func (i Instance) takesAlong(a Attachment) bool {
 	m := roleSuffix.FindStringSubmatch(a.Disk)
 	return a.AutoDelete && !a.Boot && (m == nil || m[1] != i.Name)

@@ -54,7 +54,8 @@ func (c Config) GroupsByZone() map[string]Group {
 	return byZone
 }
 
-// planGroup adds a server to its group: after the task that creates its machine, or else if it is not a member.
+// planGroup plans to add a server to its instance group, after its machine is created or if the existing machine is not
+// a member.
 func planGroup(t, serial *Task, want WantedNode, have Observed) {
 	members, listed := have.Members[want.Group]
 	if !listed {

@@ -100,7 +100,8 @@ func (o Observed) Identify(cfg Config, instances []Instance, disks []Disk) Obser
 	return o
 }
 
-// candidates derives node and role from each name. known are node names, which a shortened name no longer contains.
+// candidates derives the node and role of each resource from its name. known holds the known node names, which are
+// needed because a shortened resource name no longer contains the node's name.
 func candidates(cluster string, known map[string]bool, instances []Instance, disks []Disk) []*candidate {
 	var all []*candidate
 	for _, i := range instances {
@@ -122,14 +123,15 @@ func candidates(cluster string, known map[string]bool, instances []Instance, dis
 		stem := c.Name
 		if c.disk != nil {
 			c.Role = BootRole
-			// The name of a node may end like that of a disk.
+			// A node's name may end like a disk's role suffix, so check first whether this is a boot disk.
 			boots := c.disk.User == c.Name || c.disk.Role() == BootRole && InstanceName(cluster, c.disk.Node()) == c.Name
 			if m := roleSuffix.FindStringSubmatch(c.Name); m != nil && !boots {
 				stem, c.Role = m[1], m[2]
 			}
 		}
 		c.Node = byInstance[stem]
-		// A resource that names a node whose name it does not have is a copy, and so may be a detached disk without a role.
+		// Take the node from the resource's name only if the resource records no node. A resource that records a node
+		// that does not match its name is a copy. A detached disk without a role suffix may be a copy too.
 		unnamed := c.origin.Node == "" && c.labels[LabelNode] == "" && (c.Role != BootRole || c.disk.User == c.Name)
 		if node, ok := strings.CutPrefix(stem, cluster+"-"); ok && c.Node == "" && unnamed {
 			c.Node = node
@@ -141,12 +143,13 @@ func candidates(cluster string, known map[string]bool, instances []Instance, dis
 	return all
 }
 
-// foreign reports whether a resource without a proven owner names one.
+// foreign reports whether a resource whose owner is not proven has a label or description that names another cluster.
 func (c *candidate) foreign(cluster string) bool {
 	return c.labels[LabelCluster] != "" || cmp.Or(c.labels[LabelName], cluster) != cluster || cmp.Or(c.origin.Cluster, cluster) != cluster
 }
 
-// OwnerOf returns the ID of the cluster that c is proven to belong to, or "". ids are known to have the cluster's name.
+// ownerOf returns the ID of the cluster that c is proven to belong to, or "". ids holds the IDs of the clusters that
+// are known to have the given name.
 func (o Observed) ownerOf(cluster string, c *candidate, all []*candidate, ids map[string]bool) string {
 	described := ""
 	if c.origin.Cluster == cluster && c.origin.Node == c.Node && c.origin.Zone == c.Zone {
@@ -185,7 +188,8 @@ func (c *candidate) uses(d *candidate) bool {
 	})
 }
 
-// completed returns the labels with those that the package relies on. stored is nil unless the resource has other ones.
+// completed returns the resource's labels, with any missing ones that the package relies on filled in. stored holds the
+// actual labels, or is nil if they needed no change.
 func (c *candidate) completed(cluster string, all []*candidate) (labels, stored map[string]string) {
 	labels = With(c.labels, LabelCluster, c.id, LabelName, cluster, LabelNode, c.Node, LabelDisk, c.Role)
 	var siblings []*candidate
@@ -207,7 +211,7 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 	if labels[LabelStores] == "" {
 		labels[LabelStores] = strconv.Itoa(storesAmong(siblings))
 	}
-	// An unfinished hold is evidence that the cluster has no data, so it is never copied.
+	// An ownership label that is marked unfinished is evidence that the cluster has no data, so it is never copied.
 	if c.disk != nil && c.Role != BootRole && labels[LabelHold] == "" && hold != "" && !ParseOwnership(hold).Unfinished {
 		labels = With(labels, LabelHold, hold)
 	}
@@ -217,7 +221,7 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 	return labels, With(c.labels)
 }
 
-// OnLocalSSD reports whether a machine without LabelData may have its stores on local SSDs. Some machine types always
+// onLocalSSD reports whether a machine without LabelData may have its stores on local SSDs. Some machine types always
 // include SSDs. In that case the boot disk decides, because its labels change only with the machine's.
 func onLocalSSD(i Instance, siblings []*candidate) bool {
 	if i.SSDs == 0 || slices.ContainsFunc(i.Disks, func(a Attachment) bool { return storeNumber(a.Device) > 0 }) {

@@ -22,8 +22,8 @@ import (
 // The choice between a persistent disk and local SSDs is fixed when the machine is created, so a change replaces the
 // machine. The node's previous persistent disk is kept until the node is healthy without it (Platform.Clean).
 
-// ssds describes how many local SSDs a machine series supports, from Google's documentation. counts lists the valid
-// numbers, and least gives the minimum from a given vCPU count upward.
+// ssds describes how many local SSDs a machine series supports, from Google's documentation. The field counts lists the
+// valid numbers. The field least gives the minimum number for machines with at least a given vCPU count.
 type ssds struct {
 	counts []int
 	least  []struct{ cpus, ssds int64 }

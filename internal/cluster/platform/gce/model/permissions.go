@@ -25,8 +25,9 @@ var callsOf = map[Verb][]string{
 	CreateFirewall: {"firewalls.insert"}, ChangeFirewall: {"firewalls.patch"}, DeleteFirewall: {"firewalls.delete"},
 }
 
-// Grants returns the permissions that actions need, by the path of the project, subnetwork, service account or image that must
-// grant them. It includes an image only if a machine is deleted first.
+// Grants returns the permissions that actions need, by the path of the project, subnetwork, service account or image
+// that must grant them. It includes the permission to use an image only if the actions delete a resource that must be
+// created again.
 func (c Config) Grants(actions []Action) map[string][]iam.Permission {
 	all := map[string][]iam.Permission{}
 	deletes := slices.ContainsFunc(actions, Action.NeedsSuccessor)

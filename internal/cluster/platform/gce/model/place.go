@@ -15,8 +15,9 @@ import (
 )
 
 // A node without a configured zone is placed in one of Machines.Zones. The placement is not stored. A node that has
-// resources stays in their zone, and the other nodes are spread deterministically on every call. located does this at
-// the start of each platform operation, so the rest of the package can assume that every node has a zone.
+// resources stays in their zone, and the other nodes are spread deterministically on every call. Package gce does this
+// at the start of each platform operation (Platform.located), so the rest of the package can assume that every node has
+// a zone.
 
 var (
 	errZoneTwice = errors.New("it is listed twice")

@@ -51,7 +51,7 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 	kept := whyNotRecreate(want, have)
 	for _, n := range want.Nodes {
 		if have.hides(n.Name, n.Instance.Zone, n.Known) {
-			continue // Ensure reports it
+			continue // Ensure reports hidden nodes
 		}
 		if taken := have.conflicts(want.ID, n); len(taken) > 0 {
 			all = append(all, taken...)
@@ -79,7 +79,7 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 
 const conflictSummary = "existing resources in the project conflict with the cluster"
 
-// planNode plans the tasks of one node. kept is the reason, if any, not to recreate a lost data disk.
+// planNode plans the tasks of one node. The parameter kept is the reason, if any, not to recreate a lost data disk.
 func planNode(want WantedNode, have Observed, kept string) (t, serial, late Task, wrong Problems) {
 	t, serial, late = Task{Node: want.Name}, Task{Node: want.Name}, Task{Node: want.Name}
 	machine, disks, err := have.partsOf(want.Name)
@@ -103,7 +103,7 @@ func planNode(want WantedNode, have Observed, kept string) (t, serial, late Task
 		boot, ok := disks[BootRole]
 		if machine.BootType = boot.Kind.Type; ok && replaced(want.Instance, *machine) == "" {
 			first = append(first, planBootDisk(want.Instance, boot)...)
-		} else if ok && boot.StoredLabels != nil { // it may outlive the machine that proves its owner
+		} else if ok && boot.StoredLabels != nil { // the boot disk may outlive the machine that proves its owner
 			first = append(first, restoreLabels(boot))
 		}
 	}

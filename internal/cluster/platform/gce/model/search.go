@@ -21,7 +21,7 @@ type Location struct {
 
 // NameFilter is a filter for all names that the cluster's instances and disks can have.
 func NameFilter(cluster string) string {
-	const shortest = maxInstanceName - len("-01234567") - 1 // what fit keeps, without a trailing hyphen
+	const shortest = maxInstanceName - len("-01234567") - 1 // what FitName keeps, without a trailing hyphen
 	prefix := cluster + "-"
 	return fmt.Sprintf("name eq %q", regexp.QuoteMeta(prefix[:min(len(prefix), shortest)])+".*")
 }

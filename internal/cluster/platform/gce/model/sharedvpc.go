@@ -61,7 +61,8 @@ func (c Config) FirewallLabel() string {
 	return ""
 }
 
-// managed returns the rules as they are created.
+// managed returns the firewall rules that Holdfast creates: none with UnmanagedFirewall. In a host project, their
+// descriptions also record the cluster's project.
 func (c Config) managed(rules []Firewall) []Firewall {
 	if c.UnmanagedFirewall {
 		return nil
@@ -74,7 +75,8 @@ func (c Config) managed(rules []Firewall) []Firewall {
 	return rules
 }
 
-// FirewallLabel returns the recorded value of LabelFirewall. After a total loss, only reserved addresses hint at it.
+// FirewallLabel returns the value of LabelFirewall on the disks. After a total loss, it infers the value from the
+// reserved addresses, and certain is false.
 func (o Observed) FirewallLabel(cluster string) (label string, certain bool) {
 	for _, d := range o.Disks {
 		if d.StoredLabels == nil { // it has not lost its labels
