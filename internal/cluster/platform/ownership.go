@@ -41,8 +41,8 @@ func (h *Ownership) Newer(o *Ownership) *Ownership {
 const rebuildSuffix = "_r"
 
 // RebuildOwnership returns the record that the given owner stores while it recreates its cluster. The record identifies any
-// part of the new cluster as belonging to an interrupted rebuild. It is not protected, because the cluster has no data
-// yet. was may be nil.
+// part of the new cluster as belonging to an interrupted rebuild. It is not protected, because the cluster has no data yet.
+// The parameter was is the previous record, and may be nil.
 func RebuildOwnership(word string, was *Ownership) Ownership {
 	h := Ownership{OwnerID: word + rebuildSuffix, Unfinished: true, Revision: 1}
 	if was != nil {

@@ -43,16 +43,16 @@ type Node struct {
 	// disks. An omitted selection matches a blank device.
 	Stores   []Device
 	SideDisk Device
-	// Known is set if the node was created earlier and holds data. An existing machine without a record of the node is
-	// then refused, based on the same inspection that would otherwise claim it. A platform that creates its machines
-	// tracks this itself.
+	// Known is set if the node was created earlier and holds data. An existing machine without a record of the node is then
+	// refused instead of claimed; a single inspection of the machine decides between the two. A platform that creates its
+	// machines tracks this itself.
 	Known bool
 }
 
 // Device selects a block device of a machine.
 type Device struct {
 	Match agentapi.DiskMatch
-	// Wipe identifies existing content that may be destroyed. If it is nil, nothing may be.
+	// Wipe identifies existing content that may be destroyed. If it is nil, no content may be destroyed.
 	Wipe *agentapi.DiskContent
 	// LocalSSD marks a local SSD. It is blank after its machine was stopped, and its store is then recreated.
 	LocalSSD bool
@@ -226,7 +226,7 @@ type Communicator interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// BinaryKeeper is a Platform that knows which binary its nodes have while their agents do not run.
+// BinaryKeeper is a Platform that knows which binary its nodes have, even while their agents are not running.
 type BinaryKeeper interface {
 	// HasBinary reports whether the binary with this SHA-256 sum is known to be the one that was installed last.
 	HasBinary(ctx context.Context, sum string) bool

@@ -65,7 +65,8 @@ type Apply struct {
 	reported reportedOps
 	// rebuilds is set by Rebuild.
 	rebuilds bool
-	// unopened is the recorded hold for as long as it promises that the cluster is closed to clients.
+	// unopened is the cluster's ownership record while that record guarantees that the cluster is closed to clients.
+	// Otherwise it is nil.
 	unopened *platform.Ownership
 	// made holds the machines, once StageMachines has run.
 	made map[string]platform.Machine

@@ -51,7 +51,7 @@ func (w *Apply) rotate(ctx context.Context, progress func(string, ...any)) error
 	if err != nil {
 		return err
 	}
-	states, _, _ := rotation.Ask(ctx, clients) // their status repeats the advice
+	states, _, _ := rotation.Ask(ctx, clients) // errors are ignored, because the status of those nodes repeats the advice
 	var exposed []string
 	for name, p := range states {
 		if p.Exposed {
@@ -95,7 +95,7 @@ func (w *Apply) recoverCA(ctx context.Context, machines map[string]platform.Mach
 		if err = errors.Join(err, perr); p.CACopy != agentapi.CACopyUnread {
 			continue
 		}
-		for _, problem := range nodes[name].Status.Problems { // they keep it from reading its disks
+		for _, problem := range nodes[name].Status.Problems { // these problems keep the agent from reading its disks
 			err = errors.Join(err, errors.New(plan.ProblemLine(name, problem)))
 		}
 	}
@@ -105,7 +105,8 @@ func (w *Apply) recoverCA(ctx context.Context, machines map[string]platform.Mach
 	return err
 }
 
-// caIsMissing reports whether none of the servers has a CA, other than because TLS is being enabled only now.
+// caIsMissing reports whether none of the servers has a CA. It returns false if a server's spec has no TLS, because TLS is
+// then being enabled for the first time.
 func caIsMissing(nodes observe.Nodes) bool {
 	for _, n := range nodes {
 		if st := n.Status; st.PKI != nil || st.Spec != nil && st.Spec.TLS == nil {

@@ -91,8 +91,8 @@ func (w *Apply) forget(ctx context.Context, name string) {
 // expelBound is the timeout for removing a server from the raft configuration. It allows for an election.
 const expelBound = time.Minute
 
-// expel stops a node's engine, if its agent responds, and removes the node from the raft configuration of the partition
-// only. If only is empty, it removes the node from all partitions.
+// expel stops a node's engine, if its agent responds, and removes the node from the raft configuration. The parameter only
+// names the partition to remove it from. If that name is empty, the node is removed from all partitions.
 func (w *Apply) expel(ctx context.Context, at platform.Platform, name, only string) error {
 	if _, err := at.Node(name).Agent().Stop(ctx); err != nil {
 		w.Step("node %s: its engine was not stopped (%v): the others continue without it", name, err)

@@ -138,7 +138,8 @@ func (w *Apply) status(ctx context.Context, agent *agentapi.Client) (st agentapi
 	return st, err
 }
 
-// retryUnreachable calls ask, and retries while the agent is unreachable until the grace period expires. ask must be idempotent.
+// retryUnreachable calls the function ask, and retries while the agent is unreachable until the grace period expires. The
+// function must be idempotent.
 func (w *Apply) retryUnreachable(ctx context.Context, ask func() error) error {
 	start := time.Now()
 	for {

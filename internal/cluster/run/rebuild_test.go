@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
-// TestRebuildRefusesAnOldBinary has no platform, because the refusal must precede every use of it.
+// TestRebuildRefusesAnOldBinary runs without a platform, because the binary must be refused before the platform is used.
 func TestRebuildRefusesAnOldBinary(t *testing.T) {
 	w := &Apply{Binary: filepath.Join(t.TempDir(), "holdfast")}
 	w.Want.Ports.DNS = 8600

@@ -21,8 +21,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// CheckSnapshot validates a value of restore_from. It verifies a file completely. Of a backup destination it checks only
-// the syntax, because the credentials may be on the servers alone.
+// CheckSnapshot validates a value of restore_from. It verifies a file completely. For a backup destination it checks only
+// the syntax, because the credentials may exist only on the servers.
 func CheckSnapshot(want spec.Cluster) *problem.Error {
 	from := want.RestoreFrom
 	p := problem.Error{Field: "restore_from", What: "The snapshot cannot be restored"}
@@ -87,8 +87,8 @@ func (w *Apply) restore(ctx context.Context) error {
 	return nil
 }
 
-// restoreOpen is restore for a cluster that accepts clients: an interrupted apply has completed its setup, it existed
-// before, or its version has no setup.
+// restoreOpen is the variant of restore for a cluster that already accepts clients. That is the case if an interrupted apply
+// has completed the setup, if the cluster existed before, or if its version does not support the setup phase.
 func (w *Apply) restoreOpen(ctx context.Context) error {
 	if setup, err := observe.Agents(ctx, w.Platform, w.Want.Names()).Setup(ctx, w.Platform); err != nil || setup.Restored != nil {
 		return err

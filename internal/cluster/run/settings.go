@@ -47,8 +47,8 @@ func (w *Apply) applySettings(ctx context.Context) error {
 	return nil
 }
 
-// settingsChange returns the updates that turn the settings have into want. A nil value resets a setting to its
-// default.
+// settingsChange returns the updates that turn the current settings (have) into the desired ones (want). A nil value resets
+// a setting to its default.
 func settingsChange(have, want map[string]string) map[string]*string {
 	change := map[string]*string{}
 	for name, v := range want {

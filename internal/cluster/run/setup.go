@@ -15,10 +15,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// A new cluster accepts no clients until an apply opens it: putSpecs marks its stores, restore loads the data, and
-// applySettings opens it together with its settings. A creation that fails before that has no data of clients.
+// A new cluster accepts no clients until an apply opens it: putSpecs marks its stores as closed, restore loads the data, and
+// applySettings writes the settings and opens the cluster in one step. If a creation fails before that step, no client has
+// written to the cluster.
 
-// awaitsSetup reports whether stores that are created now must refuse clients. That has no effect in a cluster that was opened.
+// awaitsSetup reports whether stores that are created now must refuse clients. Marking a store in this way has no effect in
+// a cluster that has already been opened.
 func (w *Apply) awaitsSetup(ctx context.Context) bool {
 	if w.First || w.unopened != nil || w.Restore && w.Want.NeedsSetup() {
 		return true

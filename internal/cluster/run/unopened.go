@@ -15,9 +15,10 @@ import (
 )
 
 // Unopened reports whether there is positive evidence that a cluster has never accepted clients, so that deleting it loses
-// nothing. hold is its recorded hold, and may be nil. The creation must be unfinished, and one of these must hold:
+// nothing. The parameter hold is the cluster's ownership record, and may be nil. The creation must be unfinished, and one of
+// these conditions must be true:
 //
-//   - The hold was never changed, and no server contradicts it. This needs no machine to respond.
+//   - The ownership record was never changed, and no server contradicts it. No machine has to respond for this.
 //   - Every server awaits its setup, and a majority confirms that.
 //   - Only resources without an owner remain, such as firewall rules, and the platform is certain that no data disk exists.
 func Unopened(ctx context.Context, p platform.Platform, id string, hold *platform.Ownership) bool {
@@ -50,8 +51,8 @@ func Unopened(ctx context.Context, p platform.Platform, id string, hold *platfor
 	return err == nil && setup.Pending
 }
 
-// keepClosed reads whether the hold promises that the cluster is closed to clients. It withdraws the promise if an agent
-// is too old to keep it. It must run before the first spec is sent.
+// keepClosed checks whether the ownership record guarantees that the cluster is closed to clients. It withdraws that
+// guarantee if an agent is too old to keep the cluster closed. It must run before the first spec is sent.
 func (w *Apply) keepClosed(ctx context.Context) error {
 	hold, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {

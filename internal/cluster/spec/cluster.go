@@ -57,7 +57,8 @@ type Cluster struct {
 	// the CA.
 	TLS        *agentapi.TLS
 	CARotation string
-	// ExternalCAs are the external CAs that TLS.ExternalCA identifies, in PEM. Only a configuration has them.
+	// ExternalCAs are the external CAs that TLS.ExternalCA identifies, in PEM. The field is set only in a Cluster that was
+	// built from a configuration.
 	ExternalCAs string
 	Provision   []agentapi.Step
 	// Protected is deletion_protection. It is true while that value is unknown.

@@ -100,7 +100,8 @@ func (d Cluster) ZoneLocality(name string) string {
 	return LocalityOfZone(d.Cloud.Nodes[name].Zone)
 }
 
-// unmatchedPreference returns an error if no voter is in the preferred locality. A voter whose zone is not chosen yet may be.
+// unmatchedPreference returns an error if no voter is in the preferred locality. A voter whose zone has not been chosen yet
+// counts as a match, because it may be placed there.
 func unmatchedPreference(d Cluster) *problem.Error {
 	policy := d.Options.LeaderPlacement
 	if policy.PreferredLocality == "" {

@@ -23,8 +23,9 @@ const (
 	SettingACLPolicy = settings.ACLDefault
 )
 
-// Observed returns the settings in have that should be compared with the configuration. It drops ACL settings that want
-// omits: they are managed elsewhere, and omitting one must not change access control.
+// Observed returns those of the cluster's current settings (have) that should be compared with the configuration (want). It
+// drops ACL settings that the configuration omits: they are managed elsewhere, and omitting one must not change access
+// control.
 func Observed[T any](have map[string]string, want map[string]T) map[string]string {
 	rest := maps.Clone(have)
 	maps.DeleteFunc(rest, func(name, _ string) bool {

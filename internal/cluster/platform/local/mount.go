@@ -178,7 +178,7 @@ func (v volume) keepOne(attached []loop) ([]loop, error) {
 	return used, nil
 }
 
-// pollUntil polls gone until it returns true or an error, or until bound has passed.
+// pollUntil calls the function gone until it returns true or an error, or until the duration bound has passed.
 func pollUntil(ctx context.Context, bound time.Duration, gone func() (bool, error)) (bool, error) {
 	deadline := time.Now().Add(bound)
 	for {

@@ -172,7 +172,8 @@ func TestCreatedDuringLookup(t *testing.T) {
 	t.Parallel()
 	for _, made := range []string{"lock", "nodes/a/agent.lock"} {
 		f := newFixture(t, false, "a")
-		// A reader that finds no record opens the copy. As a FIFO, the copy blocks the reader until it is closed.
+		// A reader that finds no record opens the record's copy. The copy is a FIFO here, so it blocks the reader until the
+		// test closes it.
 		if err := errors.Join(os.MkdirAll(f.binDir(), 0o700), unix.Mkfifo(f.copyPath(), 0o600)); err != nil {
 			t.Fatal(err)
 		}

@@ -135,8 +135,8 @@ func alive(id supervise.Identity) bool {
 	return true
 }
 
-// stopProcess sends SIGTERM to a process, and SIGKILL after gentle. It returns errBlocked if the process still exists after a
-// further hard.
+// stopProcess sends SIGTERM to a process, waits for the duration gentle, and then sends SIGKILL. It returns errBlocked if
+// the process still exists after it has also waited for the duration hard.
 func stopProcess(ctx context.Context, p process, gentle, hard time.Duration) error {
 	fd, err := supervise.Open(p.Identity)
 	if errors.Is(err, supervise.ErrGone) {

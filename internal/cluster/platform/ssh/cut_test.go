@@ -38,9 +38,9 @@ func behind(t *testing.T) (m *machine, r *sshdtest.Relay, through, straight Conf
 // everyCut is the environment variable that makes TestCutAnywhere cut at many more points.
 const everyCut = "HOLDFAST_TEST_EVERY_CUT"
 
-// cuts returns the byte offsets at which to cut a run that sends total bytes. told holds the bytes sent at each
-// progress line. Every step gets at least one cut: four before the first line (login, facts, inspection and claim), and
-// one between consecutive lines.
+// cuts returns the byte offsets at which to cut a run that sends total bytes. The parameter told has the number of bytes
+// that had been sent at each progress line. Every step gets at least one cut: four before the first line (login, facts,
+// inspection and claim), and one between consecutive lines.
 func cuts(told []int64, total int64) []int64 {
 	at := []int64{0}
 	if os.Getenv(everyCut) != "" {

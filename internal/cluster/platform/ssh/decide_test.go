@@ -269,7 +269,8 @@ func TestLoss(t *testing.T) {
 	}
 }
 
-// TestClientOfLostServers checks that a client's spec protects blank machines from becoming its servers, except during a rebuild.
+// TestClientOfLostServers checks that the servers in a client's spec count as holding data, so that blank machines cannot
+// take their place, except during a rebuild.
 func TestClientOfLostServers(t *testing.T) {
 	a := said("one/c")
 	a.record.Client, a.record.Ownership, a.spec, a.servers = true, &platform.Ownership{OwnerID: "w"}, &claim{one, "c"}, []string{"a"}

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// goneForGood is how to finish a destroy that a machine no longer responds to.
+// goneForGood is the advice on how to finish a destroy if a machine no longer responds.
 const goneForGood = "If a machine is permanently lost, remove the cluster from the state with terraform state rm; " +
 	"with holdfast cluster, remove the node from the file and destroy again."
 
@@ -119,7 +119,7 @@ func (n *node) mark(ctx context.Context, f found) error {
 	return n.write(ctx, &next, false)
 }
 
-// empty removes everything of the cluster from the machine except the record.
+// empty removes all of the cluster's software and data from the machine, but keeps the record.
 func (n *node) empty(ctx context.Context, id string, f found, say say) error {
 	switch {
 	case f.binary:

@@ -45,7 +45,7 @@ type found struct {
 	// among them that matches the expected node; see Expect.
 	disks []claim
 	disk  *claim
-	// unread names the data disks of such a machine whose owner is unknown.
+	// unread names the data disks whose owner could not be determined, on a machine that has neither record nor spec.
 	unread string
 	// servers lists the servers in the agent's spec.
 	servers []string
@@ -176,8 +176,8 @@ func (f found) has(address string) bool {
 	return err != nil || len(f.addresses) == 0 || ip.IsLoopback() || slices.Contains(f.addresses, ip)
 }
 
-// checkUsableAs returns an error unless the machine may be used as the given node of the cluster. ending lists the IDs of
-// clusters that will be destroyed first.
+// checkUsableAs returns an error unless the machine may be used as the given node of the cluster. The parameter ending lists
+// the IDs of clusters that will be destroyed first.
 func (f found) checkUsableAs(cluster agentapi.Cluster, node platform.Node, ending []string) error {
 	const elsewhere = "Use another machine, or destroy that cluster first; nothing was changed."
 	refuse := func(err error, has claim, next string) error {

@@ -38,7 +38,8 @@ func (p *Platform) Reset(ctx context.Context, c platform.Cluster, _ func(string)
 
 var errMayHaveData = errors.New("a disk may still have data of the cluster")
 
-// provenLoss is loss, but fails if a machine that knows nothing of the cluster has a disk that may be the cluster's.
+// provenLoss is like loss, but returns an error if a machine that has no record of the cluster has a disk that may hold the
+// cluster's data.
 func (as answers) provenLoss(id string) (*platform.Loss, error) {
 	loss := as.loss(id)
 	if loss == nil {

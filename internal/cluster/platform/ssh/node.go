@@ -29,7 +29,7 @@ type node struct {
 	mu struct {
 		sync.Mutex
 		expected string // the cluster ID passed to Expect, or ""
-		trial    *trial // in progress, or failed and cached until the time below; may be nil
+		trial    *trial // the attempt in progress, or a failed attempt that is cached until the time below; may be nil
 		until    time.Time
 		closed   bool
 	}

@@ -119,7 +119,7 @@ func unreadable(address string, err error) error {
 	return &problem.Cause{What: recordPath + " of " + address + " cannot be read", Err: err, Next: next}
 }
 
-// recordFor returns the record for node n of c. was is the existing record, or nil.
+// recordFor returns the record for node n of c. The parameter was is the existing record, or nil.
 func recordFor(c platform.Cluster, n platform.Node, was *record) *record {
 	r := &record{Format: recordFormat, Version: recordVersion, Cluster: agentapi.Cluster{Name: c.Name, ID: c.ID}, Node: n.Name, Ownership: c.Ownership}
 	if n.Client {

@@ -85,7 +85,7 @@ const (
 	keysBound = time.Minute
 )
 
-// dial connects and logs in. Failures that are typical of a booting machine are retried until boot has elapsed, and all
+// dial connects and logs in. Failures that are typical of a booting machine are retried for the duration boot, and all
 // others are final.
 func (h *Host) dial(ctx context.Context, boot time.Duration) (*connection, error) {
 	began, pause := time.Now(), firstPause

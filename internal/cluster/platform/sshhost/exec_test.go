@@ -125,7 +125,7 @@ func TestRunEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(within(t))
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			f, err := os.Open(fifo) // until the command has opened it
+			f, err := os.Open(fifo) // blocks until the command has opened the FIFO
 			if err != nil {
 				t.Error(err)
 				return

@@ -49,7 +49,7 @@ type Facts struct {
 	Clock, ClockError time.Duration
 }
 
-// Facts collects all facts in one round trip. Free space is measured for the path install.
+// Facts collects all facts in one round trip. Free space is measured at the path in the parameter install.
 func (h *Host) Facts(ctx context.Context, install string) (Facts, error) {
 	if !validPath(install) {
 		return Facts{}, fmt.Errorf("%w: %q: %w", ErrConfig, install, errPath)

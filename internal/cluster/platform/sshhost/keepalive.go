@@ -115,7 +115,7 @@ func closeChain(base net.Conn, chain []*ssh.Client) {
 var errOver = errors.New("the connection is closed")
 
 // while returns a context that is also cancelled when the connection closes. Channel requests need it, because the ssh
-// package never responds to one that races with the closing of the connection.
+// package never completes a request that races with the closing of the connection.
 func (c *connection) while(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() { // exits when the caller cancels

@@ -47,7 +47,8 @@ func openSSH(t *testing.T, s *server, options ...string) error {
 	return err
 }
 
-// same checks that both OpenSSH's client and this one logged in if in is true, and that both failed otherwise.
+// same checks that OpenSSH's client and this package's client had the same outcome. Both must have logged in if the
+// parameter in is true, and both must have failed otherwise.
 func same(t *testing.T, in bool, theirs, ours error) {
 	t.Helper()
 	if (theirs == nil) != in {

@@ -86,7 +86,7 @@ func (c *proxyConn) Write(p []byte) (int, error) {
 	return n, c.ended(err)
 }
 
-// ended converts the error of a pipe to that of a connection.
+// ended converts an error from one of the command's pipes to a connection error.
 func (c *proxyConn) ended(err error) error {
 	switch {
 	case err == nil, errors.Is(err, os.ErrDeadlineExceeded):
