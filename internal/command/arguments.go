@@ -105,7 +105,8 @@ func flagError(flags *flag.FlagSet, err error) error {
 	return Usage("%w", err)
 }
 
-// unknownCommandMessage returns the error message for an unknown subcommand of above, with the closest match as a suggestion.
+// unknownCommandMessage returns the error message for an unknown subcommand, with the closest match as a suggestion. The
+// parameter above is the name of the parent command.
 func unknownCommandMessage(name, above string, all Set) string {
 	if strings.HasPrefix(name, "-") {
 		return fmt.Sprintf("Error: `holdfast %s` has no option %s: options must follow the subcommand\n", above, name)

@@ -110,7 +110,7 @@ type Document struct {
 }
 
 // ReadDocument decodes a JSON file into v. The name "-" means standard input. Invalid content is reported as an
-// agentapi.Error with the summary what and the remedy next.
+// agentapi.Error, whose summary and remedy are the parameters what and next.
 func ReadDocument(env *Env, file string, v any, what, next string) (d Document, err error) {
 	if d.Name = file; file == "-" {
 		d.Name = stdinName

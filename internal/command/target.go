@@ -69,7 +69,7 @@ func (t *Target) Addrs() []string {
 // socketAddress stands for the Unix socket among the addresses of a client. Config's dialer resolves it.
 const socketAddress = "unix.localhost:80"
 
-// addrs also returns the path of the first Unix socket, or the empty string.
+// addrs is like Addrs, but also returns the path of the first Unix socket, or the empty string.
 func (t *Target) addrs() (list []string, socket string) {
 	given := t.AddrFlags
 	if len(given) == 0 {

@@ -17,7 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// stayResident makes the engine independent of the boot disk until ctx is done. It returns what prevents that.
+// stayResident makes the engine independent of the boot disk until ctx is done. It returns the problems that keep the engine
+// dependent on that disk.
 func stayResident(ctx context.Context, log hclog.Logger) []api.Problem {
 	resident.Keep(ctx)
 	r := memlock.Program()

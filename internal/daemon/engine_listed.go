@@ -21,9 +21,9 @@ import (
 // listedRetry is the time between two attempts to learn the cluster's ID.
 const listedRetry = 500 * time.Millisecond
 
-// identifyListed creates the missing stores of a node that does not discover its servers. A new server whose cluster ID was
-// derived from the list first adopts that of the listed servers, which derived theirs from an earlier list. waiting is called if
-// that takes until an operator acts.
+// identifyListed creates the missing stores of a node that does not discover its servers. If a new server's cluster ID was
+// derived from the server list, the server first adopts the cluster ID of the listed servers, because they may have derived
+// theirs from an earlier list. The function waiting is called if the adoption has to wait for an operator.
 func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, signals <-chan os.Signal, waiting func(), log hclog.Logger) error {
 	if !c.DerivedID || len(c.Servers) < 2 {
 		return initStores(c, log)
@@ -49,7 +49,8 @@ func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, sig
 	return initStores(c, log)
 }
 
-// adoptID sets the cluster's ID to that of the listed servers. It waits while their configuration contradicts this one.
+// adoptID sets the cluster ID to the one that the listed servers use. It waits for as long as their configuration
+// contradicts this node's.
 func adoptID(ctx context.Context, c *config.Config, cfg *node.Config, signals <-chan os.Signal, waiting func(), log hclog.Logger) error {
 	for logged := ""; ; {
 		id, wait := node.ListedClusterID(ctx, *cfg)
@@ -102,13 +103,14 @@ func checkStored(ctx context.Context, c *config.Config, cfg *node.Config, stored
 	return nil
 }
 
-// Earlier releases named the servers of a complete retry_join n1, n2 and so on, regardless of node_name. A server keeps
-// its node_name unless its store, its certificate or its cluster has such a name.
+// If retry_join listed all servers, earlier releases named them n1, n2 and so on, regardless of node_name. Now a server
+// keeps its node_name unless its store, its certificate or its cluster already uses such a numbered name.
 
-// errListed means that the cluster knows a server by its place in retry_join.
+// errListed means that the cluster names a server after its position in retry_join.
 var errListed = errors.New("the cluster names its servers by their addresses")
 
-// chooseName returns the configuration under node_name, unless the server already has another name.
+// chooseName returns the configuration in which the server is named by node_name, unless the server already has another
+// name.
 func chooseName(c *config.Config) *config.Config {
 	if c.OwnName == "" {
 		return c
@@ -128,7 +130,8 @@ func checkCerts(c *config.Config) error {
 	return err
 }
 
-// useListName makes a server without a store start from the static list after all.
+// useListName makes a server without a store start from the static server list, under the name from that list instead of its
+// node_name.
 func useListName(c *config.Config, cfg *node.Config, log hclog.Logger) {
 	log.Warn("node_name is not used: the cluster knows this server by its place in retry_join", "name", c.Node)
 	cfg.ClusterID, cfg.Node, cfg.NodeID, cfg.Servers, cfg.ConfigHash = c.Cluster.ID, c.Node, c.NodeID, serversOf(c), c.Hash()

@@ -80,7 +80,8 @@ func (l *loader) load() (*config.Config, error) {
 		return nil, said.Placed(err)
 	}
 	for i, err := range c.Invalid {
-		// Earlier releases of holdfast engine started with any definitions, so there they are skipped.
+		// Earlier releases of holdfast engine started despite invalid definitions, so that command skips them. With other
+		// defaults, an invalid definition is an error.
 		if c.Invalid[i] = said.Placed(err); c.Defaults != config.HoldfastDefaults {
 			return nil, c.Invalid[i]
 		}
@@ -93,7 +94,7 @@ func (l *loader) load() (*config.Config, error) {
 const joinsAsServer = "THIS NODE JOINS AS A VOTING SERVER and receives all data, because server is not set. In Consul, this configuration " +
 	"is that of a client. Set server = false for a client node, or server = true to confirm"
 
-// complete builds and validates the configuration. Its errors have no place yet.
+// complete builds and validates the configuration. Its errors do not include a file position; the caller adds that.
 func (l *loader) complete(said *config.Source) (*config.Config, error) {
 	file := said.File
 	file.WALFailover = cmp.Or(file.WALFailover, l.env.Getenv("HOLDFAST_WAL_FAILOVER"))

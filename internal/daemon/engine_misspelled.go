@@ -15,8 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
 
-// Earlier releases ignored a misspelled security key, and an upgrade must not stop a node that has one. Such a node starts
-// and reports the key. Once a node has started without one, it has spellingFile, and refuses them as a new node does.
+// Earlier releases ignored a misspelled security key, and an upgrade must not stop a node whose configuration has such a
+// key. That node starts and reports the key. Once a node has started without misspelled keys, it creates spellingFile, and
+// from then on refuses misspelled keys as a new node does.
 
 // spellingFile is an empty file in the first store, or in the data directory of a client node.
 const spellingFile = "config-checked"

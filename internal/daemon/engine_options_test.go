@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
 
-// An option without code of its own reaches the node through Config.Options alone. config.TestPlainOptions covers the way
-// from a spec to the configuration. This test fails if nodeConfig omits the assignment.
+// An option that needs no special handling reaches the node only through Config.Options. config.TestPlainOptions covers the
+// path from a spec to the configuration. This test fails if nodeConfig omits the assignment.
 func TestOptionsReachTheNode(t *testing.T) {
 	c := &config.Config{Spec: new(agentapi.Spec)}
 	fill(reflect.ValueOf(&c.Options).Elem())

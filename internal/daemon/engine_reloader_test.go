@@ -18,7 +18,7 @@ func TestReloaderOnStalledDisk(t *testing.T) {
 			r.requestAsync()
 			synctest.Wait()
 		}
-		// The blocked read may be outdated, so exactly one more follows it.
+		// The result of the blocked read may be outdated, so exactly one more read follows it.
 		for range 2 {
 			disk <- nextConfig{}
 			(<-r.ready).answer <- nil

@@ -22,10 +22,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
 
-// These keys take minutes or hours to show their effect. The durations that a file sets are shortened on their way to
-// the node, and the defaults are not, so a key that did not arrive shows no effect in time.
+// The configuration keys in these tests normally take minutes or hours to show their effect. The tests shorten the durations
+// that a file sets before they pass them to the node, but do not shorten the defaults. A key that does not reach the node
+// therefore shows no effect before the test times out.
 
-// A hastyCluster is four servers, one more than a demotion needs.
+// A hastyCluster has four servers, which is one more than a cluster must keep when it demotes a voter.
 type hastyCluster struct {
 	*testing.T
 

@@ -38,7 +38,7 @@ an invalid service, check or watch, which holdfast engine skips and consul agent
   $ holdfast validate -consul -json /etc/consul.d`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		l := newLoader(env, flags, config.HoldfastDefaults)
-		flags.VisitAll(func(f *flag.Flag) { f.Usage = "" }) // the help of holdfast engine has them
+		flags.VisitAll(func(f *flag.Flag) { f.Usage = "" }) // the help of holdfast engine documents these flags
 		asConsul := flags.Bool("consul", env.Name == command.ConsulName, "use the defaults of consul agent")
 		asJSON := flags.Bool("json", false, "print JSON")
 		quiet := flags.Bool("quiet", false, "print nothing if the configuration is valid")

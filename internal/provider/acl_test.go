@@ -68,7 +68,7 @@ func TestAccACL(t *testing.T) {
 		e, ok := errors.AsType[*api.Error](err)
 		return ok && e.Status == http.StatusForbidden
 	}
-	// may waits until, on every node, the secret's permission to read and write below app/ equals want. Writes
+	// The function may waits until, on every node, the secret's permission to read and write below app/ equals want. Writes
 	// elsewhere must always be denied.
 	may := func(secret string, want bool) {
 		t.Helper()

@@ -50,7 +50,7 @@ func apiAttribute() schema.Attribute {
 	}
 }
 
-// apiConfig reads the attribute api. unknown names what is not known yet.
+// apiConfig reads the "api" attribute. The result unknown names an attribute whose value is not known yet.
 func apiConfig(ctx context.Context, o types.Object, ds *diag.Diagnostics) (c apiclient.Config, unknown string) {
 	if o.IsUnknown() {
 		return c, "api"

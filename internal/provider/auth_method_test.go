@@ -68,7 +68,7 @@ func TestAccAuthMethod(t *testing.T) {
 	tf.must(0, "import", "holdfast_acl_binding_rule.services", "local:"+s.dir+"#"+rules[0].ID)
 	tf.must(0, "plan", "-detailed-exitcode")
 
-	// A deletion outside of Terraform is repaired, and a new name replaces both.
+	// A deletion outside of Terraform is repaired, and a new name replaces both the auth method and its binding rule.
 	check(admin.DeleteACLAuthMethod(ctx, "nomad-workloads"))
 	apply()
 	login("nomad-workloads", "web")

@@ -255,7 +255,8 @@ func TestAccCredentialsLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Another attribute changes without the value. Another client's value is replaced, and never shown.
+	// A change of another attribute does not write the new value. A value that another client wrote is replaced, and is
+	// never shown.
 	team.variable("password", secondPassword)
 	team.example("application/team/main.tf", "value_wo_version =", "flags = 7\nvalue_wo_version =")
 	a.apply(team)
@@ -319,7 +320,7 @@ output "read" {
 		t.Errorf("the certificate was not renewed for an hour: %v", err)
 	}
 
-	// Without ca_certificate, the plan after a rotation renews.
+	// Without ca_certificate, the certificate is renewed by the apply that follows the rotation.
 	a.platform.example("application/platform/main.tf", "  ca_certificate = holdfast_cluster.orders.ca_certificate\n\n", "")
 	a.applyPlatform()
 	a.platform.variable("ca_rotation", "2")

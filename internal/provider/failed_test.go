@@ -40,8 +40,9 @@ func (tf *workdir) expectTainted(want bool) {
 	}
 }
 
-// TestAccFailedCreationIsReplaced: a creation that fails before it accepts clients is an error. The next destroy removes
-// it and the next apply replaces it, although it is protected, and also with a configuration that could not adopt it.
+// TestAccFailedCreationIsReplaced checks that a creation that fails before the cluster accepts clients is an error. A
+// destroy then removes the cluster and an apply replaces it, even though it is protected, and even if the new configuration
+// could not adopt it.
 func TestAccFailedCreationIsReplaced(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -123,8 +124,9 @@ func TestAccFailedCreationKeepsData(t *testing.T) {
 	first.must(0, "destroy", "-auto-approve")
 }
 
-// TestAccFailedCreationOfFile: holdfast cluster destroy removes a protected cluster whose creation failed, unless an
-// operator has opened it since. Its hold does not record that, so only the server can tell.
+// TestAccFailedCreationOfFile checks that holdfast cluster destroy removes a protected cluster whose creation failed, unless
+// an operator has opened the cluster since. The ownership record does not show such an opening, so only the server can
+// report it.
 func TestAccFailedCreationOfFile(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)

@@ -235,7 +235,7 @@ func (s *site) logs(node, line string) {
 	})
 }
 
-// sameEngines checks that no engine was restarted since remember.
+// sameEngines checks that no engine was restarted since recordPIDs.
 func (s *site) sameEngines(*terraform.State) error {
 	for name, n := range s.nodes() {
 		if pid := n.Status.Engine.PID; pid != s.pids[name] || pid == 0 {

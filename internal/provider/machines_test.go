@@ -324,7 +324,7 @@ func TestAccMachinesFail(t *testing.T) {
 	})
 }
 
-// TestAccCreateFailsOnceOpen: these agents cannot keep a cluster closed, so clients may have written before the creation
+// TestAccCreateFailsOnceOpen uses agents that cannot keep a cluster closed, so clients may have written before the creation
 // failed. The cluster is not tainted, and the next apply adopts it.
 func TestAccCreateFailsOnceOpen(t *testing.T) {
 	t.Parallel()

@@ -139,6 +139,6 @@ resource "holdfast_cluster" "other" {
 	if err != nil || strings.Count(string(state), `"type": "holdfast_cluster"`) != 1 {
 		t.Errorf("%v, the state has\n%s", err, state)
 	}
-	// With a refresh, Terraform would first plan the refused cluster.
+	// Skip the refresh, because Terraform would otherwise first plan the creation of the refused cluster.
 	tf.must(0, "destroy", "-refresh=false", "-auto-approve")
 }

@@ -99,7 +99,8 @@ func (d *disaster) suffix() string {
 	return ".snap"
 }
 
-// newDisaster creates the cluster. Its newest intact backup has an unmanaged key, and other values than the configuration.
+// newDisaster creates the cluster. Its newest intact backup has a key that Terraform does not manage, and values that differ
+// from the configuration.
 func newDisaster(t *testing.T, nodes string, key *backupKey) *disaster {
 	t.Helper()
 	d := &disaster{workdir: newWorkdir(newSite(t, os.Geteuid() != 0)), nodes: nodes, backups: t.TempDir(), key: key}
@@ -230,7 +231,7 @@ func TestAccRecovery(t *testing.T) {
 		t.Errorf("a bootstrap after the restore: %v", err)
 	}
 
-	// What a client wrote after the restore is not adopted, but a policy that was created again is.
+	// A key that a client wrote after the restore is not adopted, but a policy that a client recreated is adopted.
 	c := d.client()
 	policy, err := c.ACLPolicyByName(ctx, "app")
 	d.ok(err, c.DeleteACLPolicy(ctx, policy.ID), c.Put(ctx, "app/data", []byte("newer"), api.Write{}))

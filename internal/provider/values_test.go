@@ -200,8 +200,8 @@ func parts(object tftypes.Value) (all map[string]tftypes.Value) {
 	return all
 }
 
-// attribute tests all values of an attribute and of its nested attributes. now is its current value, and in returns the
-// whole configuration with that value replaced.
+// attribute tests all values of an attribute and of its nested attributes. The parameter now is the attribute's current
+// value, and the function in returns the whole configuration with that value replaced.
 func (v *values) attribute(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, now tftypes.Value, in func(tftypes.Value) tftypes.Value) {
 	is := a.ValueType()
 	if where := name + " " + place(at); !v.done[where] {
@@ -321,8 +321,8 @@ func testValues(kind tftypes.Type) []value {
 	return all
 }
 
-// check tests one value and returns the error text. without is the error text with the attribute set to null; errors
-// that also appear there are not attributed to the value.
+// check tests one value and returns the error text. The parameter without is the error text with the attribute set to null;
+// errors that also appear there are not attributed to the value.
 func (v *values) check(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, in func(tftypes.Value) tftypes.Value, b value, without string) string {
 	where := fmt.Sprintf("%s: %s = %s", name, place(at), b.what)
 	defer func() {

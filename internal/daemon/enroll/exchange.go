@@ -20,7 +20,8 @@ const (
 	// connectTimeout limits dialing and the handshake, and requestTimeout the request after it.
 	connectTimeout = 3 * time.Second
 	requestTimeout = 5 * time.Second
-	// nodeProtocol is offered too, so that a node without enrollment completes the handshake and can be told apart.
+	// nodeProtocol is offered in addition to the enrollment protocol. A server that does not issue certificates then still
+	// completes the handshake, and can be recognized by the negotiated protocol.
 	nodeProtocol = "holdfast-rpc"
 )
 

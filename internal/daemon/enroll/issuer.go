@@ -24,7 +24,7 @@ type Issuer struct {
 	TTL time.Duration
 }
 
-// TLS presents the server's certificate and its CAs, and requests no certificate.
+// TLS returns a configuration that presents the server's certificate and its CAs, and requests no client certificate.
 func (i *Issuer) TLS() *tls.Config {
 	b := i.Certs.Current()
 	own := b.Certificate()

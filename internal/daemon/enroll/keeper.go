@@ -48,7 +48,7 @@ const (
 	minDelay = time.Second
 )
 
-// A Keeper is the certificate of a client node. It implements node.Security.
+// A Keeper holds and renews the certificate of a client node. It implements node.Security.
 type Keeper struct {
 	*pki.Certs // constant once Start has returned
 
@@ -107,7 +107,7 @@ func (k *Keeper) openKey() error {
 	key, err := pki.ReadKey(files.Key)
 	cloned := false
 	if certs, err := pki.ReadCerts(files.Cert); err == nil {
-		id, _ := pki.IdentityOf(certs[0]) // the zero identity differs too
+		id, _ := pki.IdentityOf(certs[0]) // an error yields the zero identity, which also counts as another node's
 		cloned = id != k.identity
 	}
 	if cloned || errors.Is(err, fs.ErrNotExist) {

@@ -40,10 +40,10 @@ type server struct {
 	t       *testing.T
 	issuer  atomic.Pointer[Issuer] // nil while it is down
 	refuses atomic.Bool
-	tokens  atomic.Int32 // that it has received
+	tokens  atomic.Int32 // number of tokens that the server has received
 }
 
-// use gives the server a certificate of one CA, and the key of the first that it trusts.
+// use gives the server a certificate that the CA own has signed, and the key of the first trusted CA.
 func (s *server) use(own *pki.CA, trusted ...*pki.CA) {
 	key := must(pki.NewKey())
 	s.install(func(d pki.Dir) error { return pki.WriteKey(d.Node().Key, key) },

@@ -52,14 +52,14 @@ type Change struct {
 }
 
 const (
-	// wait is how long a query blocks. A node that takes slack longer to respond is considered hung.
+	// wait is how long a query blocks. A node that has not responded after wait plus slack is considered hung.
 	wait, slack = 5 * time.Minute, 30 * time.Second
 	// retryAfter is the pause after a failed query.
 	retryAfter = time.Second
 )
 
-// Follow sends the current result, and then each change, until ctx is done. It returns the error of the first query.
-// Later ones are retried, and the first error of each outage is passed to failed.
+// Follow sends the current result, and then each change, until ctx is done. It returns an error if the first query fails.
+// Later queries are retried, and the first error of each outage is passed to the function failed.
 func (q *Query) Follow(ctx context.Context, c *api.Client, changes chan<- Change, failed func(error)) error {
 	f := follower{Query: q, client: c}
 	var last []byte
@@ -150,7 +150,8 @@ func (f *follower) poll(ctx context.Context, index uint64) (_ Change, idle bool,
 	return Change{append(b, '\n'), m.Index}, idle, err
 }
 
-// unseen returns the new events. A restarted node, or another one, may return old ones again.
+// unseen returns the events that have not been reported yet. A node that has restarted, or a different node, may return old
+// events again.
 func (f *follower) unseen(all []api.Event) []api.Event {
 	const kept = 1024 // several times what a node keeps
 	fresh := slices.DeleteFunc(all, func(e api.Event) bool { return slices.Contains(f.seen, e.ID) })

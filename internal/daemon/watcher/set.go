@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// A Dialer connects to the HTTP API of the node, whatever the address.
+// A Dialer connects to the HTTP API of the node, regardless of the address that it is given.
 type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 // A Set runs watches, each with one invocation of its handler at a time. It is not safe for concurrent use.

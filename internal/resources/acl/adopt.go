@@ -20,14 +20,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Only a cluster that was created from a snapshot has objects to adopt: those that no client has changed since, and those
-// that are as configured, which an interrupted apply may have written.
+// Only a cluster that was created from a snapshot has objects to adopt. An object is adopted if no client has changed it
+// since the restore, or if it already matches the configuration, because an interrupted apply may have written it.
 
 func (w *Where) object(kind, id string) env.Object {
 	return env.Object{ClusterID: w.ClusterID.ValueString(), Kind: kind, Name: id}
 }
 
-// adopts reports whether a new resource may take over an existing object, and records that it does.
+// adopts reports whether a new resource may adopt an existing object, and records the adoption if so.
 func (b *base) adopts(restored *api.Restored, o env.Object, modifyIndex uint64, same bool) bool {
 	return restored != nil && (same || restored.HasACL(modifyIndex)) && b.env.Adopted.Add(o)
 }
@@ -37,7 +37,8 @@ func warnOverwritten(kind, name string, ds *diag.Diagnostics) {
 		Why: fmt.Sprintf("%s %s was different in the snapshot, and is now as configured", kind, name)}))
 }
 
-// adopt takes over the policy or role that has the name of m. It reports false if that belongs to someone else.
+// adopt adopts the existing policy or role that has the same name as m. It returns false if another client or resource
+// manages that object.
 func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existing T, ds *diag.Diagnostics) (bool, error) {
 	setup, err := c.Setup(ctx)
 	if err != nil {
@@ -74,8 +75,9 @@ func (m token) sameLifetime(t *api.ACLToken) bool {
 	return sameDuration(m.ExpirationTTL, types.StringValue(ttl.String()))
 }
 
-// adopt takes over the token with the secret of want, so that its clients are not interrupted. Secret, accessor and lifetime
-// cannot be updated: restored tokens that conflict in one of them are replaced. named means that the configuration has the accessor.
+// adopt adopts the token that has the same secret as want, so that its clients are not interrupted. A token's secret,
+// accessor and lifetime cannot be updated, so restored tokens that conflict in one of these are replaced. The parameter
+// named is true if the configuration specifies the accessor.
 func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACLToken, named bool, ds *diag.Diagnostics) (bool, error) {
 	setup, err := c.Setup(ctx)
 	if err != nil || setup.Restored == nil {
@@ -115,7 +117,8 @@ func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACL
 	return true, err
 }
 
-// conflictsOf returns the tokens that have the secret or the accessor of want. bySecret means that the first has the secret.
+// conflictsOf returns the tokens that have the same secret or accessor as want. bySecret is true if the first of them has
+// that secret.
 func conflictsOf(ctx context.Context, c *api.Client, want api.ACLToken) (all []api.ACLToken, bySecret bool, err error) {
 	accessors := []string{want.AccessorID}
 	holder, err := c.ACLTokenBySecret(ctx, want.SecretID)
@@ -125,7 +128,7 @@ func conflictsOf(ctx context.Context, c *api.Client, want api.ACLToken) (all []a
 		return nil, false, err
 	}
 	for _, accessor := range accessors {
-		t, err := c.ACLToken(ctx, accessor) // unlike holder, it has the indexes
+		t, err := c.ACLToken(ctx, accessor) // unlike the lookup by secret, this response includes the indexes
 		if errors.Is(err, api.ErrNoACL) {
 			continue
 		}

@@ -14,7 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 )
 
-// anonymousID is the accessor of the token for requests without one, such as DNS queries. It always exists and has no secret.
+// anonymousID is the accessor of the anonymous token, which applies to requests without a token, such as DNS queries. That
+// token always exists and has no secret.
 const anonymousID = "00000000-0000-0000-0000-000000000002"
 
 const requiredText = " is required, except for the anonymous token."

@@ -116,8 +116,8 @@ func (b *base) do(ctx context.Context, w *Where, fn func(context.Context, *api.C
 	return b.env.Explain(w.target(), fn(ctx, c))
 }
 
-// read calls do for a refresh. gone means that the object no longer exists and must be created again. If neither gone
-// nor read is true, the request failed and ds has a diagnostic.
+// read calls do for a refresh. The result gone means that the object no longer exists and must be created again. If both
+// results are false, the request failed and ds has a diagnostic.
 func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client) error) (gone, read bool) {
 	if w.ClusterID.IsNull() {
 		w.ClusterID = types.StringUnknown()

@@ -22,8 +22,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 )
 
-// caCopiedKey is set in the private state once a data disk was seen to have a copy of the CA. Agents of earlier
-// releases keep none, and after all machines are gone no agent can be asked.
+// caCopiedKey is set in the private state once an agent has reported a copy of the CA on a data disk. The state has to
+// record this, because agents of earlier releases keep no copy, and no agent can be queried after all machines are lost.
 const caCopiedKey = "ca_copied"
 
 // noteCACopy sets caCopiedKey if an agent reports a copy.
@@ -36,15 +36,17 @@ func noteCACopy(ctx context.Context, nodes observe.Nodes, in private, ds *diag.D
 	}
 }
 
-// warnOfNewCA warns if the CA was on boot disks alone and none of them is left. machines is nil if they could not be observed.
+// warnOfNewCA warns if the CA was stored only on boot disks and all of those are lost. The parameter machines is nil if the
+// machines could not be observed.
 func warnOfNewCA(ctx context.Context, want spec.Cluster, known map[string]bool, machines map[string]platform.Machine, in private, ds *diag.Diagnostics) {
 	if copied, _ := load[bool](ctx, in, caCopiedKey, ds); want.HasOwnCA() && !copied && bootDisksLost(want, known, machines) {
 		ds.Append(diags.Warning(plan.NewCA("all servers are new, and their agents never reported a copy of the CA on a data disk")))
 	}
 }
 
-// bootDisksLost reports whether the cluster had servers and none of their systems is left. A reinstalled machine is
-// listed without stores, and so is a stopped one on Compute Engine.
+// bootDisksLost reports whether the cluster had servers and none of their boot disks is left. A reinstalled machine is
+// listed without stores. On Compute Engine a stopped machine is listed in the same way, so there every existing machine
+// counts as having its boot disk.
 func bootDisksLost(want spec.Cluster, known map[string]bool, machines map[string]platform.Machine) bool {
 	existed := false
 	for name, n := range want.Nodes {

@@ -84,8 +84,9 @@ func notDestroyed(err error) problem.Error {
 	return p
 }
 
-// protected reports whether deletion protection forbids a destroy. inState is the protection in the state; hold is nil for
-// a cluster that records none. Only a loss that was observed just now lifts it.
+// protected reports whether deletion protection forbids a destroy. inState is the protection in the Terraform state, and
+// hold is the cluster's ownership record, or nil if it does not exist. Only a total loss that the caller has just observed
+// overrides the protection.
 func protected(inState bool, hold *platform.Ownership, loss *platform.Loss) bool {
 	return loss == nil && (inState || hold != nil && hold.Protected)
 }

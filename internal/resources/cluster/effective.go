@@ -276,8 +276,9 @@ func nonNil[T any](s []T) []T {
 	return s
 }
 
-// runningSpec returns the agent's spec with the values that the engine runs with. Where that spec itself differs from
-// want, its value is kept: that is the drift which an apply has to repair, and restart_required has the engine's value.
+// runningSpec returns the agent's spec, updated with the values that the engine actually runs with. An attribute in which
+// the spec differs from the desired spec (want) is not updated: that difference is the drift that an apply has to repair,
+// and restart_required shows the engine's value.
 func runningSpec(st agentapi.Status, want *agentapi.Spec) *agentapi.Spec {
 	running := *st.Spec
 	var drifted []agentapi.Change
@@ -324,7 +325,8 @@ func platformLines(l spec.Location, steps []platform.Step) []string {
 	return all
 }
 
-// withPlatformSteps returns n with its pending platform steps replaced by would. Platform steps come before the agent's operations.
+// withPlatformSteps returns n with its pending platform steps replaced by the given ones. Platform steps come before the
+// agent's operations.
 func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
 	own := slices.DeleteFunc(slices.Clone(n.Pending), func(l string) bool {
 		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix)
@@ -333,8 +335,8 @@ func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
 	return n
 }
 
-// upgraded returns n with a pending upgrade if the node runs a binary whose SHA-256 sum is not program. An unreachable
-// node is returned unchanged.
+// upgraded returns n with a pending upgrade if the SHA-256 sum of the node's binary differs from the parameter program. An
+// unreachable node is returned unchanged.
 func (n effectiveNode) upgraded(now observe.Node, program string) effectiveNode {
 	if !now.Reachable() {
 		return n

@@ -18,17 +18,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Terraform taints a resource whose creation failed, and destroys it in the next apply. Two rules keep data out of its reach:
+// Terraform taints a resource whose creation failed, and destroys it in the next apply. Two rules keep that from destroying
+// data:
 //
-//   - A failed creation stays in the state only if the cluster has never accepted clients. Any other is left out, as
-//     after a killed apply, and the next apply adopts it.
-//   - Delete requires that evidence again, because the cluster may have been completed by other means since.
+//   - A failed creation stays in the state only if the cluster has never accepted clients. Any other cluster is omitted from
+//     the state, as after a killed apply, and the next apply adopts it.
+//   - Delete checks again that the cluster has never accepted clients, because its creation may have been completed by other
+//     means in the meantime.
 
-// failedCreation is the line of the attribute pending that marks a failed creation. The private state cannot hold the
-// mark: Terraform does not pass it on when it replaces a tainted resource.
+// failedCreation is the line in the "pending" attribute that marks a failed creation. The private state cannot hold this
+// mark, because Terraform does not pass the private state to the provider when it replaces a tainted resource.
 const failedCreation = "complete the failed creation"
 
-// creationFailed reports whether the state is that of a failed creation which no apply has continued.
+// creationFailed reports whether the state records a failed creation that no apply has resumed.
 func creationFailed(m *model.Cluster) bool {
 	return slices.ContainsFunc(m.Pending.Elements(), types.StringValue(failedCreation).Equal)
 }
@@ -80,8 +82,9 @@ func creationError(ctx context.Context, w *run.Apply, cause error) (p problem.Er
 	return p, left == remainsUnopened
 }
 
-// mayDeleteFailed reports whether the cluster of a failed creation may be destroyed. If not, and ds has no error, it is
-// only removed from the state. word is this state's; it is empty when Terraform replaces the resource.
+// mayDeleteFailed reports whether the cluster of a failed creation may be destroyed. If it returns false and ds has no
+// error, the cluster is only removed from the state. The parameter word is this state's owner ID, which is empty when
+// Terraform replaces the resource.
 func mayDeleteFailed(ctx context.Context, p platform.Platform, m *model.Cluster, word string, ds *diag.Diagnostics) bool {
 	left, err := remainsOf(ctx, p, m.ID.ValueString())
 	var hold *platform.Ownership

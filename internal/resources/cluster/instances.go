@@ -41,8 +41,8 @@ func setInstances(m *model.Cluster, observed map[string]attr.Value) {
 	setCloud(m, types.MapValueMust(instanceType, observed))
 }
 
-// planInstances keeps the instance of each node that has one, and marks the others as unknown. If was is nil, all are
-// unknown.
+// planInstances keeps the instance of each node that has one, and marks the others as unknown. If there is no prior state
+// (was is nil), all instances are unknown.
 func planInstances(m, was *model.Cluster) {
 	if was == nil || m.Nodes.IsUnknown() {
 		setCloud(m, types.MapUnknown(instanceType))

@@ -43,8 +43,8 @@ func (l *totalLoss) complete() bool {
 	return l != nil && !l.Resumes && l.Doubt == "" && len(l.Clients) == 0
 }
 
-// findLoss returns nil unless the cluster once had data and no data is found now. found and exists are the results of
-// Adopt.
+// findLoss returns nil unless the cluster once had data and no data is found now. The parameters found and exists are the
+// cluster ID and the flag that Adopt returned.
 func findLoss(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, found string, exists bool, ds *diag.Diagnostics) *totalLoss {
 	id, last := m.ID.ValueString(), effectiveOf(ctx, m, ds)
 	hadData := slices.ContainsFunc(d.Names(), func(name string) bool { return len(last[name].Stores) > 0 })
@@ -57,8 +57,8 @@ func findLoss(ctx context.Context, p platform.Platform, m *model.Cluster, d spec
 	return lossOf(loss, err, exists, found == id)
 }
 
-// lossOf combines a platform's reports. A cluster that neither exists nor is known to be lost or in destruction must stay
-// in the state, or the next apply would create an empty one.
+// lossOf combines a platform's reports. If a cluster was not found, but is not known to be lost or partly destroyed, it must
+// stay in the state. Otherwise the next apply would create an empty cluster.
 func lossOf(loss *platform.Loss, err error, exists, sameID bool) *totalLoss {
 	switch {
 	case loss != nil:
@@ -104,7 +104,8 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 		m.Location = types.StringValue(where.String())
 	}
 	if m.RestoreFrom.IsNull() || loss.Doubt != "" {
-		// Terraform plans before it destroys, so an error would block the destroy. The difference in ready_nodes leads to rebuild, which refuses.
+		// This is only a warning, because Terraform plans before it destroys, and an error would block the destroy. An apply
+		// still fails: the difference in ready_nodes makes it call rebuild, which returns the error.
 		ds.Append(diags.Warning(dataLost(old, loss)))
 		location := m.Location
 		keepComputed(m, was)
@@ -203,7 +204,7 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model.Cluster, 
 	defer cancelAfter()
 	v := r.afterApply(after, w, nil, resp.Private, ds)
 	observeCA(after, m, w.Platform, w.Want, v.seen.Nodes)
-	v.settings = nil // they were set as planned
+	v.settings = nil // the apply has set the settings as planned
 	m.Endpoints = types.MapValueMust(types.StringType, nil)
 	ds.Append(v.set(ctx, m)...)
 	if m.PlannedOperations.IsUnknown() {

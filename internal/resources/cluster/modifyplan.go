@@ -169,8 +169,8 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 	}
 }
 
-// target opens the platforms of configuration d for a plan. Where that fails, the apply reports the error, except for an
-// invalid configuration of Compute Engine.
+// target opens the platforms of configuration d for a plan. If a platform cannot be opened, the error is left for the apply
+// to report. Only the error of an invalid Compute Engine configuration is returned, in t.Err.
 func (r *Resource) target(id string, d spec.Cluster) (t run.Target) {
 	if p, err := r.env.Open(d.Location); err == nil {
 		expect(p, id)
@@ -188,7 +188,8 @@ func (r *Resource) target(id string, d spec.Cluster) (t run.Target) {
 	return t
 }
 
-// cloudNotices returns the warnings that depend on the project's network and on the credentials. made is nil for a new cluster.
+// cloudNotices returns the warnings that depend on the project's network and on the credentials. The parameter made is nil
+// for a new cluster.
 func (r *Resource) cloudNotices(ctx context.Context, want spec.Cluster, id string, made map[string]bool) []problem.Error {
 	if want.Cloud == nil {
 		return nil

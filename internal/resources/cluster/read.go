@@ -124,8 +124,8 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
 
-// unfinished reports whether the creation of a cluster was interrupted. A killed apply does not write the state, which then
-// still has the cluster that it was replacing.
+// unfinished reports whether the creation of a cluster was interrupted. A killed apply does not write the state, so the
+// state may still describe the cluster that the apply was replacing.
 func unfinished(ctx context.Context, p platform.Platform, id string) bool {
 	hold, err := p.Ownership(ctx, id)
 	return err == nil && hold != nil && hold.Unfinished

@@ -60,7 +60,8 @@ func store[T any](ctx context.Context, in private, key string, v T, ds *diag.Dia
 	ds.Append(in.SetKey(ctx, key, b)...)
 }
 
-// observe observes the cluster of configuration d, and returns the record that follows last. known is the attribute effective.
+// observe observes the cluster of configuration d, and returns its view and a new record. The parameter last is the previous
+// record, and known is the value of the "effective" attribute.
 func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effectiveNode, last record) (view, record) {
 	sum := r.binarySum(d)
 	shown := sum

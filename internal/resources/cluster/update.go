@@ -116,7 +116,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		m.CACertificate = was.CACertificate
 		observeCA(after, &m, w.Platform, w.Want, v.seen.Nodes)
 	}
-	v.settings = nil // they were set as planned
+	v.settings = nil // the apply has set the settings as planned
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)

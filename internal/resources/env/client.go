@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Target is the attributes that select a cluster. With local or location, requests go through the host agents. Otherwise
+// Target holds the attributes that select a cluster. With local or location, requests go through the host agents. Otherwise
 // they go directly to endpoints, or to the provider's api.endpoints.
 type Target struct {
 	Local     *LocalObject
@@ -32,7 +32,7 @@ type Target struct {
 // Direct reports whether requests go to the API with the provider's credentials.
 func (t Target) Direct() bool { return t.Local == nil && t.Location.IsNull() }
 
-// Gone reports whether err means that the target's data no longer exists. Only a platform can tell that: an API that
+// Gone reports whether err means that the target's data no longer exists. Only a platform can determine that: an API that
 // refuses requests proves nothing.
 func (t Target) Gone(err error) bool {
 	return !t.Direct() && (errors.Is(err, ErrClusterNotFound) || errors.Is(err, api.ErrSetupPending))
@@ -64,7 +64,7 @@ func (e *Env) directClient(addresses []string) (*api.Client, error) {
 	return e.API.Client(addresses)
 }
 
-// Explain is apiclient.Config.Explain for a direct target.
+// Explain calls apiclient.Config.Explain if the target is reached directly.
 func (e *Env) Explain(t Target, err error) error {
 	if !t.Direct() {
 		return err
@@ -72,7 +72,8 @@ func (e *Env) Explain(t Target, err error) error {
 	return e.API.Explain(err)
 }
 
-// RequireEndpoints checks the plan of a resource that selects no cluster itself. e is nil while Terraform validates.
+// RequireEndpoints adds an error to ds if the provider has no default endpoints. It is for the plan of a resource that does
+// not select a cluster itself. e is nil while Terraform validates the configuration.
 func (e *Env) RequireEndpoints(ds *diag.Diagnostics) {
 	if e == nil || e.APIUnknown != "" {
 		return
@@ -82,8 +83,8 @@ func (e *Env) RequireEndpoints(ds *diag.Diagnostics) {
 	}
 }
 
-// RefusedRefresh returns the error of a refresh whose credentials were refused, or nil for any other err. A warning would
-// let a check for drift pass although it saw nothing.
+// RefusedRefresh returns the error of a refresh whose credentials were refused, or nil for any other err. With only a
+// warning, a check for drift would pass although the refresh could not read anything.
 func RefusedRefresh(err error) diag.Diagnostic {
 	if !errors.Is(err, apiclient.ErrCredentials) {
 		return nil
@@ -93,7 +94,7 @@ func RefusedRefresh(err error) diag.Diagnostic {
 	return diags.Error(p)
 }
 
-// Addresses returns the values of an attribute endpoints, in the order of their names.
+// Addresses returns the values of an "endpoints" attribute, sorted by their keys.
 func Addresses(endpoints types.Map) (addresses []string) {
 	all := endpoints.Elements()
 	for _, name := range slices.Sorted(maps.Keys(all)) {

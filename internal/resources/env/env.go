@@ -62,7 +62,7 @@ func (e *Env) MarkRefreshed(id string) {
 	e.mu.read[id] = true
 }
 
-// Refreshed reports whether this process has refreshed a cluster. The process that applies a plan never has.
+// Refreshed reports whether this process has refreshed a cluster. It is always false in the process that applies a plan.
 func (e *Env) Refreshed(id string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

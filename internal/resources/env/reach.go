@@ -82,9 +82,9 @@ func DataSourceError(what string, err error) problem.Error {
 	return p
 }
 
-// Client returns a client of the cluster's API. During an interrupted rebuild, it returns api.ErrSetupPending if no
-// engine runs, which is the error that running engines would return. In both cases, the objects that the state records
-// for the lost cluster are not in the new one yet.
+// Client returns a client of the cluster's API. During an interrupted rebuild, it returns api.ErrSetupPending if no engine
+// runs. Running engines would return the same error. In both cases, the objects that the state records for the lost cluster
+// do not exist in the new cluster yet.
 func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
 	client, err := c.Nodes(ctx).Client(c.Platform)
 	if errors.Is(err, observe.ErrNoEngine) {

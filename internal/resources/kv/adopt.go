@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// adoption is what a resource may do with a version of its key that it does not know.
+// adoption is what a resource may do with a version of its key that is not recorded in the state.
 type adoption int
 
 const (
@@ -26,8 +26,9 @@ const (
 	overwrite                 // it was restored, with another value
 )
 
-// adoptionOf decides about an existing key. Only a cluster that was created from a snapshot has keys to adopt: those that
-// no client has changed since, and those with the configured value, which an interrupted apply may have written.
+// adoptionOf decides whether a resource may adopt an existing key. Only a cluster that was created from a snapshot has keys
+// to adopt. A key is adopted if no client has changed it since the restore, or if it already has the configured value,
+// because an interrupted apply may have written it.
 func adoptionOf(restored *api.Restored, m *model, pair api.KVPair) adoption {
 	value, err := m.bytes()
 	switch {
@@ -56,7 +57,7 @@ func (r *Resource) restored(ctx context.Context, m *model) (*api.Restored, error
 	return setup.Restored, err
 }
 
-// writeOrAdopt is write, but also replaces a version that came from the cluster's initial restore.
+// writeOrAdopt is like write, but also replaces a version that came from the cluster's initial restore.
 func (r *Resource) writeOrAdopt(ctx context.Context, m *model, index uint64, ds *diag.Diagnostics) error {
 	if err := r.write(ctx, m, index); !errors.Is(err, errConflict) {
 		return err

@@ -262,12 +262,14 @@ func unavailable(err error) bool {
 	return ok && e.Status >= http.StatusInternalServerError
 }
 
-// The state has neither a write-only value nor a hash of it, which would reveal a short one. Drift shows in modify_index.
+// The state holds neither a write-only value nor its hash, because a short value could be guessed from its hash. Drift is
+// detected through modify_index instead.
 
-// foreignVersion is the value_wo_version of a value that Terraform has not written. No configuration has it.
+// foreignVersion is the value_wo_version of a value that Terraform has not written. No configuration can specify this
+// version.
 const foreignVersion = 0
 
-// writeOnlyImport starts the ID of an import that must not read the value into the state.
+// writeOnlyImport is the prefix of the ID of an import that must not read the value into the state.
 const writeOnlyImport = "write-only:"
 
 func (m *model) writeOnly() bool { return !m.ValueWOVersion.IsNull() }

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 )
 
-// Limits of the engine; a test compares them with its own.
+// Limits of the engine. A test checks that they equal the engine's own constants.
 const (
 	maxKey   = 512
 	maxValue = 512 << 10
@@ -77,7 +77,8 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 				Optional: true, MarkdownDescription: "The value in base64, for binary data; up to 512 KiB after decoding.",
 				Validators: []validator.String{base64Value{}},
 			},
-			// Not Sensitive: nothing shows a write-only value, and -refresh=false would plan to update the keys of older states.
+			// The attribute is not marked Sensitive. A write-only value is never shown anyway, and with the mark, a plan
+			// with -refresh=false would update the keys in older states.
 			"value_wo": schema.StringAttribute{
 				Optional: true, WriteOnly: true,
 				MarkdownDescription: "Like `value`, but never stored in state or plan, and it may be ephemeral. Requires `value_wo_version`, and Terraform 1.11 or OpenTofu 1.11.",

@@ -78,8 +78,8 @@ func (d *Prefix) Read(ctx context.Context, req datasource.ReadRequest, resp *dat
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
 
-// list returns all keys with a prefix, or an error. A node filters a list instead of refusing it, and a partial result
-// would make Terraform destroy whatever is derived from the missing keys.
+// list returns all keys with a prefix, or an error. A node omits the keys that the token may not read instead of refusing
+// the request, and such a partial result would make Terraform destroy whatever is derived from the missing keys.
 func list(ctx context.Context, c *api.Client, prefix string, how api.Read) ([]api.KVPair, error) {
 	if _, _, err := c.Get(ctx, prefix, how); err != nil && !errors.Is(err, api.ErrNotFound) {
 		return nil, err

@@ -64,7 +64,7 @@ func (s *source) Configure(_ context.Context, req datasource.ConfigureRequest, r
 	s.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
-// read calls fn with a client of the cluster, and reports its error under the title what.
+// read calls fn with a client of the cluster, and reports fn's error. The parameter what is the title of that diagnostic.
 func (s *source) read(ctx context.Context, w Where, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client, api.Read) error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -243,7 +243,7 @@ func (recipients) ValidateList(_ context.Context, req validator.ListRequest, res
 	}
 	keys := make([]string, len(elements))
 	for i, e := range elements {
-		key, _ := e.(types.String) // as ElementType
+		key, _ := e.(types.String) // the list's ElementType is a string
 		keys[i] = key.ValueString()
 	}
 	if err := backupcrypt.CheckRecipients(keys); err != nil {

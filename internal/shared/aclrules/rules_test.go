@@ -33,7 +33,7 @@ func TestParse(t *testing.T) {
 		"\ufeffkey \"a\" { policy = \"write\" }\r\nkey_prefix \"\" {\r\n policy = \"read\"\r\n}": `key "a" write; key ""… read`,
 		`key "a/b" { policy = "list" } key "A/b" { policy = "deny" }`:                            `key "a/b" list; key "A/b" deny`,
 		`service "Web" { policy = "read" intentions = "write" }`:                                 `service "Web" read`,
-		`key "a" { policy = "read" "policy" = "deny" }`:                                          `key "a" deny`, // a release stored this
+		`key "a" { policy = "read" "policy" = "deny" }`:                                          `key "a" deny`, // an earlier release accepted and stored such rules
 		`{"key": {"a": {"policy": "read"}}, "acl": "write"}`:                                     `acl write; key "a" read`,
 		`{"key_prefix": [{"a": {"policy": "read"}}, {"b": [{"policy": "deny"}]}]}`:               `key "a"… read; key "b"… deny`,
 

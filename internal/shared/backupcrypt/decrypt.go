@@ -31,7 +31,8 @@ const (
 	maxHeader = 1 << 20
 )
 
-// Detect reports whether r is encrypted. whole reads r from its start.
+// Detect reports whether r is encrypted. The returned reader, whole, yields all of r, including the bytes that Detect has
+// read.
 func Detect(r io.Reader) (encrypted bool, whole io.Reader, err error) {
 	start, err := io.ReadAll(io.LimitReader(r, int64(len(magic))))
 	return string(start) == magic, io.MultiReader(bytes.NewReader(start), r), err
@@ -84,7 +85,7 @@ func DecryptFile(f *os.File, key Key) (*io.SectionReader, error) {
 	return io.NewSectionReader(&plaintext{at: plain, src: src}, 0, size), nil
 }
 
-// source reads the ciphertext from r or at, and records their failure.
+// source reads the ciphertext, either sequentially or with random access, and records a failure of the underlying reader.
 type source struct {
 	r      io.Reader
 	at     io.ReaderAt
@@ -115,7 +116,7 @@ func (s *source) classify(err error) error {
 	return fmt.Errorf("%w: %.200s", ErrDamaged, err.Error()) // not wrapped: it may be io.EOF
 }
 
-// plaintext classifies the errors of age's r or at.
+// plaintext wraps age's sequential or random-access reader, and classifies its errors.
 type plaintext struct {
 	r   io.Reader
 	at  io.ReaderAt

@@ -42,7 +42,7 @@ func NewEncrypter(recipients []string) (*Encrypter, error) {
 	return e, nil
 }
 
-// CheckRecipients returns the error of NewEncrypter.
+// CheckRecipients returns the error that NewEncrypter would return for these recipients.
 func CheckRecipients(recipients []string) error {
 	_, err := NewEncrypter(recipients)
 	return err
@@ -63,7 +63,7 @@ func (e *Encrypter) Encrypt(w io.Writer, fill func(io.Writer) error) error {
 	return plain.Close()
 }
 
-// Decrypt is the package's Decrypt for the file that Encrypt wrote last.
+// Decrypt is like the function Decrypt, but uses the key of the file that Encrypt wrote last.
 func (e *Encrypter) Decrypt(r io.Reader) (io.Reader, error) { return Decrypt(r, e.key) }
 
 // keyRecorder is a recipient that records the file key.

@@ -205,7 +205,8 @@ func ignoreNotExist(err error) error {
 	return err
 }
 
-// put atomically and durably replaces the file to with a hard link to from, or with a copy if linking fails.
+// put atomically and durably replaces the destination file (to) with a hard link to the source file (from), or with a copy
+// if linking fails.
 func put(from, to string) error {
 	next := to + ".new"
 	if err := ignoreNotExist(os.Remove(next)); err != nil {

@@ -18,7 +18,8 @@ const (
 	stallTime = 5 * time.Second
 	// failbackTime is how long a log may stay on its side disk after a brief stall.
 	failbackTime = time.Minute
-	// minTimeLeft is how soon a journal must be full for that to be critical during a long stall.
+	// minTimeLeft is the threshold for a critical finding during a long stall: the journal is expected to be full within
+	// this time.
 	minTimeLeft = 15 * time.Minute
 )
 

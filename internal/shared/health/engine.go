@@ -44,8 +44,8 @@ func (n *Node) findings(groups []group, now time.Time) []Finding {
 	return all
 }
 
-// clientLinks omits a client's findings about its links if another finding explains them. A client that has just started
-// has them too.
+// clientLinks omits a client node's findings about failed links if another finding explains them. It marks the remaining
+// ones as transient, because a client node that has just started reports failed links too.
 func (n *Node) clientLinks(all []Finding, groups []group) []Finding {
 	explained := n.Leaderless || slices.ContainsFunc(groups, func(g group) bool { return g.leader == "" })
 	for i := range all {
@@ -108,7 +108,8 @@ func integrity(r *api.NodeStores) (all []Finding) {
 	return all
 }
 
-// Corrupt reports whether the verification of a log has found a mismatch since the engine started, which no repair has removed.
+// Corrupt reports whether the verification of a log has found a mismatch since the engine started, and that mismatch has not
+// been repaired.
 func Corrupt(v *api.Verification) bool {
 	return v != nil && v.ReadChecksumFailures+v.WriteChecksumFailures > v.RepairedFailures
 }

@@ -83,7 +83,7 @@ const (
 	noQuorum
 	// atRisk: the engine may exit soon, and might not start again after a stop.
 	atRisk
-	// repairable: an apply ends the condition, by starting or restarting a process or by waiting.
+	// repairable: an apply resolves the condition, by starting or restarting a process or by waiting.
 	repairable
 
 	down = notReady | noQuorum
@@ -158,7 +158,7 @@ func (k Kind) has(e effect) bool { return kinds[k.rank()].effects&e != 0 }
 // Title is a heading for findings of this kind.
 func (k Kind) Title() string { return kinds[k.rank()].title }
 
-// Repairable reports whether an apply ends findings of this kind.
+// Repairable reports whether an apply resolves findings of this kind.
 func (k Kind) Repairable() bool { return k.has(repairable) }
 
 // Finding is one problem and its remedy.

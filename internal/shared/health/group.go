@@ -209,8 +209,8 @@ func Dispensable(self *api.NodeStores, voters map[string][]string, others map[st
 	return true
 }
 
-// sustains reports whether a server can be part of a partition's quorum indefinitely. One bad data disk rules out all of its
-// partitions, because it may make the server exit.
+// sustains reports whether a server can be part of a partition's quorum indefinitely. One bad data disk rules out the server
+// for all of its partitions, because that disk may make the server exit.
 func sustains(r *api.NodeStores, own *api.Partition) bool {
 	member := false
 	for i := range r.Stores {

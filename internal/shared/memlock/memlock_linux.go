@@ -26,7 +26,8 @@ func lockProgram() (r Result) {
 		limit.Cur = limit.Max
 		_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, &limit) // mlock reports a limit that is too low
 	}
-	// The writable mappings are the smallest, and copying them needs Linux 5.14, so they get the limit first.
+	// The writable mappings are the smallest, and copying them needs Linux 5.14, so they are locked first, before the limit
+	// is used up.
 	slices.SortFunc(mappings, func(a, b mapping) int { return cmp.Compare(a.size, b.size) })
 	for _, m := range mappings {
 		_, _, lockErr := unix.Syscall(unix.SYS_MLOCK, m.start, m.size, 0)
@@ -39,7 +40,7 @@ func lockProgram() (r Result) {
 			r.Copied += int64(m.size)
 			continue
 		}
-		_ = m.advise(unix.MADV_POPULATE_READ) // mapped pages are at least the last that the kernel drops
+		_ = m.advise(unix.MADV_POPULATE_READ) // best effort: the kernel evicts mapped pages last
 		r.Unlocked += int64(m.size)
 		r.Err = fmt.Errorf("mlock with a limit of %d KiB: %w; copying it instead: %w", limit.Cur>>10, lockErr, err)
 	}
@@ -69,7 +70,8 @@ func (m mapping) replaceWithCopy() error {
 	if m.executable {
 		protection |= unix.PROT_EXEC
 	}
-	// A security policy refuses this step, if any, which leaves the original in place. The move is atomic for other threads.
+	// If a security policy forbids the replacement, it refuses this mmap, and the original mapping stays in place. The move
+	// that follows is atomic for other threads.
 	copied, err := unix.MmapPtr(fd, 0, nil, m.size, protection, unix.MAP_PRIVATE)
 	if err != nil {
 		return os.NewSyscallError("mmap", err)

@@ -95,7 +95,7 @@ type Begin struct {
 
 // Changes are applied in the order of the fields, and not atomically.
 type Changes struct {
-	// Run is 0 for a cluster that stays open. It may then write only objects.
+	// Run is 0 if the cluster stays open to clients. The request may then change only objects, not keys.
 	Run           uint64   `json:"run"`
 	DeleteKeys    [][]byte `json:"delete_keys,omitempty"`
 	Keys          []Key    `json:"keys,omitempty"`
@@ -103,11 +103,11 @@ type Changes struct {
 	Objects       []Object `json:"objects,omitempty"`
 }
 
-// Complete opens the cluster, with indexes above Index.
+// Complete opens the cluster to clients. All later indexes are above Index.
 type Complete struct {
 	Run   uint64 `json:"run"`
 	Index uint64 `json:"index"`
-	// Receipt replaces that of the previous migration. It is nil for an abort.
+	// Receipt replaces the receipt of the previous migration. It is nil for an abort.
 	Receipt *Receipt `json:"receipt,omitempty"`
 }
 
@@ -134,7 +134,7 @@ type Key struct {
 	Session     string `json:"session,omitempty"` // never written
 	LockIndex   uint64 `json:"lock_index,omitempty"`
 	CreateIndex uint64 `json:"create_index,omitempty"`
-	// ModifyIndex of a key that is written is a lower bound for its new one.
+	// ModifyIndex is the key's index at its source. When the key is written, this is a lower bound for its new index.
 	ModifyIndex uint64 `json:"modify_index,omitempty"`
 	// Unsupported is why the key cannot be copied.
 	Unsupported string `json:"-"`

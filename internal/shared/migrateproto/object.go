@@ -30,7 +30,7 @@ const (
 	KindQuery   Kind = "query"
 )
 
-// Kinds returns all kinds. Objects refer only to those of an earlier kind.
+// Kinds returns all kinds, ordered so that an object refers only to objects of earlier kinds.
 func Kinds() []Kind {
 	return []Kind{KindKey, KindPolicy, KindRole, KindMethod, KindRule, KindToken, KindNode, KindService, KindCheck, KindQuery}
 }
@@ -54,10 +54,11 @@ type Ref struct {
 	Node string `json:"node,omitempty"` // of a service or check
 }
 
-// Folded returns the reference in the form in which equal ones compare equal.
+// Folded returns the reference in lower case, so that references to the same object compare equal.
 func (r Ref) Folded() Ref { return Ref{r.Kind, strings.ToLower(r.ID), strings.ToLower(r.Node)} }
 
-// Object is anything but a key. The field of its kind is set, without indexes, hashes and secrets.
+// Object is any migrated item other than a key. Only the field for its kind is set, and that value has no indexes, hashes or
+// secrets.
 type Object struct {
 	Ref
 	Policy  *api.ACLPolicy      `json:"policy,omitempty"`
@@ -70,8 +71,8 @@ type Object struct {
 	Check   *api.HealthCheck    `json:"check,omitempty"`
 	Query   *api.PreparedQuery  `json:"query,omitempty"`
 
-	// SecretHash is that of a token's secret, or of the token of a query. Secret is known only when read from Consul,
-	// and is not sent to Holdfast.
+	// SecretHash is the hash of a token's secret, or of the token of a prepared query. Secret is known only for an object
+	// that was read from Consul, and is not sent to Holdfast.
 	SecretHash string `json:"secret_hash,omitempty"`
 	Secret     string `json:"-"`
 
@@ -222,7 +223,7 @@ func linkIDs(links []api.ACLLink) []api.ACLLink {
 	return slices.Compact(ids)
 }
 
-// withoutZeros returns a JSON object without the members that are not set, or nil if none is.
+// withoutZeros returns a JSON object without its unset members, or nil if no member is set.
 func withoutZeros(object json.RawMessage) json.RawMessage {
 	text := canonical(object, func(v any) bool { return v == "" || v == "0s" || v == any(false) || v == float64(0) })
 	if string(text) == "null" {
@@ -234,7 +235,7 @@ func withoutZeros(object json.RawMessage) json.RawMessage {
 // canonical rewrites JSON with sorted members, and without those that are null, empty containers or scalars that are zero.
 func canonical(text []byte, zero func(any) bool) []byte {
 	var v any
-	_ = json.Unmarshal(text, &v) // no text is null
+	_ = json.Unmarshal(text, &v) // empty text leaves v nil, which is encoded as null
 	text, _ = json.Marshal(prune(v, zero))
 	return text
 }

@@ -15,7 +15,8 @@ import (
 const ReceiptRecord = "migration-receipt"
 
 // A Receipt records what a cluster received from a completed migration: everything that the source had at Index, except what
-// was skipped. Only such data can have been deleted in the cluster, so the way back deletes nothing else.
+// was skipped. Only such data can have been deleted in the cluster, so a reverse migration deletes nothing else from the
+// source.
 type Receipt struct {
 	Source string `json:"source"`
 	// Index is an index of the source. It is 0, which covers nothing, if more was skipped than a receipt can list.

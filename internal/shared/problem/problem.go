@@ -55,8 +55,8 @@ func Of(err error) Error {
 	return p
 }
 
-// splitRemedy moves the remedy of own out of text, the message of an error that wraps own. If own is not at the
-// end of the message, as in a list of failures, its remedy stays next to it.
+// splitRemedy splits text, the message of an error that wraps the error own, into the cause and the remedy. If the message
+// of the wrapped error is not at the end of text, as in a list of failures, its remedy stays in place.
 func splitRemedy(text string, own described) (why, next string) {
 	p := own.Problem()
 	if prefix, ok := strings.CutSuffix(text, own.Error()); ok {
@@ -69,8 +69,8 @@ func splitRemedy(text string, own described) (why, next string) {
 	return text, p.Next
 }
 
-// From describes err, which made an operation on a cluster fail. what and next are the title and the remedy unless
-// err has its own.
+// From describes err, which made an operation on a cluster fail. The parameters what and next are the title and the remedy,
+// unless err has its own.
 func From(what string, err error, next string) Error {
 	p := Of(err)
 	if p.What != "" {

@@ -40,7 +40,7 @@ func After(remove func() error, names ...string) error {
 	return err
 }
 
-// shrink truncates an orphaned file, and leaves the disk to others for half of the time.
+// shrink truncates an orphaned file in steps. It pauses for half of the time, so that others can use the disk.
 func shrink(f *os.File) {
 	for size := orphanSize(f) - step; size > 0; size -= step {
 		start := time.Now()

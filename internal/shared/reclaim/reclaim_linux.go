@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hold opens a large regular file on ext4 or XFS, or returns nil. On a network file system, an open file may prevent
-// its replacement, and readers on other machines are unknown.
+// hold opens a large regular file on ext4 or XFS, and returns nil for any other file. Other file systems are excluded
+// because on a network file system, keeping a file open may prevent its replacement, and readers on other machines cannot be
+// detected.
 func hold(name string) *os.File {
 	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() || info.Size() <= step {
 		return nil
@@ -19,7 +20,7 @@ func hold(name string) *os.File {
 	if unix.Statfs(name, &fs) != nil || fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
 		return nil
 	}
-	f, _ := os.OpenFile(name, os.O_WRONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0) // without it, the blocks are freed in one step
+	f, _ := os.OpenFile(name, os.O_WRONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0) // if this fails, the blocks are freed in one step
 	return f
 }
 

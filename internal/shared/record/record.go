@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	// ErrMalformed is returned for a file that cannot be decoded. The error also wraps that of the decoder.
+	// ErrMalformed is returned for a file that cannot be decoded. The returned error also wraps the decoder's error.
 	ErrMalformed = errors.New("cannot be decoded")
 	// ErrVersion is returned for a file whose version this binary does not support.
 	ErrVersion = errors.New("has an unsupported version")

@@ -223,8 +223,8 @@ var All = []Setting{
 		Name:    UnhealthyOpThreshold,
 		Kind:    KindDuration,
 		Default: func(bool) string { return "100ms" },
-		// Above the largest max_sync_duration, so that failover can be turned off
-		// whatever that is.
+		// The maximum is above the largest max_sync_duration, so that failover can be turned off regardless of the value of
+		// max_sync_duration.
 		Min: time.Millisecond, Max: 2 * time.Hour,
 		Help: "how long a disk operation may take before the log fails over",
 	},

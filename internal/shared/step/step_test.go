@@ -68,7 +68,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// To an observation that the deadline interrupts, every node looks unreachable.
+// An observation that the deadline interrupts reports every node as unreachable.
 func TestInterruptedObservation(t *testing.T) {
 	for completed, want := range []string{"a is unreachable", "b is catching up"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 
 var optionsType = schema.SingleNestedAttribute{Attributes: optionAttributes()}.GetType().(types.ObjectType) //nolint:forcetypeassert // it is an object
 
-// options returns the options that are fully known, and whether all are.
+// options returns the options that are fully known, and reports whether all options are known.
 func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o agentapi.Options, known bool) {
 	values := map[string]attr.Value{}
 	known = true
@@ -45,7 +45,7 @@ func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o agen
 func (v optionValues) attributes() map[string]attr.Value {
 	all := map[string]attr.Value{}
 	for field, value := range reflect.ValueOf(v).Fields() {
-		all[field.Tag.Get("tfsdk")], _ = reflect.TypeAssert[attr.Value](value) // every field is one
+		all[field.Tag.Get("tfsdk")], _ = reflect.TypeAssert[attr.Value](value) // every field is an attr.Value
 	}
 	return all
 }
@@ -65,7 +65,7 @@ func ImportOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) 
 		ds.AddError("The engine options cannot be imported", err.Error())
 		return ds
 	}
-	object, _ := value.(types.Object) // as its type
+	object, _ := value.(types.Object) // the value has an object type
 	for name, v := range object.Attributes() {
 		ds.Append(state.SetAttribute(ctx, path.Root(name), v)...)
 	}

@@ -151,7 +151,7 @@ func valueOrFile(value, variable string, read func(string, int64) ([]byte, error
 		return nil, nil
 	}
 	remedy := "Set " + variable + " to the path of a readable file, or unset it."
-	if strings.Contains(path, "-----BEGIN") { // the error of opening it would quote it
+	if strings.Contains(path, "-----BEGIN") { // an error from opening this path would reveal the PEM text
 		return nil, refusal("The credentials cannot be read", variable+" contains PEM instead of a path", remedy, nil)
 	}
 	text, err := read(path, limit)

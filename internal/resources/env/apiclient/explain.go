@@ -93,7 +93,8 @@ func isAlert(err error) bool {
 	return ok && op.Op == "remote error"
 }
 
-// contains reports whether any error in err's tree matches. errors.As finds only that of the first endpoint.
+// contains reports whether any error in err's tree matches. errors.As is not enough, because it finds only the error of the
+// first endpoint.
 func contains(err error, match func(error) bool) bool {
 	if many, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // it walks the tree
 		return slices.ContainsFunc(many.Unwrap(), func(err error) bool { return contains(err, match) })
