@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 )
 
-// growthReport compares the cost of each job with that of a tenth of it.
+// growthReport compares the cost of each full job with the cost of a tenth of that job.
 type growthReport struct {
 	Machine machine     `json:"machine"`
 	Rows    []growthRow `json:"growths"`

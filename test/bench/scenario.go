@@ -12,7 +12,8 @@ import (
 type scenario struct {
 	name  string
 	title string
-	// stalls are the periods during which the disks hang. after is how long the load continues after the last one.
+	// stalls are the periods during which the disks hang. The field after is how long the load continues once the last stall
+	// has ended.
 	stalls []hold
 	after  time.Duration
 	// These fields select the disks that hang.

@@ -78,7 +78,7 @@ func (r *stallReport) writeChart(w io.Writer) error {
 	return err
 }
 
-// drawPanel draws each system's run with the median worst write.
+// drawPanel draws one run of each system: the run whose slowest write is the median of all runs.
 func drawPanel(w *strings.Builder, s scenario, all []stallRuns) {
 	x := func(t time.Duration) float64 { return plotLeft + plotWidth*min(float64(t)/float64(s.length()), 1) }
 	y := func(latency time.Duration) float64 {

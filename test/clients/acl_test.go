@@ -210,7 +210,8 @@ func applied(c *cluster.Cluster, name string, settings map[string]string) error 
 	return nil
 }
 
-// seen returns an error unless the client may sees the service "web" and the client mayNot sees no services.
+// seen returns an error unless the first client (may) sees the service "web" and the second client (mayNot) sees no
+// services.
 func seen(may, mayNot *consul.Client) error {
 	all, _, err := may.Catalog().Service("web", "", nil)
 	if err == nil && len(all) != 1 {

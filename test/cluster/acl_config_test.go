@@ -24,7 +24,8 @@ func withACLBlock(block httpapi.ACLConfig) func(*node.Config) {
 	return func(cfg *node.Config) { cfg.Restrictions.ACL = block }
 }
 
-// TestACLBlock: the block of one server holds there from its start, and then in the whole cluster.
+// TestACLBlock checks that the acl block in one server's configuration applies to that server from its start, and later to
+// the whole cluster.
 func TestACLBlock(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -59,7 +59,7 @@ func TestAgentServicesReturnAfterRestore(t *testing.T) {
 			c.awaitResponse(a, "/v1/catalog/services", `"shop"`)
 		}
 		registered()
-		for range 2 { // a comparison that was due after the start may repair the first
+		for range 2 { // twice, because the anti-entropy run after the start may repair the first restore anyway
 			c.expectResponse(cl, "PUT /v1/snapshot", archive, 200, "")
 			registered()
 		}

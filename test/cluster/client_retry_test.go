@@ -87,7 +87,7 @@ func TestClientRetryGetsFirstResult(t *testing.T) {
 		role := create("PUT /v1/acl/role"+root, `{"Name": "r", "Policies": [{"Name": "p"}]}`)
 		token := create("PUT /v1/acl/token"+root, `{"ExpirationTTL": "1h", "Roles": [{"ID": "`+role.ID+`"}]}`)
 		create("PUT /v1/acl/token/"+token.AccessorID+"/clone"+root, "")
-		c.expectResponse(cl, "PUT /v1/acl/token/"+token.AccessorID+"?token="+token.SecretID, "{}", 500, outcomeUnknown) // it removes its own role
+		c.expectResponse(cl, "PUT /v1/acl/token/"+token.AccessorID+"?token="+token.SecretID, "{}", 500, outcomeUnknown) // the token removes its own role
 		c.expectResponse(cl, "DELETE /v1/acl/token/"+token.AccessorID+root, "", 200, "true")
 		c.expectResponse(c.Node("a"), "DELETE /v1/acl/token/"+token.AccessorID+root, "", 404, "")
 

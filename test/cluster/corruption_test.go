@@ -135,7 +135,8 @@ func snapshotEvery(trailing uint64) func(*node.Config) {
 	}
 }
 
-// fillFiles writes an old and a recent value. With snapshotEvery, the old one is in two snapshots and after them.
+// fillFiles writes an old and a recent value. With snapshotEvery, the old value is in two snapshots and also in the log
+// after them.
 func (c *Cluster) fillFiles() {
 	c.tb.Helper()
 	leader := c.Leader("default")
@@ -315,8 +316,8 @@ func corruptFile(t *testing.T, file corruptible, how harm, running, leads bool, 
 	c.wantIntact(bad)
 }
 
-// TestLostLastWrite makes an acknowledged write look incomplete on one of the two servers that have it. All servers
-// restart. The steps are in heartbeat timeouts after the start of the damaged server.
+// TestLostLastWrite makes an acknowledged write look incomplete on one of the two servers that have it, and then restarts
+// all servers. In each case, at(n) waits until n heartbeat timeouts have passed since the damaged server was started.
 func TestLostLastWrite(t *testing.T) {
 	t.Parallel()
 	for name, restart := range map[string]func(c *Cluster, at func(heartbeats int), bad, good, away string){
@@ -524,7 +525,7 @@ func TestRepairIsRefused(t *testing.T) {
 		"single server": func(t *testing.T) {
 			c := compactedCluster(t, Options{Servers: 1})
 			c.corrupt("a", activeSegment, flipBit)
-			c.awaitRepair("a") // from memory
+			c.awaitRepair("a") // the server repairs its log from its state in memory
 			refused(c, c.corruptBeyondRepair("a"), "no other server")
 		},
 		"disabled": func(t *testing.T) {

@@ -35,7 +35,7 @@ type Disk struct {
 	idleAt    time.Time     // when the last queued flush completes
 }
 
-// Slow makes every flush take the given time, or none if that is 0. The flushes of a disk run one at a time.
+// Slow makes every flush take the given time. Zero removes the delay. The flushes of a disk run one at a time.
 func (d *Disk) Slow(flush time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -28,7 +28,7 @@ func TestStopDrainsConnections(t *testing.T) {
 				addresses = append(addresses, c.Node(name).HTTPAddr())
 			}
 		}
-		var clients, at sync.WaitGroup // at waits for each client's first write, because stopping resets connections that are not yet accepted
+		var clients, at sync.WaitGroup // the group "at" waits for each client's first write, because stopping resets connections that are not yet accepted
 		at.Add(40)
 		stop := make(chan struct{})
 		for i := range 40 {

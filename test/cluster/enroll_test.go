@@ -169,7 +169,7 @@ func TestEnrollment(t *testing.T) {
 				t.Errorf("%s with the enrollment token: %d %s", r[1], status, text)
 			}
 		}
-		e.refused("web-1", token, context.DeadlineExceeded.Error()) // it waits for the name
+		e.refused("web-1", token, context.DeadlineExceeded.Error()) // the node waits until its name is free
 
 		e.rotate("second")
 		for _, name := range e.Names() {
@@ -196,7 +196,7 @@ func TestEnrollmentIsRefused(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		e := newEnrolling(t)
 		e.refused("web-1", "any", "ACLs are disabled")
-		e.enableACLs("allow") // which does not include enrollment
+		e.enableACLs("allow") // a default policy of allow does not grant enrollment
 		web := e.token("enroll", `enroll_prefix "web-" { policy = "write" }`)
 		e.refused("web-1", "", "the anonymous token cannot enroll")
 		e.refused("db-1", web.SecretID, `lacks permission 'enroll:write' on "db-1". Add enroll_prefix`)

@@ -142,7 +142,7 @@ func TestFailoverIsNoWorseOnSlowDisks(t *testing.T) {
 					if writes[side], failed = tr.after(start); failed > 0 {
 						t.Errorf("%d writes failed (side disks: %v)", failed, side)
 					}
-					// A write waits for the entry in flight, and then for its own.
+					// Each write waits for the entry that is in flight, and then for its own entry.
 					if possible := 6 * int(25*time.Second/(2*(flush+virtualSyncTime+2*hop))); writes[side] < possible*8/10 {
 						t.Errorf("%d of %d possible writes (side disks: %v)", writes[side], possible, side)
 					}
@@ -157,7 +157,8 @@ func TestFailoverIsNoWorseOnSlowDisks(t *testing.T) {
 	}
 }
 
-// The leader stores an ACL change before it sends it, so no acknowledgement shows how the followers' disks are.
+// The leader stores an ACL change before it replicates the change. While that write blocks, no acknowledgement shows how
+// fast the followers' disks are.
 func TestLeaderBlockedInItsOwnWrite(t *testing.T) {
 	t.Parallel()
 	t.Run("all disks become slow", func(t *testing.T) {
@@ -281,8 +282,9 @@ func TestLeaderStaysWhileAllDisksHang(t *testing.T) {
 	}
 }
 
-// The limit is what etcd needs in the median: its timeout, a flush at the candidate and at the voter, and two for the write.
-// On the slowest disks, the appends in progress take longer than that timeout.
+// The time limit is what etcd needs in the median: its election timeout, one flush each at the candidate and at the voter,
+// and two flushes for the write. On the slowest disks, the appends in progress take longer than the election timeout, so the
+// limit allows for them instead.
 func TestLostLeaderIsReplacedOnSlowDisks(t *testing.T) {
 	t.Parallel()
 	for _, flush := range flushTimes() {
@@ -310,7 +312,7 @@ func TestLostLeaderIsReplacedOnSlowDisks(t *testing.T) {
 	}
 }
 
-// No write has shown how slow the disks are, so the timeouts can only learn from failed rounds.
+// No write has shown how slow the disks are, so the election timeouts can adapt only through failed election rounds.
 func TestElectionFinishesAtAnyLatency(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -362,7 +364,7 @@ func TestLeaderThatCommitsNothingStepsDown(t *testing.T) {
 		t.Logf("writes resume after %v", w.awaitWrite(6500*time.Millisecond, "b", "c"))
 		time.Sleep(time.Minute)
 		w.Put("b", "k", "v")
-		if terms := w.term() - before; terms != 1 || State(w.Node("b"), "default") != "Leader" { // the first choice
+		if terms := w.term() - before; terms != 1 || State(w.Node("b"), "default") != "Leader" { // b is the preferred successor
 			t.Errorf("after %d terms, a is the %s and b the %s", terms, State(w.Node("a"), "default"), State(w.Node("b"), "default"))
 		}
 	})

@@ -85,7 +85,8 @@ func TestDataQuota(t *testing.T) {
 	}
 }
 
-// At the quota a node refuses new and larger services, and the checks that the catalog has are still updated.
+// At the quota, a node refuses new services and changes that enlarge a service. Checks that are already in the catalog are
+// still updated.
 func TestLocalServicesAtTheQuota(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -143,7 +144,7 @@ func TestStoreAboveItsQuota(t *testing.T) {
 	})
 }
 
-// A client with many large writes delays another client by its share, and not by its backlog.
+// A client with many large writes delays another client only by its fair share of the writes, not by its whole backlog.
 func TestWritesAreFair(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

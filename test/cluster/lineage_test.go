@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// patient has lost servers replaced soon, and requests wait for a recovery.
+// patient configures a node so that lost servers are replaced quickly, and so that requests wait for a recovery.
 func patient(cfg *node.Config) {
 	fastReplacement(cfg)
 	cfg.RetryWindow = waitTimeout

@@ -67,7 +67,7 @@ func TestLogin(t *testing.T) {
 		c.expectResponse(client, "POST /v1/acl/logout?token="+left.SecretID, "", http.StatusOK, "")
 		c.expectResponse(server, "GET /v1/kv/web/k?token="+left.SecretID, "", http.StatusForbidden, "ACL not found")
 
-		// No change frees a token from its method.
+		// Neither a clone nor an update detaches a token from its auth method.
 		c.expectResponse(client, "PUT /v1/acl/token/"+kept.AccessorID+"/clone"+root, "", http.StatusBadRequest, "Cannot clone")
 		c.expectResponse(client, "PUT /v1/acl/token/"+kept.AccessorID+root, `{"Policies": [{"Name": "web"}]}`, http.StatusOK, `"AuthMethod":"ci"`)
 
@@ -159,7 +159,8 @@ func TestAutopilotConfiguration(t *testing.T) {
 	})
 }
 
-// TestKeyringAndCoordinates: what is sent to one node by gossip reaches all, and a rotated key survives a restart.
+// TestKeyringAndCoordinates checks that gossip delivers to all nodes what is sent to one of them, and that a rotated key
+// survives a restart.
 func TestKeyringAndCoordinates(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

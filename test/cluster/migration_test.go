@@ -104,7 +104,8 @@ func TestMigrationClosesTheCluster(t *testing.T) {
 	})
 }
 
-// Fails without Gate.admit and Gate.admitRead.
+// The leader refuses reads and writes during a migration, even if the server that receives them does not. The test fails
+// without Gate.admit and Gate.admitRead.
 func TestMigrationIsEnforcedByTheLeader(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -121,7 +122,8 @@ func TestMigrationIsEnforcedByTheLeader(t *testing.T) {
 	})
 }
 
-// A backup that was taken during a migration is incomplete, and the restored data is not the migration's to delete.
+// A backup that was taken during a migration is incomplete, so restoring it closes the cluster. The restored keys must not
+// count as copied by the migration, which could otherwise delete them.
 func TestRestoredMigrationStaysClosed(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

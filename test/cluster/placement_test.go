@@ -84,7 +84,7 @@ func (r *regional) choose(to string) {
 		r.choose(r.Follower("default"))
 		from = r.Leader("default")
 	}
-	r.Put(from, "k", "v") // it is ready
+	r.Put(from, "k", "v") // ensures that the leader is ready
 	if err := r.Node(from).TransferLeader(r.t.Context(), "default", to); err != nil {
 		r.t.Fatalf("transfer from %s to %s: %v", from, to, err)
 	}
@@ -214,7 +214,7 @@ func TestPlacementByLatency(t *testing.T) {
 		if diff := cmp.Diff(want, r.status("a").Placement.Voters); diff != "" {
 			t.Error(diff)
 		}
-		r.setPolicy(options.LeaderPlacement{}) // which also releases the manual choice
+		r.setPolicy(options.LeaderPlacement{}) // this also cancels the manual choice of leader
 		r.moves([]string{"a"}, "latency", 20*time.Second)
 
 		// The new leader inherits the backoff.

@@ -13,7 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// TestQuarantineByOlderVersion checks that a quarantine is lifted only if its author could not have applied the log.
+// TestQuarantineByOlderVersion checks that a quarantine is lifted only if the version that recorded it could not have
+// applied the log.
 func TestQuarantineByOlderVersion(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -65,7 +65,7 @@ func TestReplicationAcrossRegions(t *testing.T) {
 				})
 			}
 		}
-		const poll = 10 * time.Millisecond // of Eventually, and the delay of an announcement
+		const poll = 10 * time.Millisecond // Eventually's polling interval, which also covers the delay of an announcement
 
 		latencies := w.writeEvery("a", 5*time.Millisecond, 40)
 		within("the slowest of overlapping writes", latencies[len(latencies)-1], nearTrip+2*virtualSyncTime)

@@ -19,7 +19,8 @@ import (
 
 type endpoint = interface{ HTTPAddr() string }
 
-// What a follower or a client node has acknowledged is in the catalog, also directly after its start.
+// A registration that a follower or a client node has acknowledged is already in the catalog, even immediately after the
+// node's start.
 func TestRegisterThenUse(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -40,7 +41,7 @@ func TestRegisterThenUse(t *testing.T) {
 	})
 }
 
-// The test fails without claimName.
+// Two nodes must not use the same name. The test fails without claimName.
 func TestDuplicateNodeName(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -124,7 +124,8 @@ func (c *Cluster) sessions(via string) (ids []string) {
 	return ids
 }
 
-// Time without a leader does not count, and only the first renewal after an election writes to the log.
+// Time without a leader does not count against a session's TTL, and only the first renewal after an election writes to the
+// log.
 func TestSessionOutlastsOutage(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -108,7 +108,7 @@ func TestSharedCluster(t *testing.T) {
 	})
 }
 
-// A client node applies its own limits to each token that the servers know, and to all others together.
+// A client node applies its limits separately to each token that the servers know. All unknown tokens share one limit.
 func TestClientNodeVerifiesTokens(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// A follower whose disks hang still receives heartbeats, but applies nothing. Its blocking queries must not miss a change
-// in silence.
+// A follower whose disks hang still receives heartbeats, but applies nothing. Its blocking queries must fail instead of
+// silently missing a change.
 func TestBlockingQueryFailsWhileDisksHang(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

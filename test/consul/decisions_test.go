@@ -90,7 +90,8 @@ func (d decision) within(other decision) bool {
 	return (!d.allowed || other.allowed) && !slices.ContainsFunc(d.shown, func(mark string) bool { return !slices.Contains(other.shown, mark) })
 }
 
-// Every entry of the fixture has a mark. Those of local services reach the catalog with a delay, so only the agent's count.
+// Every entry of the fixture contains a mark, by which it is recognized in a response. Local services reach the catalog with
+// a delay, so their marks count only in responses of the agent API.
 var (
 	markRE      = regexp.MustCompile(`mark-[a-z0-9]+|192\.0\.2\.\d+`)
 	keyMarkRE   = regexp.MustCompile(`"[aAb](/[a-z]*)*"`)
@@ -153,7 +154,7 @@ func matching(request, response string) func(attempt, grant, decision) bool {
 
 var stricterDecisions = []stricterDecision{
 	{"a denied `get` fails instead of being omitted", matching(`^PUT /v1/txn .*"Verb": "get"`, "Permission denied")},
-	// The check up-web belongs to the service web, and the service with the ID web or Bill has that name.
+	// The check up-web belongs to the service web. The services with the IDs web and Bill are named after their IDs.
 	{"`write` on the owner of the entry that it replaces or deletes", func(a attempt, g grant, holdfast decision) bool {
 		return matching(`"CheckID": "up-web"\}\}`, `service:write' on \\?"web`)(a, g, holdfast) ||
 			matching(`^PUT /v1/txn .*"ID": "web"`, `service:write' on \\"web`)(a, g, holdfast) ||

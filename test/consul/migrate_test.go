@@ -359,7 +359,7 @@ func TestMigrate(t *testing.T) {
 		}
 	}
 
-	// The way back.
+	// Migrate back from Holdfast to Consul.
 	holdfast.must(t, http.MethodPut, "/v1/kv/new?flags=3304740253564472345", rootToken, "v")
 	holdfast.must(t, http.MethodPut, "/v1/kv/large", rootToken, strings.Repeat("y", 512<<10))
 	holdfast.must(t, http.MethodDelete, "/v1/kv/app/2/key-2", rootToken, "")

@@ -116,8 +116,8 @@ func (g generator) sessions() request {
 	return get("/v1/session/" + g.of("info/"+g.session(), "list", "node/"+g.node()))
 }
 
-// definition returns the optional fields of a service. Ports are unique instead: of two instances at one address and port,
-// DNS returns either.
+// definition returns the optional fields of a service. The port is not among them, because ports must be unique: if two
+// instances have the same address and port, DNS may return either one.
 func (g generator) definition() []string {
 	return []string{
 		g.tags(), `"Address": "` + g.of("192.0.2.7", "192.0.2.8", "2001:db8::7") + `"`,

@@ -27,7 +27,7 @@ func TestLostMajority(t *testing.T) {
 	survivor.until("holdfast kv get -stale -token-file " + ops.dir + "/app.token app/greeting")
 	c.powerOff("b")
 	c.powerOff("c")
-	c.engine("a", "restart") // it now knows no token of the cluster
+	c.engine("a", "restart") // after the restart, the engine knows none of the cluster's tokens
 	survivor.until("curl -sf $NODE_HTTP_ADDR/v1/status/leader")
 
 	// A token that the user gives takes precedence over the owner token.

@@ -27,12 +27,12 @@ const (
 	requestTime = 10 * time.Second
 	// convergeTime is how long followers may take to catch up and get their votes when there is no fault.
 	convergeTime = 2 * time.Minute
-	// backupInterval is the shortest that is allowed.
+	// backupInterval is the shortest backup interval that the engine allows.
 	backupInterval = time.Minute
 )
 
-// await repeats a check until it succeeds. It is a finding if that takes longer than limit. The result
-// reports whether the history is still without findings; after one, nothing is awaited.
+// await repeats a check until it succeeds, and records a finding if that takes longer than limit. It reports whether the
+// history is still without findings. Once the history has a finding, await returns without running the check.
 func (w *world) await(what string, limit time.Duration, check func(context.Context) error) bool {
 	if !w.failed() {
 		w.until(what, limit, requestTime, check)

@@ -33,7 +33,7 @@ func (w *world) damageServer(rnd *rand.Rand) {
 	}
 	time.Sleep(upTo(rnd, 20*time.Second))
 
-	own := rand.New(rand.NewPCG(rnd.Uint64(), 0)) // its use depends on the files
+	own := rand.New(rand.NewPCG(rnd.Uint64(), 0)) // a separate source, because the number of draws depends on the files
 	if oneIn(rnd, 2) {
 		s.mu.Lock()
 		err := s.damageLocked(own)

@@ -48,7 +48,7 @@ func (es *engines) kinds(ctx context.Context) []kind {
 	add("client node stopped", 2, func(rnd *rand.Rand, _, _ *engine) func() {
 		return es.down(pick(rnd, syscall.SIGKILL, syscall.SIGTERM), es.client())
 	})
-	// The release can fail to elect a leader after a leave, and serves stale reads with unequal multipliers.
+	// The released version can fail to elect a leader after a leave, and serves stale reads if the multipliers are unequal.
 	if es.released == "" {
 		add("all processes paused", 1, one(func(*engine) func() { return onEach(es.all, (*engine).pause) }))
 		add("leave", 3, one(func(e *engine) func() { return es.down(syscall.SIGINT, e) }))
@@ -127,14 +127,14 @@ func (es *engines) impair(point string, f faultdisk.Fault) (end func()) {
 	return func() { set(faultdisk.Fault{}) }
 }
 
-// drag delays each flush of devices. That excuses no exit.
+// drag delays each flush of the given devices. Slow flushes do not excuse an engine's exit.
 func (es *engines) drag(flush time.Duration, points ...string) (end func()) {
 	es.note("flushes take %v", flush)
 	return onEach(points, func(point string) func() { return es.impair(point, faultdisk.Fault{FlushDelay: flush}) })
 }
 
-// stall blocks reads and writes of the data disk. It ends on its own timer, because a fault that freezes or fills the same
-// disk blocks the schedule until then.
+// stall blocks reads and writes of the data disk. It ends on its own timer instead of by the schedule, because a fault that
+// freezes or fills the same disk blocks the schedule until the stall ends.
 func (e *engine) stall(ctx context.Context, rnd *rand.Rand) {
 	e.addDiskFaults(1)
 	defer e.addDiskFaults(-1)

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 )
 
-// shortMaxSync is storage.max_sync_duration while a fault is to outlast it.
+// shortMaxSync is the value of storage.max_sync_duration during faults that must last longer than that setting.
 const shortMaxSync = 10 * time.Second
 
 // single is a fault that runs alone in a healthy cluster, so that the judge knows what to expect.
@@ -77,7 +77,7 @@ func (es *engines) claims() *claims {
 	return c
 }
 
-// endure judges readiness and health for at least a time, and until some server then accepts writes.
+// endure judges readiness and health for the given minimum duration, and then until some server accepts writes.
 func (es *engines) endure(least time.Duration) {
 	var judging sync.WaitGroup
 	stop := make(chan struct{})

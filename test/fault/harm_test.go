@@ -28,7 +28,8 @@ func (h harm) String() string { return fmt.Sprintf("%s at byte %d", h.what, h.at
 
 const blockSize = 4096
 
-// drawHarm flips a bit, zeroes a block or truncates. It avoids zeros, which fill unused space and the judge's own writes.
+// drawHarm picks a random harm: it flips a bit, zeroes a block or truncates the file. It picks no offset that holds a zero
+// byte, because zeros fill unused space and the judge's own writes.
 func drawHarm(rnd *rand.Rand, content []byte) harm {
 	if len(bytes.TrimLeft(content, "\x00")) == 0 {
 		return harm{what: "truncated"}

@@ -71,7 +71,7 @@ func (w *world) leader(partition string) (leader *server) {
 	return leader
 }
 
-// voters are those of the default partition according to its leader, or nil without one.
+// voters returns the voters of the default partition according to its leader, or nil if the partition has no leader.
 func (w *world) voters() (voters []*server) {
 	if leader := w.leader("default"); leader != nil {
 		for _, m := range leader.configuration("default") {

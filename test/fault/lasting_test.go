@@ -15,8 +15,8 @@ import (
 // allSlow is the fault under which no server is a better leader than another.
 const allSlow = "all disks are slow"
 
-// lastingFault runs one fault for longer than the judge's bounds and storage.max_sync_duration, which few of the
-// overlapping faults reach. In half of the cases, the leader then has a second one.
+// lastingFault runs one fault for longer than the judge's bounds and storage.max_sync_duration. Few of the overlapping
+// random faults last that long. In half of the cases, the leader then gets a second fault.
 func (w *world) lastingFault(rnd *rand.Rand) {
 	names, lasts := namesOf(w.members()), time.Minute+upTo(rnd, 30*time.Second)
 	p := plan{drawEvent(rnd, slices.Concat(w.slowKinds(), w.stallKinds(), w.lossKinds()), names, 0, lasts)}

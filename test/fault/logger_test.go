@@ -93,14 +93,14 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	}
 }
 
-// noise is what servers log continuously while others are down, or because of how the test is set up.
+// noise reports whether servers log a message continuously, either while others are down or because of the test's setup.
 func noise(msg string) bool {
 	prefixes := []string{"failed to ", "rejecting ", "Election timeout", "a request was refused", "the side directory is on the same device"}
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(msg, p) })
 }
 
-// ballot is one server's vote in an election, or without a voter its result. Servers that a recovery
-// abandoned hold elections of their own.
+// ballot identifies one server's vote in an election. If voter is empty, it identifies the election's result. It includes
+// the number of recoveries, because servers that a recovery abandoned hold elections of their own.
 type ballot struct {
 	recoveries             int64
 	partition, term, voter string

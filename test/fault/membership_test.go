@@ -90,7 +90,8 @@ func (w *world) changeOne(rnd *rand.Rand, away outage, grow bool) {
 	}
 }
 
-// bareMajority takes away all servers but a majority of the voters, which includes the outdated ones, and waits for a write.
+// bareMajority makes all servers unavailable except for a majority of the voters, and waits for a write. That majority
+// includes the outdated servers.
 func (w *world) bareMajority(rnd *rand.Rand, away outage, outdated []*server) {
 	voters := w.voters()
 	if len(voters) == 0 {

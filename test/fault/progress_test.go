@@ -122,7 +122,7 @@ func (w *world) slowestFlush(t time.Time) (flush time.Duration) {
 	return flush
 }
 
-// claims connects the judge of readiness and health to the nodes.
+// claims returns the judge of the nodes' readiness and health reports.
 func (w *world) claims() *claims {
 	c := &claims{journal: w.journal, partitions: w.partitionNames(), bound: claimTime * time.Duration(w.slowest().Seconds())}
 	for _, s := range w.all {
@@ -160,7 +160,8 @@ func (p *prober) majoritySince(t time.Time) []*server {
 	return nil
 }
 
-// isMajority reports whether a group consists of voters that have their logs, and of more than half of all voters.
+// isMajority reports whether a group consists of voters that still have their logs, and includes more than half of all
+// voters.
 func (p *prober) isMajority(group []*server, configuration []api.RaftServer) bool {
 	voters, present := 0, 0
 	for _, m := range configuration {

@@ -40,8 +40,8 @@ func TestMachineDrift(t *testing.T) {
 		name   string
 		change func()
 		shows  []string
-		undo   func() // if no apply repairs it
-		unless string // a command that succeeds if the agent has repaired it automatically
+		undo   func() // set if no apply repairs the change
+		unless string // a command that succeeds if the agent has repaired the change automatically
 	}{
 		{name: "a provisioned file is edited", change: onMachine("echo other >/etc/motd"), shows: []string{"node a: provision:", "motd"}},
 		{name: "the unit is edited", change: onMachine("echo Nice=1 >>" + unit + "; systemctl daemon-reload"),

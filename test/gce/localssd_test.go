@@ -69,8 +69,8 @@ func TestLocalSSD(t *testing.T) {
 	}
 }
 
-// serverOf returns the raft configuration entry of the node named of, as reported by the node asked. It returns the
-// zero value if the entry is missing or the request fails.
+// serverOf returns the raft configuration entry of a node, as another node reports it. The parameter of names the first
+// node, and asked is the node that is queried. It returns the zero value if the entry is missing or the request fails.
 func serverOf(t *testing.T, asked *node, of string) api.RaftServer {
 	t.Helper()
 	config, err := asked.api.RaftConfiguration(t.Context(), "")

@@ -90,10 +90,10 @@ func (c *cloud) made(name, test string) {
 		SourceDisk: new(link + "/disks/" + name + "-a-data-1"), Labels: labels}, ForceCreate: new(true)}))
 }
 
-// sweep removes the resources that have testLabel and were created before a time, and returns their names. Unless only
-// is empty, the label must have that value. Firewall rules and addresses have no labels: they are removed if their
-// description has the cluster ID of such a resource. Disks are deleted after those, so that an interrupted sweep finds
-// that ID again.
+// sweep removes the resources that have testLabel and were created before a time, and returns their names. If the parameter
+// only is not empty, the label must have that value. Firewall rules and addresses have no labels: they are removed if their
+// description has the cluster ID of such a resource. Disks are deleted after those, so that an interrupted sweep finds that
+// ID again.
 func (c *cloud) sweep(only string, before time.Time) (gone []string) {
 	c.t.Helper()
 	ctx := context.WithoutCancel(c.t.Context()) // it also runs as a cleanup

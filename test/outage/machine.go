@@ -33,7 +33,7 @@ type machine struct {
 func (n *machine) host() string { return n.name + ".outage.test" }
 func (n *machine) url() string  { return "https://" + n.ip + ":8501" }
 
-// socket is not on the boot disk, like /run.
+// socket returns the path of the agent's socket. Like /run on a real machine, it is not on the boot disk.
 func (n *machine) socket() string  { return filepath.Join(n.dir, "agent.sock") }
 func (n *machine) nodeDir() string { return filepath.Join(n.boot.Dir, "node") }
 

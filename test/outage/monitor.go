@@ -22,7 +22,7 @@ const (
 	statusTimeout    = 10 * time.Second
 )
 
-// observations are the worst that a monitor has seen since its baseline.
+// observations are the worst values that a monitor has seen since its baseline.
 type observations struct {
 	growth        int64 // bytes of resident memory, of one engine
 	slowestStatus time.Duration

@@ -26,8 +26,8 @@ type Events struct {
 	MachineStopped, MachineDeleted, Removed bool
 }
 
-// Check returns an error for each stop, restart, replacement or removal that the steps do not show. If the apply
-// succeeded, it also returns one for each that the steps announce and that did not happen.
+// Check returns an error for each stop, restart, replacement or removal that the steps do not show. If the apply succeeded,
+// it also returns an error for each such event that the steps announce but that did not happen.
 func Check(steps []string, happened map[string]Events, succeeded bool) error {
 	var errs []error
 	for _, node := range slices.Sorted(maps.Keys(happened)) {
@@ -71,8 +71,8 @@ func Check(steps []string, happened map[string]Events, succeeded bool) error {
 
 var printedStep = regexp.MustCompile(`(?m)^\s+(?:\+ |~ ".*" -> )?"(node .*)",$`)
 
-// Steps returns the steps of the apply that printed out and wrote the state file. The state has them also if the plan was
-// saved or partly unknown; the output has them also if the apply was killed.
+// Steps returns the planned steps of an apply, given its output (out) and its state file. It needs both: the state has the
+// steps even if the plan was saved or partly unknown, and the output has them even if the apply was killed.
 func Steps(stateFile, out string, succeeded bool) ([]string, error) {
 	var steps []string
 	if !succeeded {

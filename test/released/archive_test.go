@@ -114,8 +114,8 @@ func unpack(t *testing.T, archive, dir string) {
 // sealed matches a record and its checksum.
 var sealed = regexp.MustCompile(`"crc32c":\d+,"record":(\{.*\})\}\s*$`)
 
-// rewritePaths returns the file content b with the path from replaced by to, and updates the checksum of a record. Binary
-// files such as logs, recognized by a zero byte, are returned unchanged.
+// rewritePaths returns the file content b with one path (from) replaced by another (to), and updates the checksum of a
+// record. Binary files such as logs, recognized by a zero byte, are returned unchanged.
 func rewritePaths(b []byte, from, to string) []byte {
 	if bytes.IndexByte(b, 0) >= 0 || !bytes.Contains(b, []byte(from)) {
 		return b

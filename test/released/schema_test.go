@@ -86,7 +86,8 @@ func parseAttribute(text string) attribute {
 	return attribute{kind: parts[0], use: parts[1], readable: parts[2] == ""}
 }
 
-// lost describes how the change from a to now breaks existing configurations, or returns "" if it does not.
+// lost describes how the change from a to the current attribute (now) breaks existing configurations, or returns "" if it
+// does not.
 func (a attribute) lost(now attribute) string {
 	switch {
 	case a.kind != now.kind:

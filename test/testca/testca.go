@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package testca is an external certificate authority for tests. It shares no code with package pki, and issues what
-// Consul, Vault and company PKIs do.
+// Package testca is an external certificate authority for tests. It shares no code with package pki, and issues certificates
+// like those of Consul, Vault and company PKIs.
 package testca
 
 import (

@@ -144,8 +144,8 @@ func (m *Machine) Boot(ctx context.Context) (err error) {
 	return m.WaitBoot(ctx, "")
 }
 
-// WaitBoot waits until the guest is reachable over SSH and has a boot ID other than before. If before is empty, any
-// boot is accepted.
+// WaitBoot waits until the guest is reachable over SSH and its boot ID differs from the parameter before. If that parameter
+// is empty, any boot is accepted.
 func (m *Machine) WaitBoot(ctx context.Context, before string) error {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()

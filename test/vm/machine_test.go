@@ -90,7 +90,7 @@ func sh(t *testing.T, m *Machine, command string) string {
 	return strings.TrimSpace(out)
 }
 
-// until polls yes until it returns true, for up to waitMax.
+// until polls a condition until it returns true, for up to waitMax.
 func until(t *testing.T, what string, yes func() bool) {
 	t.Helper()
 	wait.Within(t, waitMax, what, yes)

@@ -63,8 +63,8 @@ func startQEMU(ctx context.Context, l launch, log string) (*process, error) {
 	return p, nil
 }
 
-// inherit creates the descriptors that QEMU inherits, starting at qmpFD. given is the subset that the caller must close
-// after starting QEMU.
+// inherit creates the descriptors that QEMU inherits, starting at qmpFD. The result given is the subset that the caller must
+// close after starting QEMU.
 func inherit(l launch) (monitor net.Conn, inherited, given []*os.File, err error) {
 	defer func() {
 		if err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Within polls yes until it returns true, and fails the test if that takes longer than bound. On timeout, it logs the
-// strings that why points to, which yes may update to explain the failure.
+// Within polls the condition yes until it returns true, and fails the test if that takes longer than the duration bound. On
+// timeout, it logs the strings that the arguments why point to. The condition may update them to explain the failure.
 func Within(t *testing.T, bound time.Duration, what string, yes func() bool, why ...*string) {
 	t.Helper()
 	began := time.Now()

@@ -142,8 +142,8 @@ func grown(old, now types.Object) bool {
 	return ok1 && ok2 && bits.OnesCount64(a) > 1 && a&b == a
 }
 
-// movedTypes returns the types that old declares and that now only aliases. It maps each type in its new package to its
-// name in this one.
+// movedTypes returns the types that the released package (old) declares and that the current package (now) only aliases. It
+// maps each type in its new package to its name in this one.
 func movedTypes(old, now *types.Package) map[*types.TypeName]string {
 	moved := map[*types.TypeName]string{}
 	for _, name := range old.Scope().Names() {
@@ -159,8 +159,8 @@ func movedTypes(old, now *types.Package) map[*types.TypeName]string {
 	return moved
 }
 
-// rehoused returns a copy of now that declares the moved types itself, because apidiff treats types from different
-// packages as different.
+// rehoused returns a copy of the current package (now) that declares the moved types itself, because apidiff treats types
+// from different packages as different.
 func rehoused(now *types.Package, moved map[*types.TypeName]string, all map[string]*packages.Package) (*types.Package, error) {
 	src, err := declaration(now, moved)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// load returns the packages of the module in dir, those that its public packages import, and the others that are named.
+// load returns the packages of the module in dir, the packages that its public packages import, and the packages named in
+// others.
 func load(dir string, others ...string) (module string, all map[string]*packages.Package, err error) {
 	list, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedImports | packages.NeedModule}, "./...")
 	if err != nil {

@@ -100,7 +100,7 @@ func (c caller) get(ctx context.Context, path string, out any) error {
 	return c.send(ctx, http.MethodGet, path, nil, func(r response) error { return r.decode(out) })
 }
 
-// put sends a byte slice as it is, and any other value except nil as JSON.
+// put sends a PUT request. A body that is a byte slice is sent unchanged, and any other body except nil is encoded as JSON.
 func (c caller) put(ctx context.Context, path string, in, out any) (err error) {
 	body, raw := in.([]byte)
 	if !raw && in != nil {

@@ -11,7 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Unmanaged instance groups. Members are kept by ID, so a deleted instance drops out, and another one of its name is not a member.
+// Unmanaged instance groups. Members are stored by ID, so a deleted instance leaves its group, and a new instance with the
+// same name is not a member.
 
 func insertGroup(s *Server, r *request) (answer, error) {
 	g := &computepb.InstanceGroup{}

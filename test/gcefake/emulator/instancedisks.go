@@ -190,8 +190,8 @@ func planLocalSSDs(i *computepb.Instance, kind string) error {
 	return nil
 }
 
-// completeScratch validates a local SSD and fills in its attachment. n is its index among all disks, and before is the
-// number of preceding local SSDs.
+// completeScratch validates a local SSD and fills in its attachment. n is its index among all disks, and the parameter
+// before is the number of preceding local SSDs.
 func completeScratch(field string, a *computepb.AttachedDisk, n, before int) error {
 	params := a.GetInitializeParams()
 	switch {

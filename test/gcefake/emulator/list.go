@@ -74,7 +74,7 @@ func page[T resource](r *request, rows []listed[T]) ([]listed[T], string, error)
 	return kept[from:], next, nil
 }
 
-// list responds to a list request by filling in items, id, selfLink and nextPageToken of into.
+// list responds to a list request. It fills in items, id, selfLink and nextPageToken of the response message, into.
 func list[T resource](r *request, into proto.Message, rows []T) (answer, error) {
 	var all []listed[T]
 	for _, row := range rows {

@@ -58,7 +58,7 @@ func (s *Server) usageLocked(region string) usage {
 	return u
 }
 
-// reserveLocked counts more as used until the returned function is called.
+// reserveLocked adds the given amounts to a region's usage until the returned function is called.
 func (s *Server) reserveLocked(region string, more usage) func() {
 	if s.mu.reserved[region] == nil {
 		s.mu.reserved[region] = usage{}

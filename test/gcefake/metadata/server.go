@@ -258,8 +258,8 @@ func toJSON(v any) string {
 	return string(b)
 }
 
-// camel converts keys to the camel case of JSON responses, such as networkInterfaces. If below is set, keys are
-// unchanged.
+// camel converts keys to the camel case of JSON responses, such as networkInterfaces. If the parameter below is true, v
+// holds user-defined attributes, whose keys stay unchanged.
 func camel(v any, below bool) any {
 	switch v := v.(type) {
 	case map[string]any:

@@ -123,8 +123,9 @@ func Open() (*World, error) {
 	if !Inside() {
 		return nil, errors.New("the process has not entered its namespaces")
 	}
-	// The namespace starts with a copy of each of the host's mounts, and a copy keeps its device in use. As a
-	// slave it follows the host's unmounts where the host's mounts are shared; its own mounts stay inside.
+	// The namespace starts with a copy of each of the host's mounts, and a copy keeps its device in use. Make the copies
+	// slave mounts: they then follow the host's unmounts, provided that the host's mounts are shared, and mounts that are
+	// created in the namespace do not propagate to the host.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return nil, fmt.Errorf("stop mounts from propagating to the host: %w", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 )
 
-// active has the tests that run in virtual time as its keys.
+// active is the set of tests that run in virtual time.
 var active sync.Map
 
 // Test is synctest.Test for engines. It tolerates goroutines that are left blocked, since raft does not answer every
@@ -34,7 +34,7 @@ func Test(t *testing.T, f func(t *testing.T)) {
 	})
 }
 
-// Active reports whether Test has passed tb to its function.
+// Active reports whether tb runs in virtual time, that is, whether Test has passed it to a test function.
 func Active(tb testing.TB) bool {
 	_, ok := active.Load(tb)
 	return ok

@@ -21,7 +21,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
-// Holdfast is engines with the default configuration. Its client is net/http with HTTP/1.1, as in Consul's Go client.
+// Holdfast is the System that runs engines with the default configuration. Its client is net/http with HTTP/1.1, as in
+// Consul's Go client.
 type Holdfast struct {
 	Binary     string
 	ConfigFile string // optional; overrides the generated configuration

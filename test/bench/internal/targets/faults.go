@@ -19,7 +19,7 @@ import (
 // patience is how long a measurement waits for something that may never happen.
 const patience = 20 * time.Second
 
-// timed returns the sample of cluster.Poll.
+// timed converts the results of cluster.Poll to a sample.
 func timed(d time.Duration, err error) Sample {
 	if err != nil {
 		return Sample{Value: d.Seconds(), Failure: fmt.Sprintf("not within %v: %v", d, err)}

@@ -99,7 +99,7 @@ func (p *Plan) runOnce(ctx context.Context, row Row, run int, systems []cluster.
 	return samples, err
 }
 
-// forEach calls f for each system, starting with the one at first, which wraps around.
+// forEach calls f for each system. It starts at the index first, and wraps around at the end of the list.
 func forEach(systems []cluster.System, first int, concurrent bool, f func(i int) error) error {
 	errs := make([]error, len(systems))
 	var wg sync.WaitGroup

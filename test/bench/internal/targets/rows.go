@@ -41,12 +41,13 @@ type Row struct {
 	Soak bool `json:"-"`
 
 	measure func(context.Context, *Plan, *cluster.Cluster) (Sample, error)
-	// concurrent rows mostly wait, so both systems are measured at the same time.
+	// concurrent measures both systems at the same time. It is set for rows that mostly wait.
 	concurrent bool
 	minRuns    int
 	storage    cluster.Storage
 	anyLeader  bool
-	// noSideDisk measures Holdfast with failover disabled. besideDisabled makes that the peer, instead of etcd.
+	// noSideDisk measures Holdfast with failover disabled. besideDisabled uses Holdfast with failover disabled as the peer,
+	// instead of etcd.
 	noSideDisk, besideDisabled bool
 }
 
@@ -90,7 +91,7 @@ func Rows() []Row {
 			Unit: RoundTrips, Target: Target{Bound: 3}, measure: diskHangs, concurrent: true, minRuns: 5, storage: cluster.HangingDisks,
 		},
 		{
-			// A manual transfer would suspend leader placement.
+			// This row sets anyLeader, because a manual leadership transfer would suspend leader placement.
 			Name: "slow", Title: "time until a leader with 200 ms slower links is replaced", Topology: cluster.Regions,
 			Unit: Seconds, Target: Target{Bound: 15}, measure: slowLeader, concurrent: true, anyLeader: true,
 		},

@@ -20,7 +20,7 @@ type agentServices struct {
 
 type agentService struct {
 	id, node   string
-	wipes      int // of the node before the registration
+	wipes      int // how often the node had been wiped before the registration
 	register   outcome
 	deregister outcome // rejected if it was never sent
 }

@@ -21,7 +21,7 @@ type (
 	verifier interface{ verify() }
 	// A checker returns the first violation in its records.
 	checker interface{ check() error }
-	// A cleaner deletes what deleteData does not. It sends its requests in the epoch live.
+	// A cleaner deletes the data that deleteData does not cover. It sends its requests in the epoch that is passed as live.
 	cleaner interface{ cleanup(live *epoch) }
 )
 
@@ -31,7 +31,8 @@ type epoch struct {
 	ctx       context.Context
 	interrupt context.CancelFunc
 	prefix    string // of its keys
-	// name is that of its external catalog node. Sessions belong to this node, so membership changes do not affect them.
+	// name is the name of the epoch's external catalog node. Sessions belong to this node, so membership changes do not
+	// affect them.
 	name string
 	// registered means that the node exists in all partitions, which proves that the format level is sufficient.
 	registered atomic.Bool
@@ -107,7 +108,7 @@ func (e *epoch) deleteData(live *epoch) {
 	}
 }
 
-// createSession defaults to a session on the epoch's node without health checks. The ID is empty after an error.
+// createSession creates a session, by default on the epoch's node and without health checks. The ID is empty after an error.
 func (e *epoch) createSession(to *target, s api.SessionOptions, also ...allowedError) (id string, o op) {
 	if s.Node == "" {
 		s.Node = e.name
@@ -154,7 +155,7 @@ func (e *epoch) retry(try func() error) bool {
 	return true
 }
 
-// eventually reports a finding unless try succeeds in time. It is for use after the last fault.
+// eventually repeats the function try, and reports a finding unless it succeeds in time. It is for use after the last fault.
 func (e *epoch) eventually(what string, try func() error) {
 	bound := convergenceTime + e.cfg.Slack
 	for began := time.Now(); ; time.Sleep(retryInterval) {
@@ -169,7 +170,7 @@ func (e *epoch) eventually(what string, try func() error) {
 	}
 }
 
-// mustSend is eventually for one request to any node.
+// mustSend is like eventually, for one request that is sent to any node.
 func (e *epoch) mustSend(what string, do request) {
 	e.eventually(what, func() error { return e.send(what, e.anyNode(), do).err })
 }

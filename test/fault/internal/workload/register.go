@@ -102,7 +102,8 @@ func (w *registers) use(c *registerClient, to *target, i int, kind opKind) {
 	}
 }
 
-// do sends the operation and stores its result. A read updates last, whose index the comparisons use.
+// do sends the operation and stores its result. A read also stores the key in *last, whose index later check-and-set
+// operations use.
 func (o *registerOp) do(ctx context.Context, c *api.Client, partition string, last *api.KVPair) (err error) {
 	how, value := api.Write{Partition: partition}, []byte(o.value)
 	switch o.kind {

@@ -36,11 +36,11 @@ type registerOp struct {
 	key         string
 	kind        opKind
 	value       string
-	expect      string // by a comparison
+	expect      string // the value that a comparison expects
 	session     string
 	consistency api.Consistency
 
-	found registerState // by a read or a swap
+	found registerState // the state that a read or a swap found
 	ok    bool          // result of a conditional write
 }
 

@@ -54,16 +54,16 @@ func (o op) responded() bool {
 }
 
 const (
-	// requestTimeout is longer than a server retries.
+	// requestTimeout is longer than the time for which a server retries a request.
 	requestTimeout = 15 * time.Second
-	// never is later than every response.
+	// never is a time later than every response.
 	never = 1000 * time.Hour
 )
 
 // request calls the API. It returns nil for errors that are results, such as a missing key.
 type request func(context.Context, *api.Client) error
 
-// send runs a request. An error that is in neither allowedErrors nor also is a finding.
+// send runs a request. An error is a finding unless it is listed in allowedErrors or in the parameter also.
 func (e *epoch) send(what string, to *target, do request, also ...allowedError) op {
 	return e.sendWithin(requestTimeout, what, to, do, also...)
 }

@@ -17,7 +17,7 @@ import (
 // snapshots saves snapshots, and in some histories restores one.
 type snapshots struct {
 	e       *epoch
-	durable *epoch // the one that a restore interrupts
+	durable *epoch // the epoch that a restore interrupts
 	markers []*keys
 	locks   *locks
 }
@@ -84,7 +84,7 @@ func (w *snapshots) save() (archive []byte, err error) {
 // restore repeats the restore until it is acknowledged, which supersedes attempts with an unknown outcome.
 func (w *snapshots) restore(archive []byte) {
 	e := w.e
-	held := w.locks.acquire(byRestore, 15*time.Second) // by a session that is not in the snapshot
+	held := w.locks.acquire(byRestore, 15*time.Second) // the lock is held by a session that is not in the snapshot
 	if held != nil {
 		held.validUntil = e.now()
 	}
@@ -95,7 +95,7 @@ func (w *snapshots) restore(archive []byte) {
 		}, append([]allowedError{snapshotBusy, partialRestore}, restoreDisplaced...)...)
 		e.cfg.Note("snapshot restore %v", o)
 		if partialRestore.matches(o.err) {
-			o.outcome = unknown // whatever cause the error names
+			o.outcome = unknown // regardless of the cause that the error names
 		}
 		for _, k := range w.markers {
 			k.removes.add(setWrite{o, k.prefix + "discarded/"})

@@ -21,7 +21,7 @@ type staleReads struct {
 type staleRead struct {
 	op
 	table   string
-	servers []string // that may have served it
+	servers []string // the servers that may have served the read
 	rows    int
 }
 

@@ -79,7 +79,7 @@ func (w *watch) changeKey(ctx context.Context, c *api.Client, key string) error 
 	case 0:
 		return c.Delete(ctx, key, how)
 	case 1:
-		return c.DeleteTree(ctx, w.name[:len(w.name)-1], how) // the tombstone is above the watched name
+		return c.DeleteTree(ctx, w.name[:len(w.name)-1], how) // the tombstone is recorded for a prefix of the watched name
 	default:
 		return c.Put(ctx, key, []byte(w.e.unique()), how)
 	}
@@ -136,7 +136,7 @@ func (w *watch) follow(ctx context.Context, consistency api.Consistency) {
 	}
 }
 
-// poll sends one query, which is abandoned when watching is canceled.
+// poll sends one query, which is abandoned when the context watching is canceled.
 func (w *watch) poll(watching context.Context, to *target, consistency api.Consistency, known version) poll {
 	e, p := w.e, poll{stale: consistency == api.Stale, known: known}
 	before := e.eventsOf(to.Name)
