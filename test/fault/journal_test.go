@@ -41,7 +41,7 @@ func (j *journal) note(format string, args ...any) {
 }
 
 // findingPrefix is the prefix of a finding in the journal.
-const findingPrefix = "MUST NOT BE"
+const findingPrefix = "FINDING"
 
 // fail records a finding.
 func (j *journal) fail(format string, args ...any) {

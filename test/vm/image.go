@@ -21,7 +21,7 @@ import (
 
 // ErrMissing is returned if the host cannot build an image or run a guest, because a tool is not installed or the build
 // is not run as root.
-var ErrMissing = errors.New("test machines need more")
+var ErrMissing = errors.New("the host lacks a prerequisite for test machines")
 
 // Image is a cached, read-only root file system with its kernel.
 type Image struct{ dir string }

@@ -54,13 +54,13 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	if w.Platform, err = c.Open(c.Want.Location); err != nil {
 		return nil, err
 	}
-	hold := c.nextOwnership(p.seen)
-	w.Restore = hold.Unfinished
+	ownership := c.nextOwnership(p.seen)
+	w.Restore = ownership.Unfinished
 	if w.First {
-		w.Ownership = &hold
-	} else if p.seen.ownership == nil || *p.seen.ownership != hold {
-		hold.Revision++
-		if err := w.Platform.SetOwnership(limited, w.ID, hold); err != nil {
+		w.Ownership = &ownership
+	} else if p.seen.ownership == nil || *p.seen.ownership != ownership {
+		ownership.Revision++
+		if err := w.Platform.SetOwnership(limited, w.ID, ownership); err != nil {
 			return nil, err
 		}
 	}
@@ -74,8 +74,8 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	}
 	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
 	defer cancelAfter()
-	if hold.Unfinished {
-		w.Ownership = &hold
+	if ownership.Unfinished {
+		w.Ownership = &ownership
 		if err := w.Finished(after); err != nil {
 			return nil, err
 		}
@@ -103,11 +103,11 @@ func (c *Cluster) Destroy(ctx context.Context, s *Observation, step func(format 
 		return nil
 	}
 	if s.unopened { // another apply may have opened the cluster to clients while the user confirmed
-		hold, err := s.at.Ownership(ctx, s.ID)
+		ownership, err := s.at.Ownership(ctx, s.ID)
 		if err != nil {
 			return err
 		}
-		s.ownership, s.unopened = hold, run.Unopened(ctx, s.at, s.ID, hold)
+		s.ownership, s.unopened = ownership, run.Unopened(ctx, s.at, s.ID, ownership)
 	}
 	if p := c.CheckDestroy(s); p != nil {
 		return p

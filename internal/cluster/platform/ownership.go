@@ -43,8 +43,8 @@ const rebuildSuffix = "_r"
 // RebuildOwnership returns the record that the given owner stores while it recreates its cluster. The record identifies any
 // part of the new cluster as belonging to an interrupted rebuild. It is not protected, because the cluster has no data yet.
 // The parameter was is the previous record, and may be nil.
-func RebuildOwnership(word string, was *Ownership) Ownership {
-	h := Ownership{OwnerID: word + rebuildSuffix, Unfinished: true, Revision: 1}
+func RebuildOwnership(ownerID string, was *Ownership) Ownership {
+	h := Ownership{OwnerID: ownerID + rebuildSuffix, Unfinished: true, Revision: 1}
 	if was != nil {
 		h.Revision = was.Revision + 1
 	}
@@ -52,13 +52,15 @@ func RebuildOwnership(word string, was *Ownership) Ownership {
 }
 
 // Rebuilding reports whether the given owner started to recreate the cluster and has not finished. h may be nil.
-func (h *Ownership) Rebuilding(word string) bool { return h != nil && h.OwnerID == word+rebuildSuffix }
+func (h *Ownership) Rebuilding(ownerID string) bool {
+	return h != nil && h.OwnerID == ownerID+rebuildSuffix
+}
 
 // IsRebuild is like Rebuilding for any owner.
 func (h *Ownership) IsRebuild() bool { return h != nil && strings.HasSuffix(h.OwnerID, rebuildSuffix) }
 
 // Foreign reports whether a state other than the given owner manages the cluster. h may be nil. An unfinished record
 // without an owner ID stands for leftovers that have no record, such as firewall rules, and belongs to no state.
-func (h *Ownership) Foreign(word string) bool {
-	return h != nil && h.OwnerID != word && !h.Rebuilding(word) && (h.OwnerID != "" || !h.Unfinished)
+func (h *Ownership) Foreign(ownerID string) bool {
+	return h != nil && h.OwnerID != ownerID && !h.Rebuilding(ownerID) && (h.OwnerID != "" || !h.Unfinished)
 }

@@ -15,23 +15,23 @@ import (
 )
 
 // Unopened reports whether there is positive evidence that a cluster has never accepted clients, so that deleting it loses
-// nothing. The parameter hold is the cluster's ownership record, and may be nil. The creation must be unfinished, and one of
+// nothing. The parameter ownership is the cluster's ownership record, and may be nil. The creation must be unfinished, and one of
 // these conditions must be true:
 //
 //   - The ownership record was never changed, and no server contradicts it. No machine has to respond for this.
 //   - Every server awaits its setup, and a majority confirms that.
 //   - Only resources without an owner remain, such as firewall rules, and the platform is certain that no data disk exists.
-func Unopened(ctx context.Context, p platform.Platform, id string, hold *platform.Ownership) bool {
-	if hold == nil || !hold.Unfinished {
+func Unopened(ctx context.Context, p platform.Platform, id string, ownership *platform.Ownership) bool {
+	if ownership == nil || !ownership.Unfinished {
 		return false
 	}
-	if hold.OwnerID == "" {
+	if ownership.OwnerID == "" {
 		loss, err := platform.LossOf(ctx, p, id)
 		return err == nil && loss != nil && len(loss.Clients) == 0
 	}
 	machines, err := p.Observe(ctx)
 	if err != nil {
-		return hold.Unopened()
+		return ownership.Unopened()
 	}
 	nodes := observe.Agents(ctx, p, slices.Sorted(maps.Keys(machines)))
 	maps.DeleteFunc(nodes, func(_ string, n observe.Node) bool { return n.Client() })
@@ -41,7 +41,7 @@ func Unopened(ctx context.Context, p platform.Platform, id string, hold *platfor
 			return false
 		}
 	}
-	if hold.Unopened() {
+	if ownership.Unopened() {
 		return true
 	}
 	if len(closed) == 0 || len(closed) < len(nodes) {
@@ -54,14 +54,14 @@ func Unopened(ctx context.Context, p platform.Platform, id string, hold *platfor
 // keepClosed checks whether the ownership record guarantees that the cluster is closed to clients. It withdraws that
 // guarantee if an agent is too old to keep the cluster closed. It must run before the first spec is sent.
 func (w *Apply) keepClosed(ctx context.Context) error {
-	hold, err := w.Platform.Ownership(ctx, w.ID)
+	ownership, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {
 		return err
 	}
-	if hold = cmp.Or(hold, w.Ownership); !hold.Unopened() {
+	if ownership = cmp.Or(ownership, w.Ownership); !ownership.Unopened() {
 		return nil
 	}
-	w.unopened = hold
+	w.unopened = ownership
 	for _, name := range w.Want.Names() {
 		st, err := w.status(ctx, w.Platform.Node(name).Agent())
 		if err != nil {
@@ -99,19 +99,19 @@ func (w *Apply) Finished(ctx context.Context) error {
 
 // Protect records whether an existing cluster is protected from deletion. It runs before the rest of an apply, so that
 // the protection can be disabled even if later steps fail. It does nothing if another state has adopted the cluster.
-func (w *Apply) Protect(ctx context.Context, word string, changed bool) error {
+func (w *Apply) Protect(ctx context.Context, ownerID string, changed bool) error {
 	was, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {
 		return err
 	}
 	switch {
-	case was == nil && word != "" && w.Want.Cloud != nil: // another tool has removed the ownership labels
-		was = &platform.Ownership{OwnerID: word}
+	case was == nil && ownerID != "" && w.Want.Cloud != nil: // another tool has removed the ownership labels
+		was = &platform.Ownership{OwnerID: ownerID}
 	case was == nil && !changed: // keep a cluster of the first release readable by that release
 		return nil
 	case was == nil:
-		was = &platform.Ownership{OwnerID: word}
-	case was.OwnerID != word, was.Protected == w.Want.Protected && !was.Unfinished:
+		was = &platform.Ownership{OwnerID: ownerID}
+	case was.OwnerID != ownerID, was.Protected == w.Want.Protected && !was.Unfinished:
 		return nil
 	}
 	next := *was

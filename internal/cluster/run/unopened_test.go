@@ -17,19 +17,19 @@ func TestUnopened(t *testing.T) {
 	first := &platform.Ownership{OwnerID: "w", Unfinished: true}
 	changed := &platform.Ownership{OwnerID: "w", Unfinished: true, Revision: 1}
 	for name, tc := range map[string]struct {
-		hold    *platform.Ownership
-		pending map[string]bool
-		want    bool
+		ownership *platform.Ownership
+		pending   map[string]bool
+		want      bool
 	}{
-		"the first hold":                     {hold: first, want: true},
-		"the first hold and a closed server": {hold: first, pending: map[string]bool{"a": true}, want: true},
-		"the first hold and an open server":  {hold: first, pending: map[string]bool{"a": true, "b": false}},
-		"a changed hold":                     {hold: changed},
-		"a changed hold and a silent server": {hold: changed, pending: map[string]bool{"a": true, "b": true}},
-		"closed servers without a majority":  {hold: changed, pending: map[string]bool{"a": true, "b": true, "c": true}},
-		"a finished creation":                {hold: &platform.Ownership{OwnerID: "w"}, pending: map[string]bool{"a": true}},
-		"no owner and no certain loss":       {hold: &platform.Ownership{Unfinished: true}},
-		"no hold":                            {},
+		"the first record":                     {ownership: first, want: true},
+		"the first record and a closed server": {ownership: first, pending: map[string]bool{"a": true}, want: true},
+		"the first record and an open server":  {ownership: first, pending: map[string]bool{"a": true, "b": false}},
+		"a changed record":                     {ownership: changed},
+		"a changed record and a silent server": {ownership: changed, pending: map[string]bool{"a": true, "b": true}},
+		"closed servers without a majority":    {ownership: changed, pending: map[string]bool{"a": true, "b": true, "c": true}},
+		"a finished creation":                  {ownership: &platform.Ownership{OwnerID: "w"}, pending: map[string]bool{"a": true}},
+		"no owner and no certain loss":         {ownership: &platform.Ownership{Unfinished: true}},
+		"no record":                            {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := &clustertest.Platform{Machines: clustertest.Machines(clustertest.ThreeNodes()), Agents: map[string]*clustertest.Agent{}}
@@ -38,7 +38,7 @@ func TestUnopened(t *testing.T) {
 				p.Agents[node] = &clustertest.Agent{State: agentapi.Status{Engine: engine}}
 			}
 			p.Serve(t)
-			if got := Unopened(t.Context(), p, "an id", tc.hold); got != tc.want {
+			if got := Unopened(t.Context(), p, "an id", tc.ownership); got != tc.want {
 				t.Errorf("got %t", got)
 			}
 		})

@@ -52,7 +52,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 
 // mayDelete reports whether this state owns the cluster and the cluster is unprotected. Otherwise it adds an error.
 func mayDelete(ctx context.Context, p platform.Platform, m *model.Cluster, where spec.Location, mine ownership, resp *resource.DeleteResponse) bool {
-	hold, err := p.Ownership(ctx, m.ID.ValueString())
+	recorded, err := p.Ownership(ctx, m.ID.ValueString())
 	var loss *platform.Loss
 	if err == nil && mine.Loss.complete() { // a disk may have been put back since the refresh
 		loss, err = platform.LossOf(ctx, p, m.ID.ValueString())
@@ -61,14 +61,14 @@ func mayDelete(ctx context.Context, p platform.Platform, m *model.Cluster, where
 	switch {
 	case err != nil:
 		refusal = notDestroyed(err)
-	case hold.Foreign(mine.OwnerID):
+	case recorded.Foreign(mine.OwnerID):
 		mine.Lost = true
 		mine.save(ctx, resp.Private, &resp.Diagnostics)
 		refusal = plan.AdoptedElsewhere(m.Name.ValueString(), where.String())
 		refusal.What = "The cluster is not destroyed"
 		refusal.Next = "Nothing was destroyed, and the next plan removes it from this state. If this apply was meant to replace the cluster, the new resource adopted the old cluster: with create_before_destroy it is created first, " +
 			"at the same location. Remove create_before_destroy, also from resources that depend on the cluster, and replace it again."
-	case protected(m.DeletionProtection.ValueBool() && !mine.Destroying, hold, loss):
+	case protected(m.DeletionProtection.ValueBool() && !mine.Destroying, recorded, loss):
 		refusal = plan.Protected(m.Name.ValueString())
 	default:
 		return true
@@ -85,8 +85,8 @@ func notDestroyed(err error) problem.Error {
 }
 
 // protected reports whether deletion protection forbids a destroy. inState is the protection in the Terraform state, and
-// hold is the cluster's ownership record, or nil if it does not exist. Only a total loss that the caller has just observed
+// recorded is the cluster's ownership record, or nil if it does not exist. Only a total loss that the caller has just observed
 // overrides the protection.
-func protected(inState bool, hold *platform.Ownership, loss *platform.Loss) bool {
-	return loss == nil && (inState || hold != nil && hold.Protected)
+func protected(inState bool, recorded *platform.Ownership, loss *platform.Loss) bool {
+	return loss == nil && (inState || recorded != nil && recorded.Protected)
 }

@@ -55,8 +55,8 @@ func remainsOf(ctx context.Context, p platform.Platform, id string) (remains, er
 	case !exists:
 		return remainsUnopened, nil
 	}
-	hold, err := p.Ownership(ctx, id)
-	if err != nil || !run.Unopened(ctx, p, id, hold) {
+	recorded, err := p.Ownership(ctx, id)
+	if err != nil || !run.Unopened(ctx, p, id, recorded) {
 		return remainsInUse, err
 	}
 	return remainsUnopened, nil
@@ -83,20 +83,20 @@ func creationError(ctx context.Context, w *run.Apply, cause error) (p problem.Er
 }
 
 // mayDeleteFailed reports whether the cluster of a failed creation may be destroyed. If it returns false and ds has no
-// error, the cluster is only removed from the state. The parameter word is this state's owner ID, which is empty when
+// error, the cluster is only removed from the state. ownerID is this state's owner ID, which is empty when
 // Terraform replaces the resource.
-func mayDeleteFailed(ctx context.Context, p platform.Platform, m *model.Cluster, word string, ds *diag.Diagnostics) bool {
+func mayDeleteFailed(ctx context.Context, p platform.Platform, m *model.Cluster, ownerID string, ds *diag.Diagnostics) bool {
 	left, err := remainsOf(ctx, p, m.ID.ValueString())
-	var hold *platform.Ownership
+	var recorded *platform.Ownership
 	if err == nil && left == remainsInUse {
-		hold, err = p.Ownership(ctx, m.ID.ValueString())
+		recorded, err = p.Ownership(ctx, m.ID.ValueString())
 	}
 	kept := problem.Error{What: "The cluster is not destroyed",
 		Why: fmt.Sprintf("the creation of %q in %s failed, but the cluster may have accepted clients since", m.Name.ValueString(), m.Location.ValueString())}
 	switch {
 	case err != nil:
 		ds.Append(diags.Error(notDestroyed(err)))
-	case left == remainsInUse && (word == "" || hold.Foreign(word)):
+	case left == remainsInUse && (ownerID == "" || recorded.Foreign(ownerID)):
 		kept.Next = "It is kept with its data for the resource that adopts or has adopted it."
 		ds.Append(diags.Warning(kept))
 	case left == remainsInUse:

@@ -97,15 +97,15 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	set("wal_failover", config.Failover{Mode: d.FailoverMode})
 	set("log", config.LogOf(d.Log))
 	set("server", config.Server{LeaveOnTerminate: d.ServerRules.LeaveOnTerminate, SkipLeaveOnInterrupt: !d.ServerRules.LeaveOnInterrupt, RejoinAfterLeave: d.ServerRules.RejoinAfterLeave})
-	hold, err := p.Ownership(ctx, f.id)
+	recorded, err := p.Ownership(ctx, f.id)
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(problem.From("The cluster cannot be imported", err, "Nothing was changed.")))
 		return
 	}
 	protected := f.Cloud == nil || f.Cloud.DeletionProtection // Compute Engine machines also record the protection
-	if hold != nil {
-		protected = hold.Protected
-		ownership{OwnerID: hold.OwnerID}.save(ctx, resp.Private, &resp.Diagnostics)
+	if recorded != nil {
+		protected = recorded.Protected
+		ownership{OwnerID: recorded.OwnerID}.save(ctx, resp.Private, &resp.Diagnostics)
 	}
 	set("deletion_protection", protected)
 	set("effective", types.MapValueMust(model.EffectiveType.ElemType, nil))

@@ -87,9 +87,9 @@ func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spe
 	}
 	if loss, _ := platform.LossOf(ctx, p, id); loss != nil { // after an error, the plan reports the refresh's error
 		mine.RefreshError, mine.Loss = nil, &totalLoss{Clients: loss.Clients}
-	} else if hold, _ := p.Ownership(ctx, id); hold.Rebuilding(mine.OwnerID) {
+	} else if recorded, _ := p.Ownership(ctx, id); recorded.Rebuilding(mine.OwnerID) {
 		mine.RefreshError, mine.Loss = nil, &totalLoss{Resumes: true}
-	} else if hold != nil {
+	} else if recorded != nil {
 		mine.RefreshError = nil
 	}
 }

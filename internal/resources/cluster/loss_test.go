@@ -34,19 +34,19 @@ func TestBootDisksLost(t *testing.T) {
 
 func TestProtected(t *testing.T) {
 	for name, tc := range map[string]struct {
-		inState bool
-		hold    *platform.Ownership
-		loss    *platform.Loss
-		want    bool
+		inState  bool
+		recorded *platform.Ownership
+		loss     *platform.Loss
+		want     bool
 	}{
-		"not protected":                    {hold: &platform.Ownership{}},
-		"protected by another state":       {hold: &platform.Ownership{Protected: true}, want: true},
-		"all data is lost":                 {inState: true, hold: &platform.Ownership{Protected: true}, loss: &platform.Loss{}},
-		"a disk is back":                   {inState: true, hold: &platform.Ownership{Protected: true}, want: true},
-		"a disk is back, without a hold":   {inState: true, want: true},
-		"a disk is back, with an old hold": {inState: true, hold: &platform.Ownership{}, want: true},
+		"not protected":                      {recorded: &platform.Ownership{}},
+		"protected by another state":         {recorded: &platform.Ownership{Protected: true}, want: true},
+		"all data is lost":                   {inState: true, recorded: &platform.Ownership{Protected: true}, loss: &platform.Loss{}},
+		"a disk is back":                     {inState: true, recorded: &platform.Ownership{Protected: true}, want: true},
+		"a disk is back, without a record":   {inState: true, want: true},
+		"a disk is back, with an old record": {inState: true, recorded: &platform.Ownership{}, want: true},
 	} {
-		if got := protected(tc.inState, tc.hold, tc.loss); got != tc.want {
+		if got := protected(tc.inState, tc.recorded, tc.loss); got != tc.want {
 			t.Errorf("%s: %t, want %t", name, got, tc.want)
 		}
 	}

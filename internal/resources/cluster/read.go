@@ -60,7 +60,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 			return
 		}
 		store(ctx, resp.Private, unrepairableKey, []string{}, &resp.Diagnostics)
-		mine.RefreshError = &unseen // the plan reports it, and is not empty
+		mine.RefreshError = &unseen // the plan then reports this error and shows a change
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
 		return
 	case !ok && id == m.ID.ValueString():
@@ -83,27 +83,27 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 			Next: "Specify the correct location, or adopt this cluster: terraform state rm, then terraform import with '" + d.Location.String() + "'."}))
 		return
 	}
-	hold, err := p.Ownership(ctx, id)
+	recorded, err := p.Ownership(ctx, id)
 	switch {
 	case err != nil:
 		resp.Diagnostics.Append(diags.Warning(problem.From("The cluster's deletion protection could not be read", err, "The last known state is shown.")))
-	case hold.Rebuilding(mine.OwnerID):
+	case recorded.Rebuilding(mine.OwnerID):
 		mine.Loss = &totalLoss{Resumes: true}
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
 		return
-	case hold.Foreign(mine.OwnerID) && mine.Lost:
+	case recorded.Foreign(mine.OwnerID) && mine.Lost:
 		p := plan.AdoptedElsewhere(name, d.Location.String())
 		p.Next = "It is not modified, and is removed from this state."
 		resp.Diagnostics.Append(diags.Warning(p))
 		resp.State.RemoveResource(ctx)
 		return
-	case hold.Foreign(mine.OwnerID):
+	case recorded.Foreign(mine.OwnerID):
 		p := plan.AdoptedElsewhere(name, d.Location.String())
 		p.Next = "Two states that manage one cluster undo each other's changes. Remove it from the state that should not manage it: terraform state rm."
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
-	if hold != nil && hold.OwnerID == mine.OwnerID {
-		m.DeletionProtection = types.BoolValue(hold.Protected)
+	if recorded != nil && recorded.OwnerID == mine.OwnerID {
+		m.DeletionProtection = types.BoolValue(recorded.Protected)
 	}
 	v := r.refresh(ctx, p, &m, d, resp.Private, &resp.Diagnostics)
 	if mine.Restore = mine.Restore || len(v.seen.Nodes.AwaitingSetup()) > 0; mine.Restore {
@@ -127,6 +127,6 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 // unfinished reports whether the creation of a cluster was interrupted. A killed apply does not write the state, so the
 // state may still describe the cluster that the apply was replacing.
 func unfinished(ctx context.Context, p platform.Platform, id string) bool {
-	hold, err := p.Ownership(ctx, id)
-	return err == nil && hold != nil && hold.Unfinished
+	recorded, err := p.Ownership(ctx, id)
+	return err == nil && recorded != nil && recorded.Unfinished
 }

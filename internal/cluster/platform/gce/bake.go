@@ -164,7 +164,7 @@ func (b *Builder) Bake(ctx context.Context, r ImageSpec, with BuildInputs, progr
 	if err := b.sweep(ctx, r.Name, with.Machine.Zone, progress); err != nil {
 		return Image{}, err
 	}
-	hold := b.newID()
+	ownerID := b.newID()
 	if there != nil {
 		progress("image " + there.Name + " already exists")
 		err := b.retryConflicts(ctx, func() error {
@@ -172,7 +172,7 @@ func (b *Builder) Bake(ctx context.Context, r ImageSpec, with BuildInputs, progr
 			if err != nil {
 				return err
 			}
-			return compute.WithAdvice("adopt image "+is.Name+"", b.client.LabelImage(ctx, is, r.LabelsFor(hold)))
+			return compute.WithAdvice("adopt image "+is.Name+"", b.client.LabelImage(ctx, is, r.LabelsFor(ownerID)))
 		})
 		if err != nil {
 			return Image{}, err
@@ -184,7 +184,7 @@ func (b *Builder) Bake(ctx context.Context, r ImageSpec, with BuildInputs, progr
 		return Image{}, compute.WithAdvice("image "+r.Source, err)
 	}
 	machine := b.machine(cfg, r)
-	err = b.build(ctx, cfg, r, machine, with, model.PathOf(source.GetSelfLink(), b.place.Project), hold, progress)
+	err = b.build(ctx, cfg, r, machine, with, model.PathOf(source.GetSelfLink(), b.place.Project), ownerID, progress)
 	if b.killed && ctx.Err() != nil {
 		return Image{}, errors.Join(err, context.Cause(ctx))
 	}
@@ -223,7 +223,7 @@ func (b *Builder) machine(cfg Config, r ImageSpec) model.Instance {
 }
 
 // build creates and provisions the build machine, and creates the image from its boot disk.
-func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m model.Instance, in BuildInputs, source, hold string, progress func(string)) error {
+func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m model.Instance, in BuildInputs, source, ownerID string, progress func(string)) error {
 	if project, err := b.client.GetProject(ctx); err == nil && cfg.OverridesOSLogin(compute.EnablesOSLogin(project)) {
 		progress("machine " + m.Name + " disables the project's OS Login; set os_login to use it")
 	}
@@ -256,7 +256,7 @@ func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m model.In
 	}
 	progress("creating image " + r.Image())
 	// The boot disk has the same name as the machine.
-	if err := b.client.InsertImage(ctx, r, m.Zone, m.Name, hold, compute.ImageDescription(source, binary)); err != nil {
+	if err := b.client.InsertImage(ctx, r, m.Zone, m.Name, ownerID, compute.ImageDescription(source, binary)); err != nil {
 		return compute.WithAdvice("create image "+r.Image(), err)
 	}
 	return nil
@@ -402,7 +402,7 @@ func (b *Builder) change(ctx context.Context, r ImageSpec, progress func(string)
 
 // Delete deletes an image if it still has the given build name and owner ID. It does nothing if the image does not
 // exist or another resource has adopted it. Disks that were created from the image are not affected.
-func (b *Builder) Delete(ctx context.Context, recipe, image, hold string, progress func(string)) error {
+func (b *Builder) Delete(ctx context.Context, recipe, image, ownerID string, progress func(string)) error {
 	i, err := b.client.FindImage(ctx, image)
 	if err != nil {
 		return compute.WithAdvice("image "+image, err)
@@ -410,7 +410,7 @@ func (b *Builder) Delete(ctx context.Context, recipe, image, hold string, progre
 	if i == nil {
 		return nil
 	}
-	if i.SpecName != recipe || i.OwnerID != hold {
+	if i.SpecName != recipe || i.OwnerID != ownerID {
 		progress("image " + image + " is kept: another resource has adopted it")
 		return nil
 	}

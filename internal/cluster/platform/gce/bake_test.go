@@ -121,11 +121,11 @@ func TestBake(t *testing.T) {
 		t.Fatalf("adoption: got %+v, %v, want a new owner ID", second, err)
 	}
 	for _, tc := range []struct {
-		hold string
-		want int
+		ownerID string
+		want    int
 	}{{first.OwnerID, 1}, {second.OwnerID, 0}, {second.OwnerID, 0}} {
-		if err := b.Delete(t.Context(), "base", first.Name, tc.hold, func(string) {}); err != nil || len(c.images()) != tc.want {
-			t.Errorf("deleted with %s: %v, %v", tc.hold, err, c.images())
+		if err := b.Delete(t.Context(), "base", first.Name, tc.ownerID, func(string) {}); err != nil || len(c.images()) != tc.want {
+			t.Errorf("deleted with %s: %v, %v", tc.ownerID, err, c.images())
 		}
 	}
 }

@@ -28,8 +28,8 @@ import (
 )
 
 const (
-	testWord   = "word"
-	testBackup = "gs://backups/orders"
+	testOwnerID = "word"
+	testBackup  = "gs://backups/orders"
 )
 
 // deployment is a protected cluster in an emulated project. Its agents report that no engine runs, so that only the project
@@ -61,7 +61,7 @@ func deploy(t *testing.T, project emulator.Config, released bool, servers []stri
 		maps.DeleteFunc(c.Nodes, func(name string, _ Node) bool { return !slices.Contains(servers, name) })
 	}}, changes...)
 	p, cl := d.platform(), d.want.Platform(modeltest.ClusterID, "", nil)
-	cl.Ownership = &platform.Ownership{OwnerID: testWord, Protected: true, Revision: 1}
+	cl.Ownership = &platform.Ownership{OwnerID: testOwnerID, Protected: true, Revision: 1}
 	if released {
 		want := p.cfg.Want(cl, p.cfg.NetworkPath())
 		for i := range want.Nodes {
@@ -101,7 +101,7 @@ func (d *deployment) cluster() platform.Cluster {
 func (d *deployment) rebuild(p *Platform, from string) error {
 	w := &run.Apply{Platform: untilEnsure{p}, ID: modeltest.ClusterID, Want: d.want, Step: func(string, ...any) {}}
 	w.Want.RestoreFrom = from
-	return w.Rebuild(d.t.Context(), testWord)
+	return w.Rebuild(d.t.Context(), testOwnerID)
 }
 
 var errProvided = errors.New("the machines and disks are provided")
@@ -132,7 +132,7 @@ func (d *deployment) apply(what string, restore bool) (planned []string, err err
 			d.t.Errorf("%s: the cluster was rebuilt", what)
 		}
 	}
-	protectErr := (&run.Apply{Platform: p, ID: modeltest.ClusterID, Want: d.want}).Protect(ctx, testWord, false)
+	protectErr := (&run.Apply{Platform: p, ID: modeltest.ClusterID, Want: d.want}).Protect(ctx, testOwnerID, false)
 	_, ensureErr := ensureAll(ctx, p, cl, nil)
 	return pending.Lines(), errors.Join(planErr, protectErr, ensureErr, p.Clean(ctx, cl, nil))
 }
@@ -242,8 +242,8 @@ func TestEvidenceSweep(t *testing.T) {
 					}
 					now := d.labels()
 					for r, labels := range now { // a restored ownership label starts with a new revision, so ignore the revision
-						if h := model.ParseOwnership(labels[model.LabelHold]); h != nil && h.OwnerID == testWord && h.Protected {
-							labels[model.LabelHold] = intact[r][model.LabelHold]
+						if h := model.ParseOwnership(labels[model.LabelOwnership]); h != nil && h.OwnerID == testOwnerID && h.Protected {
+							labels[model.LabelOwnership] = intact[r][model.LabelOwnership]
 						}
 					}
 					if diff := cmp.Diff(intact, now); diff != "" {
@@ -254,7 +254,7 @@ func TestEvidenceSweep(t *testing.T) {
 			for _, r := range resources {
 				for _, key := range sortedKeys(intact[r]) {
 					what := r + " without " + key
-					only := key == model.LabelHold && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the ownership label
+					only := key == model.LabelOwnership && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the ownership label
 					try(what, true, func() { d.relabel(func(l map[string]string) { delete(l, key) }, r) }, repaired(what, !only))
 				}
 				try(r+" relabelled", false, func() { d.relabel(replaceLabels, r) }, repaired(r+" relabelled", true))
@@ -418,11 +418,11 @@ func TestUnprotectWithoutLabels(t *testing.T) {
 	d := deploy(t, emulator.Config{}, false, []string{"a"})
 	d.relabel(replaceLabels, sortedKeys(d.labels())...)
 	p := d.unconfigured()
-	if err := (&run.Apply{Platform: p, ID: modeltest.ClusterID}).Protect(t.Context(), testWord, true); err != nil {
+	if err := (&run.Apply{Platform: p, ID: modeltest.ClusterID}).Protect(t.Context(), testOwnerID, true); err != nil {
 		t.Fatal(err)
 	}
-	if hold, err := p.Ownership(t.Context(), modeltest.ClusterID); err != nil || hold == nil || hold.Foreign(testWord) || hold.Protected {
-		t.Errorf("the hold is %+v: %v", hold, err)
+	if ownership, err := p.Ownership(t.Context(), modeltest.ClusterID); err != nil || ownership == nil || ownership.Foreign(testOwnerID) || ownership.Protected {
+		t.Errorf("the ownership record is %+v: %v", ownership, err)
 	}
 }
 

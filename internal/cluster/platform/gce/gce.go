@@ -438,7 +438,7 @@ func (p *Platform) Ownership(ctx context.Context, id string) (*platform.Ownershi
 // SetOwnership implements platform.Platform.
 func (p *Platform) SetOwnership(ctx context.Context, id string, h platform.Ownership) error {
 	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
-		return model.LabelAllDisks(have.Of(id), model.LabelHold, model.OwnershipLabel(&h)), nil
+		return model.LabelAllDisks(have.Of(id), model.LabelOwnership, model.OwnershipLabel(&h)), nil
 	})
 	return err
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// TestHold checks that ownership is stored in a disk label, which later applies neither remove nor report as drift.
-func TestHold(t *testing.T) {
+// TestOwnership checks that ownership is stored in a disk label, which later applies neither remove nor report as drift.
+func TestOwnership(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	p, cl := c.open(), modeltest.Cluster()
-	hold := func() *platform.Ownership {
+	ownership := func() *platform.Ownership {
 		t.Helper()
 		h, err := p.Ownership(t.Context(), cl.ID)
 		if err != nil {
@@ -26,7 +26,7 @@ func TestHold(t *testing.T) {
 		return h
 	}
 	c.ensure(p, cl)
-	if h := hold(); h != nil {
+	if h := ownership(); h != nil {
 		t.Errorf("cluster created without ownership: got %v, want nil", h)
 	}
 	for _, want := range []platform.Ownership{{OwnerID: "w", Protected: true, Unfinished: true, Revision: 1}, {OwnerID: "w2", Revision: 2}} {
@@ -34,7 +34,7 @@ func TestHold(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.ensure(p, cl)
-		if d := cmp.Diff(&want, hold()); d != "" {
+		if d := cmp.Diff(&want, ownership()); d != "" {
 			t.Errorf("(-want +got): %s", d)
 		}
 		if todo, err := p.Pending(t.Context(), cl); len(todo) > 0 || err != nil {
@@ -46,7 +46,7 @@ func TestHold(t *testing.T) {
 	}
 	cl.Ownership = &platform.Ownership{OwnerID: "w3", Unfinished: true, Revision: 1}
 	c.ensure(p, cl)
-	if d := cmp.Diff(cl.Ownership, hold()); d != "" {
+	if d := cmp.Diff(cl.Ownership, ownership()); d != "" {
 		t.Errorf("new cluster (-want +got): %s", d)
 	}
 }

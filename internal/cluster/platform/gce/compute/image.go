@@ -64,9 +64,9 @@ func (c *Client) FindImage(ctx context.Context, name string) (*model.Image, erro
 	return new(ImageOf(row)), nil
 }
 
-// InsertImage creates the image of r from a disk. hold is its owner ID.
-func (c *Client) InsertImage(ctx context.Context, r model.ImageSpec, zone, disk, hold, description string) error {
-	row := &computepb.Image{Name: new(r.Image()), SourceDisk: new(c.zonal(zone, "disks", disk)), Labels: r.LabelsFor(hold), Description: &description}
+// InsertImage creates the image of r from a disk. The image is labeled with ownerID.
+func (c *Client) InsertImage(ctx context.Context, r model.ImageSpec, zone, disk, ownerID, description string) error {
+	row := &computepb.Image{Name: new(r.Image()), SourceDisk: new(c.zonal(zone, "disks", disk)), Labels: r.LabelsFor(ownerID), Description: &description}
 	if r.Family != "" {
 		row.Family = &r.Family
 	}

@@ -193,7 +193,7 @@ func (c *candidate) uses(d *candidate) bool {
 func (c *candidate) completed(cluster string, all []*candidate) (labels, stored map[string]string) {
 	labels = With(c.labels, LabelCluster, c.id, LabelName, cluster, LabelNode, c.Node, LabelDisk, c.Role)
 	var siblings []*candidate
-	var hold string
+	var newest string
 	for _, other := range all {
 		if other.id != c.id {
 			continue
@@ -201,8 +201,8 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 		if other.Node == c.Node {
 			siblings = append(siblings, other)
 		}
-		if h := ParseOwnership(other.labels[LabelHold]); h != nil && (hold == "" || h.Revision > ParseOwnership(hold).Revision) {
-			hold = other.labels[LabelHold]
+		if h := ParseOwnership(other.labels[LabelOwnership]); h != nil && (newest == "" || h.Revision > ParseOwnership(newest).Revision) {
+			newest = other.labels[LabelOwnership]
 		}
 	}
 	if c.machine != nil && labels[LabelData] == "" && onLocalSSD(*c.machine, siblings) {
@@ -212,8 +212,8 @@ func (c *candidate) completed(cluster string, all []*candidate) (labels, stored 
 		labels[LabelStores] = strconv.Itoa(storesAmong(siblings))
 	}
 	// An ownership label that is marked unfinished is evidence that the cluster has no data, so it is never copied.
-	if c.disk != nil && c.Role != BootRole && labels[LabelHold] == "" && hold != "" && !ParseOwnership(hold).Unfinished {
-		labels = With(labels, LabelHold, hold)
+	if c.disk != nil && c.Role != BootRole && labels[LabelOwnership] == "" && newest != "" && !ParseOwnership(newest).Unfinished {
+		labels = With(labels, LabelOwnership, newest)
 	}
 	if maps.Equal(labels, c.labels) {
 		return labels, nil

@@ -108,6 +108,6 @@ type Image struct {
 func (i Image) BuiltAs(recipe string) bool { return i.SpecName == recipe && i.OwnerID != "" }
 
 // LabelsFor returns the image's labels for the given owner ID.
-func (r ImageSpec) LabelsFor(hold string) map[string]string {
-	return With(r.Labels, LabelImage, r.Name, LabelBake, hold)
+func (r ImageSpec) LabelsFor(ownerID string) map[string]string {
+	return With(r.Labels, LabelImage, r.Name, LabelBake, ownerID)
 }

@@ -30,8 +30,8 @@ const (
 	// LabelState is "destroying" on disks once a destroy has started. On the first disk of a new node it is "unstarted"
 	// until the node has a machine. Nothing is installed on the machine before that label is removed.
 	LabelState = "holdfast-state"
-	// LabelHold records the cluster's ownership on disks; see OwnershipLabel.
-	LabelHold = "holdfast-hold"
+	// LabelOwnership records the cluster's ownership on disks; see OwnershipLabel.
+	LabelOwnership = "holdfast-hold"
 
 	Destroying = "destroying"
 	Unstarted  = "unstarted"
@@ -165,7 +165,7 @@ func (o Observed) Ownership() *platform.Ownership {
 	}
 	var h *platform.Ownership
 	for _, d := range o.Disks {
-		h = h.Newer(ParseOwnership(d.Labels[LabelHold]))
+		h = h.Newer(ParseOwnership(d.Labels[LabelOwnership]))
 	}
 	return h
 }
@@ -178,8 +178,8 @@ func (o Observed) withOwnership(disks []Disk) []Disk {
 	}
 	label, out := OwnershipLabel(o.Ownership()), slices.Clone(disks)
 	for i, d := range out {
-		if d.Labels[LabelHold] == "" {
-			out[i].Labels = With(d.Labels, LabelHold, label)
+		if d.Labels[LabelOwnership] == "" {
+			out[i].Labels = With(d.Labels, LabelOwnership, label)
 		}
 	}
 	return out

@@ -192,8 +192,8 @@ func planDisks(want WantedNode, machine *Instance, disks map[string]Disk, addres
 			out = append(out, Action{Do: CreateDisk, Name: w.Name, Why: why, Disk: w})
 			continue
 		}
-		if w.Labels = With(w.Labels, LabelHold, d.Labels[LabelHold]); d.Labels[LabelHold] == "" {
-			delete(w.Labels, LabelHold) // an existing disk keeps its ownership label as it is
+		if w.Labels = With(w.Labels, LabelOwnership, d.Labels[LabelOwnership]); d.Labels[LabelOwnership] == "" {
+			delete(w.Labels, LabelOwnership) // an existing disk keeps its ownership label as it is
 		}
 		w.Fingerprint = d.Fingerprint
 		grows := w.SizeGB > d.SizeGB

@@ -234,7 +234,7 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 	out := WantedNode{Name: name, ChoosesKeys: c.BlockProjectKeys != nil}
 	from := Origin{ID: p.ID, Cluster: c.Cluster, Node: name, Zone: n.Zone, BlocksKeys: true}
 	add := func(role string, kind DiskKind, size int64) {
-		out.Disks = append(out.Disks, Disk{Name: DiskName(c.Cluster, name, role), Zone: n.Zone, Origin: from, Kind: kind, SizeGB: gigabytes(size), Labels: With(labels, LabelDisk, role, LabelHold, OwnershipLabel(p.Ownership))})
+		out.Disks = append(out.Disks, Disk{Name: DiskName(c.Cluster, name, role), Zone: n.Zone, Origin: from, Kind: kind, SizeGB: gigabytes(size), Labels: With(labels, LabelDisk, role, LabelOwnership, OwnershipLabel(p.Ownership))})
 	}
 	ask := 0
 	if n.Local() {
