@@ -149,7 +149,7 @@ func (c *Client) deleteACL(ctx context.Context, path, id string) error {
 	}
 	_, _, _, err := c.call(ctx, request{method: http.MethodDelete, path: "/v1/acl/" + path + id, idempotent: true})
 	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusNotFound && strings.HasSuffix(strings.TrimSpace(refused.Body), " to delete") {
-		return nil // Consul's text: any other 404 is for an unknown route, or for a name instead of an ID
+		return nil // Consul's text for a missing object; any other 404 means an unknown route, or a name in place of an ID
 	}
 	return err
 }

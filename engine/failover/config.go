@@ -75,8 +75,8 @@ type Config struct {
 	// JournalFileSize is the size of one journal file, and JournalBudget the total size of this log's files, in bytes.
 	JournalFileSize int64
 	JournalBudget   int64
-	// MemoryBudget, if positive, is how many bytes of entries that the primary lacks are held in memory. Older ones are
-	// read back from the journal, which may then exceed JournalBudget by the headroom of its Side.
+	// MemoryBudget, if positive, limits the bytes of memory for entries that the primary does not have yet. Older entries
+	// are read back from the journal, which may then exceed JournalBudget by the headroom of its Side.
 	MemoryBudget int64
 	// CompactionPiece is how many entries the first compaction call removes from the primary. The default is 512. Later
 	// calls adapt it to take a few milliseconds, because each call delays the next operation.

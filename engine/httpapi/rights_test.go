@@ -155,8 +155,8 @@ func everything(access, acl string) string {
 // TestRights calls every route and method with each kind of token: none (n), read everything (r), write everything
 // except ACLs (w), and management (m). Unknown and expired tokens (?) must be rejected except on public routes.
 //
-// may lists the tokens that are allowed. If sees is set, may instead lists the tokens whose response contains that
-// text.
+// The field "may" lists the tokens that are allowed. If the field "sees" is set, "may" instead lists the tokens whose
+// response contains that text.
 func TestRights(t *testing.T) {
 	const (
 		register = `{"Node":"db1","Address":"1.2.3.4","Service":{"Service":"web","ID":"web1"},"Check":{"CheckID":"c1","ServiceID":"web1","Status":"passing"}}`

@@ -107,7 +107,8 @@ func poolOf(certs []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// hasExternalIssuer reports whether a leaf has to be verified against, and identified by the rules of, an external CA.
+// hasExternalIssuer reports whether a leaf counts as issued by an external CA. Such a leaf is verified against that CA, and
+// its identity follows the rules of Scope.
 func hasExternalIssuer(leaf *x509.Certificate, cas []*x509.Certificate) bool {
 	return slices.ContainsFunc(cas, isExternal) && Issuer(leaf, slices.DeleteFunc(slices.Clone(cas), isExternal)) == nil
 }

@@ -178,7 +178,7 @@ func TestStoreOfEarlierBootstrap(t *testing.T) {
 	})
 }
 
-// A recovery waits for all listed servers, and is canceled when a server returns that it would abandon.
+// A recovery waits for all listed servers, and is canceled if a server that it would abandon comes back.
 func TestRecoveryIsCanceled(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -76,7 +76,7 @@ func TestAllDataDisksStall(t *testing.T) {
 		}
 		write(time.Second)
 		c.Isolate(lagging, true)
-		const lag = 45 * time.Second // too short to need a snapshot, which a Disk would not delay
+		const lag = 45 * time.Second // short enough to catch up from the log; a stalled Disk would not delay a snapshot
 		write(lag)
 		c.Isolate(lagging, false)
 		write(*stallTime - lag)

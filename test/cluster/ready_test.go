@@ -27,9 +27,9 @@ import (
 // Once a fault has lasted this long, a server or client node that reports ready must be able to write.
 const serverBound, clientBound = 10 * time.Second, 15 * time.Second
 
-// A site is the servers a, b and c and the client node g on separate machines, with TLS, default-deny ACLs and the default
-// timing. a leads, and g sends its requests to a, so it must leave a leader that fails. The client node's name determines
-// its order of preference: with the servers' addresses in virtual time, that of g is a, b, c.
+// A site consists of the servers a, b and c and the client node g on separate machines, with TLS, default-deny ACLs and the
+// default timing. Server a is the leader and receives g's requests, so g must switch servers if the leader fails. A client
+// node's name determines which servers it prefers: with the addresses of virtual time, the name g gives the order a, b, c.
 type site struct {
 	*Cluster
 	cluster atomic.Pointer[Cluster] // equal to Cluster, for nodes that dial before New returns

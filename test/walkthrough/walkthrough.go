@@ -40,7 +40,7 @@ type Interval struct{ From, To time.Time }
 func (i Interval) Length() time.Duration { return i.To.Sub(i.From) }
 
 // intervals parses a script's output into stalls, using the dates that it printed. An "Unstalling" line without a
-// preceding date gets the time end.
+// preceding date is dated with the parameter end.
 func intervals(out string, end time.Time) ([]Interval, error) {
 	var all []Interval
 	var at time.Time

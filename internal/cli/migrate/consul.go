@@ -58,7 +58,8 @@ func (c *consul) Describe(ctx context.Context) (Info, error) {
 	}, nil
 }
 
-// notes describes the data of features that Holdfast lacks. Versions and editions without a feature return an error.
+// notes describes the data of features that Holdfast lacks. It ignores errors, because Consul versions and editions
+// that lack a feature respond with one.
 func (c *consul) notes(ctx context.Context) (notes []string) {
 	list := func(path string) (all []struct{ Name string }) {
 		_, _ = c.get(ctx, path, &all)

@@ -90,7 +90,7 @@ func TestWayBackLosesNothing(t *testing.T) {
 			fallthrough
 		case 1:
 			consul = randomObjects(rng, consul, later)
-		default: // a release without receipts has migrated, and the operator consents
+		default: // the release that ran the first migration wrote no receipt, and the operator consents
 			h = history{toConsul: true, waived: true}
 		}
 

@@ -79,7 +79,7 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 		return fmt.Errorf("node %s: %w", name, err)
 	}
 	if spec.TLS != nil && st.PKI == nil && st.Engine.State == agentapi.EngineFailed {
-		return nil // recoverCA sends specs before certificates, and no engine starts without one
+		return nil // the engine cannot start yet: recoverCA sends the specs before the certificates
 	}
 	// While the agent is converging, a missing engine does not count as failed.
 	if s := st.Engine.State; s == agentapi.EngineStopped || s == agentapi.EngineFailed && st.Converging == nil {

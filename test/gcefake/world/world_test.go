@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/world"
 )
 
-// hostDir is the variable that names the directory that TestMountPropagation shares with the inside.
+// hostDir is the variable that passes TestMountPropagation's directory to the process inside the world's namespace.
 const hostDir = "HOLDFAST_TEST_WORLD_DIR"
 
 func TestMain(m *testing.M) {
@@ -46,8 +46,8 @@ func inside(dir string) error {
 	return w.Close()
 }
 
-// TestMountPropagation checks that a file system that the host unmounts is released inside too, and that mounts
-// of the inside do not appear on the host. The directory is a shared mount, as all mounts are under systemd.
+// TestMountPropagation checks that a file system that the host unmounts is released in the namespace too, and that
+// mounts in the namespace do not appear on the host. The directory is a shared mount, as all mounts are under systemd.
 func TestMountPropagation(t *testing.T) {
 	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
 		t.Skip("requires root and ip")

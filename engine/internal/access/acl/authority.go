@@ -269,7 +269,7 @@ func nodePolicy(name string) api.ACLPolicy {
 
 func policy(access string) map[string]string { return map[string]string{"policy": access} }
 
-// Aliases keep the names of policies, the names of roles and the hashes of secrets apart.
+// Policy names, role names and the hashes of secrets are all stored as aliases. Prefixes keep them from colliding.
 
 // PolicyAlias returns the kv.Object.Alias of a policy.
 func PolicyAlias(name string) string { return "policy " + name }

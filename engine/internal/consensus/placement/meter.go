@@ -74,7 +74,7 @@ func (m *Meter) Measure(now time.Time, others []string) Measurement {
 	return out
 }
 
-// lower returns the lower of two latencies, of which 0 is unknown.
+// lower returns the lower of two latencies. It ignores a latency of 0, which means unknown.
 func lower(a, b time.Duration) time.Duration {
 	if a == 0 || b != 0 && b < a {
 		return b

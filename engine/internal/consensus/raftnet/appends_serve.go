@@ -98,7 +98,8 @@ func (in *inbox) fill(ctx context.Context, c *appendConn, observe func(raft.RPC)
 	}
 }
 
-// next waits for an append, and merges the waiting ones that continue it. After the last one, the batch has no request.
+// next waits for an append, and merges the waiting ones that continue it. Once the queue is closed and empty, it
+// returns a batch without a request.
 func (in *inbox) next() batch {
 	req := in.head
 	if in.head = nil; req == nil {

@@ -46,8 +46,8 @@ func (r *Replica) Uncommitted() (wait time.Duration, lacking []raft.Server) {
 	return time.Since(w.since), lacking
 }
 
-// uncommittedLimit is how long a leader may commit nothing. It is longer than the switch to a tunnel, and than a commit
-// on disks that need a second per flush.
+// uncommittedLimit is how long a leader may commit nothing. It allows enough time both for switching to a tunnel and
+// for a commit on disks that need a second per flush.
 func (r *Replica) uncommittedLimit() time.Duration {
 	return 5 * max(time.Second, r.opts.Timing.ElectionTimeout)
 }

@@ -43,8 +43,8 @@ func onlyDenied(err error) error {
 // ErrModeChanged ends the wait of a request that must be authorized again.
 var ErrModeChanged = errors.New("the ACL settings changed")
 
-// AfterRevocation calls revoke once the token of a request is deleted or has expired, and with ErrModeChanged once its
-// rules are evaluated under other settings.
+// AfterRevocation calls revoke once the token of a request is deleted or has expired. It also calls revoke, with
+// ErrModeChanged, if the settings that determine how the token's rules are evaluated change.
 func (g *Guard) AfterRevocation(ctx context.Context, revoke func(error)) (stop func()) {
 	c, _ := ctx.Value(callerKey{}).(*caller)
 	if c == nil || c.secret == "" && c.decided.Load() == nil {

@@ -191,7 +191,8 @@ type SetupGate interface {
 var errOwnerOnly = fmt.Errorf("%w: the node's owner token is required while the cluster's setup is pending", acl.ErrDenied)
 
 // AdmitDuringSetup refuses everything but status and administration while the setup is pending. ACLs are not enabled yet,
-// so changes require the owner token. Not even the owner may write data: the restore would find keys, and replace none.
+// so changes require the owner token. Not even the owner may write data, because the initial restore does not replace
+// existing keys.
 func (g *Guard) AdmitDuringSetup(r *http.Request, traits trait.Set) error {
 	switch read := r.Method == http.MethodGet; {
 	case read && traits.Has(trait.SetupReads):

@@ -251,7 +251,7 @@ func (e *Endpoints) updateQuery(w http.ResponseWriter, r *http.Request, p *reque
 		if err := e.storeQuery(r, p, &next, was.ModifyIndex); !errors.Is(err, request.ErrChanged) {
 			return err
 		}
-		if relay.Retried(r.Context()) { // only the first write is deduplicated, and an earlier attempt may have made a second
+		if relay.Retried(r.Context()) { // only a request's first write is deduplicated, and an earlier attempt may have succeeded with a later write
 			relay.SetFinal(r.Context(), false)
 			break
 		}
@@ -293,7 +293,8 @@ func (e *Endpoints) deleteQuery(r *http.Request, p *request.Params) error {
 	return err
 }
 
-// storeQuery writes a definition if the stored one still has ModifyIndex was. For a new query, was is 0.
+// storeQuery writes a definition if the stored query's ModifyIndex still equals the parameter was, which is 0 for a new
+// query.
 func (e *Endpoints) storeQuery(r *http.Request, p *request.Params, q *api.PreparedQuery, was uint64) error {
 	if err := prepared.Check(q); err != nil {
 		return queryError(err)

@@ -15,7 +15,7 @@ import (
 )
 
 // delays tracks a partition's lock delays. From level 6 on the state machine enforces them, and
-// timers expires them. Delays that started below level 6 exist only in each server's memory, and
+// delayTimers expires them. Delays that started below level 6 exist only in each server's memory, and
 // the leader enforces them before a command enters the log (screenLocks).
 type delays struct {
 	state  *kv.StateMachine
@@ -95,7 +95,7 @@ func (d *delays) screenLocks(body []byte, leads func() bool) ([]byte, *kv.Result
 		if !d.delayedLocked(cmd.Key) && (replicated || !d.contended(&cmd)) {
 			return body, nil, nil
 		}
-		// A release without a session fails like a refused acquire, on every version. It
+		// Replace the acquire with an unlock that has no session, which on every version fails like a refused acquire. It
 		// keeps the ID, so a retry of an acquire that succeeded still gets its first result.
 		return kv.AppendCommand(nil, &kv.Command{ID: cmd.ID, Op: kv.OpUnlock, Key: cmd.Key}), nil, nil
 	}

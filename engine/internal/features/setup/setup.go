@@ -9,8 +9,8 @@
 //   - The cluster's settings were never written. Settings are replicated and survive restores, and their index never
 //     returns to zero, so a cluster opens once.
 //
-// The log entry that enables ACLs is therefore also the one that opens the cluster, and no new command is needed. It
-// restricts ACL bootstrap too, unless the settings say otherwise: a cluster that is set up has servers with owner tokens.
+// The log entry that enables ACLs is therefore also the one that opens the cluster, and no new command is needed. By
+// default the same entry restricts ACL bootstrap, because the servers' owner tokens can still perform it.
 //
 // After a restore, a record in the ACL table holds the index of each partition. No client could write before, so
 // everything up to these indexes came from the archive. Older versions ignore the record.

@@ -37,7 +37,8 @@ func (p *Pool) confirmLeave(s *serf.Serf) {
 	}
 }
 
-// Reaped reports whether a member was pruned, or failed for longer than ReconnectTimeout, within the last SettleTime.
+// Reaped reports whether gossip has dropped a member within the last SettleTime, either because the member was pruned or
+// because it had been failed for longer than ReconnectTimeout.
 func (p *Pool) Reaped(name string) bool {
 	_, ok := p.reaped.Load(name)
 	return ok

@@ -136,8 +136,9 @@ func (r Record) After(recovery Recovery) Record {
 	return Record{ID: ID{Founders: r.ID.Founders, Recoveries: append(slices.Clone(r.ID.Recoveries), NewNonce())}, Recovery: recovery}
 }
 
-// Admits reports whether a server of an earlier lineage may move to r with its log: it is a listed survivor of the
-// one recovery in between, and has received nothing from the abandoned servers since.
+// Admits reports whether a server of an earlier lineage may move to r with its log. Exactly one recovery must separate
+// the two lineages, that recovery must list the server as a survivor, and the server must not have received entries from
+// the abandoned servers since.
 func (r Record) Admits(p Peer) bool {
 	return p.Record.ID.Compare(r.ID) == Newer && len(r.ID.Recoveries) == len(p.Record.ID.Recoveries)+1 &&
 		r.Recovery.Servers.Has(p.ID) && !r.Recovery.Base.Before(p.Last)

@@ -20,8 +20,9 @@ import (
 	verdict "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// Probes are small and have their own connection, so they pass a link that loses large packets, and a firewall that admits
-// no new connection. A server therefore counts as ready only if a padded request also passes on a connection for requests.
+// Probes are small and have their own connection, so they still succeed if a link loses large packets, or if a firewall
+// blocks new connections. A server therefore counts as ready only if it also responds to a padded request, which is sent
+// over the connections that ordinary requests use.
 
 const (
 	// pathInterval is how often that is tested. A failed request or test causes another test with the next probe.

@@ -31,7 +31,8 @@ type tokenCache struct {
 	// node is this node's name, and config its acl block.
 	node   string
 	config acl.Config
-	// lookups are the checks in progress for lookUp, and confirmations those for Exists, by the hash of the secret.
+	// lookups holds the token checks that lookUp has in progress, and confirmations holds those of Exists. Both are keyed
+	// by the hash of the secret.
 	lookups, confirmations flights[*acl.Identity]
 
 	mu struct {

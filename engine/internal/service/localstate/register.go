@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// maxOffline is the number of services and checks from which a node that cannot sync refuses new ones. Otherwise the
-// cluster's data quota bounds them.
+// maxOffline limits the number of services and checks on a node that cannot sync them to the catalog. While the node can
+// sync, the cluster's data quota is the limit.
 const maxOffline = 2048
 
 // AddService registers a service with its checks, replacing one with the same ID. The service's other checks stay, unless

@@ -61,8 +61,8 @@ func (l *Local) Preflight(_ context.Context, c platform.Cluster) error {
 	return l.checkFileSystem(int64(len(next.Nodes)-made) * minFree)
 }
 
-// checkFileSystem checks that the file system of the cluster's directory is writable, allows execution and has need
-// bytes free.
+// checkFileSystem checks that the file system of the cluster's directory is writable, allows execution and has the
+// given number of bytes free.
 func (l *Local) checkFileSystem(need int64) error {
 	const elsewhere = "Set local.directory to a directory on another disk, or change the mount options of this one; nothing was changed."
 	dir := l.dir

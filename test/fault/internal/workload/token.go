@@ -27,7 +27,8 @@ type token struct {
 // tokenUse is a read that a node authorized, or refused with "ACL not found".
 type tokenUse struct {
 	op
-	// replica identifies the server state that decided. It is empty if that is not known, as at a client node.
+	// replica identifies the server that authorized or refused the read, and changes whenever that server is wiped. It is
+	// empty if the server is not known, as for a read through a client node.
 	replica string
 }
 

@@ -283,7 +283,7 @@ func TestEncryptedBackups(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		// The servers have no identity, and still detect damage before they delete anything.
+		// The servers do not have the private key, but still detect a damaged archive before they delete an older one.
 		c.shelf.set(func(s *memStore) { s.damage = true })
 		c.after(3 * time.Hour)
 		if s := c.agents[1].Status(); !errors.Is(s.Failure, backupcrypt.ErrDamaged) || !slices.Equal(c.shelf.names(), good) {

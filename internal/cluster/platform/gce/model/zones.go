@@ -55,9 +55,9 @@ func HiddenError(nodes []WantedNode) error {
 	return all.Join("not all nodes could be inspected")
 }
 
-// CheckComplete returns an error with the summary what if some resources of the cluster or node may be in an unresponsive
-// zone. If every visible node has a reservation, hidden nodes are assumed to have one too, so the reservations show
-// which zones matter.
+// CheckComplete returns an error if some resources of the cluster or node may be in an unresponsive zone. The parameter
+// what is that error's summary. If every visible node has a reservation, hidden nodes are assumed to have one too, so the
+// reservations show which zones matter.
 func (o Observed) CheckComplete(what string) error {
 	if len(o.Unresponsive) == 0 {
 		return nil
