@@ -51,8 +51,8 @@ func mayStart(ctx context.Context, p platform.Platform, id, sum string) bool {
 	if keeper, ok := p.(platform.BinaryKeeper); ok && keeper.HasBinary(ctx, sum) {
 		return true
 	}
-	hold, err := p.Ownership(ctx, id)
-	return err == nil && hold != nil && hold.Unfinished
+	ownership, err := p.Ownership(ctx, id)
+	return err == nil && ownership != nil && ownership.Unfinished
 }
 
 // levels returns the level of each partition for which an engine responds.

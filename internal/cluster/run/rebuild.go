@@ -14,10 +14,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Rebuild recreates a cluster that has lost all of its data, under the same ID, and restores it. The parameter word is the
-// owner ID of the state that manages the cluster. Nothing is deleted before the binary and the snapshot are checked.
+// Rebuild recreates a cluster that has lost all of its data, under the same ID, and restores it. The parameter
+// ownerID identifies the state that manages the cluster. Nothing is deleted before the binary and the snapshot are checked.
 // Rebuild also resumes an earlier rebuild that was interrupted at any point.
-func (w *Apply) Rebuild(ctx context.Context, word string) error {
+func (w *Apply) Rebuild(ctx context.Context, ownerID string) error {
 	if p := checkNewBinary(w.Want, w.Binary); p != nil {
 		return p
 	}
@@ -28,12 +28,12 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	if err != nil {
 		return err
 	}
-	if !was.Rebuilding(word) {
+	if !was.Rebuilding(ownerID) {
 		if err := w.checkRemains(ctx); err != nil {
 			return err
 		}
 	}
-	w.Known, w.Restore, w.rebuilds, w.Ownership = nil, true, true, new(platform.RebuildOwnership(word, was))
+	w.Known, w.Restore, w.rebuilds, w.Ownership = nil, true, true, new(platform.RebuildOwnership(ownerID, was))
 	asked := w.Want.Platform(w.ID, w.Binary, nil)
 	asked.Ownership = w.Ownership
 	err = platform.ErrDataRemains
@@ -45,7 +45,7 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 		w.First = true
 	case !errors.Is(err, platform.ErrDataRemains):
 		return err
-	case was.Rebuilding(word): // the disks are those of the interrupted rebuild
+	case was.Rebuilding(ownerID): // the disks are those of the interrupted rebuild
 		w.Adopted = true
 	default:
 		return &problem.Error{What: plan.StaleSummary, Why: "the plan restores a lost cluster, but a server may have its data again", Err: err, Next: "Plan again. Nothing was changed."}
@@ -56,7 +56,7 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	if err := w.Converge(ctx); err != nil {
 		return err
 	}
-	w.Ownership.OwnerID, w.Ownership.Protected = word, w.Want.Protected
+	w.Ownership.OwnerID, w.Ownership.Protected = ownerID, w.Want.Protected
 	return w.Finished(ctx)
 }
 
