@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-// patient has lost servers replaced soon, and requests wait for a recovery.
+// patient configures a node so that lost servers are replaced quickly, and so that requests wait for a recovery.
 func patient(cfg *node.Config) {
 	fastReplacement(cfg)
 	cfg.RetryWindow = waitTimeout
@@ -178,7 +178,7 @@ func TestStoreOfEarlierBootstrap(t *testing.T) {
 	})
 }
 
-// A recovery waits for all listed servers, and is canceled when a server returns that it would abandon.
+// A recovery waits for all listed servers, and is canceled if a server that it would abandon comes back.
 func TestRecoveryIsCanceled(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -28,7 +28,7 @@ type consul struct {
 	// omit some fields. last is the result of that call.
 	cache map[migrateproto.Ref]migrateproto.Object
 	last  migrateproto.Tables
-	// services are those of the external nodes, as of servicesIndex.
+	// services caches the services of the external nodes, by node, as of servicesIndex.
 	services      map[string][]migrateproto.Object
 	servicesIndex uint64
 	// agentServices are the names of services by node, as of the first call of Tables.
@@ -58,7 +58,8 @@ func (c *consul) Describe(ctx context.Context) (Info, error) {
 	}, nil
 }
 
-// notes describes the data of features that Holdfast lacks. Versions and editions without a feature return an error.
+// notes describes the data of features that Holdfast lacks. It ignores errors, because Consul versions and editions
+// that lack a feature respond with one.
 func (c *consul) notes(ctx context.Context) (notes []string) {
 	list := func(path string) (all []struct{ Name string }) {
 		_, _ = c.get(ctx, path, &all)

@@ -11,7 +11,7 @@ import (
 const (
 	// Window is how long a round-trip sample counts. The minimum within it ignores queueing and retransmissions.
 	Window = 4 * time.Second
-	// usualPeriod is how long the lowest quorum latency is remembered: for one to two periods.
+	// usualPeriod determines how long the lowest quorum latency is remembered, which is between one and two such periods.
 	usualPeriod = 30 * time.Minute
 )
 
@@ -27,9 +27,9 @@ type Measurement struct {
 // A Meter turns round-trip samples into a Measurement. The zero value is ready to use.
 type Meter struct {
 	samples []sample // oldest first
-	voters  []string // to which lowest refers
+	voters  []string // the voters for which lowest was measured
 	lowest  [2]time.Duration
-	period  time.Time // the start of lowest[0]; lowest[1] is of the period before
+	period  time.Time // when the period of lowest[0] started; lowest[1] belongs to the previous period
 }
 
 type sample struct {
@@ -74,7 +74,7 @@ func (m *Meter) Measure(now time.Time, others []string) Measurement {
 	return out
 }
 
-// lower returns the lower of two latencies, of which 0 is unknown.
+// lower returns the lower of two latencies. It ignores a latency of 0, which means unknown.
 func lower(a, b time.Duration) time.Duration {
 	if a == 0 || b != 0 && b < a {
 		return b

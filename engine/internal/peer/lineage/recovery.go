@@ -125,7 +125,7 @@ func Next(request Servers, self Peer, peers []Peer) Step {
 	servers := slices.Clone(request)
 	for i := range servers {
 		if servers[i].ID == self.ID {
-			servers[i].Suffrage = raft.Voter // no other server can be elected first
+			servers[i].Suffrage = raft.Voter // the source must be a voter, because no other server can be elected first
 		}
 	}
 	return Step{Action: Recover, Recovery: Recovery{Source: self.ID, Base: self.Last, Term: term + 1, Servers: servers}}
@@ -136,8 +136,9 @@ func (r Record) After(recovery Recovery) Record {
 	return Record{ID: ID{Founders: r.ID.Founders, Recoveries: append(slices.Clone(r.ID.Recoveries), NewNonce())}, Recovery: recovery}
 }
 
-// Admits reports whether a server of an earlier lineage may move to r with its log: it is a listed survivor of the
-// one recovery in between, and has received nothing from the abandoned servers since.
+// Admits reports whether a server of an earlier lineage may move to r with its log. Exactly one recovery must separate
+// the two lineages, that recovery must list the server as a survivor, and the server must not have received entries from
+// the abandoned servers since.
 func (r Record) Admits(p Peer) bool {
 	return p.Record.ID.Compare(r.ID) == Newer && len(r.ID.Recoveries) == len(p.Record.ID.Recoveries)+1 &&
 		r.Recovery.Servers.Has(p.ID) && !r.Recovery.Base.Before(p.Last)
