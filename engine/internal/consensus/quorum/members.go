@@ -156,7 +156,9 @@ func MayRemove(v *View, id string, r Rules) string {
 // whyNotReplace returns why old may not be replaced by a new server on the same node, or the empty string.
 func (v *View) whyNotReplace(old, by Server, r Rules) string {
 	h, wait := v.Health[old.ID], r.ReplaceAfter
-	if by.Address == cmp.Or(h.Address, old.Address) {
+	// h.Address alone is no evidence. An empty server identifies itself by its node's name until it has an ID, so its address
+	// may have been recorded for the node's original server.
+	if by.Address == old.Address && by.Address == cmp.Or(h.Address, old.Address) {
 		wait = min(wait, r.Answering)
 	}
 	switch {
