@@ -25,7 +25,6 @@ func smallest(t *testing.T) options {
 	}
 	o, err := parse([]string{
 		"-holdfast", cmp.Or(os.Getenv("HOLDFAST_BINARY"), "../../../bin/holdfast"), "-systems", holdfastName, "-size", "100", "-keys", "200", "-runs", "1", "-duration", "10ms",
-		"-workloads", "all,-keys/empty-follower", // the leader waits a minute before it replaces a server
 	}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
