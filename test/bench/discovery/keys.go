@@ -114,6 +114,9 @@ func restart(empty bool) measurement {
 			return err
 		}
 		return t.repeat(ctx, func() error {
+			if err := t.awaitVoters(ctx); err != nil { // the non-voter of an earlier run would be replaced sooner
+				return err
+			}
 			index, err := t.replicate(ctx)
 			if err != nil {
 				return err
@@ -129,6 +132,26 @@ func restart(empty bool) measurement {
 			return err
 		})
 	}
+}
+
+// awaitVoters waits until all servers vote.
+func (t *trial) awaitVoters(ctx context.Context) error {
+	return t.await(ctx, "all servers to vote", func(ctx context.Context) error {
+		var config struct{ Servers []struct{ Voter bool } }
+		if err := t.root(t.servers[0]).get(ctx, "/v1/operator/raft/configuration", &config); err != nil {
+			return err
+		}
+		voters := 0
+		for _, s := range config.Servers {
+			if s.Voter {
+				voters++
+			}
+		}
+		if voters != serverCount {
+			return fmt.Errorf("%d of %d servers vote", voters, serverCount)
+		}
+		return nil
+	})
 }
 
 func (t *trial) rejoin(ctx context.Context, follower *node, index uint64) error {
