@@ -88,7 +88,7 @@ func observeDNS(l *lab) {
 // observeViews stops the only server of two client nodes.
 func observeViews(l *lab) {
 	s := l.newEngine().start(`node_name = "s"`)
-	client := `server = false retry_join = ["` + s.ip + `"] ports { dns = $DNS } performance { rpc_hold_timeout = "100ms" } `
+	client := `server = false retry_join = ["` + s.ip + `:$SERVER"] ports { dns = $DNS } performance { rpc_hold_timeout = "100ms" } `
 	relaying := l.newEngine().start(client + `node_name = "r" dns_config { use_cache = false } http_config { use_cache = false }`)
 	bounded := l.newEngine().start(client + `node_name = "b" dns_config { cache_max_age = "1ms" }`)
 	const path = "/v1/health/service/consul?cached"
