@@ -197,9 +197,12 @@ func TestViews(t *testing.T) {
 			c.Start(name)
 		}
 		watch = c.watchAfter(web, shop+"&cached", c.awaitView(web, shop, ""))
-		if views := web.Stores().Views; views == nil || views.Server == "" {
-			t.Errorf("the status has %+v", views)
-		}
+		Eventually(t, "the status to name a server", func() error { // it names none while the node moves to another
+			if views := web.Stores().Views; views == nil || views.Server == "" {
+				return fmt.Errorf("it has %+v", views)
+			}
+			return nil
+		})
 		c.expectResponse(web, "DELETE /v1/acl/token/"+accessor+"?token=root", "", http.StatusOK, "")
 		c.registerInstance(web, "y", "passing")
 		if r := <-watch; r.status != http.StatusForbidden {

@@ -115,7 +115,8 @@ func TestNoDataAfterRevocation(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.setToken("deleted", readAll, nil)
 		c.setToken("reduced", readAll, nil)
-		c.setToken("expires", readAll, new(time.Now().Add(10*time.Second)))
+		expiry := time.Now().Add(10 * time.Second)
+		c.setToken("expires", readAll, &expiry)
 		n := c.client(views.Config{})
 		var watches []<-chan string
 		for _, secret := range []string{"all", "deleted", "reduced"} {
@@ -130,7 +131,9 @@ func TestNoDataAfterRevocation(t *testing.T) {
 
 		watch := n.watch(web("expires", views.Cached), time.Minute)
 		c.use("")
-		n.expectOutcome(watch, relayed+" after 10s")
+		if got := <-watch; !strings.HasPrefix(got, relayed) || time.Since(expiry) < 0 || time.Since(expiry) > time.Second {
+			t.Fatalf("%v after its token expired, a blocking query got %q", time.Since(expiry), got)
+		}
 		n.expect(web("expires", views.Cached), relayed)
 		n.expect(web("deleted", views.Cached), relayed)
 		n.expect(web("all", views.Cached), changed)
