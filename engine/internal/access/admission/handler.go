@@ -95,11 +95,13 @@ func (c *Controller) demand(r *http.Request) (*budget, int64) {
 
 // blocking reports whether a read may wait for a change.
 func blocking(r *http.Request) bool {
-	if raw := r.URL.RawQuery; !strings.Contains(raw, "index") && !strings.Contains(raw, "hash") && !strings.Contains(raw, "%") {
+	if raw := r.URL.RawQuery; !strings.Contains(raw, "index") && !strings.Contains(raw, "hash") &&
+		!strings.Contains(raw, "since") && !strings.Contains(raw, "%") {
 		return false // without parsing the query
 	}
 	query := r.URL.Query()
-	return strings.TrimLeft(query.Get("index"), "0") != "" || query.Get("hash") != ""
+	positive := func(name string) bool { return strings.TrimLeft(query.Get(name), "0") != "" }
+	return positive("index") || query.Get("hash") != "" || positive("since") && query.Has("wait")
 }
 
 func (c *Controller) checkRate(r *http.Request, traits trait.Set, identify Identify) *Refusal {

@@ -136,6 +136,7 @@ func TestFailover(t *testing.T) {
 		{name: "watch, connection breaks late", request: watch, a: healthy(after(60*s, breaks)), b: refuses, at: 59 * s, then: healthy(after(s, responds(200, "a"))), want: "a", within: 62 * s},
 		{name: "watch, one connection lost", request: watch, a: stuck, b: good, want: "b", within: 340 * s},
 		{name: "stale watch without a leader", request: watch + "&stale", a: server(503, "", blocks), b: refuses, want: "unchanged", within: 300 * s},
+		{name: "watch of changes", request: "GET /v1/kv/k?recurse&since=1&wait=5m", a: healthy(blocks), b: good, want: "unchanged", within: 300 * s},
 		{name: "slow restore", request: "PUT /v1/snapshot", a: healthy(after(600*s, responds(200, "a"))), b: good, want: "a", within: 600 * s},
 
 		{name: "never sent", request: write, a: refuses, b: hangs, want: textNoLeader, within: 8 * s},

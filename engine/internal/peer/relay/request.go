@@ -64,7 +64,8 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 	if isRead(in) {
 		q := out.URL.Query()
 		out.Body, out.ContentLength = nil, 0
-		req.repeatable, req.stale, req.blocking = true, q.Has("stale") || q.Has("max_stale"), q.Has("index") || q.Has("hash")
+		req.repeatable, req.stale = true, q.Has("stale") || q.Has("max_stale")
+		req.blocking = q.Has("index") || q.Has("hash") || q.Has("since") && q.Has("wait")
 		if wait, err := time.ParseDuration(q.Get("wait")); err == nil && req.blocking {
 			req.wait = min(max(wait, 0), 365*24*time.Hour) // no overflow when margins are added
 		}

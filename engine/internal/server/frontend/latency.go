@@ -36,7 +36,7 @@ func kindOf(r *http.Request) requestKind {
 	read, query := r.Method == http.MethodGet, r.URL.RawQuery
 	has := func(name string) bool { return strings.HasPrefix(query, name[1:]) || strings.Contains(query, name) }
 	switch traits := httpapi.Traits(r.URL.Path); {
-	case read && (has("&index=") || has("&hash=")):
+	case read && (has("&index=") || has("&hash=") || has("&since=") && has("&wait=")):
 		return blockingQuery
 	case traits.Has(trait.KV) && read:
 		return kvRead

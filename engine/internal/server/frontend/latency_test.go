@@ -23,6 +23,7 @@ func TestRequestsAreTimedByKind(t *testing.T) {
 	for request, want := range map[string]string{
 		"GET /v1/kv/index=1?raw": "kv_read", "PUT /v1/kv/k?index=1": "kv_write", "DELETE /v1/kv/k": "kv_write",
 		"GET /v1/kv/k?index=1": "blocking", "GET /v1/health/state/any?stale&index=1": "blocking", "GET /v1/agent/service/s?hash=a": "blocking",
+		"GET /v1/kv/k?recurse&since=1": "kv_read", "GET /v1/kv/k?recurse&since=1&wait=1m": "blocking",
 		"PUT /v1/txn": "txn", "PUT /v1/session/renew/s": "session", "GET /v1/health/service/web?noindex=1": "catalog",
 		"GET /v1/snapshot": "stream", "GET /debug/pprof/profile": "stream", "GET /unknown": "other",
 	} {
