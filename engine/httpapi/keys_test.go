@@ -4,6 +4,8 @@
 package httpapi_test
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -22,6 +24,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -277,6 +280,47 @@ func TestChangesReset(t *testing.T) {
 		if got := watch.poll(g, ""); got.Reset != "" || len(got.Changes) > 0 {
 			t.Errorf("%s: the next response has reset %q and %d changes", name, got.Reset, len(got.Changes))
 		}
+	}
+}
+
+// separateKeys serves lists from a state machine that the test controls.
+type separateKeys struct {
+	*httpapitest.Memory
+	machine *kv.StateMachine
+}
+
+func (b *separateKeys) Keyspace(context.Context, string, string, httpapi.Consistency, time.Duration) (kv.Keyspace, httpapi.Meta, error) {
+	return b.machine.Keyspace(), httpapi.Meta{}, nil
+}
+
+// A raft snapshot turns the deleted keys into a deleted prefix, so the token's rules no longer hide any change. The token must
+// still not receive the response that was built before.
+func TestChangesAreNotSharedAcrossASnapshot(t *testing.T) {
+	g, m := startGuarded(t, "deny"), kv.New()
+	token := g.token("app", `key_prefix "app/" { policy = "read" } key "app/secret" { policy = "deny" }`)
+	apply := func(cmds ...kv.Command) {
+		if _, err := m.Apply(kv.AppendBatch(nil, cmds...)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	apply(kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()}, putKey("app", 1), putKey("app/secret", 1))
+	target := fmt.Sprint("app/?recurse&since=", m.Index())
+	apply(kv.Command{Op: kv.OpDelete, Key: "app"}, kv.Command{Op: kv.OpDelete, Key: "app/secret"}, putKey("app/large", 8<<10))
+
+	server := *g
+	server.Handler = httpapi.NewHandler(httpapi.Config{Access: g.access, Backend: &separateKeys{g.access.Memory, m}, Cache: memo.New(memo.Config{})})
+	if body := server.readKeys(target, g.first).Body.String(); !strings.Contains(body, "app/secret") {
+		t.Fatalf("the changes lack the deleted key: %.200s", body)
+	}
+	var snapshot bytes.Buffer
+	if _, err := m.Snapshot().WriteTo(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Restore(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	if body := server.readKeys(target, token).Body.String(); strings.Contains(body, "app/secret") || !strings.Contains(body, "app/large") {
+		t.Errorf("the restricted token got %.200s", body)
 	}
 }
 

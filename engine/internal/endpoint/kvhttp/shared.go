@@ -25,7 +25,7 @@ import (
 //	selection  the query, and the rules that hide a key      a visit of each element
 //	body       the query, the selected names and ?pretty     their encoding
 //
-// Both steps read through the request's own authz.KeyView.
+// Both steps read through the request's own authz.KeyView. A body of changes depends on the rules instead of the names.
 
 const (
 	// smallBytes is the size up to which a response is built for each request. Most responses with changes are small and are
@@ -170,7 +170,13 @@ func (l *listRequest) build(v *authz.KeyView, q *listQuery) (s selection, body *
 	if s.tooLarge || s.inexpressible {
 		return s, nil, errUnshared
 	}
-	key = memo.Key("keys", key, s.digest, strconv.FormatBool(l.p.Pretty))
+	// The installation of a raft snapshot can replace deleted keys by a deleted prefix without changing the version. A selection
+	// of changes therefore does not prove that the token may read a body that was built for other rules.
+	visible := s.digest
+	if q.since > 0 {
+		visible = v.Rules()
+	}
+	key = memo.Key("keys", key, visible, strconv.FormatBool(l.p.Pretty))
 	body, err = memo.Get(ctx, l.cache, key, version, func(*memo.Body) (*memo.Body, int, error) {
 		work := l.cache.Work(ctx)
 		defer work.Done()
