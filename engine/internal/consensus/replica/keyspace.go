@@ -6,6 +6,8 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -28,14 +30,14 @@ func (r *Replica) Keyspace(ctx context.Context, prefix string, c contract.Consis
 	if err != nil {
 		return kv.Keyspace{}, contract.Meta{}, err
 	}
-	if err := r.awaitState(ctx, maxLag, func() bool { return r.machine.Index() >= index }); err != nil {
+	if err := r.awaitKeys(ctx, maxLag, func() bool { return r.machine.Index() >= index }); err != nil {
 		return kv.Keyspace{}, contract.Meta{}, err
 	}
 	// A follower can apply a change before the leader does. It must not return that change yet, or a later read at the leader
 	// could return older data.
 	keys := r.machine.Keyspace()
 	if changed := keys.Index(prefix); changed > max(index, 1) && !r.view.Load().Self {
-		timeout := r.awaitState(ctx, maxLag, func() bool {
+		timeout := r.awaitKeys(ctx, maxLag, func() bool {
 			index, err = r.leaderKeyIndex(ctx, c)
 			return err != nil || index >= changed
 		})
@@ -44,6 +46,16 @@ func (r *Replica) Keyspace(ctx context.Context, prefix string, c contract.Consis
 		}
 	}
 	return keys, contract.LeaderMeta(r.machine.Index()), nil
+}
+
+// awaitKeys is like awaitState, but reports ErrNotReady during an election too. maxLag may be shorter than an election, and the
+// caller can still forward its request to the next leader.
+func (r *Replica) awaitKeys(ctx context.Context, maxLag time.Duration, met func() bool) error {
+	err := r.awaitState(ctx, maxLag, met)
+	if errors.Is(err, contract.ErrNoLeader) {
+		return fmt.Errorf("%w: partition %q lags behind its last leader: retry, or use another node", contract.ErrNotReady, r.name)
+	}
+	return err
 }
 
 // leaderKeyIndex returns an index that the leader has reached, and after which it has changed no key. Concurrent reads share
