@@ -176,7 +176,7 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 	s.mu.pending = nil
 	s.mu.Unlock()
 	for i := range requests {
-		if err := s.apply(&requests[i], u); err != nil {
+		if err := s.apply(ctx, &requests[i], u); err != nil {
 			return nil, err
 		}
 	}
@@ -222,7 +222,7 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 }
 
 // apply adds or removes a subscription.
-func (s *session) apply(r *viewproto.Request, u *viewproto.Update) error {
+func (s *session) apply(ctx context.Context, r *viewproto.Request, u *viewproto.Update) error {
 	f, exists := s.subscriptions[r.ID]
 	switch {
 	case r.Op == viewproto.Unsubscribe:
@@ -233,21 +233,34 @@ func (s *session) apply(r *viewproto.Request, u *viewproto.Update) error {
 	case exists:
 		return fmt.Errorf("%w: subscription %d exists", viewproto.ErrMalformed, r.ID)
 	}
+	// Each spelling of a name would otherwise hold a copy of the instances.
+	name, alias := viewproto.NewTopic(r.Topic.Kind, r.Topic.Name), acl.AliasOf(r.Secret)
 	var t *topic
-	if kind := r.Topic.Kind; (kind == viewproto.Service || kind == viewproto.Node) && len(s.subscriptions) < viewproto.MaxSubscriptions {
-		t = s.publisher.subscribe(s, r.Topic)
+	if (name.Kind == viewproto.Service || name.Kind == viewproto.Node) && len(s.subscriptions) < viewproto.MaxSubscriptions && s.knows(ctx, alias) {
+		t = s.publisher.subscribe(s, name)
 	}
 	if t == nil {
 		u.Ended = append(u.Ended, r.ID)
 		return nil
 	}
-	if f = s.feeds[r.Topic]; f == nil {
+	if f = s.feeds[name]; f == nil {
 		f = &feed{subscriptions: map[uint64]*subscription{}}
-		s.feeds[r.Topic] = f
+		s.feeds[name] = f
 	}
 	f.topic, f.dirty = t, true // the topic is a new one if the feed had lost all its subscriptions
-	f.subscriptions[r.ID], s.subscriptions[r.ID] = &subscription{alias: acl.AliasOf(r.Secret), have: r.Have}, f
+	f.subscriptions[r.ID], s.subscriptions[r.ID] = &subscription{alias: alias, have: r.Have}, f
 	return nil
+}
+
+// knows reports whether a token exists or none is needed, so that an invented one cannot make the server encode a service.
+// It grants nothing: authorize checks the token after the instances were read.
+func (s *session) knows(ctx context.Context, alias string) bool {
+	access := s.publisher.cfg.Access
+	if on, _ := access.On(); !on {
+		return true
+	}
+	_, err := access.Holder(ctx, alias)
+	return err == nil
 }
 
 func (s *session) remove(f *feed, id uint64) {

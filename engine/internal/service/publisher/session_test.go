@@ -1,0 +1,103 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package publisher
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// The tests of package views run a publisher with real client nodes. These cover what such a node does not do.
+
+// A server has an empty catalog and the default policy deny.
+type server struct {
+	state     *kv.StateMachine
+	authority acl.Authority
+}
+
+func (s *server) State() *kv.StateMachine { return s.state }
+
+func (s *server) Catalog(context.Context, contract.Consistency) (kv.Catalog, contract.Meta, error) {
+	return s.state.Catalog(), contract.Meta{KnownLeader: true}, nil
+}
+
+func (s *server) On() (on, allows bool) { return true, false }
+
+func (s *server) Holder(_ context.Context, hash string) (*acl.Identity, error) {
+	return s.authority.ResolveHash(s.state.Catalog(), hash, false)
+}
+
+func newPublisher() *Publisher {
+	s := &server{state: kv.New()}
+	return New(Config{Replica: s, Access: s, Closed: func() error { return nil }})
+}
+
+func subscribeTo(service string, id uint64, secret string) viewproto.Request {
+	return viewproto.Request{Op: viewproto.Subscribe, ID: id, Topic: viewproto.Topic{Kind: viewproto.Service, Name: service}, Secret: secret}
+}
+
+func TestSpellingsShareATopic(t *testing.T) {
+	p := newPublisher()
+	s := newSession(p, nil)
+	s.mu.pending = []viewproto.Request{subscribeTo("web", 1, ""), subscribeTo("WEB", 2, "")}
+	u, err := s.update(t.Context())
+	if err != nil || len(u.Grants) != 2 || len(p.mu.topics) != 1 {
+		t.Fatalf("%+v, %v, with %d topics", u, err, len(p.mu.topics))
+	}
+}
+
+func TestUnknownTokenCreatesNoTopic(t *testing.T) {
+	p := newPublisher()
+	r, u := subscribeTo("web", 1, "invented"), &viewproto.Update{}
+	if err := newSession(p, nil).apply(t.Context(), &r, u); err != nil || !slices.Equal(u.Ended, []uint64{1}) || len(p.mu.topics) != 0 {
+		t.Fatalf("%+v, %v, with %d topics", u, err, len(p.mu.topics))
+	}
+}
+
+// The client node never reads, so the server is blocked in its first update.
+func TestStalledConnectionEnds(t *testing.T) {
+	for name, test := range map[string]struct {
+		requests int
+		drain    bool
+		want     error
+	}{
+		"silence":           {want: os.ErrDeadlineExceeded},
+		"too many requests": {requests: maxPending + 1, want: errFlooded},
+		"draining":          {drain: true, want: context.Canceled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				near, far := net.Pipe()
+				defer near.Close()
+				p, served := newPublisher(), make(chan error, 1)
+				go func() { served <- p.Serve(ctx, far) }()
+				synctest.Wait()
+				to := bufio.NewWriter(near)
+				for range test.requests {
+					viewproto.WriteRequest(to, &viewproto.Request{Op: viewproto.Unsubscribe})
+				}
+				_ = to.Flush() // the server may have closed the connection
+				if test.drain {
+					cancel()
+				}
+				if err := <-served; !errors.Is(err, test.want) || p.Status() != nil {
+					t.Errorf("got %v with the status %+v, want %v", err, p.Status(), test.want)
+				}
+			})
+		})
+	}
+}
