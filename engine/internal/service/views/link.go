@@ -25,6 +25,9 @@ const (
 	maxPause = time.Second
 	// linkTimeout closes a connection on which nothing arrives.
 	linkTimeout = 6 * time.Second
+	// unchosenTicks is how long a link stays with a server that the relay no longer chooses, if no other is ready. The delay
+	// keeps an election from moving every node.
+	unchosenTicks = 3
 	// replacedAfter is how long the leader must confirm an earlier position than that of the views before they are discarded.
 	// For a moment that is normal, because a follower can apply an entry before the leader does.
 	replacedAfter = 3 * time.Second
@@ -33,7 +36,7 @@ const (
 var (
 	errNoServer = errors.New("no server responds")
 	errSilent   = errors.New("the server does not respond")
-	errMoved    = errors.New("the node now uses another server")
+	errMoved    = errors.New("the node no longer uses this server")
 )
 
 // A connector opens one link after another.
@@ -107,14 +110,18 @@ func (l *link) run(ctx context.Context) (err error) {
 	return context.Cause(ctx)
 }
 
-// watch returns why the link is to be closed. It follows the relay, which spreads the nodes over the servers.
+// watch returns why the link is to be closed. It follows the relay, which spreads the nodes over the servers, and
+// rejects those that a recovery has abandoned. Such a server can still confirm barriers.
 func (l *link) watch(ctx context.Context) error {
-	s := l.store
+	s, unchosen := l.store, 0
 	for retry.Sleep(ctx, tick) {
 		if time.Since(s.epoch)-time.Duration(l.received.Load()) >= linkTimeout {
 			return errSilent
 		}
-		if server, ready := s.cfg.Servers.Choose(ctx); ready && server != l.server {
+		server, ready := s.cfg.Servers.Choose(ctx)
+		if unchosen++; server == l.server {
+			unchosen = 0
+		} else if ready || unchosen >= unchosenTicks {
 			return errMoved
 		}
 	}

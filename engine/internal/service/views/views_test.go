@@ -246,6 +246,27 @@ func TestViewsNeverMoveBack(t *testing.T) {
 	})
 }
 
+// It fails if a link leaves its server only for one that is ready.
+func TestLinkLeavesAServerThatIsNotChosen(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		n := c.client(views.Config{})
+		n.expect(web("all", views.Leader), both)
+		c.locked(func() { c.mu.current = "" }) // a still responds, as it does after a recovery has abandoned it
+		time.Sleep(4500 * time.Millisecond)
+		n.expect(web("all", views.Leader), relayed)
+		n.expect(web("all", views.Cached), both)
+
+		c.use("a")
+		time.Sleep(2 * time.Second)
+		n.expect(web("all", views.Leader), both)
+		c.locked(func() { c.mu.current, c.mu.lostAt = "b", time.Now() })
+		time.Sleep(4500 * time.Millisecond)
+		if got := n.Status(); got.Server != "b" {
+			t.Errorf("%+v", got)
+		}
+	})
+}
+
 // It fails if a position does not cover the tokens.
 func TestDeletedTokenIsNotRevived(t *testing.T) {
 	inCluster(t, func(_ *testing.T, c *cluster) {
