@@ -16,6 +16,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -225,6 +226,7 @@ func (s *Store) createLocked(k key, now time.Time) *view {
 		len(s.mu.views) >= viewproto.MaxSubscriptions && !s.evictLocked() {
 		return nil
 	}
+	k.secret = strings.Clone(k.secret) // it can be part of a long query or header, which the view would retain
 	s.mu.last++
 	v := &view{key: k, id: s.mu.last, created: s.mu.sent, changed: make(chan struct{})}
 	s.mu.views[k], s.mu.byID[v.id] = v, v
