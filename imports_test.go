@@ -42,7 +42,7 @@ var layers = []string{
 	"internal/command/...",
 	"internal/cluster/...",
 	"hostagent/...",
-	"engine/node engine/viewtest",
+	"engine/node",
 	"engine/internal/server/...",
 	"engine/httpapi/... engine/console engine/internal/endpoint/...",
 	"engine/internal/features/...",

@@ -4,11 +4,14 @@ go 1.26.0
 
 replace github.com/holdfastdb/terraform-provider-holdfast => ../..
 
+replace github.com/holdfastdb/terraform-provider-holdfast/engine/viewtest => ./internal/viewtest
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/google/go-cmp v0.7.0
 	github.com/google/uuid v1.6.0
 	github.com/holdfastdb/terraform-provider-holdfast v0.0.0
+	github.com/holdfastdb/terraform-provider-holdfast/engine/viewtest v0.0.0
 	github.com/miekg/dns v1.1.73
 	go.etcd.io/etcd/client/v3 v3.7.3
 	go.etcd.io/etcd/server/v3 v3.7.3

@@ -3,8 +3,6 @@
 
 // Package viewtest simulates client nodes for benchmarks, so that one process can put the load of thousands on a cluster.
 // A simulated node holds its views over the real protocol, but discards the instances, and has no gossip and no listener.
-//
-// No program links this package. Its API is for this project's own benchmarks.
 package viewtest
 
 import (
