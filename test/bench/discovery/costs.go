@@ -5,10 +5,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/targets"
 )
@@ -63,22 +63,20 @@ func (w window) net(nodes ...*node) cost {
 	return cost{max(spent.cpu-background.cpu*seconds, spent.cpu/10), max(spent.written-background.written*seconds, spent.written/10)}
 }
 
-// writeMeanwhile calls f while it writes an unrelated key at the leader, and passes each completed write to done.
-func (b *testbed) writeMeanwhile(ctx context.Context, done func(pace.Op), f func() error) (window, error) {
+// writeMeanwhile calls f while a probe writes an unrelated key at the leader.
+func (b *testbed) writeMeanwhile(ctx context.Context, f func() error) (window, probeResult, error) {
 	leader, _, err := b.roles(ctx)
 	if err != nil {
-		return window{}, err
+		return window{}, probeResult{}, err
 	}
-	writer, end := b.app(leader), b.meter()
-	writes, err := pace.Start(ctx, pace.Plan{Clients: 1, Rate: 10, Timeout: b.timeout}, func(ctx context.Context, _, _ int) error {
-		return writer.write(ctx, "/v1/kv/app/unrelated", []byte("value"))
-	}, done)
+	stop, err := probe{IP: leader.ip, Token: b.appToken, Timeout: b.timeout}.start(ctx)
 	if err != nil {
-		return window{}, err
+		return window{}, probeResult{}, fmt.Errorf("starting the unrelated writes: %w", err)
 	}
-	err = f()
-	writes.Stop(b.timeout)
-	return end(), err
+	end := b.meter()
+	failed := f()
+	writes, err := stop()
+	return end(), writes, errors.Join(failed, err)
 }
 
 // observe calls f, and records the slowest unrelated write meanwhile. It returns f's window even if f fails.
@@ -86,13 +84,15 @@ func (t *trial) observe(ctx context.Context, f func() error) (window, error) {
 	if err := t.calibrate(ctx); err != nil {
 		return window{}, err
 	}
-	var slowest time.Duration
-	w, err := t.writeMeanwhile(ctx, func(op pace.Op) {
-		slowest = max(slowest, op.Latency())
-		t.fail(op.Err)
-	}, f)
-	if slowest > 0 {
-		t.record(slowestWrite, milliseconds(slowest))
+	w, writes, err := t.writeMeanwhile(ctx, f)
+	for _, text := range writes.Errors {
+		t.fail(errors.New(text))
+	}
+	for _, text := range writes.Wrong {
+		t.fail(wrongf("%s", text))
+	}
+	if writes.Slowest > 0 {
+		t.record(slowestWrite, milliseconds(writes.Slowest))
 	}
 	return w, err
 }
@@ -105,7 +105,7 @@ func (b *testbed) calibrate(ctx context.Context) error {
 	}
 	cpu, written := map[*node][]float64{}, map[*node][]float64{}
 	for range 3 {
-		w, err := b.writeMeanwhile(ctx, func(pace.Op) {}, func() error { return sleep(ctx, b.duration) })
+		w, _, err := b.writeMeanwhile(ctx, func() error { return sleep(ctx, b.duration) })
 		if err != nil {
 			return fmt.Errorf("measuring the idle cluster: %w", err)
 		}

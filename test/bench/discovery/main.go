@@ -49,6 +49,7 @@ type options struct {
 }
 
 func main() {
+	runProbeIfRequested()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
