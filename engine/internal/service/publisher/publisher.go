@@ -35,7 +35,7 @@ const (
 	maxSubscriptions = 1 << 18
 	// After a round of changes, the next one waits for restFactor times as long as that took, and for restPerSession for
 	// each connection that it woke. A burst of changes therefore leaves most of the CPU time to raft.
-	restFactor     = 2
+	restFactor     = 4
 	restPerSession = 100 * time.Microsecond
 	maxRest        = 250 * time.Millisecond
 	// aclRest is the same for changes of ACLs, after which every token is checked again.
@@ -81,6 +81,9 @@ type Publisher struct {
 		topics        map[viewproto.Topic]*topic // Invariant: each has a session.
 		subscriptions int
 		stop          func() // stops the goroutines, and waits for them
+
+		announced uint64        // the highest index of the catalog for which a round has ended
+		roundEnd  chan struct{} // closed and replaced when a round ends
 	}
 }
 
@@ -89,6 +92,7 @@ func New(cfg Config) *Publisher {
 	m := telemetry.Process()
 	p := &Publisher{cfg: cfg, connections: m.Gauge("views.connections"), subscriptions: m.Gauge("views.subscriptions"), updates: m.Counter("views.updates")}
 	p.mu.sessions, p.mu.topics = map[*session]struct{}{}, map[viewproto.Topic]*topic{}
+	p.mu.roundEnd = make(chan struct{})
 	return p
 }
 
@@ -218,7 +222,29 @@ func (p *Publisher) announce(c kv.Catalog) time.Duration {
 		woken += len(t.sessions)
 		p.mu.Unlock()
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.mu.roundEnd)
+	p.mu.announced, p.mu.roundEnd = max(p.mu.announced, c.Index(catalogQuery)), make(chan struct{})
 	return min(restFactor*time.Since(start)+time.Duration(woken)*restPerSession, maxRest)
+}
+
+// awaitRound waits until announce has covered an index that the local catalog has reached. Only a session that has joined
+// may call it. It fails only if ctx is done.
+func (p *Publisher) awaitRound(ctx context.Context, index uint64) error {
+	for {
+		p.mu.Lock()
+		announced, end := p.mu.announced, p.mu.roundEnd
+		p.mu.Unlock()
+		if announced >= index {
+			return nil
+		}
+		select {
+		case <-end:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // wakeAll makes all sessions check their tokens. Nothing announces a change of the settings or an expiry: a session notices

@@ -10,9 +10,12 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
@@ -64,6 +67,64 @@ func TestUnknownTokenCreatesNoTopic(t *testing.T) {
 	if err := newSession(p, nil).apply(t.Context(), &r, u); err != nil || !slices.Equal(u.Ended, []uint64{1}) || len(p.mu.topics) != 0 {
 		t.Fatalf("%+v, %v, with %d topics", u, err, len(p.mu.topics))
 	}
+}
+
+// Every ping follows a change, and its update must reflect that change.
+func TestPingsShareTheVersionsOfABurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPublisher()
+		register := func(service string, port int) uint64 {
+			cmd, err := kv.Register(&api.CatalogRegistration{Node: "n", Address: "192.0.2.1", Service: &api.NodeService{Service: service, Port: port}})
+			if err == nil {
+				_, err = p.cfg.Replica.State().Apply(kv.AppendBatch(nil, cmd))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return p.catalog().Index(kv.Query{Kind: kv.QueryService, Key: service})
+		}
+		ping := func(s *session) {
+			if _, err := s.update(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		subscriber := func(service string) *session {
+			s := newSession(p, nil)
+			p.join(s)
+			t.Cleanup(func() { p.leave(s) })
+			s.mu.pending = []viewproto.Request{subscribeTo(service, 1, "")}
+			ping(s)
+			return s
+		}
+		register("db", 1)
+		other, sessions := subscriber("db"), make([]*session, 20)
+		for i := range sessions {
+			sessions[i] = subscriber("web")
+		}
+
+		indexes := make([]uint64, len(sessions))
+		var pings sync.WaitGroup
+		for i, s := range sessions {
+			indexes[i] = register("web", i+1)
+			pings.Go(func() { ping(s) })
+			synctest.Wait()
+		}
+		start := time.Now()
+		if ping(other); time.Since(start) > 0 {
+			t.Error("a session without changes waited for the round")
+		}
+		pings.Wait()
+		versions := map[*version]bool{}
+		for i, s := range sessions {
+			v := s.subscriptions[1].version
+			if versions[v] = true; v.index < indexes[i] {
+				t.Errorf("session %d has index %d, want at least %d", i, v.index, indexes[i])
+			}
+		}
+		if len(versions) > 2 {
+			t.Errorf("%d versions were built, want at most 2", len(versions))
+		}
+	})
 }
 
 // The client node never reads, so the server is blocked in its first update.

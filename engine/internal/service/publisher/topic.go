@@ -42,19 +42,38 @@ type version struct {
 	selections shared[mask, *selection]
 }
 
+func (t *topic) query() kv.Query {
+	if t.name.Kind == viewproto.Node { // a node's own index also covers its services, and not its ID
+		return kv.Query{Kind: kv.QueryNodes}
+	}
+	return kv.Query{Kind: kv.QueryService, Key: t.name.Name}
+}
+
+// outdated reports whether at would have to replace an existing version.
+func (t *topic) outdated(c kv.Catalog) bool {
+	position := c.Index(catalogQuery)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.newest == nil || position <= t.mu.position {
+		return false
+	}
+	if c.Index(t.query()) != t.mu.index {
+		return true
+	}
+	t.mu.position = position
+	return false
+}
+
 // at returns a version that is at least as recent as c.
 func (t *topic) at(c kv.Catalog) *version {
-	q := kv.Query{Kind: kv.QueryService, Key: t.name.Name}
-	if t.name.Kind == viewproto.Node { // a node's own index also covers its services, and not its ID
-		q = kv.Query{Kind: kv.QueryNodes}
-	}
-	index, position := c.Index(q), c.Index(catalogQuery)
+	position := c.Index(catalogQuery)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	last := t.mu.newest
 	if last != nil && position <= t.mu.position {
 		return last
 	}
+	index := c.Index(t.query())
 	if last == nil || index != t.mu.index {
 		next := newVersion(last, index, t.instances(c))
 		if last == nil || t.name.Kind != viewproto.Node || next.all.Digest != last.all.Digest {
