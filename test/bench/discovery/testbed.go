@@ -239,7 +239,7 @@ func (b *testbed) await(ctx context.Context, what string, try func(context.Conte
 	var exited error
 	_, err := cluster.Poll(ctx, 20*time.Millisecond, b.timeout, func(ctx context.Context) error {
 		if exited = b.exited(); exited != nil {
-			return nil
+			return nil //nolint:nilerr // this ends the polling, and the error is returned below
 		}
 		return try(ctx)
 	})
