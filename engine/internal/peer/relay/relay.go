@@ -12,6 +12,7 @@
 package relay
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -28,6 +29,9 @@ import (
 
 // writeTime is how long a client may take to read one piece of a response.
 const writeTime = 5 * time.Minute
+
+// pieceBytes is the largest piece of a response that is copied at once.
+const pieceBytes = 32 << 10
 
 // Relay is an http.Handler and an http.RoundTripper. Set all fields before its first use.
 //
@@ -99,8 +103,13 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	resp.Header.Del(resultHeader)
 	maps.Copy(h, resp.Header)
 	w.WriteHeader(resp.StatusCode)
-	_ = conn.Flush()
-	buf := make([]byte, 32<<10)
+	// A stream is passed on as it arrives. A short response has arrived whole, and takes one write together with its header.
+	size, flush := int64(pieceBytes), conn.Flush
+	if resp.ContentLength >= 0 && resp.ContentLength < pieceBytes {
+		size, flush = max(resp.ContentLength, bytes.MinRead), func() error { return nil }
+	}
+	_ = flush()
+	buf := make([]byte, size)
 	for {
 		n, err := resp.Body.Read(buf)
 		if n > 0 {
@@ -108,7 +117,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 			if _, err := w.Write(buf[:n]); err != nil {
 				return
 			}
-			_ = conn.Flush()
+			_ = flush()
 		}
 		if errors.Is(err, io.EOF) {
 			return

@@ -142,3 +142,19 @@ func TestBrokenAnswer(t *testing.T) {
 type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, errors.New("the server is gone") }
+
+func TestOnlyStreamsAreFlushed(t *testing.T) {
+	for length, flushed := range map[int64]bool{4: false, -1: true} {
+		synctest.Test(t, func(t *testing.T) {
+			server := func(*http.Request) (*http.Response, error) {
+				return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, ContentLength: length, Body: io.NopCloser(strings.NewReader("true"))}, nil
+			}
+			r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a"} }, Transport: servers{"a": server}, Logger: hclog.NewNullLogger()}
+			w := httptest.NewRecorder()
+			r.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/kv/k", http.NoBody))
+			if w.Body.String() != "true" || w.Flushed != flushed {
+				t.Errorf("length %d: body %q, flushed %v", length, w.Body, w.Flushed)
+			}
+		})
+	}
+}
