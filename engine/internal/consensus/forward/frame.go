@@ -27,7 +27,8 @@ import (
 // The caller chooses the IDs, which are unique on a connection. Replies come in any order. Frames have a checksum because a
 // command goes into the log unchanged, where bytes that do not decode would stop every replica.
 //
-// A probe is a read whose body is one zero byte (probe.go).
+// A probe is a read whose body is one zero byte (probe.go). In a route call, a method, a space and a path follow that byte
+// (route.go).
 //
 // Servers of the first release support neither tails nor pages. They reply Refused to a query with a tail, which is then
 // resent without it (Link.resendWithoutTail). They never send a tail, and receive each list in one reply (serverConn.list).

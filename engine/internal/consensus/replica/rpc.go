@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -24,8 +25,8 @@ import (
 // rpcIdleTimeout is how long an idle connection stays open.
 const rpcIdleTimeout = time.Minute
 
-// maxIdleRPCs is how many idle connections stay open. Each session renewal occupies a connection for a round trip, and
-// after an election for the duration of a commit.
+// maxIdleRPCs is how many idle connections stay open. A session renewal that cannot take the shortcut occupies a
+// connection for a round trip, and after an election for the duration of a commit.
 const maxIdleRPCs = 256
 
 // maxRPCResponse limits the size of a response.
@@ -37,6 +38,8 @@ type leaderRPC struct {
 	server *http.Server
 	client *http.Transport
 	ln     *peernet.Listener
+
+	shortcutFailed atomic.Pointer[time.Time] // nil if it never has; see shortcut.go
 }
 
 func newLeaderRPC(r *Replica) *leaderRPC {
@@ -127,6 +130,13 @@ func (r *Replica) Ask(ctx context.Context, to peernet.Peer, method, path string,
 func (r *Replica) AtLeader(ctx context.Context, call feature.Call) error {
 	if err := r.serving(ctx, contract.Default); err != nil {
 		return err
+	}
+	if v := r.view.Load(); v.Addr != "" && !v.Self {
+		if link := r.link(v.Peer()); link != nil {
+			if done, err := r.rpc.shortcut(ctx, v, link, &call); done {
+				return err
+			}
+		}
 	}
 	return r.OnLeader(ctx, call.Local, func(ctx context.Context, to peernet.Peer) error {
 		return r.Ask(ctx, to, call.Method, call.Path, call.Response)

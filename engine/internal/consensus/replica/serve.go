@@ -31,6 +31,10 @@ func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
 		to.Send(forward.ProbeReply(r.cannotCommit()))
 		return
 	}
+	if method, path, ok := forward.DecodeRoute(body); ok {
+		r.rpc.serveShortcut(method, path, to)
+		return
+	}
 	q, tail, err := forward.DecodeRead(body)
 	switch {
 	case err != nil:
