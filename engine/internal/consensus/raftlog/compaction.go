@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -176,11 +177,9 @@ type Reload func(change func(*raft.ReloadableConfig)) error
 func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, maxTrailing uint64, await func(raft.Future) error) {
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
 	for {
 		select {
-		case now := <-tick.C:
+		case now := <-beat.Next(checkInterval):
 			if c.check(r, reload, maxTrailing, now) {
 				snapshot.Go(func() {
 					defer c.busy.Store(false)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/readiness"
@@ -144,8 +145,6 @@ func (r *Replica) publishSettings() {
 // watchContact tracks the contact with the leader until the partition stops. It does not depend on raft's main loop,
 // which cannot make an isolated leader step down while its disk hangs.
 func (r *Replica) watchContact() {
-	tick := time.NewTicker(contactInterval)
-	defer tick.Stop()
 	r.Spawn(r.watchForwarding)
 	r.Spawn(r.watchLinks)
 	var lag readiness.Lag
@@ -168,7 +167,7 @@ func (r *Replica) watchContact() {
 		r.fresh.current.Update(at)
 		previous = v
 		select {
-		case <-tick.C:
+		case <-beat.Next(contactInterval):
 		case <-v.Changed:
 		case <-r.ctx.Done():
 			if r.inService() == nil {

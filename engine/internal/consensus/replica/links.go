@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/readiness"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
@@ -62,12 +63,10 @@ func nodeNames(ids []string) string {
 
 // watchLinks transfers leadership while a majority cannot write through this server, until the replica stops.
 func (r *Replica) watchLinks() {
-	tick := time.NewTicker(linkCheckInterval)
-	defer tick.Stop()
 	var tried time.Time
 	for good, backoff := time.Now(), time.Duration(0); ; {
 		select {
-		case <-tick.C:
+		case <-beat.Next(linkCheckInterval):
 		case <-r.ctx.Done():
 			return
 		}

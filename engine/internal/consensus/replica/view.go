@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -64,15 +65,12 @@ func (r *Replica) watchLeader(stop <-chan struct{}) {
 	})
 	r.raft.RegisterObserver(observer)
 	defer r.raft.DeregisterObserver(observer)
-	// Terms change without an observation, and a dropped one must not matter.
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		r.refreshView()
 		select {
 		case <-seen:
 		case <-r.raft.LeaderCh():
-		case <-tick.C:
+		case <-beat.Next(100 * time.Millisecond): // terms change without an observation, and a dropped one must not matter
 		case <-r.claimed:
 		case <-stop:
 			return

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 )
 
@@ -97,14 +98,12 @@ func (w *watchdog) run(stop <-chan struct{}) { w.poll(stop, w.inspect) }
 // poll calls inspect every watchdogTick while it reports that this server leads. Otherwise it sleeps until the view
 // changes, as it does with every election, so that a follower is not woken.
 func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads bool)) {
-	ticker := time.NewTicker(watchdogTick) // it wakes the process only while a goroutine waits for it
-	defer ticker.Stop()
 	for {
 		// Load the view first, so that an election after the inspection is not missed.
 		changed := w.r.view.Load().Changed
 		var tick <-chan time.Time
 		if inspect(time.Now()) {
-			tick = ticker.C
+			tick = beat.Next(watchdogTick)
 		}
 		select {
 		case <-tick:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -63,8 +64,6 @@ func (a *Resolver) replicateConfig(ctx context.Context) {
 	if !a.opts.Config.Enabled {
 		return
 	}
-	tick := time.NewTicker(replicateInterval)
-	defer tick.Stop()
 	for {
 		err := a.replicateOnce(ctx)
 		switch {
@@ -78,7 +77,7 @@ func (a *Resolver) replicateConfig(ctx context.Context) {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-beat.Next(replicateInterval):
 		case <-ctx.Done():
 			return
 		}

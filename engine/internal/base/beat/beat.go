@@ -1,0 +1,18 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package beat aligns the periodic checks of a process, so that they share their wake-ups. On an idle server, waking up
+// costs far more than the checks do.
+package beat
+
+import "time"
+
+// Until returns the time until the clock next shows a multiple of period. It is positive and at most period, also if the
+// clock is set.
+func Until(period time.Duration) time.Duration {
+	now := time.Now()
+	return period - now.Sub(now.Truncate(period))
+}
+
+// Next returns a channel that receives the time after Until(period). In a loop it replaces a ticker.
+func Next(period time.Duration) <-chan time.Time { return time.After(Until(period)) }
