@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// timeout closes a connection whose client node sends no ping, or does not read an update.
+	// timeout closes a connection whose client node sends no ping, or stops reading an update.
 	timeout = 30 * time.Second
 	// maxPending limits the requests that wait while an update is written.
 	maxPending = 4 * viewproto.MaxSubscriptions
@@ -141,7 +141,7 @@ func (s *session) confirm(ctx context.Context) {
 }
 
 func (s *session) write(ctx context.Context) error {
-	to := bufio.NewWriterSize(s.conn, 2<<10)
+	to := bufio.NewWriterSize(progressWriter{s.conn}, 2<<10)
 	var pong, confirmed uint64
 	for first := true; ; first = false {
 		u, err := s.update(ctx)
@@ -150,7 +150,6 @@ func (s *session) write(ctx context.Context) error {
 		}
 		if first || u.Pong != pong || u.Confirmed != confirmed || len(u.Changes)+len(u.Grants)+len(u.Ended)+len(u.Closed) > 0 {
 			pong, confirmed = u.Pong, u.Confirmed
-			_ = s.conn.SetWriteDeadline(time.Now().Add(timeout)) // the write reports a broken connection
 			viewproto.WriteUpdate(to, u)
 			if err := to.Flush(); err != nil {
 				return err
