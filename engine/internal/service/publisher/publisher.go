@@ -69,7 +69,7 @@ type Config struct {
 
 // A Publisher serves the views of client nodes. It is safe for concurrent use.
 //
-// Two goroutines wait for changes while there is a connection. The last call of Serve stops them, so that writes cost
+// Three goroutines wait for changes while there is a connection. The last call of Serve stops them, so that writes cost
 // nothing in a cluster without views.
 type Publisher struct {
 	cfg                                 Config
@@ -142,6 +142,7 @@ func (p *Publisher) join(s *session) {
 	var wg sync.WaitGroup
 	wg.Go(func() { p.follow(ctx, catalogQuery, p.announce) })
 	wg.Go(func() { p.follow(ctx, aclQuery, p.wakeAll) })
+	wg.Go(func() { p.followSettings(ctx) })
 	p.mu.stop = func() {
 		cancel()
 		wg.Wait()
@@ -247,8 +248,8 @@ func (p *Publisher) awaitRound(ctx context.Context, index uint64) error {
 	}
 }
 
-// wakeAll makes all sessions check their tokens. Nothing announces a change of the settings or an expiry: a session notices
-// those before it sends a change, and at each ping.
+// wakeAll makes all sessions check their tokens. Nothing announces an expiry: client nodes enforce it themselves, and a
+// session notices it before it sends a change, and at each ping.
 func (p *Publisher) wakeAll(kv.Catalog) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

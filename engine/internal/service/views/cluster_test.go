@@ -42,6 +42,7 @@ type cluster struct {
 	servers  map[string]*server
 	wg       sync.WaitGroup
 	received atomic.Int64 // bytes, by client nodes
+	writes   atomic.Int64 // of client nodes
 
 	mu struct {
 		sync.Mutex
@@ -218,6 +219,11 @@ func (c *clientConn) Read(b []byte) (int, error) {
 	}
 	c.cluster.received.Add(int64(n))
 	return n, err
+}
+
+func (c *clientConn) Write(b []byte) (int, error) {
+	c.cluster.writes.Add(1)
+	return c.Conn.Write(b)
 }
 
 type client struct {

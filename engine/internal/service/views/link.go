@@ -55,6 +55,9 @@ func (c *connector) run(ctx context.Context) {
 		if ctx.Err() == nil && !l.worked {
 			s.mu.down = true
 		}
+		if time.Since(l.rested) < 2*tick && !errors.Is(err, errMoved) { // the server closed the link, so its failure is recent
+			s.mu.presumed = l.rested
+		}
 		if errors.Is(err, viewproto.ErrRefused) {
 			s.mu.refused = time.Now().Add(refusalTime)
 			s.removeAllLocked()
@@ -80,7 +83,8 @@ type link struct {
 
 	server   string
 	conn     io.ReadWriteCloser
-	received atomic.Int64 // when bytes last arrived, as a duration since Store.epoch
+	rested   time.Time    // when the sender last omitted a ping
+	received atomic.Int64 // when bytes last arrived or a ping was omitted, as a duration since Store.epoch
 
 	streams map[uint64]*stream
 	// held are the lists that the subscriptions of joined have named, until the server has responded to those.
@@ -141,7 +145,11 @@ func (l *link) sendRequests(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		ready := periodic && s.cfg.Servers.Ready()
 		s.mu.Lock()
+		if ready && l.restLocked() {
+			periodic = false
+		}
 		requests := s.mu.requests
 		barrier := s.mu.barrier || periodic && (s.mu.barrierSoon || s.mu.server == "")
 		// A barrier replaces the periodic ping, unless the last one shows that the server waits for a leader.
@@ -161,6 +169,21 @@ func (l *link) sendRequests(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// restLocked reports whether a periodic ping can be omitted, and records that. Servers send changes without being asked, so
+// such a ping only bounds the age of the views and detects a silent failure.
+func (l *link) restLocked() bool {
+	s, now := l.store, time.Now()
+	if s.cfg.DenyWhenDown || s.mu.server == "" || s.mu.barrierSoon || s.mu.synced != s.mu.sent || !s.mu.knownLeader ||
+		now.Sub(s.mu.contact) >= restInterval-tick/2 {
+		return false
+	}
+	// A silent failure can have started at any time of the rest. Counting the whole rest as a loss of the leader would fail
+	// waiting reads during an election, and counting none of it would fail them too late.
+	l.rested, s.mu.heard, s.mu.presumed = now, now, now.Add(-restInterval/2)
+	l.received.Store(int64(now.Sub(s.epoch)))
+	return true
 }
 
 // numberLocked returns the number of a ping or barrier that is sent now.
@@ -261,8 +284,7 @@ func (l *link) apply(u *viewproto.Update) error {
 	}
 	for _, g := range u.Grants {
 		if v := s.mu.byID[g.Subscription]; v != nil { // it may have been discarded
-			v.stream, v.grant = l.streams[g.Stream], g
-			broadcast(&v.changed)
+			s.grantLocked(v, l.streams[g.Stream], g)
 		}
 	}
 	for _, id := range u.Ended {

@@ -106,8 +106,12 @@ func (s *Store) readLocked(ctx context.Context, q *Query) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if q.Mode == Stale && !waited {
-		r.sync(ctx)
+	switch {
+	case q.Mode != Stale:
+	case !waited:
+		r.sync(ctx, r.arrival)
+	case time.Since(s.sentAt(s.mu.synced)) > tick: // clients with a limit on the age would repeat the read at the leader
+		r.sync(ctx, s.mu.sent)
 	}
 	needsLeader := q.Mode == Leader || q.MaxAge > 0 && time.Since(s.mu.contact) > q.MaxAge
 	confirmed := needsLeader && r.confirm(ctx)
@@ -130,9 +134,9 @@ func (r read) usable(now time.Time) bool {
 	return v.stream != nil && !v.grant.Expired(now) && (!r.cfg.RequireDeny || v.grant.Policy == viewproto.PolicyDeny)
 }
 
-// sync waits briefly until the view is as recent as its server was when the read arrived.
-func (r read) sync(ctx context.Context) {
-	synced := func() bool { return r.mu.synced > r.arrival }
+// sync waits briefly until the view is as recent as its server was after a ping with a number greater than after.
+func (r read) sync(ctx context.Context, after uint64) {
+	synced := func() bool { return r.mu.synced > after }
 	if !synced() {
 		r.mu.ping = true
 		signal(r.send)

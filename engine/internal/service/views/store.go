@@ -29,8 +29,10 @@ import (
 )
 
 const (
-	// tick is the interval of pings, and of the checks for views to discard.
+	// tick is the interval of the checks for views to discard, and of pings unless the link rests.
 	tick = time.Second
+	// restInterval is the interval of pings while nothing suggests a failure.
+	restInterval = 5 * time.Second
 	// silentAfter is how long a server may be silent before reads no longer wait for it.
 	silentAfter = 3 * time.Second
 	// minLeaderLoss is the least time without a leader after which waiting reads of the default mode fail, as at a server.
@@ -91,11 +93,13 @@ type Store struct {
 		byID  map[uint64]*view // those that have not ended
 		last  uint64           // the last ID of a view
 		bytes int              // at the last sweep
+		// tokens counts the views for which a server has checked the token, by secret.
+		tokens map[string]int
 
 		active   bool      // Run is connecting or connected
 		down     bool      // the last attempt to connect has failed
 		server   string    // at which the views are subscribed, or empty
-		heard    time.Time // its last update, or when active was set
+		heard    time.Time // its last update or the last omitted ping, or when active was set
 		refused  time.Time // until when no view is created
 		stranded int       // consecutive ticks in which a server was ready, but the views were not updated
 		floor    viewproto.Position
@@ -107,6 +111,7 @@ type Store struct {
 		sent               uint64              // the number of the last ping or barrier
 		synced, confirmed  uint64              // the last ones that were acknowledged for all views
 		contact            time.Time           // when the views were last known to be as recent as the leader's state
+		presumed           time.Time           // replaces an earlier contact as the start of a loss of the leader
 		knownLeader        bool
 		progress, noLeader chan struct{} // closed and replaced after each update; closed while contact is too old
 	}
@@ -157,7 +162,7 @@ func New(cfg Config) *Store {
 	}
 	s, m := &Store{cfg: cfg, epoch: time.Now(), start: make(chan struct{}, 1), send: make(chan struct{}, 1)}, telemetry.Process()
 	s.metrics.held, s.metrics.bytes, s.metrics.reads, s.metrics.relayed = m.Gauge("views.held"), m.Gauge("views.bytes"), m.Counter("views.reads"), m.Counter("views.relayed")
-	s.mu.views, s.mu.byID = map[key]*view{}, map[uint64]*view{}
+	s.mu.views, s.mu.byID, s.mu.tokens = map[key]*view{}, map[uint64]*view{}, map[string]int{}
 	s.mu.progress, s.mu.noLeader = make(chan struct{}), make(chan struct{})
 	return s
 }
@@ -196,6 +201,13 @@ func (s *Store) Status() *api.Views {
 		status.Server = s.mu.server
 	}
 	return status
+}
+
+// HasToken reports whether a server has confirmed a token by granting it a view that the node still holds.
+func (s *Store) HasToken(secret string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.tokens[secret] > 0
 }
 
 func signal(c chan<- struct{}) {
@@ -247,11 +259,29 @@ func (s *Store) requestLocked(r viewproto.Request) {
 	}
 }
 
+// grantLocked sets the stream and the grant of a view.
+func (s *Store) grantLocked(v *view, to *stream, g viewproto.Grant) {
+	s.countTokenLocked(v, -1)
+	v.stream, v.grant = to, g
+	s.countTokenLocked(v, 1)
+	broadcast(&v.changed)
+}
+
+func (s *Store) countTokenLocked(v *view, delta int) {
+	if v.stream == nil || v.grant.Policy == viewproto.PolicyOff { // without ACLs, a server accepts any secret
+		return
+	}
+	if s.mu.tokens[v.key.secret] += delta; s.mu.tokens[v.key.secret] == 0 {
+		delete(s.mu.tokens, v.key.secret)
+	}
+}
+
 // endLocked discards the content of a view. The view remains as a record of the refusal.
 func (s *Store) endLocked(v *view) {
 	if !v.ended.IsZero() {
 		return
 	}
+	s.countTokenLocked(v, -1)
 	v.stream, v.ended = nil, time.Now()
 	delete(s.mu.byID, v.id)
 	s.requestLocked(viewproto.Request{Op: viewproto.Unsubscribe, ID: v.id})
@@ -373,7 +403,7 @@ func (s *Store) reachableLocked(now time.Time) bool {
 
 // checkContactLocked keeps noLeader up to date.
 func (s *Store) checkContactLocked(now time.Time) {
-	switch lost := now.Sub(s.mu.contact) > max(s.cfg.Window, minLeaderLoss); {
+	switch lost := min(now.Sub(s.mu.contact), now.Sub(s.mu.presumed)) > max(s.cfg.Window, minLeaderLoss); {
 	case lost == closed(s.mu.noLeader):
 	case lost:
 		close(s.mu.noLeader)

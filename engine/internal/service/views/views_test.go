@@ -146,7 +146,7 @@ func TestRequireDeny(t *testing.T) {
 		plain.expect(web("", views.Cached), "")
 		watch := strict.watch(web("", views.Cached), time.Minute)
 		c.servers["a"].allows.Store(true)
-		strict.expectOutcome(watch, relayed+" after 1s")
+		strict.expectOutcome(watch, relayed+" after 0s")
 		strict.expect(web("", views.Cached), relayed)
 		plain.expect(web("", views.Stale), both)
 	})
@@ -210,12 +210,89 @@ func TestOutage(t *testing.T) {
 	}
 }
 
+func TestIdlePings(t *testing.T) {
+	for name, tc := range map[string]struct {
+		cfg  views.Config
+		want int64
+	}{
+		"default":        {want: 12},
+		"deny when down": {views.Config{DenyWhenDown: true}, 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				n := c.client(tc.cfg)
+				watch := n.watch(web("all", views.Leader), time.Hour)
+				time.Sleep(1500 * time.Millisecond)
+				before := c.writes.Load()
+				for range 60 {
+					time.Sleep(time.Second)
+					if r := n.expect(web("all", views.Cached), both); !r.Meta.KnownLeader || r.Meta.LastContact > 5*time.Second {
+						t.Fatalf("%+v", r.Meta)
+					}
+				}
+				if got := c.writes.Load() - before; got != tc.want || len(watch) > 0 {
+					t.Errorf("the node sent %d pings in a minute, want %d; %d watches have ended", got, tc.want, len(watch))
+				}
+
+				q := web("all", views.Stale)
+				q.After, q.Until = n.expect(q, both).Meta.Index, time.Now().Add(3*time.Second)
+				if r := n.expect(q, both); r.Meta.LastContact > time.Second {
+					t.Errorf("a stale blocking query has the age %v", r.Meta.LastContact)
+				}
+			})
+		})
+	}
+}
+
+// At any time between two pings, a waiting read outlasts an election, and fails within 10 seconds of an outage.
+func TestOutageBetweenPings(t *testing.T) {
+	for offset := range 5 {
+		for _, silent := range []bool{false, true} {
+			t.Run(fmt.Sprint(offset, silent), func(t *testing.T) {
+				inCluster(t, func(t *testing.T, c *cluster) {
+					watch := c.client(views.Config{}).watch(web("all", views.Leader), time.Hour)
+					time.Sleep(time.Duration(offset)*time.Second + 1500*time.Millisecond)
+					start, least := time.Now(), 6*time.Second
+					if silent {
+						least = 4 * time.Second
+						defer c.stall()()
+						time.Sleep(3 * time.Second) // until the relay's probe fails
+						c.locked(func() { c.mu.current = "" })
+					} else {
+						c.use("")
+					}
+					if got, took := <-watch, time.Since(start); !strings.HasPrefix(got, noLeader) || took < least || took > 10*time.Second {
+						t.Errorf("got %q, %v after the outage began", got, took)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestHasToken(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		n := c.client(views.Config{})
+		n.expect(web("all", views.Stale), both)
+		n.expect(web("unknown", views.Stale), relayed)
+		c.setToken("all", "", nil)
+		n.expect(web("all", views.Stale), "")
+		if !n.HasToken("all") || n.HasToken("unknown") {
+			t.Error("only the token with a view must be confirmed")
+		}
+		c.deleteToken("all")
+		if n.expect(web("all", views.Stale), relayed); n.HasToken("all") {
+			t.Error("a deleted token is confirmed")
+		}
+	})
+}
+
 func TestStatusOmitsAnUnresponsiveServer(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		n := c.client(views.Config{})
 		n.expect(web("all", views.Cached), both)
 		defer c.stall()()
-		time.Sleep(4 * time.Second)
+		time.Sleep(7500 * time.Millisecond)
 		if got := n.Status(); got.Server != "" || got.Held != 1 {
 			t.Errorf("%+v", got)
 		}
