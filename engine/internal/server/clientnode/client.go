@@ -108,7 +108,7 @@ func (c *Client) start() error {
 	if err := c.front.ListenPeers(); err != nil {
 		return err
 	}
-	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
+	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL, confirming: make(chan struct{}, maxConfirming)}
 	c.servers = &relay.Members{Node: c.cfg.Node, Seeds: c.seeds, Gossiped: c.gossipedServers}
 	recoveries := &lineageFilter{log: c.log}
 	transport := func(maxIdle int) http.RoundTripper {
@@ -120,6 +120,7 @@ func (c *Client) start() error {
 	}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	c.views = c.newViews()
+	c.access.viewed = c.views.HasToken
 	c.wg.Go(func() { c.views.Run(c.ctx) })
 	if err := c.openServices(); err != nil {
 		return err

@@ -53,7 +53,7 @@ func (s *slowTokens) RoundTrip(req *http.Request) (*http.Response, error) {
 func withSlowTokens(t *testing.T, test func(*testing.T, *slowTokens, *tokenCache)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &slowTokens{}
-		test(t, s, &tokenCache{relay: &relay.Relay{
+		test(t, s, &tokenCache{confirming: make(chan struct{}, maxConfirming), relay: &relay.Relay{
 			Context: t.Context(), Servers: func() []string { return []string{"a"} }, Transport: s, Window: 7 * time.Second, Logger: hclog.NewNullLogger(),
 		}})
 	})
@@ -100,6 +100,27 @@ func TestTokenChecksAreCoalesced(t *testing.T) {
 			_, err := a.Who(t.Context(), secret)
 			return errors.Is(err, acl.ErrUnknown)
 		})
+	})
+}
+
+func TestBurstOfNewTokens(t *testing.T) {
+	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+		a.viewed = func(secret string) bool { return secret == "viewed" }
+		if !a.Exists(t.Context(), "viewed") || s.checks.Load() != 0 {
+			t.Errorf("a token with a view is unknown, or caused %d checks", s.checks.Load())
+		}
+		var wg sync.WaitGroup
+		for i := range 2 * maxConfirming {
+			wg.Go(func() {
+				if !a.Exists(t.Context(), fmt.Sprint("token-", i)) {
+					t.Errorf("token %d is unknown", i)
+				}
+			})
+		}
+		if synctest.Wait(); s.checks.Load() != maxConfirming {
+			t.Errorf("%d checks are in flight, want %d", s.checks.Load(), maxConfirming)
+		}
+		wg.Wait()
 	})
 }
 

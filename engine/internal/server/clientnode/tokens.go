@@ -28,12 +28,16 @@ import (
 type tokenCache struct {
 	relay *relay.Relay
 	owner func(secret string) bool // may be nil
+	// viewed reports whether a server has granted a view to a token. It may be nil.
+	viewed func(secret string) bool
 	// node is this node's name, and config its acl block.
 	node   string
 	config acl.Config
 	// lookups holds the token checks that lookUp has in progress, and confirmations holds those of Exists. Both are keyed
 	// by the hash of the secret.
 	lookups, confirmations flights[*acl.Identity]
+	// confirming has an element for each request of Exists at a server. Depth maxConfirming; never closed.
+	confirming chan struct{}
 
 	mu struct {
 		sync.Mutex
@@ -89,6 +93,9 @@ const (
 	// token while no server responds.
 	resolvedTime = 10 * time.Second
 	maxResolved  = 10_000
+	// maxConfirming limits the connections that a burst of new tokens opens. With one for each token, the TLS handshakes
+	// would take longer than tokenTime, and every later request would repeat them.
+	maxConfirming = 8
 )
 
 // On implements httpapi.Access. It reports that ACLs are on until Who has learned otherwise from the servers.
@@ -166,14 +173,11 @@ func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
 	if exists || off {
 		return exists
 	}
-	id, _, _ := a.confirmations.do(ctx, hash, func(ctx context.Context) (*acl.Identity, error) {
-		ctx, cancel := context.WithTimeout(ctx, tokenTime)
-		defer cancel()
-		id, _, err := resolveToken(ctx, a.relay, "cluster", secret)
-		return id, err
-	})
-	if id == nil { // the request itself reports the error
-		return false
+	if a.viewed == nil || !a.viewed(secret) {
+		id, _, _ := a.confirmations.do(ctx, hash, func(ctx context.Context) (*acl.Identity, error) { return a.confirm(ctx, secret) })
+		if id == nil { // the request itself reports the error
+			return false
+		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -182,6 +186,20 @@ func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
 	}
 	a.mu.exists[hash] = true
 	return true
+}
+
+// confirm asks a server about a token for Exists.
+func (a *tokenCache) confirm(ctx context.Context, secret string) (*acl.Identity, error) {
+	ctx, cancel := context.WithTimeout(ctx, tokenTime)
+	defer cancel()
+	select {
+	case a.confirming <- struct{}{}:
+		defer func() { <-a.confirming }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	id, _, err := resolveToken(ctx, a.relay, "cluster", secret)
+	return id, err
 }
 
 // lookUp returns a token's identity from the cache or the servers. Concurrent callers share one check.
