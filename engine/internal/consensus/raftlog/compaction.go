@@ -18,7 +18,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -177,9 +176,12 @@ type Reload func(change func(*raft.ReloadableConfig)) error
 func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, maxTrailing uint64, await func(raft.Future) error) {
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
+	// All servers reach the limit with the same entry. With package beat, they would all take their snapshots at once.
+	tick := time.NewTicker(checkInterval)
+	defer tick.Stop()
 	for {
 		select {
-		case now := <-beat.Next(checkInterval):
+		case now := <-tick.C:
 			if c.check(r, reload, maxTrailing, now) {
 				snapshot.Go(func() {
 					defer c.busy.Store(false)
