@@ -146,10 +146,18 @@ func (f *fleet) awaitCurrent(ctx context.Context, nodes []int) (time.Time, error
 // fleetChange changes one check of the service that the fleet follows.
 func fleetChange(ctx context.Context, f *fleet) error {
 	t, watched, number := f.t, f.service.fanOut(nil, ""), 0
+	// Nodes that have connected together also ping together, so the background must be a mean over whole intervals.
+	idle, _, err := t.writeMeanwhile(ctx, func() error { return sleep(ctx, 20*t.duration) })
+	if err != nil {
+		return fmt.Errorf("measuring the idle fleet: %w", err)
+	}
+	for n, spent := range idle.spent {
+		t.background[n] = cost{spent.cpu / idle.length.Seconds(), spent.written / idle.length.Seconds()}
+	}
 	t.record(figure{"server CPU while they wait", perSecondCPU}, t.background.sum(t.servers).cpu)
 	resident, _ := memory(t.servers...)
 	t.record(figure{"resident memory of a server", megabytes}, resident)
-	err := t.repeat(ctx, func() error {
+	err = t.repeat(ctx, func() error {
 		return t.propagate(ctx, nil, func(ctx context.Context, c caller) (time.Time, error) {
 			number++
 			if err := watched.change(ctx, c, number); err != nil {
