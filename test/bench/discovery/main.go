@@ -90,7 +90,7 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	f.DurationVar(&o.duration, "duration", 500*time.Millisecond, "length of one run of a load")
 	f.DurationVar(&o.limit, "limit", 20*time.Second, "skip the further runs of a workload that would exceed this time, unless it has its own targets")
 	f.DurationVar(&o.timeout, "timeout", 90*time.Second, "time after which a request, a change or a restart counts as failed")
-	f.DurationVar(&o.total, "time", 14*time.Minute+30*time.Second, "skip what has not finished after this time, of which Consul leaves a third to Holdfast; 0 means no limit")
+	f.DurationVar(&o.total, "time", 0, "skip what has not finished after this time, of which Consul leaves a third to Holdfast; 0 means no limit")
 	f.BoolVar(&o.gzip, "gzip", true, "accept gzip, as Consul's Go client does")
 	f.BoolVar(&o.json, "json", false, "print the report as JSON")
 	f.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of Holdfast's nodes, which are taken in additional runs")
