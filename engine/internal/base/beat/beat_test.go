@@ -13,9 +13,9 @@ func TestLoopsShareWakeUps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const loops, rounds, period = 5, 10, 100 * time.Millisecond
 		woken := make(chan time.Time)
-		for i := range time.Duration(loops) {
+		for i := range loops {
 			go func() {
-				time.Sleep(i * 17 * time.Millisecond)
+				time.Sleep(time.Duration(17*i) * time.Millisecond)
 				for range rounds {
 					start := time.Now()
 					at := <-Next(period)
