@@ -6,6 +6,7 @@ package cluster
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -191,9 +192,16 @@ func TestKeyringAndCoordinates(t *testing.T) {
 		c.expectResponse(client, "PUT /v1/coordinate/update", update, http.StatusNotFound, "register it")
 		c.expectResponse(client, "PUT /v1/catalog/register", `{"Node": "ext", "Address": "127.0.0.9"}`, http.StatusOK, "")
 		c.expectResponse(client, "PUT /v1/coordinate/update", `{"Node": "ext", "Coord": {"Vec": [1]}}`, http.StatusBadRequest, "invalid coordinate")
-		c.expectResponse(client, "PUT /v1/coordinate/update", update, http.StatusOK, "")
+		// Gossip can miss a node, especially one that has just restarted, so the test repeats the update as a monitor does.
 		for _, name := range c.Names() {
-			c.awaitResponse(c.Node(name), "/v1/coordinate/node/ext", `"Height":0.5`)
+			Eventually(t, "the coordinate to reach "+name, func() error {
+				c.expectResponse(client, "PUT /v1/coordinate/update", update, http.StatusOK, "")
+				time.Sleep(time.Second)
+				if _, text := c.request(c.Node(name), http.MethodGet, "/v1/coordinate/node/ext", ""); !strings.Contains(text, `"Height":0.5`) {
+					return fmt.Errorf("its response is %q", text)
+				}
+				return nil
+			})
 		}
 	})
 }
