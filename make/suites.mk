@@ -21,11 +21,11 @@ skipped:
 
 # These packages have exhaustive tests, whose long form runs only in the nightly tier.
 GCE    := ./internal/cluster/platform/gce
-SWEEPS := ./test/cluster ./engine/failover $(GCE)
+SWEEPS := ./test/cluster ./engine/failover ./engine/kv ./engine/logstore $(GCE)
 .PHONY: testsweeps testsweeps-short
 testsweeps-short: $(BIN)/testreport
 	@$(UNIT) -short $(SWEEPS) | $(REPORT)
-testsweeps: $(BIN)/testreport ## the long form of the cluster tests, and the exhaustive searches of the failover log and of faults on Compute Engine
+testsweeps: $(BIN)/testreport ## the long form of the tests of clusters, the state machine and the log store, and the exhaustive searches of the failover log and of faults on Compute Engine
 	@$(UNIT) $(SWEEPS) | $(REPORT)
 	@$(UNIT) ./test/cluster -run '^TestAllDataDisksStall$$' -stall 1h | $(REPORT)
 	@# Too slow for make race, where the clusters of engine/node run the state machine and the logs under the race detector.

@@ -8,8 +8,8 @@ $(if $(filter short full nightly,$(TIER)),,$(error TIER=$(TIER) is not a tier: u
 FULL := $(filter-out short,$(TIER))
 
 # The suites that each tier adds. The full tier runs its suites in their short form.
-FULL_SUITES    := testgce testclients race testsweeps-short testpackage
-NIGHTLY_SUITES := testsweeps testacc testgce testconsul testdocs testmodule testupgrade testkilled testvault testdiscovery monitoring fuzz fault testvm-short
+FULL_SUITES    := testgce testclients race testsweeps-short
+NIGHTLY_SUITES := testsweeps testacc testgce testconsul testdocs testmodule testpackage testupgrade testkilled testvault testdiscovery monitoring fuzz fault testvm-short
 
 # The short tier runs the short form of all unit tests. The full tier runs their long form, except in packages that one
 # of its suites covers.
