@@ -495,9 +495,6 @@ func TestViewsAreDiscarded(t *testing.T) {
 }
 
 func TestInventedNamesDisplaceNoView(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it creates as many views as a node can hold")
-	}
 	inCluster(t, func(t *testing.T, c *cluster) {
 		n := c.client(views.Config{})
 		n.expect(web("all", views.Cached), both)
