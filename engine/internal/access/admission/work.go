@@ -33,15 +33,15 @@ func (c *Conn) parse(cost int64) *Refusal {
 		return nil
 	}
 	client := c.Client()
-	refusal := c.Controller.refuseWork(client)
-	if refusal == nil {
-		c.Controller.pacer.Charge(client, pace.Requests, headFactor*work(cost))
-	}
-	return refusal
+	return c.Controller.counted(client, c.Controller.pacer.ChargeHeaders(client, headFactor*work(cost)))
 }
 
 func (c *Controller) refuseWork(client Client) *Refusal {
-	refusal := c.pacer.Refusal(client)
+	return c.counted(client, c.pacer.Refusal(client))
+}
+
+// counted records a refusal unless it is nil, and returns it.
+func (c *Controller) counted(client Client, refusal *Refusal) *Refusal {
 	if refusal != nil {
 		c.record(refusal)
 		c.ledger.CountRefusal(client)

@@ -32,6 +32,9 @@ const (
 	tick = 5 * time.Millisecond
 	// MaxWait is the longest that a response is held back. A client whose work would take longer to pay for is refused.
 	MaxWait = 5 * time.Second
+	// maxHeaderWork is how much a client may owe for headers. They are parsed as they arrive, and cannot wait for a turn
+	// without delaying their own refusal, so all other tasks wait for that work.
+	maxHeaderWork = 25 * time.Millisecond
 )
 
 // A Lane separates the kinds of work of one client, so that a backlog of one kind does not stop the others.
@@ -43,7 +46,8 @@ const (
 	APIHandshakes
 	PeerHandshakes
 	DNS
-	lanes // their number
+	headers // a part of Requests
+	lanes   // their number
 )
 
 type key struct {
@@ -158,7 +162,7 @@ func (p *Pacer) Refusal(c budget.Client) *budget.Refusal {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a := p.indebtedLocked(key{c, Requests}); a == nil || a.spent-a.paid <= p.mu.share.of(MaxWait) {
+	if p.aheadLocked(key{c, Requests}, MaxWait) == nil {
 		return nil
 	}
 	return exhausted
@@ -167,6 +171,30 @@ func (p *Pacer) Refusal(c budget.Client) *budget.Refusal {
 var exhausted = &budget.Refusal{
 	Limit: CPU, Why: fmt.Sprintf("the node is short of CPU time, and this client is more than %v ahead of its share", MaxWait),
 	Next: "Send fewer or smaller requests concurrently, or give the node more CPUs",
+}
+
+// ChargeHeaders charges the work of parsing large headers to Requests, or returns why they must be refused.
+func (p *Pacer) ChargeHeaders(c budget.Client, work time.Duration) *budget.Refusal {
+	if p == nil {
+		return nil
+	}
+	now := time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.aheadLocked(key{c, Requests}, MaxWait) != nil {
+		return exhausted
+	}
+	if a := p.indebtedLocked(key{c, headers}); a != nil && a.spent-a.paid > maxHeaderWork {
+		return tooManyHeaders
+	}
+	p.chargeLocked(key{c, Requests}, work, now)
+	p.chargeLocked(key{c, headers}, work, now)
+	return nil
+}
+
+var tooManyHeaders = &budget.Refusal{
+	Limit: CPU, Why: fmt.Sprintf("the node is short of CPU time, and the headers of this client exceed its share by more than %v of work", maxHeaderWork),
+	Next: "Send fewer or smaller headers, or give the node more CPUs",
 }
 
 // Delays reports whether Await would wait.
@@ -187,11 +215,29 @@ func (p *Pacer) Await(ctx context.Context, c budget.Client) {
 }
 
 // indebtedLocked returns the account of a client that has to wait, or nil.
-func (p *Pacer) indebtedLocked(k key) *account {
-	if a := p.mu.busy[k]; a != nil && p.mu.share < p.unlimited && a.spent-a.paid > p.mu.share.of(tick) {
+func (p *Pacer) indebtedLocked(k key) *account { return p.aheadLocked(k, tick) }
+
+// aheadLocked returns the account of a client that is ahead of its share by more than a time, or nil.
+func (p *Pacer) aheadLocked(k key, by time.Duration) *account {
+	a := p.mu.busy[k]
+	if a == nil {
+		return nil
+	}
+	// A measurement waits behind the burst that it has to stop, so one that is overdue already counts.
+	now := time.Now()
+	s := min(p.mu.share, p.nextShareLocked(now.Sub(p.mu.measured)-tick, now))
+	if s < p.unlimited && a.spent-a.paid > s.of(by) {
 		return a
 	}
 	return nil
+}
+
+// nextShareLocked returns the share after a measurement that is this late.
+func (p *Pacer) nextShareLocked(late time.Duration, now time.Time) share {
+	if p.mu.stopped {
+		return p.unlimited
+	}
+	return min(p.mu.share.next(late, now.Sub(p.mu.others) < window), p.unlimited)
 }
 
 func (p *Pacer) await(ctx context.Context, k key) {
@@ -257,9 +303,7 @@ func (p *Pacer) measure() {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.share = p.mu.share.next(late, now.Sub(p.mu.others) < window); p.mu.share > p.unlimited || p.mu.stopped {
-		p.mu.share = p.unlimited
-	}
+	p.mu.share = p.nextShareLocked(late, now)
 	for k, a := range p.mu.busy {
 		credit := p.mu.share.of(now.Sub(p.mu.measured))
 		if p.mu.share == p.unlimited {

@@ -123,6 +123,66 @@ func TestClientFarAheadIsRefused(t *testing.T) {
 	})
 }
 
+// The test fails if the share stays unlimited until the measurement has run.
+func TestOverdueMeasurementStopsABurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const work = time.Millisecond
+		idle := make(chan struct{})
+		p := NewMeasuring(func(time.Time) time.Duration { <-idle; return 0 })
+		var admitted atomic.Int64
+		var wg sync.WaitGroup
+		for range 1000 {
+			wg.Go(func() {
+				if p.Admit(t.Context(), heavy, APIHandshakes, work, time.Minute) == nil {
+					admitted.Add(1)
+				}
+			})
+			time.Sleep(work / time.Duration(p.unlimited))
+		}
+		if got, most := time.Duration(admitted.Load())*work, freeWork+p.unlimited.of(2*tick+soleDelay); got > most {
+			t.Errorf("%v of work was admitted without a measurement, want at most %v", got, most)
+		}
+		close(idle)
+		if wg.Wait(); admitted.Load() != 1000 {
+			t.Errorf("%d of 1000 were admitted in the end", admitted.Load())
+		}
+	})
+}
+
+func TestBurstOfHeadersIsRefusedOnlyUnderShortage(t *testing.T) {
+	const work, burst = time.Millisecond, 100
+	for _, tc := range []struct {
+		name         string
+		late, bodies time.Duration
+		want         int
+	}{
+		{"the node keeps up", 0, 0, burst},
+		{"the node is short of CPU time", time.Second, 0, int(maxHeaderWork/work) + 1},
+		{"bodies do not count as headers", time.Second, 2 * maxHeaderWork, int(maxHeaderWork/work) + 1},
+		{"the client is far ahead", time.Second, time.Minute, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p, got := lateBy(tc.late), 0
+				_ = p.ChargeHeaders(heavy, freeWork+1)
+				time.Sleep(window - tick/2) // that is paid, and the client is still busy
+				p.Charge(heavy, Requests, tc.bodies)
+				for range burst {
+					if p.ChargeHeaders(heavy, work) == nil {
+						got++
+					}
+				}
+				if got != tc.want {
+					t.Errorf("%d parts were accepted, want %d", got, tc.want)
+				}
+				if refusal := p.ChargeHeaders(light, work); refusal != nil {
+					t.Errorf("another client got %v", refusal)
+				}
+			})
+		})
+	}
+}
+
 func TestStopEndsWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, start := indebted(heavy, Requests), time.Now()
