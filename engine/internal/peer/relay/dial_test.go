@@ -29,18 +29,22 @@ const handshakeTime = 2 * time.Millisecond
 type crowdedServer struct {
 	relay             *Relay
 	dials, watchesNow atomic.Int32
+	change            chan struct{} // each send ends one blocking query; never closed
 }
 
 func newCrowdedServer(t *testing.T, room int32) *crowdedServer {
 	t.Helper()
-	s, ln, cpu := &crowdedServer{}, peernet.NewListener(&net.TCPAddr{}), make(chan struct{}, 1)
+	s, ln, cpu := &crowdedServer{change: make(chan struct{})}, peernet.NewListener(&net.TCPAddr{}), make(chan struct{}, 1)
 	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !r.URL.Query().Has("index") {
 			return
 		}
 		defer s.watchesNow.Add(-1)
 		if s.watchesNow.Add(1) <= room {
-			<-r.Context().Done()
+			select {
+			case <-r.Context().Done():
+			case <-s.change:
+			}
 			return
 		}
 		w.Header().Set("Connection", "close")
@@ -133,6 +137,27 @@ func TestRefusedClientCausesNoHandshakes(t *testing.T) {
 			if s.request(t.Context(), step.token, step.method, step.target); s.dials.Load() == before {
 				t.Errorf("%s did not reach the server", step.name)
 			}
+		}
+	})
+}
+
+// The test fails if blocking queries take idle connections while a refusal stands, or if none may.
+func TestRefusedQueriesLeaveIdleConnectionsToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const room = 3
+		s := newCrowdedServer(t, room)
+		s.watch(t, "heavy", room+1)
+		time.Sleep(refusalTTL / 10)
+		s.request(t.Context(), "light", http.MethodPut, "/v1/kv/k")
+		s.change <- struct{}{}
+		synctest.Wait()
+		dials := s.dials.Load()
+
+		if refused := s.watch(t, "heavy", 10).Load(); refused != 9 || s.watchesNow.Load() != room {
+			t.Errorf("%d of 10 queries were refused and the server has %d, want one to replace the query that returned", refused, s.watchesNow.Load())
+		}
+		if w := s.request(t.Context(), "light", http.MethodPut, "/v1/kv/k"); w.Code != http.StatusOK || s.dials.Load() != dials {
+			t.Errorf("another client's write got status %d after %d dials, want the idle connection", w.Code, s.dials.Load()-dials)
 		}
 	})
 }

@@ -44,12 +44,13 @@ func (q *request) audienceAt(server string) audience {
 	return audience{dialQueue{from, server}, q.token, q.datacenter, from.node || q.traits.Has(trait.Unlimited) && !q.blocking}
 }
 
-// A refusal is a server's response that a client has used its share. As an error, it is the result of a dial that was not
-// attempted.
+// A refusal is a server's response that a client has used its share. As an error, it is the result of a request that was not
+// sent.
 type refusal struct {
 	header http.Header
 	body   []byte
 	at     time.Time
+	freed  int // blocking queries of the audience that have returned and were not replaced; guarded by refusals.mu
 }
 
 // Error implements error.
@@ -76,8 +77,16 @@ func lacksRoom(from sender, resp *http.Response) bool {
 	return resp.StatusCode == http.StatusTooManyRequests && (limit == budget.Descriptors || limit == budget.MaxConns || limit == budget.Memory && from.blocking)
 }
 
-// observe remembers a response if it is a refusal for lack of room.
+// observe remembers a response if it is a refusal for lack of room, or if it ends a blocking query while one stands.
 func (rs *refusals) observe(q audience, resp *http.Response, body []byte) {
+	if q.blocking && resp.StatusCode != http.StatusTooManyRequests {
+		rs.mu.Lock()
+		defer rs.mu.Unlock()
+		if r := rs.recentLocked(q); r != nil {
+			r.freed++
+		}
+		return
+	}
 	if q.exempt || !lacksRoom(q.sender, resp) || int64(len(body)) != resp.ContentLength { // the response to HEAD lacks its text
 		return
 	}
@@ -93,6 +102,9 @@ func (rs *refusals) observe(q audience, resp *http.Response, body []byte) {
 	if rs.latest[q] == nil {
 		maps.DeleteFunc(rs.latest, func(_ audience, old *refusal) bool { return r.at.Sub(old.at) >= refusalTTL })
 	}
+	if old := rs.recentLocked(q); old != nil {
+		r.freed = old.freed
+	}
 	rs.latest[q] = r
 }
 
@@ -100,8 +112,33 @@ func (rs *refusals) observe(q audience, resp *http.Response, body []byte) {
 func (rs *refusals) recent(q audience) error {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+	if r := rs.recentLocked(q); r != nil {
+		return r
+	}
+	return nil
+}
+
+func (rs *refusals) recentLocked(q audience) *refusal {
 	if r := rs.latest[q]; r != nil && time.Since(r.at) < refusalTTL {
 		return r
+	}
+	return nil
+}
+
+// admit returns the *refusal that stands for a blocking query, unless the query replaces one that has returned. The server would
+// refuse it even on an idle connection, which other clients need.
+func (rs *refusals) admit(q audience) error {
+	if !q.blocking {
+		return nil
+	}
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	switch r := rs.recentLocked(q); {
+	case r == nil:
+	case r.freed == 0:
+		return r
+	default:
+		r.freed--
 	}
 	return nil
 }

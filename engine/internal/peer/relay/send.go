@@ -148,7 +148,7 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 		GetConn: func(string) { want.renew() },
 		GotConn: func(httptrace.GotConnInfo) { a.connected.Store(true); want.met() },
 	})
-	resp, err := a.relay.Transport.RoundTrip(a.req.to(traced, a.server))
+	resp, err := a.roundTrip(traced, want.audience)
 	if err != nil {
 		finish()
 		if refused, ok := errors.AsType[*refusal](err); ok {
@@ -178,6 +178,16 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	a.streaming.Store(true)
 	resp.Body = &stream{io.MultiReader(bytes.NewReader(body), rest), a.req, release}
 	return resp, body, nil
+}
+
+// roundTrip sends the request, unless an earlier refusal stands for it.
+func (a *attempt) roundTrip(ctx context.Context, q audience) (*http.Response, error) {
+	if d := a.relay.Dialer; d != nil {
+		if err := d.refusals.admit(q); err != nil {
+			return nil, err
+		}
+	}
+	return a.relay.Transport.RoundTrip(a.req.to(ctx, a.server))
 }
 
 // watch returns why the attempt is to be abandoned, or nil when it is complete.
