@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net"
 	"net/http"
@@ -88,6 +89,7 @@ type connLimiter struct {
 		admitted  int
 		byAddress map[string]int     // the admitted connections that are not relayed
 		excess    []*clientConn      // oldest first
+		waiting   *waitList          // nil unless a connection recently did not fit
 		refusal   *admission.Refusal // why a client was last refused, or nil
 		full      time.Time          // when a client was last refused, or a listener had no descriptor
 		logged    time.Time          // when that was last logged
@@ -126,8 +128,8 @@ func (cc *clientConn) current() (http.ConnState, time.Time) {
 	return http.StateActive, cc.since
 }
 
-// replaceable reports whether the connection has been waiting for its client for stalledAfter, and since when.
-func (cc *clientConn) replaceable(now time.Time) (since time.Time, ok bool) {
+// waiting reports whether the connection is waiting for its client, and since when.
+func (cc *clientConn) waiting() (since time.Time, ok bool) {
 	state, since := cc.current()
 	if ok = state != http.StateActive; !ok {
 		since, ok = cc.Receiving()
@@ -135,7 +137,7 @@ func (cc *clientConn) replaceable(now time.Time) (since time.Time, ok bool) {
 	if !ok && cc.fast != nil {
 		since, ok = cc.fast.Receiving()
 	}
-	return since, ok && now.Sub(since) >= stalledAfter
+	return since, ok
 }
 
 // retire reports whether a replaceable connection may be closed, because it has not started a request meanwhile, which
@@ -145,8 +147,8 @@ func (cc *clientConn) retire(now time.Time) bool {
 		return true
 	}
 	_, idle := cc.fast.Idle()
-	_, stalled := cc.replaceable(now)
-	return stalled && !idle
+	since, waiting := cc.waiting()
+	return waiting && !idle && now.Sub(since) >= stalledAfter
 }
 
 func newConnLimiter(ledger *budget.Ledger, limits admission.Limits, maxExcess int, log hclog.Logger) *connLimiter {
@@ -320,25 +322,12 @@ func (c *connLimiter) uncountLocked(cc *clientConn) {
 	cc.Release()
 }
 
-// replaceLocked closes the connection that has been replaceable the longest. It prefers a stalled one, because the client of
-// an idle one may be about to send a write. It returns false if all are busy. A peer that already has connections can
-// replace only its own.
+// replaceLocked closes a connection that has been waiting for its client for stalledAfter. It returns false if all are busy.
+// A peer that already has connections can replace only its own.
 func (c *connLimiter) replaceLocked(newcomer *clientConn) bool {
 	now, onlyOwn := newcomer.since, c.ledger.Held(newcomer.Peer).Conns > 0
-	for {
-		var victim *clientConn
-		var oldest time.Time
-		victimIdle := true
-		for _, cc := range c.mu.conns {
-			since, ok := cc.replaceable(now)
-			if !ok || cc.standing != admitted || onlyOwn && cc.Client() != newcomer.Peer {
-				continue
-			}
-			state, _ := cc.current()
-			if idle := state == http.StateIdle; victim == nil || victimIdle && !idle || victimIdle == idle && since.Before(oldest) {
-				victim, oldest, victimIdle = cc, since, idle
-			}
-		}
+	for list := c.waitListLocked(now); ; {
+		victim := list.take(newcomer.Peer, onlyOwn, now)
 		if victim == nil {
 			return false
 		}
@@ -348,6 +337,23 @@ func (c *connLimiter) replaceLocked(newcomer *clientConn) bool {
 			return true
 		}
 	}
+}
+
+// waitListLocked returns a list that has every replaceable connection.
+func (c *connLimiter) waitListLocked(now time.Time) *waitList {
+	if c.mu.waiting != nil && now.Sub(c.mu.waiting.created) < stalledAfter {
+		return c.mu.waiting
+	}
+	list := newWaitList(maps.Values(c.mu.conns), now)
+	c.mu.waiting = list
+	time.AfterFunc(stalledAfter, func() { // it would retain the buffers of closed connections
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.mu.waiting == list {
+			c.mu.waiting = nil
+		}
+	})
+	return list
 }
 
 func (c *connLimiter) evictLocked(cc *clientConn) {

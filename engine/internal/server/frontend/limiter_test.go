@@ -128,14 +128,17 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 }
 
 // A testClient records what its connection receives: the status codes, and "closed".
-type testClient struct{ events chan string }
+type testClient struct {
+	events chan string
+	conn   net.Conn
+}
 
 // send opens a connection, sends text, and waits until the server has reacted.
 func (s *limitedServer) send(text string) testClient {
 	client, server := net.Pipe()
 	s.t.Cleanup(func() { _ = client.Close() })
 	s.ln.Offer(server, "")
-	c := testClient{make(chan string, 4)}
+	c := testClient{make(chan string, 4), client}
 	go func() {
 		for r := bufio.NewReader(client); ; {
 			resp, err := http.ReadResponse(r, nil)
@@ -201,6 +204,43 @@ func TestStalledConnectionsAreReplacedFirst(t *testing.T) {
 		s.send(short).expect(t, "200")
 		stalled.expect(t, "closed")
 		idle.expect(t, "200")
+	})
+}
+
+// The test fails if each new connection searches all others, or if the result of a search is used although it is outdated.
+func TestOneSearchServesABurstOfConnections(t *testing.T) {
+	withBothServers(t, admission.Limits{MaxConns: 3}, func(t *testing.T, s *limitedServer) {
+		list := func() *waitList {
+			s.limiter.mu.Lock()
+			defer s.limiter.mu.Unlock()
+			return s.limiter.mu.waiting
+		}
+		var idle []testClient
+		for range 3 {
+			idle = append(idle, s.send(short))
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(stalledAfter / 2)
+		s.send(short).expect(t, "429 closed")
+		first := list()
+
+		_, _ = io.WriteString(idle[0].conn, short) // the events show a closed connection
+		time.Sleep(stalledAfter * 3 / 4)
+		s.send(long).expect(t, "")
+		s.send(long).expect(t, "")
+		s.send(long).expect(t, "429 closed")
+		idle[0].expect(t, "200 200")
+		idle[1].expect(t, "200 closed")
+		idle[2].expect(t, "200 closed")
+		if first == nil || list() != first {
+			t.Error("the connections were searched again")
+		}
+
+		if time.Sleep(stalledAfter); list() != nil {
+			t.Error("the list retains closed connections")
+		}
+		s.send(short).expect(t, "200")
+		idle[0].expect(t, "closed")
 	})
 }
 
