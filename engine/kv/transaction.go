@@ -408,6 +408,12 @@ func (m *StateMachine) TryLocks(ops []byte, refuses func(key []byte) string) (Re
 //
 //	uv n │ entry … │ uv n │ uv op, str what … │ uv n │ uv entry, str session …
 func AppendTxnResult(dst []byte, r *TxnResult) []byte {
+	const numberBytes = 24 // of a usual entry
+	size := 0
+	for i := range r.Entries {
+		size += len(r.Entries[i].Key) + len(r.Entries[i].Value) + numberBytes
+	}
+	dst = slices.Grow(dst, size) // growing by steps would copy large values several times
 	dst = binary.AppendUvarint(dst, uint64(len(r.Entries)))
 	for i := range r.Entries {
 		dst = appendEntry(dst, &r.Entries[i])

@@ -5,6 +5,7 @@ package kvhttp
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -185,7 +186,12 @@ func appendRow(b []byte, e *kv.Entry, complete func(*api.HealthCheck)) ([]byte, 
 
 // writeTxn writes the result of a transaction, with status 409 if it was rolled back.
 func writeTxn(w http.ResponseWriter, res *kv.TxnResult, p *request.Params, complete func(*api.HealthCheck)) error {
-	b := []byte(`{"Results":`)
+	const fieldBytes = 128 // the JSON of a usual entry without its key and value
+	size := fieldBytes
+	for i := range res.Entries {
+		size += len(res.Entries[i].Key) + base64.StdEncoding.EncodedLen(len(res.Entries[i].Value)) + fieldBytes
+	}
+	b := append(make([]byte, 0, size), `{"Results":`...) // growing by steps would copy large values several times
 	if len(res.Errors) > 0 {
 		b = append(b, "null"...)
 	} else {
