@@ -119,6 +119,7 @@ func (f *flood) await(ctx context.Context) bool {
 // A connection is closed when its context is done.
 type connection struct {
 	net.Conn
+	raw    net.Conn // below TLS
 	reader *bufio.Reader
 	close  func()
 }
@@ -139,7 +140,7 @@ func (f *flood) dial(ctx context.Context, network, address string, config *tls.C
 		_ = tcp.SetLinger(0) // leaves no port in TIME_WAIT; fails only if the connection has been reset
 	}
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	c := &connection{Conn: raw, close: func() { stop(); _ = raw.Close() }}
+	c := &connection{Conn: raw, raw: raw, close: func() { stop(); _ = raw.Close() }}
 	if config != nil {
 		secured := tls.Client(raw, config)
 		if err := secured.Handshake(); err != nil {
@@ -209,7 +210,7 @@ func (f *flood) exchange(ctx context.Context, c *connection, i int, r request) (
 		f.tally.record(name, response{})
 		return false
 	}
-	latency := time.Since(*progress.Load())
+	latency := untilArrival(c.raw, *progress.Load())
 	text, err := io.ReadAll(io.LimitReader(resp.Body, shortResponse))
 	f.tally.record(name, responseOf(resp, text, latency))
 	switch {

@@ -97,7 +97,7 @@ func unfinished(ctx context.Context, c *cluster, n int) response {
 	if err != nil {
 		return response{}
 	}
-	latency := time.Since(start)
+	latency := untilArrival(conn, start)
 	text, _ := io.ReadAll(resp.Body) // the status counts without it
 	return responseOf(resp, text, latency)
 }
