@@ -137,7 +137,7 @@ ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 25m -co
 ACC_SHORT := ^TestAccLifePlain
 # Pull requests do not run these: variations, and applies that fail or are interrupted.
 ACC_LONG  := ^TestAcc(AmongStores|AuthMethod|Backend|BrokenNode|CreateFailsOnceOpen|CreateFailsOnMachines|CreateRefused|CredentialsExternalCA|CredentialsLifecycle|DamagedStore|Drain|DriftCheck|Drifted|FailedCreationIsReplaced|FailedCreationIsResumed|FailedCreationKeepsData|FailedCreationOfFile|KeyOfTheSameApply|Killed|KilledApply|Life|LostDisk|MachinesFail|MachinesInTheWay|OnePlace|QuarantinedStore|RefusedBinary|Replaced|RestoreFrom|SideDisk|TokenAfterLostState|TwoStates|WayOut)$$
-testacc: build deps terraform $(BIN)/testreport ## acceptance tests with a real terraform
+testacc: build deps deps-tests terraform $(BIN)/testreport ## acceptance tests with a real terraform
 	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 
 testacc-main: ACC_SKIP = $(ACC_SHORT)|$(ACC_LONG)
