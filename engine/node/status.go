@@ -73,6 +73,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	}
 	add(health.PartialPartition, n.front.Mux().Problems()...)
 	add(health.DataQuota, n.quota.Problem())
+	add(health.PrefixQuota, n.quota.PrefixProblem())
 	add(health.Placement, placement)
 	add(health.PreferredLocality, n.partitions[0].placer.Problem())
 	found = append(found, n.front.Problems(now)...)

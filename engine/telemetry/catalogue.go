@@ -79,6 +79,7 @@ var catalogue = []Description{
 	{"placement.transfers", "counter", []string{"partition", "reason"}, "Leadership transfers from this server, by reason: latency, locality, slow_leader or manual."},
 
 	// Disks and the failover log.
+	{"storage.data.prefix_quota_usage", "gauge", nil, "The highest ratio of a key prefix's data to its quota; 0 if no prefix has a quota."},
 	{"storage.data.quota", "gauge", nil, "Size of the data at which writes that add data are refused, in bytes."},
 	{"storage.data.size", "gauge", nil, "Estimated memory of the data of all partitions, in bytes."},
 	{"storage.disk.free", "gauge", perStore, "Free bytes of the data disk."},

@@ -19,7 +19,7 @@ var (
 
 var (
 	usedLabel = regexp.MustCompile(`\$labels\.(\w+)`)
-	byClause  = regexp.MustCompile(`^(?:sum|count) by \(([^)]*)\)`)
+	byClause  = regexp.MustCompile(`^(?:sum|count|max) by \(([^)]*)\)`)
 )
 
 // TestAlerts checks that every alert has a summary, a description, a test and a runbook section. It fails if a section

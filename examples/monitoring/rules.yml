@@ -257,6 +257,17 @@ groups:
             more memory, or raise limits.data_quota.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdataquotaexceeded
 
+      - alert: HoldfastPrefixQuotaFilling
+        expr: max by (cluster) (storage_data_prefix_quota_usage{job="holdfast"}) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: a key prefix uses {{ $value | humanizePercentage }} of its quota"
+          description: >-
+            Writes that would take the prefix beyond its quota fail with status 507. Other prefixes are not affected. Find the prefix with
+            holdfast status, and delete keys under it or raise its quota.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprefixquotafilling
+
       - alert: HoldfastClientsTurnedAway
         expr: increase(http_connections_refused{job="holdfast"}[5m]) > 0
         labels: {severity: critical}

@@ -134,6 +134,25 @@ tests:
         eval_time: 35m
         exp_samples: []
 
+  - name: a prefix fills its quota, which is then lowered and removed
+    interval: 1m
+    input_series:
+      - {series: 'storage_data_prefix_quota_usage{job="holdfast",cluster="c",node="a"}', values: '0.79x9 0.8x9 1.5x9 0x9'}
+      - {series: 'storage_data_prefix_quota_usage{job="holdfast",cluster="c",node="b"}', values: '0.79x19 1.5x9 0x9'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m30s
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="HoldfastPrefixQuotaFilling",severity="warning"}', value: 1}]
+      - expr: *firing
+        eval_time: 25m
+        exp_samples: [{labels: '{alertname="HoldfastPrefixQuotaFilling",severity="warning"}', value: 1}]
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: []
+
   - name: a client opens a connection per request
     interval: 1m
     input_series:

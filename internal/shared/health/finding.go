@@ -55,6 +55,7 @@ const (
 	Lagging            Kind = "lagging"
 	PartialPartition   Kind = "partial_partition"
 	DataQuota          Kind = "data_quota"
+	PrefixQuota        Kind = "prefix_quota"
 	Overloaded         Kind = "overloaded"
 	Draining           Kind = "draining"
 	Backup             Kind = "backup"
@@ -139,6 +140,7 @@ var kinds = []kindInfo{
 	{PreferredLocality, 0, "No voter is in the preferred locality"},
 	{Other, 0, "A node reports a problem"},
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
+	{PrefixQuota, 0, "A key prefix is near or above its quota"},
 	{LenientDefault, 0, "The cluster keeps a less secure default of an earlier release"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens"},
 	{Revoked, 0, "Certificates of client nodes are revoked"},

@@ -77,6 +77,32 @@ func (q *Quota) checkPrefixes(state *kv.StateMachine, cmd []byte) error {
 	return nil
 }
 
+// prefixUsage returns the highest ratio of a prefix's data to its quota, and the number of prefixes at warnPercent or above.
+func (q *Quota) prefixUsage() (highest float64, filling int) {
+	for _, p := range q.prefixQuotas() {
+		ratio := float64(q.prefixBytes(p.prefix)) / float64(p.limit)
+		highest = max(highest, ratio)
+		if ratio >= warnPercent/100.0 {
+			filling++
+		}
+	}
+	return highest, filling
+}
+
+// PrefixProblem returns the status entry for prefixes that approach or exceed their quotas, or nil. It has no second stage,
+// because a write is refused before the prefix is full. It names no prefix, because the status needs no token.
+func (q *Quota) PrefixProblem() *api.Problem {
+	highest, filling := q.prefixUsage()
+	if filling == 0 {
+		return nil
+	}
+	return &api.Problem{
+		What: fmt.Sprintf("a key prefix uses at least %d %% of its quota", warnPercent),
+		Why:  fmt.Sprintf("this applies to %d of the prefixes, and the fullest uses %d %%", filling, int64(100*highest)),
+		Next: "Find the prefix in the usage that holdfast status shows. Delete keys under it, or raise its setting " + settings.PrefixQuota + "<prefix>",
+	}
+}
+
 // Prefixes returns the data of every prefix with a quota and of the top largest top-level prefixes, summed over all
 // partitions, the largest first. Its work does not grow with the number of keys; see kv.StateMachine.TopLevelPrefixes.
 func (q *Quota) Prefixes(top int) []api.PrefixUsage {

@@ -155,6 +155,8 @@ func (q *Quota) Measure() {
 	}
 	telemetry.Process().Gauge("storage.data.size").Set(float64(used))
 	telemetry.Process().Gauge("storage.data.quota").Set(float64(q.limit))
+	highest, _ := q.prefixUsage()
+	telemetry.Process().Gauge("storage.data.prefix_quota_usage").Set(highest)
 	switch p := q.Problem(); {
 	case p != nil && p.What != q.logged:
 		q.logged = p.What

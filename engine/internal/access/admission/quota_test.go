@@ -161,3 +161,27 @@ func TestPrefixQuota(t *testing.T) {
 	}
 	p.expect(true, limit("a/", new("1")), putBytes("a/1", 10), kv.Command{Op: kv.OpDelete, Key: "a/1"}, limit("a/", nil), putBytes("a/3", 5000))
 }
+
+func TestPrefixQuotaIsReported(t *testing.T) {
+	for name, tc := range map[string]struct {
+		a, b    int // the data of two prefixes with quotas of 1,000 bytes
+		highest float64
+		why     string
+	}{
+		"below the threshold": {a: 799, b: 100, highest: 0.799},
+		"at the threshold":    {a: 100, b: 800, highest: 0.8, why: "this applies to 1 of the prefixes, and the fullest uses 80 %"},
+		"above the quota":     {a: 1500, b: 999, highest: 1.5, why: "this applies to 2 of the prefixes, and the fullest uses 150 %"},
+	} {
+		q := NewQuota(0, hclog.NewNullLogger())
+		const overhead = 67 // of a key with three bytes
+		addPartition(t, q).expect(true, putBytes("a/1", tc.a-overhead), putBytes("b/1", tc.b-overhead), putBytes("unlimited/1", 5000),
+			kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingsOfPrefixQuota + "a/": new("1000"), kv.SettingsOfPrefixQuota + "b/": new("1000")}})
+		var why string
+		if p := q.PrefixProblem(); p != nil {
+			why = p.Why
+		}
+		if highest, _ := q.prefixUsage(); highest != tc.highest || why != tc.why {
+			t.Errorf("%s: got %v and %q, want %v and %q", name, highest, why, tc.highest, tc.why)
+		}
+	}
+}
