@@ -45,14 +45,31 @@ type Conversion struct {
 // However Convert ends, Open finds exactly one log with the full contents. If the copy fails, the old log stays in use.
 // Open completes or rolls back a conversion that a crash interrupted.
 func Convert(ctx context.Context, dir string, o Options) (Conversion, error) {
-	c, err := convert(ctx, dir, o, func(string) {})
+	c, err := convert(ctx, dir, o, func(string) { o.progress() })
 	if err != nil {
 		return Conversion{}, fmt.Errorf("converting the raft log %s to %s: %w", dir, o.Backend, err)
 	}
 	return c, nil
 }
 
-// convert implements Convert. For tests, it calls the function `at` before each step.
+func (o Options) progress() {
+	if o.Watchdog != nil {
+		o.Watchdog.Progress()
+	}
+}
+
+// A watchedLog reports each read as progress. Every pass of a conversion reads the old log.
+type watchedLog struct {
+	backendStore
+	progress func()
+}
+
+func (l watchedLog) GetLog(index uint64, e *raft.Log) error {
+	defer l.progress()
+	return l.backendStore.GetLog(index, e)
+}
+
+// convert implements Convert. It calls the function `at` before each step.
 func convert(ctx context.Context, dir string, o Options, at func(step string)) (c Conversion, err error) {
 	if err := o.Validate(); err != nil {
 		return c, err
@@ -78,7 +95,7 @@ func convert(ctx context.Context, dir string, o Options, at func(step string)) (
 	if err != nil {
 		return c, err
 	}
-	err = c.copyLog(ctx, dir, old, o, at)
+	err = c.copyLog(ctx, dir, watchedLog{old, o.progress}, o, at)
 	if err := errors.Join(err, old.Close()); err != nil {
 		return c, errors.Join(err, os.RemoveAll(filepath.Join(dir, convertingDir)))
 	}

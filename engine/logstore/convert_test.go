@@ -231,6 +231,40 @@ func TestConvertRefuses(t *testing.T) {
 	}
 }
 
+// stopAfter is a watchdog that stops a conversion after a number of reports.
+type stopAfter struct {
+	reports int
+	stop    context.CancelFunc
+}
+
+func (w *stopAfter) Progress() {
+	if w.reports--; w.reports == 0 {
+		w.stop()
+	}
+}
+
+// TestConvertReportsProgress checks that measuring, copying and comparing all report each entry, and that the old log
+// stays in use if the watchdog stops one of them.
+func TestConvertReportsProgress(t *testing.T) {
+	const entries = 100
+	for from, to := range bothWays {
+		dir := t.TempDir()
+		createLog(t, dir, from, entries)
+		_, want := contents(t, dir, from)
+		for pass := range 3 {
+			ctx, cancel := context.WithCancel(t.Context())
+			o := small(to)
+			o.Watchdog = &stopAfter{reports: pass*entries + entries/2, stop: cancel}
+			if _, err := Convert(ctx, dir, o); !errors.Is(err, context.Canceled) {
+				t.Fatalf("%s, pass %d: %v", from, pass, err)
+			}
+			if is, got := contents(t, dir, to); is != from || !cmp.Equal(want, got) {
+				t.Errorf("%s, pass %d: the log uses %s: %s", from, pass, is, cmp.Diff(want, got))
+			}
+		}
+	}
+}
+
 // TestConvertStopped checks that the old log stays in use if the context is canceled.
 func TestConvertStopped(t *testing.T) {
 	dir := t.TempDir()

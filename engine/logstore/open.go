@@ -41,6 +41,15 @@ type Options struct {
 
 	// Metrics receives the wal's counters and gauges, nil for none.
 	Metrics Metrics
+
+	// Watchdog is notified of each entry and each step that Convert completes. It may be nil.
+	Watchdog Watchdog
+}
+
+// A Watchdog distinguishes slow work from hung work.
+type Watchdog interface {
+	// Progress reports that a part of the work is complete. It must not block.
+	Progress()
 }
 
 // Metrics receives the wal's metrics, with names such as log_appends and segment_rotations. The caller adds its prefix

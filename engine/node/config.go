@@ -144,7 +144,7 @@ type Config struct {
 	// means 20 s, or 40 s with failover.
 	MaxSyncDefault time.Duration
 	// OpenTimeout is how long the disks may take to respond at the start; 40 s by default. Reading snapshots and logs may
-	// take one more second per 10 MiB.
+	// take one more second per 10 MiB, and a conversion continues for as long as it makes progress.
 	OpenTimeout time.Duration
 
 	// Options holds the engine options that have no field above; the others are ignored here. A new option needs no

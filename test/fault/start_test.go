@@ -63,35 +63,54 @@ func TestLongStart(t *testing.T) {
 	}
 }
 
-// slowConversion wraps disks so that converting a log takes two minutes.
+// slowConversion wraps disks so that converting a log consists of steps that each take the same time. Like a disk
+// operation, a step cannot be canceled.
 type slowConversion struct {
 	*disks
-	ended bool
+	steps int
+	takes time.Duration
+	ended atomic.Bool
 }
 
-func (s *slowConversion) ConvertLog(ctx context.Context, _ string, _ logstore.Options) (logstore.Conversion, error) {
-	select {
-	case <-time.After(2 * time.Minute):
-		s.ended = true
-	case <-ctx.Done():
+func (s *slowConversion) ConvertLog(ctx context.Context, _ string, o logstore.Options) (logstore.Conversion, error) {
+	for range s.steps {
+		time.Sleep(s.takes)
+		o.Watchdog.Progress()
+		if err := ctx.Err(); err != nil {
+			return logstore.Conversion{}, err
+		}
 	}
-	return logstore.Conversion{}, ctx.Err()
+	s.ended.Store(true)
+	return logstore.Conversion{}, nil
 }
 
-// TestLongConversion checks that the conversion timeout grows with the size of the log, and that a node starts whether
-// or not the conversion finishes.
+// TestLongConversion checks that a conversion continues while it makes progress. After a stall the node starts with its
+// old log, and a hung disk fails the start.
 func TestLongConversion(t *testing.T) {
-	for size, want := range map[int64]bool{5 << 30: true, 0: false} {
-		dir := t.TempDir()
-		virtual.Test(t, func(t *testing.T) {
-			var slow slowConversion
-			err := startWith(t, dir, size, func(cfg *node.Config, ds *disks) {
-				slow.disks = ds
-				cfg.Disks, cfg.ConvertLog, cfg.RaftLogStore.Backend = &slow, true, string(logstore.BoltDB)
+	for name, tc := range map[string]struct {
+		size      int64
+		steps     int
+		takes     time.Duration
+		converted bool
+		want      error
+	}{
+		"small and slow":    {0, 30, 10 * time.Second, true, nil},
+		"large and slow":    {5 << 30, 8, 2 * time.Minute, true, nil},
+		"small and stalled": {0, 1, 30 * time.Second, false, nil},
+		"small and hung":    {0, 1, 2 * time.Minute, false, failover.ErrHung},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			virtual.Test(t, func(t *testing.T) {
+				slow := slowConversion{steps: tc.steps, takes: tc.takes}
+				err := startWith(t, dir, tc.size, func(cfg *node.Config, ds *disks) {
+					slow.disks = ds
+					cfg.Disks, cfg.ConvertLog, cfg.RaftLogStore.Backend = &slow, true, string(logstore.BoltDB)
+				})
+				if !errors.Is(err, tc.want) || slow.ended.Load() != tc.converted {
+					t.Errorf("converted: %t, %v; want %t, %v", slow.ended.Load(), err, tc.converted, tc.want)
+				}
 			})
-			if err != nil || slow.ended != want {
-				t.Errorf("%d bytes: converted: %t, %v", size, slow.ended, err)
-			}
 		})
 	}
 }

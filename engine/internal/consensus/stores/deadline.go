@@ -8,6 +8,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 )
 
 // Grace is how long a start may exceed its deadline before it is abandoned. Opening a file waits for the disk and cannot be
@@ -114,6 +116,31 @@ func (o *Deadline) Extend(timeout time.Duration, work func() error) error {
 	})
 	defer o.change(func(time.Duration) time.Duration { return before })
 	return work()
+}
+
+// Watch pauses the clock during work that may take any time, provided that it reports progress. The work's context
+// expires after timeout without progress. If the work still does not return, the clock continues.
+func (o *Deadline) Watch(ctx context.Context, timeout time.Duration, work func(context.Context, logstore.Watchdog) error) error {
+	w := watch{start: o, idle: NewDeadline(timeout)}
+	o.change(func(left time.Duration) time.Duration {
+		w.extended = left + timeout
+		return left
+	})
+	ctx, cancel := w.idle.Context(ctx)
+	defer cancel()
+	return o.Extend(timeout, func() error { return work(ctx, w) })
+}
+
+// A watch is the watchdog of one call of Watch.
+type watch struct {
+	start, idle *Deadline
+	extended    time.Duration // the time that start had left when the work began, including the extension
+}
+
+// Progress restarts both clocks.
+func (w watch) Progress() {
+	w.idle.Progress()
+	w.start.change(func(left time.Duration) time.Duration { return max(left, w.extended) })
 }
 
 // change sets the remaining time, unless the start was abandoned.

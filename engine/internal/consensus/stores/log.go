@@ -108,8 +108,8 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	}
 	log, err := open()
 	if err == nil && cfg.ConvertLog && *l.backend.Load() != opts.Backend {
-		timeout := cfg.OpenTimeout/2 + store.ReadTime(st.cfg.Path)
-		if err := clock.Extend(timeout, func() error { return set.convert(ctx, timeout, l, log, opts) }); err != nil {
+		timeout := cfg.OpenTimeout/2 + store.ReadTime(st.cfg.Path) // opening a log may read all of it, and reports no progress
+		if err := clock.Watch(ctx, timeout, func(ctx context.Context, w logstore.Watchdog) error { return set.convert(ctx, w, l, log, opts) }); err != nil {
 			return nil, err
 		}
 		log, err = open()
@@ -187,15 +187,13 @@ func (l *Log) QuerySize() (total, free int64) {
 	return total, free
 }
 
-// convert closes the log, which empties its journal on the side disk, and moves it to the configured backend within the
-// timeout. A log that cannot be converted stays in use, and the node's status reports why: availability matters more than
-// the backend.
-func (set *Set) convert(ctx context.Context, timeout time.Duration, l *Log, log *failover.Log, opts logstore.Options) error {
-	bound, cancel := NewDeadline(timeout).Context(ctx)
-	defer cancel()
-	if err := log.Close(bound); err != nil {
+// convert closes the log, which empties its journal on the side disk, and moves it to the configured backend. A log that
+// cannot be converted stays in use, and the node's status reports why: availability matters more than the backend.
+func (set *Set) convert(ctx context.Context, w logstore.Watchdog, l *Log, log *failover.Log, opts logstore.Options) error {
+	if err := log.Close(ctx); err != nil {
 		return fmt.Errorf("closing the log to convert it: %w", err)
 	}
+	opts.Watchdog = w
 	from := *l.backend.Load()
 	disks, ok := set.cfg.Disks.(Converter)
 	if !ok {
@@ -203,7 +201,7 @@ func (set *Set) convert(ctx context.Context, timeout time.Duration, l *Log, log 
 		return nil
 	}
 	start := time.Now()
-	if result, err := disks.ConvertLog(bound, l.Dir, opts); err != nil {
+	if result, err := disks.ConvertLog(ctx, l.Dir, opts); err != nil {
 		l.keepBackend(from, opts.Backend, err)
 	} else {
 		l.Converted = true
