@@ -56,6 +56,9 @@ holdfast node status.
 				if st, err = agent.ConvertLog(ctx); err != nil {
 					return err
 				}
+				if st, err = awaitConversion(ctx, env.Stderr, st, agent.Status); err != nil {
+					return err
+				}
 			}
 			if is := plan.BackendOnDisk(st); is != to {
 				return &agentapi.Error{What: "the log was not converted", Why: fmt.Sprintf("it is still stored in %s", is), Next: "The engine's log has the cause; `holdfast status` shows its problems."}
@@ -71,6 +74,20 @@ holdfast node status.
 			return nil
 		})
 	},
+}
+
+// awaitConversion polls the status until the engine in st serves or has exited. It needs no timeout, because the engine
+// stops a conversion that makes no progress.
+func awaitConversion(ctx context.Context, progress io.Writer, st agentapi.Status, status func(context.Context) (agentapi.Status, error)) (_ agentapi.Status, err error) {
+	if st.Engine.State == agentapi.EngineStarting {
+		fmt.Fprintln(progress, "Waiting for the engine to convert its log and start. It continues if you interrupt this command.")
+	}
+	for pid := st.Engine.PID; err == nil && st.Engine.State == agentapi.EngineStarting && st.Engine.PID == pid; st, err = status(ctx) {
+		if !retry.Sleep(ctx, time.Second) {
+			return st, ctx.Err()
+		}
+	}
+	return st, err
 }
 
 // checkCanStop returns an error if the node must not stop because another voter is not live or lags far behind.

@@ -4,11 +4,13 @@
 package operator
 
 import (
+	"context"
 	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -37,6 +39,30 @@ func TestConversionWaitsForFailback(t *testing.T) {
 				})
 				if (why != "") != tc.refused || time.Since(start) != tc.took {
 					t.Errorf("%q after %v", why, time.Since(start))
+				}
+			})
+		})
+	}
+}
+
+func TestSlowConversionIsAwaited(t *testing.T) {
+	starting := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, PID: 7}}
+	for name, after := range map[string]agentapi.Engine{
+		"it serves":       {State: agentapi.EngineRunning, PID: 7},
+		"it exits":        {State: agentapi.EngineFailed},
+		"it is restarted": {State: agentapi.EngineStarting, PID: 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				st, err := awaitConversion(t.Context(), io.Discard, starting, func(context.Context) (agentapi.Status, error) {
+					if time.Since(start) < time.Hour {
+						return starting, nil
+					}
+					return agentapi.Status{Engine: after}, nil
+				})
+				if err != nil || st.Engine.PID != after.PID || time.Since(start) != time.Hour {
+					t.Errorf("%+v, %v after %v", st.Engine, err, time.Since(start))
 				}
 			})
 		})

@@ -180,6 +180,15 @@ func Reads(nodes []Node, name string) string {
 	return nodes[i].problemOf(health.EngineStarting, health.Lagging)
 }
 
+// Starts returns a description of the named node's engine while it is starting, and otherwise the empty string.
+func Starts(nodes []Node, name string) string {
+	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
+	if i < 0 {
+		return ""
+	}
+	return nodes[i].problemOf(health.EngineStarting)
+}
+
 // IsBack returns why the named node has not recovered from its restart yet, or the empty string.
 func IsBack(nodes []Node, name string) string {
 	if why := MayStop(nodes, ""); why != "" && !isClient(nodes, name) {

@@ -57,7 +57,7 @@ func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step
 		if todo[0].Convert != "" {
 			s.Do = func(ctx context.Context) error { return all.Convert(ctx, node) }
 			s.Done, s.ExtraTimeout = gate(all, plan.IsConverted, node), 2*all.Verification(node)
-			s.BusyFor *= 2 // once to convert and once to start
+			s.Working = gate(all, plan.Starts, node) // the engine stops a conversion that makes no progress
 		}
 		for _, amend := range adjust {
 			amend(s, node)

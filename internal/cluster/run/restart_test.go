@@ -214,6 +214,8 @@ func TestLongRestarts(t *testing.T) {
 	}{
 		"much data":                    {back: 10 * time.Minute, data: 20 * time.Minute, done: 4, took: 40 * time.Minute},
 		"much to convert":              {back: 9 * time.Minute, data: 5 * time.Minute, convert: "wal", done: 4, took: 36 * time.Minute},
+		"a slow conversion":            {back: 5 * time.Minute, convert: "wal", done: 4, took: 20 * time.Minute},
+		"it exits during a conversion": {back: 270 * time.Second, convert: "wal", never: "d", done: 1, took: 6 * time.Minute},
 		"no data":                      {back: 10 * time.Minute, done: 1, took: time.Minute},
 		"it reads for ever":            {back: time.Hour, data: 20 * time.Minute, done: 1, took: 21 * time.Minute},
 		"it exits soon after starting": {back: time.Second, data: 20 * time.Minute, never: "d", done: 1, took: 2 * time.Minute},

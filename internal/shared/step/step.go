@@ -27,6 +27,9 @@ type Step struct {
 	// to BusyFor, Done does not time out.
 	Busy    Gate
 	BusyFor time.Duration
+	// Working, if set, describes work of unknown duration that has its own watchdog, or returns "". During that work, Done
+	// does not time out and BusyFor does not elapse.
+	Working Gate
 	// Prepare, if set, runs once Precondition is met, and Precondition is then checked again. Cancel reverses it if the
 	// step fails before Do has succeeded; its context is not canceled.
 	Prepare func(context.Context) error
@@ -121,7 +124,14 @@ func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
 	until := time.Now().Add(s.BusyFor)
 	for first := true; ; first = false {
 		busy := ""
-		if time.Now().Before(until) {
+		if s.Working != nil {
+			if busy, err = s.Working(ctx); err != nil {
+				return err.Error(), err
+			}
+		}
+		if busy != "" {
+			until = time.Now().Add(s.BusyFor)
+		} else if time.Now().Before(until) {
 			if busy, err = s.Busy(ctx); err != nil {
 				return err.Error(), err
 			}
