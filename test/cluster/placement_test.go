@@ -262,6 +262,23 @@ func TestPlacementRespectsManualTransfer(t *testing.T) {
 	})
 }
 
+// TestPlacementOfNewCluster checks that voters that were not probed yet are not reported as unreachable.
+func TestPlacementOfNewCluster(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegional(t, options.LeaderPlacement{}, "")
+		for range 150 {
+			for _, name := range []string{"a", "b", "c"} {
+				p := r.status(name).Placement // nil until raft runs
+				if p != nil && slices.ContainsFunc(p.Voters, func(v api.PlacementVoter) bool { return v.Ineligible == "it reaches too few voters" }) {
+					t.Fatalf("%s reports %+v", name, p.Voters)
+				}
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+}
+
 func TestPlacementAvoidsUnfitServers(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -86,10 +86,10 @@ func (s *Voter) Ineligible(leader *Voter) string {
 		return "it lags behind the leader"
 	case s.Policy != leader.Policy:
 		return "its leader_placement differs"
+	case s.FitFor < urgent.settle: // it may not have probed the other voters yet
+		return "it has just started or recovered"
 	case s.Latency == 0, s.Peers < leader.Peers:
 		return "it reaches too few voters"
-	case s.FitFor < urgent.settle:
-		return "it has just started or recovered"
 	}
 	return ""
 }

@@ -129,6 +129,28 @@ func TestPlanner(t *testing.T) {
 	}
 }
 
+// TestIneligible checks that missing measurements count as unreachable voters only after a server had time to probe them.
+func TestIneligible(t *testing.T) {
+	const started, tooFew = "it has just started or recovered", "it reaches too few voters"
+	for name, tc := range map[string]struct {
+		measured Measurement
+		fitFor   time.Duration
+		want     string
+	}{
+		"nothing probed yet":   {Measurement{}, time.Second, started},
+		"one voter probed":     {Measurement{Latency: ms, Peers: 1}, time.Second, started},
+		"no voter responds":    {Measurement{}, time.Minute, tooFew},
+		"one voter responds":   {Measurement{Latency: ms, Peers: 1}, time.Minute, tooFew},
+		"every voter responds": {Measurement{Latency: ms, Peers: 2}, time.Minute, ""},
+	} {
+		leader, s := voter("a", ms), voter("b", ms)
+		s.Measurement, s.FitFor = tc.measured, tc.fitFor
+		if got := s.Ineligible(&leader); got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
 func TestInterruptedReasonStartsOver(t *testing.T) {
 	var p Planner
 	for i := range 100 {
