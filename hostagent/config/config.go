@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
 // Config is the complete, validated configuration of an engine.
@@ -277,7 +278,7 @@ func (f *File) servers(c *Config) error {
 		c.ignore("a static list of servers waits for all of them", "bootstrap")
 	}
 	if n := len(c.Servers); f.BootstrapExpect > 0 && f.BootstrapExpect != n {
-		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("bootstrap_expect = %d: %d servers are listed", f.BootstrapExpect, n),
+		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("bootstrap_expect = %d: the configuration lists %s", f.BootstrapExpect, plural.Count(n, "server")),
 			Next: "Set it to the number of listed servers, or omit it.", Field: "bootstrap_expect"}
 	}
 	return nil

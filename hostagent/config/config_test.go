@@ -140,7 +140,7 @@ func TestRefusals(t *testing.T) {
 		{"http address", base + `addresses { http = "0.0.0.0" }`, "addresses.http", "plain HTTP is not encrypted"},
 		{"alone", base + `bootstrap_expect = 3`, "bootstrap_expect", "not specified"},
 		{"expects another number", base + `bootstrap_expect = 1
-			retry_join = ["127.0.0.1", "127.0.0.2"]`, "bootstrap_expect", "2 servers are listed"},
+			retry_join = ["127.0.0.1", "127.0.0.2"]`, "bootstrap_expect", "lists 2 servers"},
 		{"half named", base + `retry_join = ["a=127.0.0.1", "127.0.0.2"]`, "retry_join", "Name all"},
 		{"cloud", base + `retry_join = ["provider=aws tag_value=x"]`, "retry_join", "provider=aws is not supported"},
 		{"unnamed datacenter", base + `other_datacenters { addresses = ["127.0.0.1:1"] }`, "other_datacenters.name", "empty"},

@@ -44,7 +44,7 @@ func TestPlanRefuses(t *testing.T) {
 		{name: "local SSD", vars: map[string]string{"data": `{ type = "local-ssd", size_gb = 375 }`}, words: []string{"a local SSD is blank after its machine was stopped"}},
 		{name: "local SSDs for two of three voters", before: func(c *cloud) {
 			c.tf.File(t, "local_override.tf", strings.Replace(onLocalSSD, `node == "b"`, `node != "a"`, 1))
-		}, words: []string{"b, c: 2 of 3 voters have their data on local SSDs", "at most 1 of 3 voters"}},
+		}, words: []string{"b, c: 2 of 3 voters would store data on local SSDs", "at most 1 of 3 voters"}},
 		{name: "local SSD on an unsupported machine type", vars: map[string]string{"machine_type": "e2-standard-4"}, before: func(c *cloud) { c.tf.File(t, "local_override.tf", onLocalSSD) },
 			words: []string{"node b: machine type", "e2-standard-4", "it supports no local SSDs"}},
 		{name: "network of another project", project: emulator.Config{Host: "host-project"}, vars: map[string]string{"network": "projects/host-project/global/networks/shared"}, words: []string{"host-project", "Set the subnetwork of every node"}},

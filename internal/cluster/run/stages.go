@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
 // executors run the stages of a plan. Each one observes the cluster first and skips what is done already. It may do
@@ -39,7 +40,7 @@ func (w *Apply) converge(ctx context.Context) error {
 
 // provide creates or repairs machines, disks and agents, and waits until the agents are idle.
 func (w *Apply) provide(ctx context.Context) (err error) {
-	w.Step("create machines, disks and agents: %d nodes", len(w.Want.Nodes))
+	w.Step("create machines, disks and agents: %s", plural.Count(len(w.Want.Nodes), "node"))
 	for _, o := range w.Plan.Of(plan.KindCreate) {
 		if !w.Adopted {
 			w.Step("%s", o)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -49,8 +50,8 @@ func tooManyLocal(d Cluster) *problem.Error {
 		return nil
 	}
 	p := &problem.Error{Field: "nodes", What: "Too many voters on local SSDs",
-		Why: fmt.Sprintf("%s: %d of %d voters have their data on local SSDs, which are blank after their machines were stopped. If all machines stop at the same time, acknowledged writes would be lost",
-			strings.Join(local, ", "), len(local), n),
+		Why: fmt.Sprintf("%s: %d of %s would store data on local SSDs, which are blank after their machines were stopped. If all machines stop at the same time, acknowledged writes would be lost",
+			strings.Join(local, ", "), len(local), plural.Count(n, "voter")),
 		Next: fmt.Sprintf("Omit data_disk_type on some of them: at most %d of %d voters may have local SSDs.", (n-1)/2, n)}
 	if n < 3 {
 		p.Next = "Omit data_disk_type, or use at least three voters: one of three may have local SSDs."

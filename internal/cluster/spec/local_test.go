@@ -26,7 +26,7 @@ func TestVotersOnLocalSSDs(t *testing.T) {
 		{persistent: "ab", local: "CDEF"},
 		{persistent: "a", local: "bc", refused: "b, c: 2 of 3 voters"},
 		{persistent: "a", local: "b", refused: "b: 1 of 2 voters"},
-		{local: "a", refused: "a: 1 of 1 voters"},
+		{local: "a", refused: "a: 1 of 1 voter would"},
 		{persistent: "ab", local: "cd", refused: "c, d: 2 of 4 voters"},
 		{persistent: "aB", local: "cd", refused: "c, d: 2 of 3 voters"},
 	} {

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
 // ErrStays means that the cluster needs the vote of a server that wants to leave.
@@ -39,7 +40,7 @@ func (m *Manager) Resign(ctx context.Context) error {
 		return fmt.Errorf("%w: it is the only voter", ErrStays)
 	}
 	if voters <= quorum.LeastVoters { // decided locally, so that it also works without a leader
-		return fmt.Errorf("%w: without it %d voters would remain, and at least %d are required to tolerate a failure", ErrStays, voters-1, quorum.LeastVoters)
+		return fmt.Errorf("%w: without it %s would remain, and at least %d are required to tolerate a failure", ErrStays, plural.Count(voters-1, "voter"), quorum.LeastVoters)
 	}
 	m.leaving.Store(true)
 	m.votes.Store(false)

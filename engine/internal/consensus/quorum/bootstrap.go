@@ -17,6 +17,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
 // A State is the bootstrap state of a server's log. The values are part of the wire format.
@@ -100,7 +102,7 @@ func Gather(self Founder, others []Founder) (set []string, step Step, why string
 	for i := range all {
 		switch f := &all[i]; {
 		case f.Expect != self.Expect:
-			return self.Set, Wait, fmt.Sprintf("%s at %s expects %d servers, but this one expects %d: set the same bootstrap_expect on all servers", f.Name, f.Address, f.Expect, self.Expect)
+			return self.Set, Wait, fmt.Sprintf("%s at %s expects %s, but this one expects %d: set the same bootstrap_expect on all servers", f.Name, f.Address, plural.Count(f.Expect, "server"), self.Expect)
 		case i > 0 && f.Name == all[i-1].Name:
 			return self.Set, Wait, fmt.Sprintf("two servers are named %s, at %s and %s: give each a unique name", f.Name, all[i-1].Address, f.Address)
 		}

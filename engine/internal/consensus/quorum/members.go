@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
 // A Server is a member of a partition's raft configuration, or a server that requests to join it. Address is its
@@ -183,7 +185,7 @@ func (v *View) promote(is, wanted Server, r Rules) (Change, string) {
 	case is.Voter == wanted.Voter:
 		return Change{}, ""
 	case is.Voter && wanted.Leaves && v.voters() <= LeastVoters:
-		return Change{}, fmt.Sprintf("the cluster has %d voters, and fewer than %d cannot tolerate a failure", v.voters(), LeastVoters)
+		return Change{}, fmt.Sprintf("the cluster has %s, and fewer than %d cannot tolerate a failure", plural.Count(v.voters(), "voter"), LeastVoters)
 	case is.Voter:
 		return v.resign(is, r)
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -213,7 +214,7 @@ func (l *Local) makeDisks(ctx context.Context, rec *record, nodes []platform.Nod
 	if err := l.save(rec); err != nil {
 		return err
 	}
-	say("created the disks of %d nodes", len(nodes))
+	say("created the disks of %s", plural.Count(len(nodes), "node"))
 	return nil
 }
 

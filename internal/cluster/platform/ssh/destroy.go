@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -63,7 +64,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		func(n *node, f found, say say) error { return n.empty(ctx, id, f, say) })
 	if len(failed) > 0 {
 		if len(emptied) > 0 {
-			p.report("%d machines are cleaned up; their records are kept until the others are too", len(emptied))
+			p.report("cleaned up %s; the records are kept until all machines are cleaned up", plural.Count(len(emptied), "machine"))
 		}
 		return &problem.Cause{What: "the cluster is not completely destroyed", Err: failed.join(len(all)),
 			Next: "Fix that and destroy again; an apply cannot repair the cluster. " + goneForGood}

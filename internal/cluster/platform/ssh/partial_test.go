@@ -102,7 +102,7 @@ func TestOneIsDown(t *testing.T) {
 				t.Errorf("%+v", rec)
 			}
 		}
-		if !strings.Contains(strings.Join(s.lines, "\n"), "2 machines are cleaned up; their records are kept") {
+		if !strings.Contains(strings.Join(s.lines, "\n"), "cleaned up 2 machines; the records are kept") {
 			t.Errorf("%q", s.lines)
 		}
 	}
