@@ -208,10 +208,18 @@ func (o TxnOp) withoutUnusedValue() TxnOp {
 }
 
 // Register returns the command for a registration. The caller must have set r.Datacenter.
-func Register(r *api.CatalogRegistration) (Command, error) {
+func Register(r *api.CatalogRegistration) (Command, error) { return register(r, VerbSetNode, 0) }
+
+// RegisterCAS is Register for a registration that is derived from the node's entry. The whole command is refused unless
+// that entry's ModifyIndex is still index, which is 0 for a missing node.
+func RegisterCAS(r *api.CatalogRegistration, index uint64) (Command, error) {
+	return register(r, VerbCASNode, index)
+}
+
+func register(r *api.CatalogRegistration, v Verb, index uint64) (Command, error) {
 	n := api.Node{ID: r.ID, Node: r.Node, Address: r.Address, Datacenter: r.Datacenter, TaggedAddresses: r.TaggedAddresses, Meta: r.NodeMeta, Locality: r.Locality}
 	var b batchOfRows
-	op, err := NodeOp(VerbSetNode, n, 0)
+	op, err := NodeOp(v, n, index)
 	if r.SkipNodeUpdate {
 		op.Flags = flagIfNew | flagAnswer
 	}

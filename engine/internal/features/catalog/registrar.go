@@ -182,16 +182,23 @@ func (p *plan) add(cmd kv.Command, err error) {
 	}
 }
 
+// register never undoes a change of the node's node_meta that is committed after the plan was made. It either leaves the
+// node's own entry alone, or is refused if that has changed. The next tick then plans the node again.
 func (p *plan) register(reg api.CatalogRegistration) {
 	was, _ := p.state.Catalog().Node(reg.Node)
+	if nodeKey(was.Node) != nodeKey(reg.Node) { // the name is the ID of another node
+		was = api.Node{}
+	}
 	for name, value := range was.Meta {
 		if !strings.HasPrefix(name, servicedef.ReservedMeta) { // the node syncs its node_meta itself
 			reg.NodeMeta[name] = value
 		}
 	}
-	// Writing an unchanged node again could undo a change of its node_meta that is committed meanwhile.
-	reg.SkipNodeUpdate = describes(&reg, &was)
-	p.add(kv.Register(&reg))
+	if reg.SkipNodeUpdate = describes(&reg, &was); reg.SkipNodeUpdate {
+		p.add(kv.Register(&reg))
+	} else {
+		p.add(kv.RegisterCAS(&reg, was.ModifyIndex))
+	}
 }
 
 // describes reports whether a registration leaves the node's own entry as it is.

@@ -94,6 +94,44 @@ func TestRegistrarKeepsConcurrentNodeMeta(t *testing.T) {
 	}
 }
 
+// The same holds if the leader has decided to write the node's own entry. Its next round repeats that write.
+func TestRegistrarKeepsConcurrentNodeMetaOfChangedNode(t *testing.T) {
+	before := contract.Member{Node: "a", NodeID: "1", Address: "127.0.0.1:8300", Voter: true}
+	for name, tc := range map[string]struct{ registered, after []contract.Member }{
+		"address": {[]contract.Member{before}, []contract.Member{{Node: "a", NodeID: "1", Address: "127.0.0.2:8300", Alive: true}}},
+		"ID":      {[]contract.Member{before}, []contract.Member{{Node: "a", NodeID: "2", Address: "127.0.0.1:8300", Alive: true}}},
+		"new":     {nil, []contract.Member{{Node: "a", NodeID: "1", Address: "127.0.0.1:8300", Alive: true}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, m := &Registrar{opts: Options{Datacenter: "dc1"}}, kv.New()
+			apply := func(cmds ...kv.Command) {
+				t.Helper()
+				for _, cmd := range cmds {
+					if _, err := m.Apply(kv.AppendBatch(nil, cmd)); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			apply(r.due(m, tc.registered, never, never)...)
+			own := before.Registration("dc1")
+			own.NodeMeta["rack"] = "7"
+			sync, err := kv.Register(&own)
+			if err != nil {
+				t.Fatal(err)
+			}
+			planned := r.due(m, tc.after, never, never)
+			apply(sync)
+			apply(planned...)
+			apply(r.due(m, tc.after, never, never)...)
+
+			node, _ := m.Catalog().Node("a")
+			if left := r.due(m, tc.after, never, never); node.Meta["rack"] != "7" || len(left) > 0 {
+				t.Errorf("the node is %+v with %d changes due, want rack 7 and none", node, len(left))
+			}
+		})
+	}
+}
+
 // A server is briefly absent while its store is replaced. The grace period keeps its node's sessions alive.
 func TestRegistrarWaits(t *testing.T) {
 	r, now := &Registrar{}, time.Now()
