@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/remotedc"
 )
 
 // ErrConfig is wrapped by every error of Validate.
@@ -425,30 +426,13 @@ func (c *Config) validateGossip() error {
 }
 
 func (c *Config) validateDatacenters() error {
-	seen := map[string]bool{strings.ToLower(c.Datacenter): true}
-	for i, d := range c.Datacenters {
-		field := fmt.Sprintf("Datacenters[%d]", i)
-		name := strings.ToLower(d.Name)
-		switch {
-		case d.Name == "":
-			return refuse(field+".Name", "", "set the datacenter name")
-		case seen[name]:
-			return refuse(field+".Name", d.Name, "two datacenters have this name")
-		case len(d.Addresses) == 0:
-			return refuse(field+".Addresses", "", "specify the address of one of its nodes")
-		}
-		seen[name] = true
-		for _, address := range d.Addresses {
-			host, _, err := net.SplitHostPort(address)
-			if err != nil {
-				return refuse(field+".Addresses", address, "use host:port")
-			}
-			if d.TLS == nil {
-				if err := requireLoopback(field+".Addresses", host); err != nil {
-					return err
-				}
-			}
-		}
+	var others []remotedc.Datacenter
+	for _, d := range c.Datacenters {
+		others = append(others, remotedc.Datacenter{Name: d.Name, Addresses: d.Addresses, TLS: d.TLS != nil})
+	}
+	if faults := remotedc.Check(c.Datacenter, others); len(faults) > 0 {
+		field := map[string]string{remotedc.Name: "Name", remotedc.Addresses: "Addresses"}[faults[0].Key]
+		return refuse(fmt.Sprintf("Datacenters[%d].%s", faults[0].Index, field), faults[0].Value, faults[0].Why)
 	}
 	return nil
 }

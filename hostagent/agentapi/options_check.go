@@ -20,6 +20,7 @@ import (
 	"unicode"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/remotedc"
 )
 
 // A format is a kind of string.
@@ -75,10 +76,10 @@ func (o Options) Problems() []*Error {
 			all = append(all, checkOption(at, tag, v))
 		}
 	})
-	datacenters := []string{cmp.Or(o.Datacenter, OptionDefault("datacenter"))}
-	for i, d := range o.OtherDatacenters {
-		all = append(all, d.check(fmt.Sprintf("other_datacenters.%d.", i), datacenters))
-		datacenters = append(datacenters, d.Name)
+	for _, e := range o.datacenterProblems() {
+		if !slices.ContainsFunc(all, func(known *Error) bool { return known != nil && known.Field == e.Field }) { // the tags overlap with these rules
+			all = append(all, e)
+		}
 	}
 	all = append(append(all, o.plaintextProblems()...), checkNodeMeta(o.NodeMeta), checkObserverKeys(o.ObserverKeys))
 	all = append(all, checkResponseHeaders(o.HTTPConfig.ResponseHeaders))
@@ -140,24 +141,21 @@ func checkRange[T cmp.Ordered](at string, tag reflect.StructTag, v string, parse
 	return nil
 }
 
-func (d OtherDatacenter) check(at string, taken []string) *Error {
-	if slices.Contains(taken, d.Name) {
-		return bad(at+"name", d.Name, "two datacenters have this name", "Give each cluster its own datacenter name.")
+func (o Options) datacenterProblems() (all []*Error) {
+	at := func(i int, key string) string { return fmt.Sprintf("other_datacenters.%d.%s", i, key) }
+	var others []remotedc.Datacenter
+	for _, d := range o.OtherDatacenters {
+		others = append(others, remotedc.Datacenter{Name: d.Name, Addresses: d.Addresses, TLS: d.CAFile+d.CertFile+d.KeyFile != ""})
 	}
-	files := []string{d.CAFile, d.CertFile, d.KeyFile}
-	if !slices.Contains(files, "") {
-		return nil
+	for _, f := range remotedc.Check(cmp.Or(o.Datacenter, OptionDefault("datacenter")), others) {
+		all = append(all, bad(at(f.Index, f.Key), f.Value, f.Why, f.Next))
 	}
-	const next = "Set ca_file, cert_file and key_file. Run holdfast cert create-client on a server of that cluster to issue them."
-	if strings.Join(files, "") != "" {
-		return bad(at+"name", d.Name, "its certificate files are incomplete", next)
-	}
-	for _, address := range d.Addresses {
-		if host, _, err := net.SplitHostPort(address); err == nil && host != "localhost" && !isLoopback(host) {
-			return bad(at+"addresses", address, "not a loopback address, so it requires TLS", next)
+	for i, d := range o.OtherDatacenters {
+		if others[i].TLS && slices.Contains([]string{d.CAFile, d.CertFile, d.KeyFile}, "") {
+			all = append(all, bad(at(i, remotedc.Name), d.Name, "its certificate files are incomplete", remotedc.AddCertificates))
 		}
 	}
-	return nil
+	return all
 }
 
 func (s LogSink) check(at string, taken []string) *Error {
