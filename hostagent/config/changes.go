@@ -94,7 +94,11 @@ func (d *draft) resolve(s *Source, err error) bool {
 	if !ok || e.Field == "" {
 		return false
 	}
-	if change := d.addition(s, e); change.Add != "" && !slices.ContainsFunc(d.changes, func(c Change) bool { return c.Add == change.Add }) {
+	explained := d.explains(e) // an earlier change then covers it
+	if explained && errors.Is(e, errPlaintext) && d.assume("allow_plaintext") {
+		return true
+	}
+	if change := d.addition(s, e); !explained && change.Add != "" && !slices.ContainsFunc(d.changes, func(c Change) bool { return c.Add == change.Add }) {
 		if change.Why = e.Why; errors.Is(e, errPlaintext) && d.assumed[e.Field] != "" { // the error quotes the stand-in
 			change.Why = "the corrected " + e.Field + " may not be a loopback address, and TLS is not enabled"
 		}
@@ -102,11 +106,14 @@ func (d *draft) resolve(s *Source, err error) bool {
 		return true
 	}
 	if keys := s.blame(e); len(keys) > 0 {
-		d.assume(e.Field)
-		d.changes, d.dropped = append(d.changes, edit(e, keys)), append(d.dropped, keys...)
+		if !explained {
+			d.assume(e.Field)
+			d.changes = append(d.changes, edit(e, keys))
+		}
+		d.dropped = append(d.dropped, keys...)
 		return true
 	}
-	reported := d.caused(e) && standIns[e.Field] == ""
+	reported := explained || d.caused(e) && standIns[e.Field] == ""
 	if _, ok := d.bypass(s, e); !ok {
 		return false
 	}

@@ -4,11 +4,13 @@
 package config
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // A detour alters a configuration so that its checks, which stop at the first error, reach the remaining keys. Each key,
@@ -50,7 +52,61 @@ func (d *detour) assume(key string) bool {
 
 // caused reports whether an error that refers to no key may result from the keys that were dropped.
 func (d *detour) caused(e *agentapi.Error) bool {
-	return slices.ContainsFunc(d.dropped, inBlock(blockOf(subject(e))))
+	return slices.ContainsFunc(d.dropped, inBlock(blockOf(subject(e)))) || d.explains(e)
+}
+
+// keysOfTLS decide whether a node has certificates.
+const keysOfTLS = "certs_dir ca_file cert_file key_file tls.defaults.ca_file tls.defaults.cert_file tls.defaults.key_file " +
+	"tls.internal_rpc.ca_file tls.internal_rpc.cert_file tls.internal_rpc.key_file tls.https.cert_file tls.https.key_file auto_encrypt.tls"
+
+// prerequisites has, by key or block, the other keys without which a valid value may be refused.
+var prerequisites = map[string]string{
+	"bootstrap_expect":  "retry_join servers bind_addr advertise_addr ports.server",
+	"servers":           "servers node_name bind_addr advertise_addr ports.server",
+	"node_name":         "servers",
+	"wal_failover":      "stores data_dir",
+	"ports.https":       "ports.server ports.http addresses client_addr",
+	"auto_encrypt":      "server",
+	"other_datacenters": "datacenter other_datacenters.ca_file other_datacenters.cert_file other_datacenters.key_file",
+}
+
+// explains reports whether an error may only be the result of dropping a key that has no stand-in. The key that the error
+// refers to may then be valid.
+func (d *detour) explains(e *agentapi.Error) bool {
+	if _, undecodable := errors.AsType[*textfile.Error](e.Err); undecodable {
+		return false
+	}
+	if u, ok := errors.AsType[*unenforcedError](e); ok {
+		return d.explainsUnenforced(u.Unenforced)
+	}
+	if errors.Is(e, errPlaintext) {
+		return d.lacks(keysOfTLS+" allow_plaintext") || e.Field == "client_addr" && d.lacks("addresses")
+	}
+	for key, needs := range prerequisites {
+		if overlap(key, subject(e)) && d.lacks(needs) {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *detour) explainsUnenforced(u Unenforced) bool {
+	switch u.Key {
+	case "acl":
+		return d.lacks(keysOfTLS + " acl.enabled bind_addr")
+	case "auto_encrypt.tls":
+		return d.lacks(keysOfTLS + " server")
+	}
+	name := u.Key[strings.LastIndexByte(u.Key, '.')+1:]
+	return (strings.HasPrefix(name, "verify_") || strings.HasSuffix(name, "_file")) && d.lacks(keysOfTLS+" ports.https")
+}
+
+// lacks reports whether one of the space-separated keys is dropped and has no stand-in.
+func (d *detour) lacks(keys string) bool {
+	return slices.ContainsFunc(d.dropped, func(k Key) bool {
+		name := currentName(k.Name)
+		return d.assumed[name] == "" && slices.ContainsFunc(strings.Fields(keys), func(key string) bool { return overlap(key, name) })
+	})
 }
 
 // bypass gets past an error that refers to no key: it assumes the missing key, or else drops the error's whole block, whose

@@ -71,7 +71,7 @@ func (in Input) Validate(complete func(*Source) (*Config, error)) Report {
 			continue
 		}
 		if loaded {
-			r.Keys = append(r.Keys, s.Verdicts(c)...)
+			r.Keys = append(r.Keys, s.verdicts(c, &d)...)
 		}
 		if err != nil && (c == nil || !d.newCertificates) { // the files of stand-ins do not exist
 			r.fail(err)
@@ -90,6 +90,11 @@ func (in Input) Validate(complete func(*Source) (*Config, error)) Report {
 // notChecked is the reason of the verdict Unchecked.
 const notChecked = "another error prevents its check"
 
+func (k Key) unchecked() Key {
+	k.Verdict, k.Reason, k.Next = Unchecked, notChecked, ""
+	return k
+}
+
 // resume records an error and extends the detour. It reports whether the checks can continue.
 func (r *Report) resume(d *detour, s *Source, err error) bool {
 	e, ok := errors.AsType[*agentapi.Error](err)
@@ -97,7 +102,13 @@ func (r *Report) resume(d *detour, s *Source, err error) bool {
 		return false
 	}
 	if blamed := s.blame(e); len(blamed) > 0 {
-		r.Keys, d.dropped = append(r.Keys, blamed...), append(d.dropped, blamed...)
+		explained := d.explains(e)
+		for _, k := range blamed {
+			if explained {
+				k = k.unchecked()
+			}
+			r.Keys, d.dropped = append(r.Keys, k), append(d.dropped, k)
+		}
 		return true
 	}
 	caused := d.caused(e)
@@ -109,8 +120,7 @@ func (r *Report) resume(d *detour, s *Source, err error) bool {
 		r.fail(e)
 	}
 	for _, k := range skipped {
-		k.Verdict, k.Reason = Unchecked, notChecked
-		r.Keys = append(r.Keys, k)
+		r.Keys = append(r.Keys, k.unchecked())
 	}
 	return ok
 }
@@ -151,7 +161,10 @@ func (s *Source) blame(err error) (keys []Key) {
 // Verdicts returns all keys with their verdicts. c is the resulting configuration, or nil if it was refused, and then
 // no key is obeyed. A key is marked as refused if it is a misspelled security key, or if the engine accepts it only when it
 // listens on loopback.
-func (s *Source) Verdicts(c *Config) []Key {
+func (s *Source) Verdicts(c *Config) []Key { return s.verdicts(c, &detour{}) }
+
+// verdicts is Verdicts for a configuration that d has altered.
+func (s *Source) verdicts(c *Config, d *detour) []Key {
 	built := c != nil
 	if !built {
 		c = &Config{}
@@ -181,6 +194,9 @@ func (s *Source) Verdicts(c *Config) []Key {
 		if i := slices.IndexFunc(c.Unenforced, func(u Unenforced) bool { return overlap(name, u.Key) }); i >= 0 {
 			u := c.Unenforced[i]
 			k.Verdict, k.Reason, k.Next = Refused, "it cannot be enforced, so the engine starts on loopback only: "+u.Why, u.Next+"."
+			if d.explainsUnenforced(u) {
+				*k = k.unchecked()
+			}
 		}
 		if i := slices.IndexFunc(c.Misspelled, func(u Unenforced) bool { return overlap(name, u.Key) }); i >= 0 {
 			k.Verdict, k.Reason, k.Next = Refused, c.Misspelled[i].Why, c.Misspelled[i].Next+"."

@@ -98,7 +98,8 @@ func (f *File) denies() bool { return f.enablesACLs() && f.ACL.DefaultPolicy == 
 
 func (f *File) acl(c *Config) {
 	a := &f.ACL
-	if a.Enabled == nil && (a.DefaultPolicy == "deny" || a.Tokens != ACLTokens{}) {
+	_, invalid := f.OtherSecurityKeys["acl.enabled"] // then that key alone is unenforced
+	if a.Enabled == nil && !invalid && (a.DefaultPolicy == "deny" || a.Tokens != ACLTokens{}) {
 		c.unenforced("acl", "it has a default policy or tokens, but does not enable ACLs", "Set acl.enabled to true or false")
 	}
 	if !f.enablesACLs() {
