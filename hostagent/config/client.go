@@ -6,7 +6,6 @@ package config
 import (
 	"cmp"
 	"net"
-	"slices"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -61,17 +60,16 @@ func (f *File) client() (*Config, error) {
 	}
 	c.NodeID = cmp.Or(f.NodeID, uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:client:"+name)).String())
 	c.Client.Advertise = net.JoinHostPort(cmp.Or(f.AdvertiseAddr, c.BindAddress), strconv.Itoa(c.Ports.Server))
-	if err := checkJoin(f.RetryJoin); err != nil {
+	if c.Client.Join, err = f.seeds(c); err != nil {
 		return nil, err
 	}
-	c.Client.Join = slices.Clone(f.RetryJoin)
 	for _, s := range f.Servers {
 		c.Client.Join = append(c.Client.Join, s.Address)
 	}
 	if len(c.Client.Join) > 0 {
 		c.ignore("a client node with retry_join always rejoins", "rejoin_after_leave")
 	}
-	if len(c.Client.Join) == 0 && !f.likeConsul() { // with Consul's defaults, the node waits for `consul join`
+	if len(f.RetryJoin)+len(f.Servers) == 0 && !f.likeConsul() { // with Consul's defaults, the node waits for `consul join`
 		return nil, refuse("retry_join", "", "required on a client node", "Specify one or more servers of the cluster, as host or as host:port with the server RPC port.")
 	}
 	if err := f.listeners(c); err != nil {

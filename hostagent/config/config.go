@@ -292,9 +292,9 @@ func (f *File) serversFromJoin(c *Config, advertise string) error {
 		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("retry_join has %q: %s", strings.Join(shown, ","), why), Next: next, Field: "retry_join"}
 	}
 	named, self := 0, false
-	for _, entry := range f.RetryJoin {
-		if err := autojoin.CheckNamed(entry); err != nil {
-			return refuseJoin(entry, err.Error())
+	for i, entry := range f.RetryJoin {
+		if err := autojoin.Check(entry); err != nil { // ignoring it would change the cluster's membership
+			return refuseJoin(i, err.Error())
 		}
 		shown = append(shown, autojoin.Redact(entry))
 		name, address, ok := strings.Cut(entry, "=")

@@ -5,9 +5,11 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,7 +34,7 @@ func (f *File) finds(c *Config, advertise string) bool {
 		return true
 	}
 	for _, entry := range f.RetryJoin {
-		if strings.Contains(entry, "provider=") {
+		if autojoin.IsCloud(entry) {
 			return true
 		}
 		_, address, named := strings.Cut(entry, "=")
@@ -48,10 +50,11 @@ func (f *File) finds(c *Config, advertise string) bool {
 }
 
 func (f *File) find(c *Config, advertise string) error {
-	if err := checkJoin(f.RetryJoin); err != nil {
+	join, err := f.seeds(c)
+	if err != nil {
 		return err
 	}
-	c.Finds = &Finds{Join: f.RetryJoin, Expect: f.BootstrapExpect}
+	c.Finds = &Finds{Join: join, Expect: f.BootstrapExpect}
 	if f.Bootstrap && f.BootstrapExpect > 1 {
 		return refuse("bootstrap_expect", strconv.Itoa(f.BootstrapExpect), "cannot be combined with bootstrap", "Omit bootstrap.")
 	}
@@ -103,16 +106,34 @@ func (c *Config) WithOwnName() *Config {
 	return &own
 }
 
-func checkJoin(entries []string) error {
-	for _, entry := range entries {
-		if err := autojoin.Check(entry); err != nil {
-			return refuseJoin(entry, err.Error())
+// seeds returns the valid entries of retry_join. Earlier releases started with a malformed entry unless it had provider=,
+// so such an entry only causes a warning. f keeps it: without any entry, a server would bootstrap a cluster of its own.
+func (f *File) seeds(c *Config) (valid []string, _ error) {
+	for i, entry := range f.RetryJoin {
+		switch err := autojoin.Check(entry); {
+		case err == nil:
+			valid = append(valid, entry)
+		case autojoin.IsCloud(entry):
+			return nil, refuseJoin(i, err.Error())
+		default:
+			c.Warnings = append(c.Warnings, fmt.Sprintf("ignoring entry %d of retry_join: %v", i+1, err))
 		}
 	}
-	return nil
+	return valid, nil
 }
 
-// refuseJoin refuses an entry of retry_join without showing its values, which may be credentials.
-func refuseJoin(entry, why string) error {
-	return refuse("retry_join", autojoin.Redact(entry), why, "Specify an address, a DNS name, or provider=gce label=KEY:VALUE.")
+// refuseJoin refuses the entry of retry_join at index i without showing it, because it may contain credentials.
+func refuseJoin(i int, why string) error {
+	return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("entry %d of retry_join: %s", i+1, why),
+		Next: "Specify an address, a DNS name, name=host:port, or provider=gce label=KEY:VALUE.", Field: "retry_join"}
+}
+
+var addressTemplate = regexp.MustCompile(`\{\{.*\}\}`)
+
+// shownJoin returns an entry of retry_join as the running configuration shows it. Its template need not be resolved.
+func shownJoin(entry string) string {
+	if autojoin.Check(addressTemplate.ReplaceAllString(entry, "0")) != nil {
+		return "<invalid>"
+	}
+	return entry
 }

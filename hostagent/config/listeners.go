@@ -289,18 +289,18 @@ func (f *File) findAddresses() error {
 		{"bind_addr", &f.BindAddr, false}, {"advertise_addr", &f.AdvertiseAddr, false}, {"client_addr", &f.ClientAddr, true},
 		{"addresses.http", &f.Addresses.HTTP, true}, {"addresses.https", &f.Addresses.HTTPS, true}, {"addresses.dns", &f.Addresses.DNS, true},
 	}
+	firstJoin := len(all)
 	for i := range f.RetryJoin {
 		all = append(all, templated{"retry_join", &f.RetryJoin[i], false})
 	}
-	for _, t := range all {
+	for i, t := range all {
 		if !strings.Contains(*t.address, "{{") {
 			continue
 		}
 		found, err := template.Parse(*t.address)
 		found = strings.TrimSpace(found)
-		before, _, _ := strings.Cut(*t.address, "{{")
-		if t.key == "retry_join" && strings.Contains(before, "=") && (err != nil || strings.Contains(found, " ")) {
-			return refuseJoin(*t.address, "its template does not result in one address") // err and found would repeat the values
+		if i >= firstJoin && (err != nil || found == "" || strings.Contains(found, " ")) {
+			return refuseJoin(i-firstJoin, "its template does not result in one address") // err and found would repeat the entry
 		}
 		if err != nil {
 			return refuse(t.key, *t.address, err.Error(), "Specify an address of this machine.")

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
 )
 
-// nameOrAddress matches the characters of host names, of addresses with a port or zone, and of the entries of retry_join.
+// nameOrAddress matches the characters of host names, and of addresses with a port or zone.
 var nameOrAddress = regexp.MustCompile(`^[\w.:%/=\[\]-]*$`)
 
 // checkPlausible returns an error for the first value that cannot work, although Config accepts it, as earlier releases did.
@@ -30,15 +30,9 @@ func (f *File) checkPlausible() error {
 			return refuse(t[0], t[1], invalid, remove)
 		}
 	}
-	for _, entry := range f.RetryJoin {
-		if strings.Contains(entry, "provider=") {
-			continue
-		}
-		if err := autojoin.CheckNamed(entry); err != nil {
-			return refuseJoin(entry, err.Error())
-		}
-		if !nameOrAddress.MatchString(entry) {
-			return refuse("retry_join", autojoin.Redact(entry), invalid, remove)
+	for i, entry := range f.RetryJoin {
+		if err := autojoin.Check(entry); err != nil && !autojoin.IsCloud(entry) {
+			return refuseJoin(i, err.Error())
 		}
 	}
 	for _, host := range f.HTTPHosts {

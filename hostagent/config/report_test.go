@@ -140,7 +140,8 @@ func TestCloudCredentialsAreNotReported(t *testing.T) {
 		"provider=aws tag_key=a secret_access_key=SECRET", "api_token=SECRET provider=digitalocean", "provider = azure secret_access_key = SECRET",
 		"provder=aws secret_access_key=SECRET", "provider=aws,secret_access_key=SECRET", "secret_access_key=SECRET,provider=aws",
 		"provder=aws,secret_access_key=SECRET", "SECRET provider=aws", "provider=gce token:SECRET==", "provider=gce label=SECRET", "api_token=SECRET!",
-		"provider=aws secret_access_key=SECRET region={{ region }}",
+		"provider=aws secret_access_key=SECRET region={{ region }}", "{{ region }} api_token=SECRET", "api_token=SECRET", "api_token SECRET", "token:SECRET",
+		"SECRET==", "provider=gce SECRET==",
 	} {
 		text := `data_dir = "/d" node_name = "a" bind_addr = "127.0.0.1" retry_join = ["` + entry + `"]`
 		r := validate(ConsulDefaults, text)
@@ -152,7 +153,7 @@ func TestCloudCredentialsAreNotReported(t *testing.T) {
 }
 
 func TestCloudCredentialsInAListOfServersAreNotReported(t *testing.T) {
-	for _, list := range []string{`"a=127.0.0.1", "provder=aws secret_access_key=SECRET"`, `"127.0.0.1", "api_token=SECRET"`} {
+	for _, list := range []string{`"a=127.0.0.1", "provder=aws secret_access_key=SECRET"`, `"127.0.0.1", "api_token=SECRET"`, `"a=127.0.0.1", "api_token=SECRET"`} {
 		r := validate(HoldfastDefaults, `data_dir = "/d" retry_join = [`+list+`]`)
 		out, err := json.Marshal(r)
 		if err != nil || verdictOf(r, "retry_join") != Refused || strings.Contains(string(out), "SECRET") {

@@ -21,11 +21,16 @@ var attributeOf = map[string]string{
 }
 
 // Values returns every key that is set, under the name that it has in a node spec, for agentapi.Compare. The gossip
-// key is replaced by a fingerprint. Keys that only affect the start of an engine are omitted.
+// key is replaced by a fingerprint, and an invalid entry of retry_join by a placeholder. Keys that only affect the start of
+// an engine are omitted.
 func (f *File) Values() map[string]string {
 	g := *f
 	g.ConvertLog, g.WALFailover, g.RaftLogStore = false, "", f.RaftLogStore.WithDefaults()
 	g.ACL.Tokens = f.ACL.Tokens.hidden()
+	g.RetryJoin = slices.Clone(f.RetryJoin)
+	for i, entry := range g.RetryJoin {
+		g.RetryJoin[i] = shownJoin(entry)
+	}
 	g.Stores = slices.Clone(f.Stores)
 	for i := range g.Stores {
 		g.Stores[i].ID = ""

@@ -20,9 +20,8 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-// The resolver refuses a name with an empty label without sending a query.
 func TestErrorsOmitValues(t *testing.T) {
-	for _, entry := range []string{"provder=aws secret_access_key=SECRET", "provider=aws,secret_access_key=SECRET", "api_token=SECRET..x"} {
+	for _, entry := range []string{"provder=aws secret_access_key=SECRET", "provider=aws,secret_access_key=SECRET", "api_token=SECRET..x", "SECRET=="} {
 		if got, err := NewFinder([]string{entry}, 8300).Addresses(t.Context()); err == nil || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%s: %v, %v", entry, got, err)
 		}
@@ -32,8 +31,12 @@ func TestErrorsOmitValues(t *testing.T) {
 func TestCheck(t *testing.T) {
 	for entry, wrong := range map[string]string{
 		"10.0.0.1": "", "provider=gce tag_value=holdfast": "", "provider=gce label=role:holdfast zone_pattern=us-.*": "",
-		"provider=aws tag_key=a": "provider=aws is not supported", "provider=gce": "every machine", "provider=gce tag=a": "tag is unknown",
+		"provider=aws tag_key=a": "provider=aws is not supported", "provider=gce": "every machine", "provider=gce tag=a": "option 2 is unknown",
 		"provider=gce label=role": "not KEY:VALUE", "provider=gce tag_value=": "not KEY=VALUE",
+		"consul_1": "", "a.example.com.": "", "fe80::1%eth0": "", "[fd00::2]": "", "db_1=db1": "", "keystore=db1": "", "token=db1:8300": "", "key=10.0.0.1": "",
+		"api_token=x": "without provider=", "secret_access_key=x": "without provider=", "API-Token=x.y": "without provider=", "region=us-east-1": "without provider=",
+		"": "neither", "token:x": "neither", "api_token x": "neither", "eA==": "neither", "eA=": "neither", "a=x/y": "neither", "a b=x": "neither",
+		"::1%a key=x": "neither", "a=" + strings.Repeat("x", 64): "neither",
 	} {
 		if err := Check(entry); (err == nil) != (wrong == "") || err != nil && !strings.Contains(err.Error(), wrong) {
 			t.Errorf("%s: %v", entry, err)

@@ -9,6 +9,7 @@
 package autojoin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,7 @@ func (f *Finder) Addresses(ctx context.Context) ([]string, error) {
 	var errs []error
 	for _, entry := range f.entries {
 		resolve := addressesOf
-		if strings.Contains(entry, "provider=") {
+		if IsCloud(entry) {
 			resolve = f.instances
 		}
 		found, err := resolve(ctx, entry, f.port)
@@ -104,33 +105,18 @@ func (l *listing) get(ctx context.Context) ([]string, error) {
 	return l.hosts, err
 }
 
-// Check validates the syntax of an entry, without any network request.
-func Check(entry string) error {
-	if !strings.Contains(entry, "provider=") {
-		return nil
-	}
-	_, err := parseQuery(entry)
-	return err
-}
-
 // addressesOf resolves an address or a DNS name.
 func addressesOf(ctx context.Context, entry, port string) ([]string, error) {
-	if err := CheckNamed(entry); err != nil {
+	host, own, err := parseAddress(entry)
+	if err != nil {
 		return nil, err
 	}
-	_, address, named := strings.Cut(entry, "=")
-	if named {
-		entry = address
-	}
-	host, own, err := net.SplitHostPort(entry)
-	if err != nil {
-		host, own = strings.Trim(entry, "[]"), port
-	}
+	own = cmp.Or(own, port)
 	if net.ParseIP(host) != nil {
 		return joined([]string{host}, own), nil
 	}
 	hosts, err := resident.LookupHost(ctx, host)
-	if e, ok := errors.AsType[*net.DNSError](err); ok && named {
+	if e, ok := errors.AsType[*net.DNSError](err); ok && strings.Contains(entry, "=") {
 		redacted := *e // see Redact
 		redacted.Name = "..."
 		err = &redacted

@@ -39,7 +39,7 @@ type query struct {
 // identifier matches the keys of options and the names of providers.
 var identifier = regexp.MustCompile(`^[\w-]+$`)
 
-// parseQuery parses an entry. Its errors contain no value but the name of the provider: see Redact.
+// parseQuery parses an entry. Its errors contain no value but the name of the provider: see Check.
 func parseQuery(entry string) (query, error) {
 	var q query
 	for i, word := range strings.Fields(entry) {
@@ -65,7 +65,7 @@ func parseQuery(entry string) (query, error) {
 		case "endpoint":
 			q.endpoint = strings.TrimSuffix(value, "/")
 		default:
-			return q, fmt.Errorf("%s is unknown: use project_name, zone_pattern, tag_value, label and credentials_file", key)
+			return q, fmt.Errorf("option %d is unknown: use project_name, zone_pattern, tag_value, label and credentials_file", i+1)
 		}
 	}
 	if key, value, ok := strings.Cut(q.label, ":"); q.label != "" && (!ok || key == "" || value == "") {

@@ -1,0 +1,46 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package config
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Earlier releases started with these entries.
+func TestMalformedSeedsAreIgnored(t *testing.T) {
+	for _, entry := range []string{"api_token=SECRET", "provder=aws secret_access_key=SECRET", "provider = aws key = SECRET", "token:SECRET", "SECRET=="} {
+		for _, role := range []string{"server = true", "server = false"} {
+			for _, valid := range [][]string{nil, {"b=127.0.0.2"}} {
+				s, err := Input{Fragments: []string{`data_dir = "/d" node_name = "a" ` + role}}.Load()
+				if err != nil {
+					t.Fatal(err)
+				}
+				s.File.RetryJoin = append([]string{entry}, valid...)
+				running := s.Running()
+				c, err := s.File.Config()
+				if err != nil {
+					t.Fatalf("%s, %s: %v", entry, role, err)
+				}
+				if (c.Client == nil || !slices.Equal(c.Client.Join, valid)) && (c.Finds == nil || c.Finds.Expect != 0 || !slices.Equal(c.Finds.Join, valid)) {
+					t.Errorf("%s, %s: %+v and %+v, want a node that only joins %v", entry, role, c.Client, c.Finds, valid)
+				}
+				out, err := json.Marshal([]any{running, c.Warnings})
+				if err != nil || strings.Contains(string(out), "SECRET") || !strings.Contains(string(out), "ignoring entry 1 of retry_join") {
+					t.Errorf("%s, %s: %s, %v", entry, role, out, err)
+				}
+			}
+		}
+	}
+}
+
+func TestValidSeedsAreShown(t *testing.T) {
+	for _, entry := range []string{"10.0.0.1", "a=db1", "provider=gce label=a:b", `{{ GetPrivateIP }}`, `a={{ GetInterfaceIP "lo" }}:8300`} {
+		if got := shownJoin(entry); got != entry {
+			t.Errorf("%s is shown as %s", entry, got)
+		}
+	}
+}
