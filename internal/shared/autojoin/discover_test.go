@@ -34,7 +34,8 @@ func TestCheck(t *testing.T) {
 		"provider=aws tag_key=a": "provider=aws is not supported", "provider=gce": "every machine", "provider=gce tag=a": "option 2 is unknown",
 		"provider=gce label=role": "not KEY:VALUE", "provider=gce tag_value=": "not KEY=VALUE",
 		"consul_1": "", "a.example.com.": "", "fe80::1%eth0": "", "[fd00::2]": "", "db_1=db1": "", "keystore=db1": "", "token=db1:8300": "", "key=10.0.0.1": "",
-		"api_token=x": "without provider=", "secret_access_key=x": "without provider=", "API-Token=x.y": "without provider=", "region=us-east-1": "without provider=",
+		"api_token=x": "without provider=", "secret_access_key=x": "without provider=", "API_Token=x.y": "without provider=", "password=x": "without provider=",
+		"region=db1": "", "db-key=db1": "", "token=db1": "", "user=db1.example.com": "", "password=db1:8300": "", "zürich=db1": "", "rack 1=10.0.0.1": "",
 		"": "neither", "token:x": "neither", "api_token x": "neither", "eA==": "neither", "eA=": "neither", "a=x/y": "neither", "a b=x": "neither",
 		"::1%a key=x": "neither", "a=" + strings.Repeat("x", 64): "neither",
 	} {

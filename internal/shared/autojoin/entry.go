@@ -16,16 +16,15 @@ import (
 // entry can have them anywhere.
 var (
 	errNotAddress = errors.New("neither host, host:port, name=host:port nor provider=gce with its options")
-	errLoneOption = errors.New("an option of a cloud provider without provider=, or a server with such a name and no port")
+	errLoneOption = errors.New("a credential of a cloud provider without provider=, or a server with such a name and no port")
 )
 
 var (
-	serverName = regexp.MustCompile(`^[\w.-]*$`)
-	hostName   = regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*\.?$`)
-	// optionName matches the options of the providers that Consul supports, and other usual names of credentials.
-	optionName = regexp.MustCompile(`(?i)^((.*[_.-])?(token|secret|password|key)|addr(ess)?_type|access_key_id|(client|tenant|subscription|project)_id|` +
-		`tag_(name|value)|(project|user|domain)_name|(auth_)?url|(label|field)_selector|credentials_file|zone_pattern|resource_group|vm_scale_set|` +
-		`ecs_(cluster|family)|account|datacenter|endpoint|kubeconfig|label|namespace|organization|project|region|user(name)?)$`)
+	zoneName = regexp.MustCompile(`^[\w.-]*$`)
+	hostName = regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*\.?$`)
+	// credentialName matches the credentials among the options of the providers that Consul supports. It must not match a name
+	// that a server may plausibly have, such as region, token or db-key, because name=host is a valid entry.
+	credentialName = regexp.MustCompile(`(?i)^(api_(key|token)|(auth|session)_token|access_key_(id|secret)|secret_access_key|password)$`)
 )
 
 // IsCloud reports whether an entry is meant as a query of a cloud provider.
@@ -55,11 +54,14 @@ func parseAddress(entry string) (host, port string, _ error) {
 		return "", "", errNotAddress
 	}
 	ip, err := netip.ParseAddr(host)
-	isIP := err == nil && serverName.MatchString(ip.Zone())
+	isIP := err == nil && zoneName.MatchString(ip.Zone())
 	switch {
-	case !serverName.MatchString(name), !isIP && !hostName.MatchString(host):
+	case !isIP && !hostName.MatchString(host):
 		return "", "", errNotAddress
-	case !isIP && port == "" && optionName.MatchString(name): // api_token=SECRET has the form of name=host
+	case isIP, port != "": // no credential has this form, so any name is valid
+	case strings.ContainsAny(name, " \t"):
+		return "", "", errNotAddress
+	case credentialName.MatchString(name): // api_token=SECRET has the form of name=host
 		return "", "", errLoneOption
 	}
 	return host, port, nil
