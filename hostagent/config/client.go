@@ -18,6 +18,9 @@ import (
 type Client struct {
 	// Join is retry_join, which package autojoin resolves to server addresses.
 	Join []string
+	// AwaitJoin is set if the configuration names no server, so that the node waits for a request to join. Entries that are
+	// ignored count as servers, because that request may need no token.
+	AwaitJoin bool
 	// Dir is where the node stores the list of known nodes. If it is empty, the list is not persisted.
 	Dir string
 	// Advertise is the host:port at which other nodes reach this node.
@@ -66,10 +69,10 @@ func (f *File) client() (*Config, error) {
 	for _, s := range f.Servers {
 		c.Client.Join = append(c.Client.Join, s.Address)
 	}
-	if len(c.Client.Join) > 0 {
+	if c.Client.AwaitJoin = len(f.RetryJoin)+len(f.Servers) == 0; !c.Client.AwaitJoin {
 		c.ignore("a client node with retry_join always rejoins", "rejoin_after_leave")
 	}
-	if len(f.RetryJoin)+len(f.Servers) == 0 && !f.likeConsul() { // with Consul's defaults, the node waits for `consul join`
+	if c.Client.AwaitJoin && !f.likeConsul() { // with Consul's defaults, the node waits for `consul join`
 		return nil, refuse("retry_join", "", "required on a client node", "Specify one or more servers of the cluster, as host or as host:port with the server RPC port.")
 	}
 	if err := f.listeners(c); err != nil {

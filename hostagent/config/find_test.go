@@ -25,7 +25,7 @@ func TestMalformedSeedsAreIgnored(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s, %s: %v", entry, role, err)
 				}
-				if (c.Client == nil || !slices.Equal(c.Client.Join, valid)) && (c.Finds == nil || c.Finds.Expect != 0 || !slices.Equal(c.Finds.Join, valid)) {
+				if (c.Client == nil || c.Client.AwaitJoin || !slices.Equal(c.Client.Join, valid)) && (c.Finds == nil || c.Finds.Expect != 0 || !slices.Equal(c.Finds.Join, valid)) {
 					t.Errorf("%s, %s: %+v and %+v, want a node that only joins %v", entry, role, c.Client, c.Finds, valid)
 				}
 				out, err := json.Marshal([]any{running, c.Warnings})
@@ -34,6 +34,12 @@ func TestMalformedSeedsAreIgnored(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestClientWithoutSeedsAwaitsJoin(t *testing.T) {
+	if c, err := configOf(ConsulDefaults, `node_name = "a"`); err != nil || !c.Client.AwaitJoin {
+		t.Errorf("%+v, %v", c, err)
 	}
 }
 

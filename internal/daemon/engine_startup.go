@@ -28,7 +28,7 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningN
 	if c.Client == nil {
 		return node.Start(ctx, cfg)
 	}
-	cfg.Gossip.AwaitJoin = len(c.Client.Join) == 0
+	cfg.Gossip.AwaitJoin = c.Client.AwaitJoin
 	if cfg.AdvertiseAddress = c.Client.Advertise; cfg.Gossip.Lookup == nil {
 		cfg.Gossip.Lookup = lookup(c.Client.Join, defaultServerPort, cfg.Logger)
 	}
