@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"time"
 
@@ -56,7 +57,7 @@ holdfast node status.
 				if st, err = agent.ConvertLog(ctx); err != nil {
 					return err
 				}
-				if st, err = awaitConversion(ctx, env.Stderr, st, agent.Status); err != nil {
+				if st, err = awaitConversion(ctx, env.Stderr, st, agent.Status, listens); err != nil {
 					return err
 				}
 			}
@@ -76,13 +77,34 @@ holdfast node status.
 	},
 }
 
-// awaitConversion polls the status until the engine in st serves or has exited. It needs no timeout, because the engine
-// stops a conversion that makes no progress.
-func awaitConversion(ctx context.Context, progress io.Writer, st agentapi.Status, status func(context.Context) (agentapi.Status, error)) (_ agentapi.Status, err error) {
+// respondWithin is how long an engine may take to respond to its agent after it has opened its port.
+const respondWithin = 30 * time.Second
+
+// listens reports whether an address accepts connections.
+func listens(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return err == nil
+}
+
+// awaitConversion polls the status until the engine in st serves or has exited. The conversion needs no timeout, because the
+// engine stops one that makes no progress. The engine then opens its port, and the agent also reports it as starting if it hangs.
+func awaitConversion(ctx context.Context, progress io.Writer, st agentapi.Status, status func(context.Context) (agentapi.Status, error),
+	listens func(context.Context, string) bool,
+) (_ agentapi.Status, err error) {
 	if st.Engine.State == agentapi.EngineStarting {
 		fmt.Fprintln(progress, "Waiting for the engine to convert its log and start. It continues if you interrupt this command.")
 	}
+	closed := time.Now()
 	for pid := st.Engine.PID; err == nil && st.Engine.State == agentapi.EngineStarting && st.Engine.PID == pid; st, err = status(ctx) {
+		if !listens(ctx, st.Engine.HTTPAddress) {
+			closed = time.Now()
+		} else if time.Since(closed) >= respondWithin {
+			return st, &agentapi.Error{What: "the engine does not respond", Why: fmt.Sprintf("%s has accepted connections for %v", st.Engine.HTTPAddress, respondWithin),
+				Next: "Check the engine's log; `holdfast node status` shows its state."}
+		}
 		if !retry.Sleep(ctx, time.Second) {
 			return st, ctx.Err()
 		}

@@ -60,11 +60,24 @@ func TestSlowConversionIsAwaited(t *testing.T) {
 						return starting, nil
 					}
 					return agentapi.Status{Engine: after}, nil
-				})
+				}, func(context.Context, string) bool { return false })
 				if err != nil || st.Engine.PID != after.PID || time.Since(start) != time.Hour {
 					t.Errorf("%+v, %v after %v", st.Engine, err, time.Since(start))
 				}
 			})
 		})
 	}
+}
+
+func TestHungEngineIsNotAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, starting := time.Now(), agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, PID: 7}}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+		defer cancel()
+		_, err := awaitConversion(ctx, io.Discard, starting, func(context.Context) (agentapi.Status, error) { return starting, nil },
+			func(context.Context, string) bool { return time.Since(start) > time.Hour })
+		if err == nil || time.Since(start) != time.Hour+respondWithin {
+			t.Errorf("%v after %v", err, time.Since(start))
+		}
+	})
 }
