@@ -13,8 +13,9 @@ FULL_SUITES    := testgce testclients race testsweeps-short
 NIGHTLY_SUITES := testsweeps race-long testacc-main testacc-long testgce testconsul testdocs testmodule testpackage testupgrade \
   testkilled-local testkilled-gce testvault testdiscovery monitoring lint-modules lint-peers fuzz fault testvm-short
 
-# The short tier leaves out the tests of the test tools, and the packages that need the emulator or an SSH server.
-TEST_TOOLS := $(addsuffix ...,$(filter-out $(patsubst %,./test/%/,bench clients cluster docs figures),$(wildcard ./test/*/)))
+# The short tier leaves out the cluster scenarios and the tools in test/, and the packages that need the emulator or an
+# SSH server.
+TEST_TOOLS := $(addsuffix ...,$(filter-out $(patsubst %,./test/%/,bench clients docs figures),$(wildcard ./test/*/)))
 FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost
 
 # The short tier runs the short form of the unit tests. The full tier runs their long form, except in packages that one
