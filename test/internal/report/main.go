@@ -97,10 +97,10 @@ var (
 	logged = regexp.MustCompile(`^\s+\S+\.go:\d+: (.+)`)
 )
 
-// skipReason is the last message that a test logged.
+// skipReason is the last message that a test logged. A script logs its transcript after the reason, starting with WORK.
 func skipReason(output []string) string {
 	for _, line := range slices.Backward(output) {
-		if m := logged.FindStringSubmatch(line); m != nil {
+		if m := logged.FindStringSubmatch(line); m != nil && !strings.HasPrefix(m[1], "WORK=") {
 			return m[1]
 		}
 	}

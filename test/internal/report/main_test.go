@@ -38,6 +38,10 @@ func TestReport(t *testing.T) {
 				end("TestA", "skip"), end("TestB", "skip")},
 			skipped: "needs root\tp.TestA\nno reason given\tp.TestB\n",
 		},
+		"a script's transcript is not its reason": {
+			events:  []event{output("TestA", "    cmd.go:3: too long\n"), output("TestA", "    testscript.go:7: WORK=/tmp/a\n"), end("TestA", "skip")},
+			skipped: "too long\tp.TestA\n",
+		},
 		"a package without tests is not skipped": {events: []event{output("", "? p [no test files]\n"), end("", "skip")}},
 	} {
 		t.Run(name, func(t *testing.T) {
