@@ -68,6 +68,7 @@ func TestEveryAlertMatters(t *testing.T) {
 		}
 		for name, mutate := range mutations {
 			t.Run(r.Alert+" "+name, func(t *testing.T) {
+				t.Parallel()
 				changed := readRules(t)
 				mutate(&changed[i])
 				path := writeYAML(t, "rules.yml", ruleFile{Groups: []ruleGroup{{Name: "changed", Rules: changed}}})

@@ -122,7 +122,7 @@ tests:
       - {series: 'storage_data_quota{job="holdfast",cluster="c",node="b"}', values: '0x39'}
     promql_expr_test:
       - expr: *firing
-        eval_time: 5m
+        eval_time: 10m30s
         exp_samples: []
       - expr: *firing
         eval_time: 15m
@@ -361,7 +361,7 @@ tests:
       - {series: 'storage_wal_failover_journal_seconds_left{job="holdfast",cluster="c",node="b",partition="default",store="s2"}', values: '-1x15'}
     promql_expr_test:
       - expr: *firing
-        eval_time: 5m
+        eval_time: 6m20s
         exp_samples: []
       - expr: *firing
         eval_time: 7m
