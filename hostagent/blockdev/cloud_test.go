@@ -68,7 +68,7 @@ func TestCloudDisks(t *testing.T) {
 	m.hyperV("sde", "00000000-0001-8899-0000-000000000000", "3:0:1:0")
 	m.link("dev/sdf", "nvme0n1")
 	m.link("dev/disk/azure/scsi1/lun0", "../../../sdc")
-	m.file("sys/class/dmi/id/chassis_asset_tag", azureAssetTag)
+	m.file("sys/class/dmi/id/chassis_asset_tag", "7783-7084-3265-9085-8269-3286-77")
 
 	type facts struct {
 		EBS, LUN  string

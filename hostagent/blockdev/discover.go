@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/clouddisk"
 )
 
 const (
@@ -83,7 +84,9 @@ func (s *scan) disk(name string) {
 		g.designators = []byte(n.raw("device/vpd_pg83"))
 	}
 	d.DiskName = googleName(g)
-	d.identifyInCloud(cloudFacts{devPath: n.devPath(), namespace: n.number("nsid"), assetTag: s.assetTag})
+	id := clouddisk.Identify(clouddisk.Disk{Vendor: d.Vendor, Model: d.Model, Serial: d.Serial, Links: d.Links,
+		DevPath: n.devPath(), Namespace: n.number("nsid"), AssetTag: s.assetTag})
+	d.EBSVolumeID, d.AzureLUN, d.Ephemeral = id.EBSVolumeID, id.AzureLUN, id.Ephemeral
 	d.Partitions = n.partitions()
 	slot := len(s.devices)
 	s.devices = append(s.devices, d)

@@ -15,6 +15,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/clouddisk"
 )
 
 // Compute Engine gives each attached disk a device name, for which the udev rules in Google's images create the link
@@ -32,15 +34,11 @@ const (
 	googleVendor     = "Google"
 	googlePersistent = "nvme_card-pd"
 	googleLocal      = "nvme_card"
-	googleSCSILocal  = "EphemeralDisk"
 )
 
 // LocalSSD reports whether the disk's model identifies it as a Compute Engine local SSD, which is blank after its
-// machine has been stopped. On NVMe, the model is nvme_card, optionally followed by the controller's number.
-func (d *Device) LocalSSD() bool {
-	number, nvme := strings.CutPrefix(d.Model, googleLocal)
-	return nvme && strings.Trim(number, "0123456789") == "" || d.Vendor == googleVendor && d.Model == googleSCSILocal
-}
+// machine has been stopped.
+func (d *Device) LocalSSD() bool { return clouddisk.IsLocalSSD(d.Vendor, d.Model) }
 
 // googleFacts are the inputs of googleName.
 type googleFacts struct {

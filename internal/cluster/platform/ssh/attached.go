@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/clouddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -26,12 +26,6 @@ import (
 
 //go:embed script/attached.sh
 var attachedScript string
-
-// ephemeralModel matches the models that package blockdev reports as ephemeral. udev may replace their spaces.
-var ephemeralModel = regexp.MustCompile(`^(Amazon.EC2.NVMe.Instance.Storage|Microsoft.NVMe.Direct.Disk|nvme_card\d* *$|EphemeralDisk)`)
-
-// azureLUNLinks is the directory in which Azure's udev rules, if they are installed, link the data disks.
-const azureLUNLinks = "/dev/disk/azure/data/by-lun/"
 
 // blockDevice is a row of lsblk's output.
 type blockDevice struct {
@@ -42,10 +36,10 @@ type blockDevice struct {
 	Size       int64  `json:"size"`
 	ReadOnly   bool   `json:"ro"`
 	MountPoint string `json:"mountpoint"`
+	Vendor     string `json:"vendor"`
 	Model      string `json:"model"`
 	Serial     string `json:"serial"`
 	WWN        string `json:"wwn"`
-	Address    string `json:"hctl"` // HOST:CHANNEL:TARGET:LUN of a SCSI disk
 }
 
 // attached lists the block devices of a machine, and those of the requested links that exist.
@@ -53,6 +47,8 @@ type attached struct {
 	devices    []blockDevice
 	links      map[string]string // the kernel's name of each link's device
 	namespaces []string          // of the NVMe disks, as the script prints them
+	devPaths   []string          // the targets of the links in /sys/block
+	assetTag   string
 	// lacksGoogleLinks is set if the machine has no link of Google's udev rules. The agent then derives their names itself.
 	lacksGoogleLinks bool
 }
@@ -96,7 +92,7 @@ func parseAttached(out []byte) (a attached) {
 		}
 	}
 	a.lacksGoogleLinks = said["google"] == "no"
-	a.namespaces = strings.Fields(said["namespaces"])
+	a.namespaces, a.devPaths, a.assetTag = strings.Fields(said["namespaces"]), strings.Fields(said["paths"]), said["asset"]
 	var list struct {
 		Devices []blockDevice `json:"blockdevices"`
 	}
@@ -118,7 +114,7 @@ func linkOf(m agentapi.DiskMatch) string {
 		return m.Name
 	}
 	if m.Link == "" && m.AzureLUN != "" {
-		return azureLUNLinks + m.AzureLUN
+		return clouddisk.AzureLUNLinks + m.AzureLUN
 	}
 	return m.Link
 }
@@ -129,14 +125,42 @@ func (a attached) isNamed(d blockDevice, m agentapi.DiskMatch) bool {
 	return linked && target == d.Name || m.Name != "" && (m.Name == d.Name || m.Name == d.MappedName)
 }
 
-// isAtLUN reports whether d has an Azure LUN. As in package blockdev, the NVMe namespace N is LUN N-2.
-func (a attached) isAtLUN(d blockDevice, lun string) bool {
-	if target, linked := a.links[azureLUNLinks+lun]; linked {
-		return target == d.Name
+// inCloud returns the identity that the agent would find for the whole disk d.
+func (a attached) inCloud(d blockDevice) clouddisk.Identity {
+	facts := clouddisk.Disk{Vendor: strings.TrimSpace(d.Vendor), Model: strings.TrimSpace(d.Model), Serial: d.Serial, AssetTag: a.assetTag}
+	for link, target := range a.links {
+		if target == d.Name {
+			facts.Links = append(facts.Links, link)
+		}
 	}
-	number, _ := strconv.Atoi(lun) // the configuration has a number
-	return strings.HasSuffix(d.Address, ":"+lun) ||
-		slices.Contains(a.namespaces, fmt.Sprintf("/sys/block/%s/nsid:%d", d.Name, number+2))
+	for _, devPath := range a.devPaths {
+		if path.Base(devPath) == d.Name {
+			facts.DevPath = devPath
+		}
+	}
+	for _, word := range a.namespaces {
+		if number, ok := strings.CutPrefix(word, "/sys/block/"+d.Name+"/nsid:"); ok {
+			facts.Namespace, _ = strconv.ParseUint(number, 10, 64) // 0 is no namespace
+		}
+	}
+	return clouddisk.Identify(facts)
+}
+
+// isEphemeral reports whether d is an ephemeral disk, or is built on one. lsblk repeats a device for each of its parents.
+func (a attached) isEphemeral(d blockDevice) bool {
+	seen := map[string]bool{d.Name: true}
+	for queue := []string{d.Name}; len(queue) > 0; queue = queue[1:] {
+		for _, row := range a.devices {
+			switch {
+			case row.Name != queue[0]:
+			case a.inCloud(row).Ephemeral != "":
+				return true
+			case !seen[row.Parent]:
+				seen[row.Parent], queue = true, append(queue, row.Parent)
+			}
+		}
+	}
+	return false
 }
 
 // identifies reports whether m selects d by a property that does not depend on the order in which disks are attached.
@@ -151,7 +175,7 @@ func (a attached) identifies(d blockDevice, m agentapi.DiskMatch) bool {
 	case m.WWN != "":
 		return strings.EqualFold(d.WWN, m.WWN)
 	}
-	return m.AzureLUN != "" && a.isAtLUN(d, m.AzureLUN)
+	return m.AzureLUN != "" && a.inCloud(d).AzureLUN == m.AzureLUN
 }
 
 // isUnused reports whether d is writable, and neither mounted nor partitioned.
@@ -166,8 +190,8 @@ func (a attached) hasCandidate(store platform.Device, n platform.Node) bool {
 	return slices.ContainsFunc(a.devices, func(d blockDevice) bool {
 		eligible := a.isNamed(d, m) || m.Name == "" && d.Type == "disk"
 		taken := slices.ContainsFunc(disksOf(n), func(other platform.Device) bool { return other.Match != m && a.identifies(d, other.Match) })
-		return eligible && !taken && a.isUnused(d) && (store.AllowEphemeral || !ephemeralModel.MatchString(d.Model)) &&
-			(m.SizeBytes == 0 || m.SizeBytes == d.Size) && (m.AzureLUN == "" || a.isAtLUN(d, m.AzureLUN))
+		return eligible && !taken && a.isUnused(d) && (store.AllowEphemeral || !a.isEphemeral(d)) &&
+			(m.SizeBytes == 0 || m.SizeBytes == d.Size) && (m.AzureLUN == "" || a.inCloud(d).AzureLUN == m.AzureLUN)
 	})
 }
 
@@ -216,7 +240,7 @@ func (a attached) unused(c platform.Cluster, n platform.Node) int {
 		switch {
 		case d.Size < max(smallest, 1), !a.isUnused(d):
 		case d.Type != "disk" && !slices.ContainsFunc(disks, func(disk platform.Device) bool { return a.isNamed(d, disk.Match) }):
-		case ephemeralModel.MatchString(d.Model):
+		case a.isEphemeral(d):
 			ephemeral[d.Name] = true
 		default:
 			persistent[d.Name] = true

@@ -17,20 +17,30 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
 )
 
-// TestLateDiskIsNoLoss runs the script of a new machine with stand-ins for lsblk, and for the grep that reads sysfs.
+// TestLateDiskIsNoLoss runs the script of a new machine with stand-ins for lsblk, and for the commands that read sysfs.
 func TestLateDiskIsNoLoss(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("requires Linux")
 	}
 	const (
-		boot      = `{"kname":"sda","type":"disk","pkname":null,"size":50,"hctl":"0:0:0:0"},{"kname":"sda1","type":"part","pkname":"sda","size":49,"mountpoint":"/"},{"kname":"sda2","type":"part","pkname":"sda","size":1}`
+		boot      = `{"kname":"sda","type":"disk","pkname":null,"size":50},{"kname":"sda1","type":"part","pkname":"sda","size":49,"mountpoint":"/"},{"kname":"sda2","type":"part","pkname":"sda","size":1}`
 		side      = `{"kname":"sdb","type":"disk","size":25,"ro":false}`
-		data      = `{"kname":"sdc","type":"disk","size":10,"model":"nvme_card-pd","serial":"vol0123","wwn":"0x5a","hctl":"1:0:0:10"}`
-		nvme      = `{"kname":"nvme0n2","type":"disk","size":10}` // namespace 5
+		data      = `{"kname":"sdc","type":"disk","size":10,"model":"nvme_card-pd","serial":"vol0123","wwn":"0x5a"}`
+		nvme      = `{"kname":"nvme0n2","type":"disk","size":10,"model":"MSFT NVMe Accelerator v1.0"}` // namespace 5
 		ephemeral = `{"kname":"nvme1n1","type":"disk","size":100,"model":"Amazon EC2 NVMe Instance Storage"}`
 		// Azure's temporary disk has a partition, which is not mounted early in a boot.
 		temporary = `{"kname":"sdd","type":"disk","size":100},{"kname":"sdd1","type":"part","pkname":"sdd","size":99}`
-		volume    = `{"kname":"dm-0","name":"vault","type":"crypt","pkname":"sdc","size":10}`
+		// Without its partition, only the controller tells the temporary disk from a data disk.
+		erased     = `{"kname":"sde","type":"disk","size":100,"vendor":"Msft    ","model":"Virtual Disk    "}`
+		erasedGen1 = `{"kname":"sdf","type":"disk","size":100,"vendor":"Msft    ","model":"Virtual Disk    "}`
+		erasedPart = `{"kname":"sde1","type":"part","pkname":"sde","size":99}`
+		managed    = `{"kname":"sdg","type":"disk","size":10,"vendor":"Msft    ","model":"Virtual Disk    "}`
+		volume     = `{"kname":"dm-0","name":"vault","type":"crypt","pkname":"sdc","size":10}`
+
+		vmbus = "../devices/LNXSYSTM:00/LNXSYBUS:00/ACPI0004:00/VMBUS:00/"
+		paths = vmbus + "f8b3781a-1e82-4818-a1c3-63d806ec15bb/host0/target0:0:0/0:0:0:1/block/sde " +
+			vmbus + "00000000-0001-8899-0000-000000000000/host3/target3:0:1/3:0:1:0/block/sdf " +
+			vmbus + "f8b3781b-1e82-4818-a1c3-63d806ec15bb/host1/target1:0:0/1:0:0:10/block/sdg"
 	)
 	c := platform.Cluster{Stores: []platform.Disk{{SizeBytes: 10}}, SideDisk: platform.Disk{SizeBytes: 25}}
 	by := func(m agentapi.DiskMatch) platform.Device { return platform.Device{Match: m} }
@@ -53,8 +63,13 @@ func TestLateDiskIsNoLoss(t *testing.T) {
 		"an unmounted temporary disk":   {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, temporary}},
 		"an unnamed partition":          {store: by(agentapi.DiskMatch{Name: "sdb"}), devices: []string{boot, side, temporary}},
 		"a named partition":             {store: by(agentapi.DiskMatch{Name: "sdd1"}), devices: []string{boot, side, temporary}, want: true},
-		"a disk at its LUN":             {store: by(agentapi.DiskMatch{AzureLUN: "10"}), devices: []string{boot, side, temporary, data}, want: true},
-		"a spare disk at another LUN":   {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, temporary, data}},
+		"a disk at its LUN":             {store: by(agentapi.DiskMatch{AzureLUN: "10"}), devices: []string{boot, side, temporary, managed}, want: true},
+		"a spare disk at another LUN":   {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, temporary, managed}},
+		"a temporary disk":              {devices: []string{boot, side, erased}},
+		"a temporary disk, by consent":  {store: platform.Device{AllowEphemeral: true}, devices: []string{boot, side, erased}, want: true},
+		"a temporary disk at LUN 1":     {store: by(agentapi.DiskMatch{AzureLUN: "1"}), devices: []string{boot, side, erased}},
+		"a temporary disk at LUN 0":     {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, erasedGen1}},
+		"a temporary partition":         {store: by(agentapi.DiskMatch{Name: "sde1"}), devices: []string{boot, side, erased, erasedPart}},
 		"an NVMe disk at its LUN":       {store: by(agentapi.DiskMatch{AzureLUN: "3"}), devices: []string{boot, side, nvme}, want: true},
 		"an NVMe disk at another LUN":   {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, nvme}},
 		"a disk of its size":            {store: by(agentapi.DiskMatch{SizeBytes: 10}), devices: []string{boot, side, data}, want: true},
@@ -70,7 +85,8 @@ func TestLateDiskIsNoLoss(t *testing.T) {
 	} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", attachedScript)
 		lsblk := `echo '{"blockdevices":[` + strings.Join(tc.devices, ",") + `]}'`
-		cmd.Env = []string{"PATH=" + sshdtest.Stubs(t, map[string]string{"lsblk": lsblk, "grep": "echo /sys/block/nvme0n2/nsid:5"}) + ":" + os.Getenv("PATH"), "LINKS=" + linkOf(tc.store.Match)}
+		stubs := map[string]string{"lsblk": lsblk, "grep": "echo /sys/block/nvme0n2/nsid:5", "readlink": "echo " + paths, "cat": "exit 1"}
+		cmd.Env = []string{"PATH=" + sshdtest.Stubs(t, stubs) + ":" + os.Getenv("PATH"), "LINKS=" + linkOf(tc.store.Match)}
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatal(err)
