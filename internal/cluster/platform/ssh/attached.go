@@ -183,36 +183,37 @@ func (a attached) isUnused(d blockDevice) bool {
 	return !d.ReadOnly && d.MountPoint == "" && !slices.ContainsFunc(a.devices, func(child blockDevice) bool { return child.Parent == d.Name })
 }
 
-// hasCandidate reports whether the agent could select one unused device for a store that is matched by name, size or LUN, or
-// not at all. A named device must itself exist: a locked or inactive volume leaves its underlying disk unused.
-func (a attached) hasCandidate(store platform.Device, n platform.Node) bool {
+// isCandidate reports whether the agent could select and format d for a store of n that needs minSize bytes. A named device
+// must itself exist: a locked or inactive volume leaves its underlying disk unused.
+func (a attached) isCandidate(d blockDevice, store platform.Device, minSize int64, n platform.Node) bool {
 	m := store.Match
-	return slices.ContainsFunc(a.devices, func(d blockDevice) bool {
-		eligible := a.isNamed(d, m) || m.Name == "" && d.Type == "disk"
-		taken := slices.ContainsFunc(disksOf(n), func(other platform.Device) bool { return other.Match != m && a.identifies(d, other.Match) })
-		return eligible && !taken && a.isUnused(d) && (store.AllowEphemeral || !a.isEphemeral(d)) &&
-			(m.SizeBytes == 0 || m.SizeBytes == d.Size) && (m.AzureLUN == "" || a.inCloud(d).AzureLUN == m.AzureLUN)
-	})
+	switch {
+	case !a.isNamed(d, m) && (m.Name != "" || m.ByID != "" || m.Link != "" || d.Type != "disk"):
+	case m.Serial != "" && m.Serial != d.Serial, m.WWN != "" && !strings.EqualFold(m.WWN, d.WWN):
+	case m.EBSVolumeID != "" && !a.identifies(d, agentapi.DiskMatch{EBSVolumeID: m.EBSVolumeID}):
+	case m.AzureLUN != "" && m.AzureLUN != a.inCloud(d).AzureLUN:
+	case m.SizeBytes != 0 && m.SizeBytes != d.Size, d.Size < minSize:
+	case !a.isUnused(d), !store.AllowEphemeral && a.isEphemeral(d):
+	default:
+		return !slices.ContainsFunc(disksOf(n), func(other platform.Device) bool { return other.Match != m && a.identifies(d, other.Match) })
+	}
+	return false
 }
 
-// check returns platform.ErrDiskAbsent unless the machine has a disk for every store of n. A disk is looked up if its match
-// identifies it. Otherwise the disks are counted, including the side disk, which may have the kernel name of a late disk.
+// check returns platform.ErrDiskAbsent unless the machine has a disk for every store of n. Unless a match identifies its
+// disk, the disks are also counted, including the side disk, which may have the kernel name of a late disk.
 func (a attached) check(c platform.Cluster, n platform.Node) error {
 	for i := range c.Stores {
 		var store platform.Device
 		if i < len(n.Stores) {
 			store = n.Stores[i]
 		}
-		var ok bool
+		ok := slices.ContainsFunc(a.devices, func(d blockDevice) bool { return a.isCandidate(d, store, c.Stores[i].SizeBytes, n) })
 		switch m := store.Match; {
 		case a.lacksGoogleLinks && strings.HasPrefix(path.Base(m.ByID), "google-"):
 			ok = a.unused(c, n) > len(c.Stores)
-		case m.ByID != "", m.Link != "":
-			_, ok = a.links[linkOf(m)]
-		case m.EBSVolumeID != "", m.Serial != "", m.WWN != "":
-			ok = slices.ContainsFunc(a.devices, func(d blockDevice) bool { return a.identifies(d, m) })
-		default:
-			ok = a.hasCandidate(store, n) && a.unused(c, n) > len(c.Stores)
+		case m.ByID == "" && m.Link == "" && m.EBSVolumeID == "" && m.Serial == "" && m.WWN == "":
+			ok = ok && a.unused(c, n) > len(c.Stores)
 		}
 		if !ok {
 			return &problem.Cause{What: fmt.Sprintf("the disk of stores[%d] was not found", i), Err: platform.ErrDiskAbsent,

@@ -49,39 +49,40 @@ func TestLateDiskIsNoLoss(t *testing.T) {
 		devices []string
 		want    bool
 	}{
-		"only the boot disk":            {devices: []string{boot}},
-		"only the side disk":            {devices: []string{boot, side}},
-		"the side disk has its name":    {store: by(agentapi.DiskMatch{Name: "sdb"}), devices: []string{boot, side}},
-		"a blank disk is attached":      {devices: []string{boot, side, data}, want: true},
-		"an instance store":             {devices: []string{boot, side, ephemeral}},
-		"an instance store, by consent": {store: platform.Device{AllowEphemeral: true}, devices: []string{boot, side, ephemeral}, want: true},
-		"its volume":                    {store: by(agentapi.DiskMatch{EBSVolumeID: "vol-0123"}), devices: []string{data}, want: true},
-		"another volume":                {store: by(agentapi.DiskMatch{EBSVolumeID: "vol-4567"}), devices: []string{side, data}},
-		"its serial number":             {store: by(agentapi.DiskMatch{Serial: "vol0123"}), devices: []string{data}, want: true},
-		"another WWN":                   {store: by(agentapi.DiskMatch{WWN: "0x5b"}), devices: []string{side, data}},
-		"a link to no block device":     {store: by(agentapi.DiskMatch{Link: "/dev/null"}), devices: []string{side, data}},
-		"an unmounted temporary disk":   {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, temporary}},
-		"an unnamed partition":          {store: by(agentapi.DiskMatch{Name: "sdb"}), devices: []string{boot, side, temporary}},
-		"a named partition":             {store: by(agentapi.DiskMatch{Name: "sdd1"}), devices: []string{boot, side, temporary}, want: true},
-		"a disk at its LUN":             {store: by(agentapi.DiskMatch{AzureLUN: "10"}), devices: []string{boot, side, temporary, managed}, want: true},
-		"a spare disk at another LUN":   {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, temporary, managed}},
-		"a temporary disk":              {devices: []string{boot, side, erased}},
-		"a temporary disk, by consent":  {store: platform.Device{AllowEphemeral: true}, devices: []string{boot, side, erased}, want: true},
-		"a temporary disk at LUN 1":     {store: by(agentapi.DiskMatch{AzureLUN: "1"}), devices: []string{boot, side, erased}},
-		"a temporary disk at LUN 0":     {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, erasedGen1}},
-		"a temporary partition":         {store: by(agentapi.DiskMatch{Name: "sde1"}), devices: []string{boot, side, erased, erasedPart}},
-		"an NVMe disk at its LUN":       {store: by(agentapi.DiskMatch{AzureLUN: "3"}), devices: []string{boot, side, nvme}, want: true},
-		"an NVMe disk at another LUN":   {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, nvme}},
-		"a disk of its size":            {store: by(agentapi.DiskMatch{SizeBytes: 10}), devices: []string{boot, side, data}, want: true},
-		"a spare disk of another size":  {store: by(agentapi.DiskMatch{SizeBytes: 50}), devices: []string{boot, side, data}},
-		"an instance store of its size": {store: by(agentapi.DiskMatch{SizeBytes: 100}), devices: []string{boot, side, data, ephemeral}},
-		"a partition of its size":       {store: by(agentapi.DiskMatch{SizeBytes: 99}), devices: []string{boot, side, data, temporary}},
-		"its name and another's size":   {store: by(agentapi.DiskMatch{Name: "sdb", SizeBytes: 10}), devices: []string{boot, side, data}},
-		"its name":                      {store: by(agentapi.DiskMatch{Name: "sdc"}), devices: []string{boot, side, data}, want: true},
-		"a locked volume":               {store: by(agentapi.DiskMatch{Name: "vault"}), devices: []string{boot, side, data}},
-		"a locked volume, by path":      {store: by(agentapi.DiskMatch{Name: "/dev/mapper/holdfast-vault"}), devices: []string{boot, side, data}},
-		"an open volume":                {store: by(agentapi.DiskMatch{Name: "vault"}), devices: []string{boot, side, data, volume}, want: true},
-		"lsblk prints nonsense":         {devices: []string{side, data, "{"}},
+		"only the boot disk":                  {devices: []string{boot}},
+		"only the side disk":                  {devices: []string{boot, side}},
+		"the side disk has its name":          {store: by(agentapi.DiskMatch{Name: "sdb"}), devices: []string{boot, side}},
+		"a blank disk is attached":            {devices: []string{boot, side, data}, want: true},
+		"an instance store":                   {devices: []string{boot, side, ephemeral}},
+		"an instance store, by consent":       {store: platform.Device{AllowEphemeral: true}, devices: []string{boot, side, ephemeral}, want: true},
+		"its volume":                          {store: by(agentapi.DiskMatch{EBSVolumeID: "vol-0123"}), devices: []string{data}, want: true},
+		"another volume":                      {store: by(agentapi.DiskMatch{EBSVolumeID: "vol-4567"}), devices: []string{side, data}},
+		"its serial number":                   {store: by(agentapi.DiskMatch{Serial: "vol0123"}), devices: []string{data}, want: true},
+		"another WWN":                         {store: by(agentapi.DiskMatch{WWN: "0x5b"}), devices: []string{side, data}},
+		"its serial number, but not its size": {store: by(agentapi.DiskMatch{Serial: "vol0123", SizeBytes: 25}), devices: []string{side, data}},
+		"a link to no block device":           {store: by(agentapi.DiskMatch{Link: "/dev/null"}), devices: []string{side, data}},
+		"an unmounted temporary disk":         {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, temporary}},
+		"an unnamed partition":                {store: by(agentapi.DiskMatch{Name: "sdb"}), devices: []string{boot, side, temporary}},
+		"a named partition":                   {store: by(agentapi.DiskMatch{Name: "sdd1"}), devices: []string{boot, side, temporary}, want: true},
+		"a disk at its LUN":                   {store: by(agentapi.DiskMatch{AzureLUN: "10"}), devices: []string{boot, side, temporary, managed}, want: true},
+		"a spare disk at another LUN":         {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, temporary, managed}},
+		"a temporary disk":                    {devices: []string{boot, side, erased}},
+		"a temporary disk, by consent":        {store: platform.Device{AllowEphemeral: true}, devices: []string{boot, side, erased}, want: true},
+		"a temporary disk at LUN 1":           {store: by(agentapi.DiskMatch{AzureLUN: "1"}), devices: []string{boot, side, erased}},
+		"a temporary disk at LUN 0":           {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, erasedGen1}},
+		"a temporary partition":               {store: by(agentapi.DiskMatch{Name: "sde1"}), devices: []string{boot, side, erased, erasedPart}},
+		"an NVMe disk at its LUN":             {store: by(agentapi.DiskMatch{AzureLUN: "3"}), devices: []string{boot, side, nvme}, want: true},
+		"an NVMe disk at another LUN":         {store: by(agentapi.DiskMatch{AzureLUN: "0"}), devices: []string{boot, side, nvme}},
+		"a disk of its size":                  {store: by(agentapi.DiskMatch{SizeBytes: 10}), devices: []string{boot, side, data}, want: true},
+		"a spare disk of another size":        {store: by(agentapi.DiskMatch{SizeBytes: 50}), devices: []string{boot, side, data}},
+		"an instance store of its size":       {store: by(agentapi.DiskMatch{SizeBytes: 100}), devices: []string{boot, side, data, ephemeral}},
+		"a partition of its size":             {store: by(agentapi.DiskMatch{SizeBytes: 99}), devices: []string{boot, side, data, temporary}},
+		"its name and another's size":         {store: by(agentapi.DiskMatch{Name: "sdb", SizeBytes: 10}), devices: []string{boot, side, data}},
+		"its name":                            {store: by(agentapi.DiskMatch{Name: "sdc"}), devices: []string{boot, side, data}, want: true},
+		"a locked volume":                     {store: by(agentapi.DiskMatch{Name: "vault"}), devices: []string{boot, side, data}},
+		"a locked volume, by path":            {store: by(agentapi.DiskMatch{Name: "/dev/mapper/holdfast-vault"}), devices: []string{boot, side, data}},
+		"an open volume":                      {store: by(agentapi.DiskMatch{Name: "vault"}), devices: []string{boot, side, data, volume}, want: true},
+		"lsblk prints nonsense":               {devices: []string{side, data, "{"}},
 	} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", attachedScript)
 		lsblk := `echo '{"blockdevices":[` + strings.Join(tc.devices, ",") + `]}'`
@@ -99,6 +100,7 @@ func TestLateDiskIsNoLoss(t *testing.T) {
 	linked := platform.Node{Stores: []platform.Device{by(agentapi.DiskMatch{ByID: "google-data"})}}
 	links := "/dev/sdc /dev/disk/by-id/google-data\n/dev/dm-0 /dev/vg/data\n"
 	found := parseAttached([]byte("holdfast: links=" + base64.StdEncoding.EncodeToString([]byte(links)) + "\n"))
+	found.devices = []blockDevice{{Name: "sdc", Type: "loop", Size: 10}}
 	if err := found.check(c, linked); err != nil {
 		t.Errorf("the link exists: %v", err)
 	}
@@ -110,6 +112,17 @@ func TestLateDiskIsNoLoss(t *testing.T) {
 	renamed := platform.Node{Stores: []platform.Device{by(agentapi.DiskMatch{Name: "sdb"})}, SideDisk: by(agentapi.DiskMatch{Link: "/dev/side"})}
 	if err := (attached{devices: disks, links: map[string]string{"/dev/side": "sdb"}}).check(c, renamed); !errors.Is(err, platform.ErrDiskAbsent) {
 		t.Errorf("the side disk has the name of the late disk, and a spare disk is attached: %v", err)
+	}
+	large := platform.Cluster{Stores: []platform.Disk{{SizeBytes: 100}}, SideDisk: platform.Disk{SizeBytes: 10}}
+	if err := (attached{devices: disks}).check(large, platform.Node{}); !errors.Is(err, platform.ErrDiskAbsent) {
+		t.Errorf("a spare disk is large enough only for a side disk: %v", err)
+	}
+	byPath := platform.Node{Stores: []platform.Device{by(agentapi.DiskMatch{Link: "/dev/disk/by-path/pci"})}}
+	for model, want := range map[string]bool{"Amazon Elastic Block Store": true, "Amazon EC2 NVMe Instance Storage": false} {
+		a := attached{devices: []blockDevice{{Name: "nvme1n1", Type: "disk", Size: 10, Model: model}}, links: map[string]string{"/dev/disk/by-path/pci": "nvme1n1"}}
+		if err := a.check(c, byPath); (err == nil) != want {
+			t.Errorf("the link leads to an %s: got %v, want attached = %t", model, err, want)
+		}
 	}
 	atLUN := platform.Node{Stores: []platform.Device{by(agentapi.DiskMatch{AzureLUN: "0"})}}
 	if err := (attached{devices: disks, links: map[string]string{"/dev/disk/azure/data/by-lun/0": "sdc"}}).check(c, atLUN); err != nil {
