@@ -142,8 +142,12 @@ func FuzzDecodeBatch(f *testing.F) {
 func FuzzDecodeTxnResult(f *testing.F) {
 	f.Add(AppendTxnResult(nil, &TxnResult{Entries: []Entry{{Key: "a", Value: []byte("v"), ModifyIndex: 3}, {Key: "b", Session: "s"}}}))
 	f.Add(AppendTxnResult(nil, &TxnResult{Errors: []TxnError{{Op: 1, What: "no"}}}))
+	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := DecodeTxnResult(b); err == nil {
+			if len(b) == 0 { // an OpCatalog omits an empty result
+				b = AppendTxnResult(nil, &TxnResult{})
+			}
 			if again := AppendTxnResult(nil, &r); !bytes.Equal(b, again) {
 				t.Fatalf("%x\n%x", b, again)
 			}
