@@ -155,6 +155,27 @@ func TestRecordFile(t *testing.T) {
 	}
 }
 
+func TestScrubFindsEveryFlippedBit(t *testing.T) {
+	if err := Scrub("testdata"); err != nil {
+		t.Fatalf("an intact file: %v", err)
+	}
+	data, err := os.ReadFile(filepath.Join("testdata", FileName))
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	for bit := range 8 * len(data) {
+		flipped := bytes.Clone(data)
+		flipped[bit/8] ^= 1 << (bit % 8)
+		if err := os.WriteFile(filepath.Join(dir, FileName), flipped, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := Scrub(dir); !errors.Is(err, errCorrupt) {
+			t.Errorf("%q: got %v, want a corrupt file", flipped, err)
+		}
+	}
+}
+
 var peersForms = []string{
 	`[{"id": "a", "address": "a:1"}, {"id": "b.7c1e90d2", "address": "b:1", "non_voter": false}]`,
 	`[{"id": "a", "address": "a:1"}, {"id": "b", "address": "b:1"}]`,

@@ -4,6 +4,7 @@
 package lineage
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,18 +46,15 @@ type envelope struct {
 }
 
 // Load reads the record in dir. Without a file it returns the zero Record.
-func Load(dir string) (Record, error) { return load(vfs.OS{}.Open, dir) }
+func Load(dir string) (Record, error) { return load(vfs.OS{}.Open, dir, decode) }
 
 // Scrub verifies the record in dir, from the disk rather than the page cache.
 func Scrub(dir string) error {
-	_, err := load(vfs.OSUncached, dir)
-	if errors.Is(err, errVersion) { // this process has read or written it before
-		return &vfs.CorruptError{Path: filepath.Join(dir, FileName), Err: errCorrupt}
-	}
+	_, err := load(vfs.OSUncached, dir, decodeExactly)
 	return err
 }
 
-func load(open func(string) (vfs.File, error), dir string) (Record, error) {
+func load(open func(string) (vfs.File, error), dir string, decode func([]byte) (Record, error)) (Record, error) {
 	path := filepath.Join(dir, FileName)
 	data, err := vfs.ReadAll(open, path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -81,11 +79,17 @@ func Save(dir string, r Record) error {
 	if err != nil {
 		return err
 	}
-	data, err := json.Marshal(envelope{fileFormat, fileVersion, body, crc32.ChecksumIEEE(body)})
+	data, err := encode(body)
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, FileName), append(data, '\n'))
+	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, FileName), data)
+}
+
+// encode returns the file for a record's JSON.
+func encode(body []byte) ([]byte, error) {
+	data, err := json.Marshal(envelope{fileFormat, fileVersion, body, crc32.ChecksumIEEE(body)})
+	return append(data, '\n'), err
 }
 
 var (
@@ -104,4 +108,17 @@ func decode(data []byte) (r Record, err error) {
 		return Record{}, errCorrupt
 	}
 	return r, nil
+}
+
+// decodeExactly also detects damage to the bytes that the checksum does not cover. Another version counts as damage, because
+// this process has read or written the file before.
+func decodeExactly(data []byte) (Record, error) {
+	var e envelope
+	if json.Unmarshal(data, &e) != nil {
+		return Record{}, errCorrupt
+	}
+	if want, err := encode(e.Record); err != nil || !bytes.Equal(data, want) {
+		return Record{}, errCorrupt
+	}
+	return decode(data)
 }
