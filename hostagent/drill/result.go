@@ -41,7 +41,7 @@ type Result struct {
 	Leader        string        `json:"leader"` // at the end
 
 	Nodes    []NodeResult `json:"nodes"`
-	Verified bool         `json:"verified"` // every acknowledged key is correct on every node
+	Verified bool         `json:"verified"` // every acknowledged key is correct on every server
 	Seconds  []Second     `json:"seconds"`
 	Events   []Event      `json:"events"`
 }

@@ -82,7 +82,7 @@ type Progress interface {
 }
 
 // ErrLost is returned if an acknowledged key is missing or incorrect on any node.
-var ErrLost = errors.New("the drill found acknowledged writes that are not on every node")
+var ErrLost = errors.New("the drill found acknowledged writes that are not on every server")
 
 // failbackTimeout is how long a drill waits after the load for the logs to fail back.
 const failbackTimeout = 30 * time.Second
@@ -213,7 +213,7 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 	s.summarize(r)
 	w.fill(r, s.mu.ended)
 	if err == nil {
-		p.Note(fmt.Sprintf("reading %d acknowledged keys from every node", r.All.Acknowledged))
+		p.Note(fmt.Sprintf("reading %d acknowledged keys from every server", r.All.Acknowledged))
 		s.verify(ctx, r)
 		err = ctx.Err()
 	}

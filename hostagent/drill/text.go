@@ -140,9 +140,9 @@ func (t *Text) Summary(r *Result) error {
 	if r.Unsent > 0 {
 		fmt.Fprintf(t.W, "Scheduled writes that never started because their clients were still blocked: %d.\n", r.Unsent)
 	}
-	verdict := fmt.Sprintf("All %d acknowledged keys are on every node, each written once, with its value.", r.All.Acknowledged)
+	verdict := fmt.Sprintf("All %d acknowledged keys are on every server, each written once, with its value.", r.All.Acknowledged)
 	if !r.Verified {
-		verdict = "NOT every acknowledged key is on every node as it was written."
+		verdict = "NOT every acknowledged key is on every server as it was written."
 	}
 	_, err := fmt.Fprintln(t.W, verdict)
 	return err

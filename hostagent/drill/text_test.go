@@ -90,7 +90,7 @@ func TestText(t *testing.T) {
 	for _, s := range r.Seconds {
 		text.Second(s)
 	}
-	text.Note("reading 1899 acknowledged keys from every node")
+	text.Note("reading 1899 acknowledged keys from every server")
 	if err := text.Summary(r); err != nil {
 		t.Fatal(err)
 	}
