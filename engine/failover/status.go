@@ -23,6 +23,8 @@ type Status struct {
 
 	// Outlasting means that the primary is beyond MaxSync, and that Config.Outlast keeps the log running.
 	Outlasting bool
+	// Lingering means that the primary is healthy again, and that the log postpones its failback because both disks are slow.
+	Lingering bool
 
 	Switches   uint64 // failovers plus failbacks
 	Hedges     uint64 // epochs that closed without becoming a failover
@@ -84,6 +86,7 @@ func (l *Log) Status() Status {
 	s.Primary, s.Secondary = m.spent(now)
 	if m.failedOver {
 		s.Active = "secondary"
+		s.Lingering = m.healthyFor(now, 0) && l.slownessLocked() > 0
 	}
 	if l.side != nil {
 		s.Sides = []SideStatus{l.sideStatusLocked(&s.Budget)}

@@ -157,6 +157,29 @@ func TestFailoverIsNoWorseOnSlowDisks(t *testing.T) {
 	}
 }
 
+// A log that fails over stays on an equally slow side disk for longer than HandOverAfter, although its primary works again.
+func TestLeaderStaysOnAnEquallySlowSideDisk(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := newLAN(t, Options{Side: true})
+		leader := c.Leader("default")
+		c.startTraffic(leader)
+		c.keepsLeader(func() {
+			c.SlowDisks(45 * time.Millisecond) // on slower disks, no follower would qualify as a successor
+			time.Sleep(6 * time.Second)
+			c.Data(leader).Freeze()
+			time.Sleep(time.Second)
+			c.Thaw()
+			time.Sleep(4 * time.Second)
+			if got := c.failoverOf(leader); got.Active != "secondary" {
+				t.Errorf("the log is not on its side disk: %+v", got)
+			}
+			time.Sleep(5 * time.Second)
+		})
+		c.SlowDisks(0)
+	})
+}
+
 // The leader stores an ACL change before it replicates the change. While that write blocks, no acknowledgement shows how
 // fast the followers' disks are.
 func TestLeaderBlockedInItsOwnWrite(t *testing.T) {

@@ -178,7 +178,7 @@ func (w *watchdog) symptoms(now time.Time) (symptoms []placement.Symptom) {
 	if c := r.commitWait.Load(); c != nil {
 		add(placement.Uncommitted, now.Sub(c.since), r.uncommittedLimit())
 	}
-	if since := r.opts.Log.OnSideSince(); !since.IsZero() {
+	if since := r.opts.Log.OnSideSince(); !since.IsZero() && !r.opts.Log.Status().Lingering {
 		add(placement.OnSide, min(now.Sub(since), now.Sub(w.since)), r.opts.Timing.HandOverAfter)
 	}
 	if wait > placement.SlowWrite {
