@@ -68,7 +68,7 @@ func (p *Platform) CheckAttached(ctx context.Context, c platform.Cluster) error 
 	absent := p.each(names(servers), func(n *node) error {
 		var links []string
 		for _, d := range disksOf(servers[n.name]) {
-			links = append(links, linkOf(d.Match))
+			links = append(links, linksOf(d.Match)...)
 		}
 		result, err := n.host.Run(ctx, sshhost.Command{What: "listing the disks", Script: attachedScript, Root: true, Idempotent: true,
 			Env: map[string]string{"LINKS": strings.Join(links, "\n"), "LC_ALL": "C"}, Timeout: inspectTimeout, OutputLimit: inspectOutputLimit})
@@ -105,24 +105,47 @@ func parseAttached(out []byte) (a attached) {
 // disksOf returns the data disks and the side disk of a server.
 func disksOf(n platform.Node) []platform.Device { return append(slices.Clone(n.Stores), n.SideDisk) }
 
-// linkOf returns the path of the link or device that m names, or "".
-func linkOf(m agentapi.DiskMatch) string {
+// linksOf returns the paths that the script must resolve for m.
+func linksOf(m agentapi.DiskMatch) (links []string) {
+	if path.IsAbs(m.Name) {
+		links = append(links, m.Name)
+	}
 	if m.ByID != "" {
-		return "/dev/disk/by-id/" + path.Base(m.ByID)
+		links = append(links, byIDLink(m.ByID))
 	}
-	if m.Link == "" && path.IsAbs(m.Name) {
-		return m.Name
+	if m.Link != "" {
+		links = append(links, m.Link)
 	}
-	if m.Link == "" && m.AzureLUN != "" {
-		return clouddisk.AzureLUNLinks + m.AzureLUN
+	if m.AzureLUN != "" {
+		links = append(links, clouddisk.AzureLUNLinks+m.AzureLUN)
 	}
-	return m.Link
+	return links
 }
 
-// isNamed reports whether m refers to d by a name or a link.
-func (a attached) isNamed(d blockDevice, m agentapi.DiskMatch) bool {
-	target, linked := a.links[linkOf(m)]
-	return linked && target == d.Name || m.Name != "" && (m.Name == d.Name || m.Name == d.MappedName)
+func byIDLink(id string) string { return "/dev/disk/by-id/" + path.Base(id) }
+
+// hasLink reports whether link leads to d.
+func (a attached) hasLink(d blockDevice, link string) bool {
+	target, ok := a.links[link]
+	return ok && target == d.Name
+}
+
+// fits reports whether d satisfies every field of m. It mirrors Match.fits in hostagent/layout/disk.
+func (a attached) fits(d blockDevice, m agentapi.DiskMatch) bool {
+	switch {
+	case m.Name != "" && m.Name != d.Name && m.Name != d.MappedName && !a.hasLink(d, m.Name):
+	case m.Serial != "" && m.Serial != d.Serial:
+	case m.WWN != "" && !strings.EqualFold(m.WWN, d.WWN):
+	case m.ByID != "" && !a.hasLink(d, byIDLink(m.ByID)):
+	case m.Link != "" && !a.hasLink(d, m.Link):
+	case m.EBSVolumeID != "" && strings.ReplaceAll(m.EBSVolumeID, "-", "") != strings.ReplaceAll(d.Serial, "-", ""):
+	case m.AzureLUN != "" && m.AzureLUN != a.inCloud(d).AzureLUN:
+	case m.SizeBytes != 0 && m.SizeBytes != d.Size:
+	case m.Name == "" && m.ByID == "" && m.Link == "" && d.Type != "disk":
+	default:
+		return true
+	}
+	return false
 }
 
 // inCloud returns the identity that the agent would find for the whole disk d.
@@ -163,19 +186,18 @@ func (a attached) isEphemeral(d blockDevice) bool {
 	return false
 }
 
-// identifies reports whether m selects d by a property that does not depend on the order in which disks are attached.
+// identifies reports whether m selects d, and has a field that does not depend on the order in which disks are attached.
+// If no device fits all of m, such fields alone decide, because its disk may have been renamed or resized.
 func (a attached) identifies(d blockDevice, m agentapi.DiskMatch) bool {
-	switch {
-	case m.ByID != "", m.Link != "":
-		return a.links[linkOf(m)] == d.Name
-	case m.EBSVolumeID != "":
-		return strings.ReplaceAll(d.Serial, "-", "") == strings.ReplaceAll(m.EBSVolumeID, "-", "")
-	case m.Serial != "":
-		return d.Serial == m.Serial
-	case m.WWN != "":
-		return strings.EqualFold(d.WWN, m.WWN)
+	stable := m
+	stable.Name, stable.SizeBytes = "", 0
+	if stable == (agentapi.DiskMatch{}) {
+		return false
 	}
-	return m.AzureLUN != "" && a.inCloud(d).AzureLUN == m.AzureLUN
+	if slices.ContainsFunc(a.devices, func(other blockDevice) bool { return a.fits(other, m) }) {
+		return a.fits(d, m)
+	}
+	return a.fits(d, stable)
 }
 
 // isUnused reports whether d is writable, and neither mounted nor partitioned.
@@ -183,44 +205,63 @@ func (a attached) isUnused(d blockDevice) bool {
 	return !d.ReadOnly && d.MountPoint == "" && !slices.ContainsFunc(a.devices, func(child blockDevice) bool { return child.Parent == d.Name })
 }
 
-// isCandidate reports whether the agent could select and format d for a store of n that needs minSize bytes. A named device
-// must itself exist: a locked or inactive volume leaves its underlying disk unused.
-func (a attached) isCandidate(d blockDevice, store platform.Device, minSize int64, n platform.Node) bool {
-	m := store.Match
-	switch {
-	case !a.isNamed(d, m) && (m.Name != "" || m.ByID != "" || m.Link != "" || d.Type != "disk"):
-	case m.Serial != "" && m.Serial != d.Serial, m.WWN != "" && !strings.EqualFold(m.WWN, d.WWN):
-	case m.EBSVolumeID != "" && !a.identifies(d, agentapi.DiskMatch{EBSVolumeID: m.EBSVolumeID}):
-	case m.AzureLUN != "" && m.AzureLUN != a.inCloud(d).AzureLUN:
-	case m.SizeBytes != 0 && m.SizeBytes != d.Size, d.Size < minSize:
-	case !a.isUnused(d), !store.AllowEphemeral && a.isEphemeral(d):
-	default:
-		return !slices.ContainsFunc(disksOf(n), func(other platform.Device) bool { return other.Match != m && a.identifies(d, other.Match) })
-	}
-	return false
+// cannotResolveID reports whether m has a Google by_id that only the agent can resolve on this machine.
+func (a attached) cannotResolveID(m agentapi.DiskMatch) bool {
+	return a.lacksGoogleLinks && strings.HasPrefix(path.Base(m.ByID), "google-")
 }
 
-// check returns platform.ErrDiskAbsent unless the machine has a disk for every store of n. Unless a match identifies its
-// disk, the disks are also counted, including the side disk, which may have the kernel name of a late disk.
+// isCandidate reports whether d can be the disk of a store of n that needs minSize bytes. Its contents are not examined, so
+// an unmounted foreign file system also counts. A named device must itself exist: a locked or inactive volume leaves its
+// underlying disk unused.
+func (a attached) isCandidate(d blockDevice, store platform.Device, minSize int64, n platform.Node) bool {
+	m := store.Match
+	if a.cannotResolveID(m) {
+		m.ByID = ""
+	}
+	if !a.fits(d, m) || d.Size < minSize || !a.isUnused(d) || !store.AllowEphemeral && a.isEphemeral(d) {
+		return false
+	}
+	return !slices.ContainsFunc(disksOf(n), func(other platform.Device) bool { return other.Match != store.Match && a.identifies(d, other.Match) })
+}
+
+// check returns platform.ErrDiskAbsent unless the machine has a separate disk for every store of n. Unless a match
+// identifies its disk, the disks are also counted, including the side disk, which may have the kernel name of a late disk.
 func (a attached) check(c platform.Cluster, n platform.Node) error {
+	candidates, owners := make([][]string, len(c.Stores)), map[string]int{}
 	for i := range c.Stores {
 		var store platform.Device
 		if i < len(n.Stores) {
 			store = n.Stores[i]
 		}
-		ok := slices.ContainsFunc(a.devices, func(d blockDevice) bool { return a.isCandidate(d, store, c.Stores[i].SizeBytes, n) })
-		switch m := store.Match; {
-		case a.lacksGoogleLinks && strings.HasPrefix(path.Base(m.ByID), "google-"):
-			ok = a.unused(c, n) > len(c.Stores)
-		case m.ByID == "" && m.Link == "" && m.EBSVolumeID == "" && m.Serial == "" && m.WWN == "":
-			ok = ok && a.unused(c, n) > len(c.Stores)
+		for _, d := range a.devices {
+			if a.isCandidate(d, store, c.Stores[i].SizeBytes, n) {
+				candidates[i] = append(candidates[i], d.Name)
+			}
 		}
-		if !ok {
+		m := store.Match
+		counted := a.cannotResolveID(m) || m.ByID == "" && m.Link == "" && m.EBSVolumeID == "" && m.Serial == "" && m.WWN == ""
+		if !assign(i, candidates, owners, map[string]bool{}) || counted && a.unused(c, n) <= len(c.Stores) {
 			return &problem.Cause{What: fmt.Sprintf("the disk of stores[%d] was not found", i), Err: platform.ErrDiskAbsent,
 				Next: "Attach the node's data disks and its side disk. If the data is lost, attach blank disks in their places."}
 		}
 	}
 	return nil
+}
+
+// assign records store as the owner of one of its candidates, and reports whether that is possible. It moves other stores
+// to their other candidates if necessary, so that the order of the devices does not matter.
+func assign(store int, candidates [][]string, owners map[string]int, tried map[string]bool) bool {
+	for _, device := range candidates[store] {
+		if tried[device] {
+			continue
+		}
+		tried[device] = true
+		if owner, taken := owners[device]; !taken || assign(owner, candidates, owners, tried) {
+			owners[device] = store
+			return true
+		}
+	}
+	return false
 }
 
 // unused returns the number of devices that could be disks of n: they are large enough, and neither mounted nor partitioned.
@@ -240,7 +281,7 @@ func (a attached) unused(c platform.Cluster, n platform.Node) int {
 	for _, d := range a.devices {
 		switch {
 		case d.Size < max(smallest, 1), !a.isUnused(d):
-		case d.Type != "disk" && !slices.ContainsFunc(disks, func(disk platform.Device) bool { return a.isNamed(d, disk.Match) }):
+		case d.Type != "disk" && !slices.ContainsFunc(disks, func(disk platform.Device) bool { return a.fits(d, disk.Match) }):
 		case a.isEphemeral(d):
 			ephemeral[d.Name] = true
 		default:

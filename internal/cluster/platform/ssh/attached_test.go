@@ -87,7 +87,7 @@ func TestLateDiskIsNoLoss(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", attachedScript)
 		lsblk := `echo '{"blockdevices":[` + strings.Join(tc.devices, ",") + `]}'`
 		stubs := map[string]string{"lsblk": lsblk, "grep": "echo /sys/block/nvme0n2/nsid:5", "readlink": "echo " + paths, "cat": "exit 1"}
-		cmd.Env = []string{"PATH=" + sshdtest.Stubs(t, stubs) + ":" + os.Getenv("PATH"), "LINKS=" + linkOf(tc.store.Match)}
+		cmd.Env = []string{"PATH=" + sshdtest.Stubs(t, stubs) + ":" + os.Getenv("PATH"), "LINKS=" + strings.Join(linksOf(tc.store.Match), "\n")}
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatal(err)
@@ -131,6 +131,57 @@ func TestLateDiskIsNoLoss(t *testing.T) {
 	for _, lacks := range []bool{false, true} { // without Google's rules, the link never appears
 		if err := (attached{devices: disks, lacksGoogleLinks: lacks}).check(c, linked); (err == nil) != lacks {
 			t.Errorf("the link is missing, and lacksGoogleLinks is %t: %v", lacks, err)
+		}
+	}
+}
+
+// TestLateDiskAmongOthers checks matches with several fields, and disks that fit several matches.
+func TestLateDiskAmongOthers(t *testing.T) {
+	type match = agentapi.DiskMatch
+	const byID, link = "/dev/disk/by-id/x", "/dev/data"
+	disk := func(name string, size int64) blockDevice {
+		return blockDevice{Name: name, Type: "disk", Size: size, Serial: "S"}
+	}
+	two := []blockDevice{disk("sdb", 100), disk("sdc", 100)}
+	oneLarge := []blockDevice{disk("sdb", 100), disk("sdc", 25), disk("sdd", 25)}
+	twoLarge := []blockDevice{disk("sdb", 100), disk("sdc", 100), disk("sdd", 25)}
+	google := []match{{ByID: "google-a"}, {ByID: "google-b"}}
+	for name, tc := range map[string]struct {
+		stores  []match // of 100 bytes each
+		side    match
+		devices []blockDevice
+		links   map[string]string
+		want    bool
+	}{
+		"its name, but not its ID":   {stores: []match{{ByID: "x", Name: "sdb"}}, devices: two},
+		"its name, but not its link": {stores: []match{{Link: link, Name: "sdb"}}, devices: two},
+		"its ID, but not its name":   {stores: []match{{ByID: "x", Name: "sdb"}}, devices: two, links: map[string]string{byID: "sdc"}},
+		"its ID, but not its link":   {stores: []match{{ByID: "x", Link: link}}, devices: two, links: map[string]string{byID: "sdb"}},
+		"its ID, link and path": {stores: []match{{ByID: "x", Link: link, Name: "/dev/sdb"}}, devices: two,
+			links: map[string]string{byID: "sdb", link: "sdb", "/dev/sdb": "sdb"}, want: true},
+		"a shared serial number": {stores: []match{{Serial: "S", Name: "sdb"}}, side: match{Serial: "S", Name: "sdc"}, devices: two, want: true},
+		"a renamed side disk": {stores: []match{{Name: "sdb"}}, side: match{ByID: "x", Name: "sdc"}, devices: two,
+			links: map[string]string{byID: "sdb"}},
+		"one disk for two stores":           {stores: []match{{}, {}}, devices: oneLarge},
+		"two disks for two stores":          {stores: []match{{}, {}}, devices: twoLarge, want: true},
+		"the second store names the first":  {stores: []match{{}, {Name: "sdb"}}, devices: twoLarge, want: true},
+		"one disk for two unresolvable IDs": {stores: google, devices: oneLarge},
+		"two disks for unresolvable IDs":    {stores: google, devices: twoLarge, want: true},
+	} {
+		c, n := platform.Cluster{SideDisk: platform.Disk{SizeBytes: 25}}, platform.Node{SideDisk: platform.Device{Match: tc.side}}
+		for _, m := range tc.stores {
+			c.Stores, n.Stores = append(c.Stores, platform.Disk{SizeBytes: 100}), append(n.Stores, platform.Device{Match: m})
+		}
+		a := attached{devices: tc.devices, links: map[string]string{}, lacksGoogleLinks: true}
+		for _, d := range disksOf(n) {
+			for _, requested := range linksOf(d.Match) { // the script resolves no other link
+				if target, ok := tc.links[requested]; ok {
+					a.links[requested] = target
+				}
+			}
+		}
+		if err := a.check(c, n); tc.want && err != nil || !tc.want && !errors.Is(err, platform.ErrDiskAbsent) {
+			t.Errorf("%s: got %v, want attached = %t", name, err, tc.want)
 		}
 	}
 }
