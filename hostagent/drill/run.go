@@ -81,7 +81,7 @@ type Progress interface {
 	Note(text string)
 }
 
-// ErrLost is returned if an acknowledged key is missing or incorrect on any node.
+// ErrLost is returned if an acknowledged key is missing or incorrect on any server.
 var ErrLost = errors.New("the drill found acknowledged writes that are not on every server")
 
 // failbackTimeout is how long a drill waits after the load for the logs to fail back.

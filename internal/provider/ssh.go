@@ -97,7 +97,7 @@ func sshAttribute() schema.Attribute {
 			},
 			"proxy_command": schema.ListAttribute{ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Program and arguments whose standard input and output replace the TCP connection to each machine, or to the first jump host. " +
-					"It runs without a shell or terminal. `{host}` and `{port}` in arguments are replaced; on Compute Engine, so are `{instance}`, `{zone}` and `{project}`.",
+					"It runs without a shell or terminal. `{host}` and `{port}` in arguments are replaced. So is `{instance}`, which is the node's `instance_id` with `ssh`, and the instance's name on Compute Engine. `{zone}` and `{project}` work only on Compute Engine.",
 				Validators: []validator.List{listvalidator.SizeAtLeast(1), listvalidator.NoNullValues()}},
 			"boot_timeout": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "How long an apply waits for a machine that may still be booting, and for a disk to be attached, as a Go duration. Default `2m`.",

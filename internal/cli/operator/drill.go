@@ -57,7 +57,7 @@ alone. Requires root.
   $ holdfast drill stall -disk both -rate 1000 -clients 64
   $ holdfast drill stall -directory /srv/orders -json > drill.json
 
-The keys have the prefix holdfast-drill/ and are deleted afterwards. The exit status is 1 if a node
+The keys have the prefix holdfast-drill/ and are deleted afterwards. The exit status is 1 if a server
 lacks an acknowledged key; latency does not affect it.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o drill.Options
