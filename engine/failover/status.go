@@ -23,8 +23,9 @@ type Status struct {
 
 	// Outlasting means that the primary is beyond MaxSync, and that Config.Outlast keeps the log running.
 	Outlasting bool
-	// Lingering means that the primary is healthy again, and that the log postpones its failback because both disks are slow.
-	Lingering bool
+	// SharedLatency is the latency of both disks if the primary works again, and the log postpones its failback because both
+	// are slow. Otherwise it is 0.
+	SharedLatency time.Duration
 
 	Switches   uint64 // failovers plus failbacks
 	Hedges     uint64 // epochs that closed without becoming a failover
@@ -86,7 +87,9 @@ func (l *Log) Status() Status {
 	s.Primary, s.Secondary = m.spent(now)
 	if m.failedOver {
 		s.Active = "secondary"
-		s.Lingering = m.healthyFor(now, 0) && l.slownessLocked() > 0
+		if m.healthyFor(now, 0) && s.Hung <= l.thresholdLocked() {
+			s.SharedLatency = l.slownessLocked()
+		}
 	}
 	if l.side != nil {
 		s.Sides = []SideStatus{l.sideStatusLocked(&s.Budget)}

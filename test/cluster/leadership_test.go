@@ -176,6 +176,14 @@ func TestLeaderStaysOnAnEquallySlowSideDisk(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second)
 		})
+
+		// While the primary hangs, any follower with two working disks is better.
+		c.Data(leader).Freeze()
+		time.Sleep(15 * time.Second)
+		if c.Leader("default") == leader {
+			t.Error("the server still leads, although its data disk hangs")
+		}
+		c.Thaw()
 		c.SlowDisks(0)
 	})
 }

@@ -56,6 +56,8 @@ type Symptom struct {
 	// For is how long the trouble has lasted while this server leads, and Limit how long it is tolerated without backoff.
 	For, Limit time.Duration
 	Backoff    Backoff
+	// SharedLatency is not 0 if the log is OnSide only because both of its disks have this latency.
+	SharedLatency time.Duration
 }
 
 // A Backoff records a server's attempts to step down for one trouble.
@@ -224,7 +226,7 @@ func (s Symptom) seemsHealthier(f Follower) bool {
 	case Uncommitted:
 		return true // missing acknowledgements are the trouble itself
 	default:
-		return f.Complete && latency <= fastWrite
+		return f.Complete && latency <= fastWrite && (s.SharedLatency == 0 || speedupFactor*latency <= s.SharedLatency)
 	}
 }
 

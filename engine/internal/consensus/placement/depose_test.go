@@ -19,6 +19,7 @@ func TestDecide(t *testing.T) {
 		stalled     = Symptom{Trouble: Stalled, For: 220 * ms, Limit: 200 * ms}
 		uncommitted = Symptom{Trouble: Uncommitted, For: 5100 * ms, Limit: 5 * s}
 		onSide      = Symptom{Trouble: OnSide, For: 6 * s, Limit: 5 * s}
+		lingering   = Symptom{Trouble: OnSide, For: 6 * s, Limit: 5 * s, SharedLatency: 50 * ms}
 		slow        = Symptom{Trouble: SlowDisks, For: 6 * s, Limit: 5 * s}
 
 		healthy    = func(*Follower) {}
@@ -55,6 +56,9 @@ func TestDecide(t *testing.T) {
 		followers []change // b, c, ...
 		to, check string
 	}{
+		"slow disks, and equal followers":    {lingering, of(stored(50*ms), stored(50*ms)), "", ""},
+		"slow disks, and a fast follower":    {lingering, of(stored(50*ms), stored(2*ms)), "c", ""},
+		"a hung disk, and slow followers":    {onSide, of(stored(50*ms), stored(50*ms)), "b", ""},
 		"stalled":                            {stalled, of(healthy, healthy), "b", ""},
 		"stalled, but not yet for long":      {lasting(stalled, 90*ms), of(unchecked, unchecked), "", ""},
 		"checks start before the limit":      {lasting(stalled, 120*ms), of(unchecked, unchecked), "", "bc"},

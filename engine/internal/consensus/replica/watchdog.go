@@ -165,6 +165,12 @@ func (w *watchdog) symptoms(now time.Time) (symptoms []placement.Symptom) {
 			return
 		}
 		s := placement.Symptom{Trouble: t, For: lasted, Limit: limit}
+		if t == placement.OnSide {
+			status := r.opts.Log.Status()
+			if s.SharedLatency = status.SharedLatency; status.Active == "primary" {
+				return // it has just failed back
+			}
+		}
 		if a := w.attempts[t]; now.Sub(a.at) < placement.ForgetTroubleAfter {
 			s.Backoff = placement.Backoff{Count: a.count, Age: now.Sub(a.at), Retry: a.term == w.term}
 		}
@@ -178,7 +184,7 @@ func (w *watchdog) symptoms(now time.Time) (symptoms []placement.Symptom) {
 	if c := r.commitWait.Load(); c != nil {
 		add(placement.Uncommitted, now.Sub(c.since), r.uncommittedLimit())
 	}
-	if since := r.opts.Log.OnSideSince(); !since.IsZero() && !r.opts.Log.Status().Lingering {
+	if since := r.opts.Log.OnSideSince(); !since.IsZero() {
 		add(placement.OnSide, min(now.Sub(since), now.Sub(w.since)), r.opts.Timing.HandOverAfter)
 	}
 	if wait > placement.SlowWrite {
