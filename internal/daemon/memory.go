@@ -28,14 +28,22 @@ func gcPercent(live uint64) int {
 	return int(min(max(100*garbageBytes/max(live, 1)/step*step, minGCPercent), maxGCPercent))
 }
 
+// programBytes is approximately the resident size of the executable, which Go's runtime does not count.
+const programBytes = 64 << 20
+
 // softLimit returns the memory limit for Go's runtime, which leaves a margin for what the runtime does not count. It stays
 // above the live heap: below it the collector would run continuously, and a server whose data exceeds its quota must work
-// well enough to delete some.
+// well enough to delete some. As long as the live heap fits, garbage must not exhaust the memory, which a restore at the quota
+// nearly fills.
 func softLimit(memory, live int64) int64 {
 	const step = 16 << 20 // coarse, because each change briefly stops the world
 	// ulimit -d also counts the heap that the runtime has released, so fragmentation needs space too.
 	margin := max(memory/10, min(memory/8*3, 192<<20))
-	return max(memory-margin, (live+live/8)/step*step+step)
+	limit := max(memory-margin, (live+live/8)/step*step+step)
+	if ceiling := memory - min(memory/16, programBytes); live < ceiling {
+		return min(limit, ceiling)
+	}
+	return limit
 }
 
 // paceCollector adjusts the garbage collector to the heap and to the available memory until ctx is done. It does not
