@@ -262,6 +262,9 @@ type Failover struct {
 	// Outlasting means that the data disk has stalled or failed for longer than storage.max_sync_duration, and that the
 	// engine keeps serving from its side disk because the other servers have no healthy quorum.
 	Outlasting bool `json:"outlasting,omitempty"`
+	// KeepsUp means that the log is on its side disk only because of slow calls: the data disk has nearly all entries, and no
+	// call has failed or taken a second within the last minute.
+	KeepsUp bool `json:"keeps_up,omitempty"`
 }
 
 // Switch is the latest change of a log's active directory.

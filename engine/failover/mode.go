@@ -22,11 +22,19 @@ const (
 	relapseAfter = time.Minute
 )
 
+// A primary with one overdue call per minute never fails back. It still keeps up with the log, unless a call has failed or taken
+// hangTime within relapseAfter, or it lacks more than maxBacklog bytes.
+const (
+	hangTime   = time.Second
+	maxBacklog = 4 << 20
+)
+
 // A mode records which disk is active and for how long each has been. It reads no clock. The log's mutex guards it.
 type mode struct {
 	failedOver   bool
 	since        time.Time // when the active disk last changed
 	healthySince time.Time // since when the primary has responded in time; zero if it has not
+	hungAt       time.Time // when a call on the primary last failed, or returned after hangTime
 	hold         time.Duration
 	back         time.Time // time of the latest failback
 	why          string    // why the epoch is closing; becomes lastReason at the failback
@@ -90,6 +98,9 @@ func (m *mode) turn(over bool, reason string) {
 // primaryResponded records a completed call on the primary, which is the newest of calls. A single slow call that is not
 // overdue does not count: it would keep a log on the side disk for a latency that would never have moved it there.
 func (m *mode) primaryResponded(now time.Time, calls *recent, threshold time.Duration) {
+	if calls[0] >= hangTime {
+		m.hungAt = now
+	}
 	switch {
 	case calls[0] > threshold, calls.sustained() > threshold/2:
 		m.healthySince = time.Time{}
@@ -99,7 +110,12 @@ func (m *mode) primaryResponded(now time.Time, calls *recent, threshold time.Dur
 }
 
 // primaryFailed records an error of the primary.
-func (m *mode) primaryFailed(time.Time) { m.healthySince = time.Time{} }
+func (m *mode) primaryFailed(now time.Time) { m.healthySince, m.hungAt = time.Time{}, now }
+
+// keepsUp reports whether the primary is merely slow at times, judging by its completed calls.
+func (m *mode) keepsUp(now time.Time, backlog int) bool {
+	return backlog <= maxBacklog && (m.hungAt.IsZero() || now.Sub(m.hungAt) >= relapseAfter)
+}
 
 // healthyFor reports whether the primary has responded in time for at least hold.
 func (m *mode) healthyFor(now time.Time, hold time.Duration) bool {

@@ -112,6 +112,38 @@ func TestFailbackToAPrimaryWithSlowCalls(t *testing.T) {
 	}
 }
 
+// A primary that is overdue now and then keeps its log on the side disk. It keeps up, except within a minute of a stall.
+func TestPrimaryKeepsUp(t *testing.T) {
+	const ms = time.Millisecond
+	inBubble(t, func(t *testing.T, m *machine) {
+		expect := func(when string, want bool) {
+			t.Helper()
+			if s := m.log.Status(); s.Active != "secondary" || s.KeepsUp != want {
+				t.Errorf("%s: want a failover with KeepsUp = %t, got %+v", when, want, s)
+			}
+		}
+		m.load(5*ms, time.Second)
+		var next atomic.Int64
+		m.slow(func(op vfstest.Op) time.Duration {
+			if op.Kind&vfstest.Syncs == 0 || within(op.Path, sideRoot) || time.Now().UnixNano() < next.Load() {
+				return normalSpeed(op)
+			}
+			next.Store(time.Now().Add(time.Second).UnixNano())
+			return 130 * ms
+		})
+		m.load(200*ms, 10*time.Second)
+		expect("with slow calls", true)
+		m.stall.Hang(onData, vfstest.Before)
+		m.load(200*ms, 2*time.Second)
+		expect("during a stall", false)
+		m.stall.Release()
+		m.load(200*ms, 50*time.Second)
+		expect("after a stall", false)
+		m.load(200*ms, 15*time.Second)
+		expect("a minute later", true)
+	})
+}
+
 // A leader does not abandon appends on disks that are known to be slow, and still does when they stall.
 func TestSlowIsNotStalled(t *testing.T) {
 	leader := false

@@ -26,6 +26,8 @@ type Status struct {
 	// SharedLatency is the latency of both disks if the primary works again, and the log postpones its failback because both
 	// are slow. Otherwise it is 0.
 	SharedLatency time.Duration
+	// KeepsUp means that the log has failed over, but the primary has nearly all operations and has neither hung nor failed lately.
+	KeepsUp bool
 
 	Switches   uint64 // failovers plus failbacks
 	Hedges     uint64 // epochs that closed without becoming a failover
@@ -86,8 +88,9 @@ func (l *Log) Status() Status {
 	}
 	s.Primary, s.Secondary = m.spent(now)
 	if m.failedOver {
-		s.Active = "secondary"
-		if m.healthyFor(now, 0) && s.Hung <= l.thresholdLocked() {
+		responds := l.mu.primaryErr == nil && s.Hung <= l.thresholdLocked()
+		s.Active, s.KeepsUp = "secondary", responds && m.keepsUp(now, s.Bytes)
+		if responds && m.healthyFor(now, 0) {
 			s.SharedLatency = l.slownessLocked()
 		}
 	}

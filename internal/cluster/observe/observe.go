@@ -98,10 +98,11 @@ func (n Node) Stalled() []string {
 }
 
 // FailingBack returns the paths of the node's stores whose log writes to its side disk although the data disk responds.
+// It omits those whose data disk keeps up, because no step waits for them.
 func (n Node) FailingBack() []string {
 	return n.stores(func(log *api.Failover) bool {
 		v := log.Verdict()
-		return v.State == api.LogFailedOver && v.Hung == 0 && log.PrimaryError == ""
+		return v.State == api.LogFailedOver && v.Hung == 0 && log.PrimaryError == "" && !log.KeepsUp
 	})
 }
 

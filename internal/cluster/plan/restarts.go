@@ -223,7 +223,7 @@ func IsConverted(nodes []Node, name string) string {
 	return ""
 }
 
-// A log stays on its side disk for up to a minute after the briefest pause of its data disk. No server is stopped in that time,
+// A log stays on its side disk for up to a minute after a stall of its data disk. No server is stopped in that time,
 // but a plan does not refuse a change because of it: the apply waits.
 
 // FailbackTime is how long a step waits for logs to return to data disks that respond. A disk that stalled repeatedly must be

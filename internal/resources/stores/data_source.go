@@ -92,6 +92,7 @@ type failover struct {
 	HungNS              int64       `tfsdk:"hung_ns"`
 	PrimaryError        string      `tfsdk:"primary_error"`
 	Outlasting          bool        `tfsdk:"outlasting"`
+	KeepsUp             bool        `tfsdk:"keeps_up"`
 }
 
 type lastSwitch struct {
@@ -193,7 +194,7 @@ func describeFailover(f api.Failover) failover {
 		SwitchCount: int64(f.SwitchCount), HedgeCount: int64(f.HedgeCount),
 		PrimaryDurationNS: f.PrimaryDurationNS, SecondaryDurationNS: f.SecondaryDurationNS, HedgeNS: f.HedgeNS,
 		Replayed: int64(f.Replayed), Pending: int64(f.Pending), PendingBytes: f.PendingBytes,
-		HungNS: f.HungNS, PrimaryError: f.PrimaryError, Outlasting: f.Outlasting,
+		HungNS: f.HungNS, PrimaryError: f.PrimaryError, Outlasting: f.Outlasting, KeepsUp: f.KeepsUp,
 	}
 	if s := f.LastSwitch; s != nil {
 		d.LastSwitch = &lastSwitch{At: s.At.Format(time.RFC3339Nano), Reason: s.Reason}

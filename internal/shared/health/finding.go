@@ -186,6 +186,8 @@ type Finding struct {
 	// Transient is true if a healthy cluster shows this briefly, after a restart or under load. Observe it again
 	// before reporting it.
 	Transient bool `json:"-"`
+	// Harmless is true if this case endangers neither the quorum nor a restart, although others of its kind do.
+	Harmless bool `json:"-"`
 }
 
 // Problem returns the node, the summary and the detail as one clause.
@@ -206,6 +208,9 @@ func (f Finding) String() string { return strings.TrimSpace(f.Problem() + ". " +
 // BlocksStop reports whether the finding makes it unsafe to stop the named server: the other voters must form a
 // healthy quorum without it, and its own engine must be able to start again.
 func (f Finding) BlocksStop(server string) bool {
+	if f.Harmless {
+		return false
+	}
 	switch f.Node {
 	case "":
 		return f.Kind == NoLeader || f.Kind == NoProgress

@@ -247,7 +247,7 @@ func (l *Log) failoverStatus() api.Failover {
 		SwitchCount: s.Switches, HedgeCount: s.Hedges,
 		PrimaryDurationNS: s.Primary.Nanoseconds(), SecondaryDurationNS: s.Secondary.Nanoseconds(),
 		HedgeNS: s.Hedge.Nanoseconds(), Replayed: s.Replayed, Pending: s.Pending, PendingBytes: int64(s.Bytes), HungNS: s.Hung.Nanoseconds(),
-		PrimaryError: s.PrimaryErr, Outlasting: s.Outlasting,
+		PrimaryError: s.PrimaryErr, Outlasting: s.Outlasting, KeepsUp: s.KeepsUp,
 	}
 	if !s.LastSwitch.IsZero() {
 		f.LastSwitch = &api.Switch{At: s.LastSwitch, Reason: s.LastReason}
