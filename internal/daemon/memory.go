@@ -34,14 +34,14 @@ const programBytes = 64 << 20
 // softLimit returns the memory limit for Go's runtime, which leaves a margin for what the runtime does not count. It stays
 // above the live heap: below it the collector would run continuously, and a server whose data exceeds its quota must work
 // well enough to delete some. As long as the live heap fits, garbage must not exhaust the memory, which a restore at the quota
-// nearly fills.
+// nearly fills. The collector then runs often.
 func softLimit(memory, live int64) int64 {
 	const step = 16 << 20 // coarse, because each change briefly stops the world
 	// ulimit -d also counts the heap that the runtime has released, so fragmentation needs space too.
 	margin := max(memory/10, min(memory/8*3, 192<<20))
 	limit := max(memory-margin, (live+live/8)/step*step+step)
 	if ceiling := memory - min(memory/16, programBytes); live < ceiling {
-		return min(limit, ceiling)
+		return min(limit, max(ceiling, (live+live/32)/step*step+step))
 	}
 	return limit
 }
