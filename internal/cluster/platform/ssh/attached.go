@@ -239,7 +239,8 @@ func (a attached) check(c platform.Cluster, n platform.Node) error {
 			}
 		}
 		m := store.Match
-		counted := a.cannotResolveID(m) || m.ByID == "" && m.Link == "" && m.EBSVolumeID == "" && m.Serial == "" && m.WWN == ""
+		unique := m.Name == "" && (m.Serial != "" || m.WWN != "") // a name is needed where several devices share these
+		counted := a.cannotResolveID(m) || m.ByID == "" && m.Link == "" && m.EBSVolumeID == "" && !unique
 		if !assign(i, candidates, owners, map[string]bool{}) || counted && a.unused(c, n) <= len(c.Stores) {
 			return &problem.Cause{What: fmt.Sprintf("the disk of stores[%d] was not found", i), Err: platform.ErrDiskAbsent,
 				Next: "Attach the node's data disks and its side disk. If the data is lost, attach blank disks in their places."}
