@@ -263,7 +263,7 @@ type Failover struct {
 	// engine keeps serving from its side disk because the other servers have no healthy quorum.
 	Outlasting bool `json:"outlasting,omitempty"`
 	// KeepsUp means that the log is on its side disk only because of slow calls: the data disk has nearly all entries, and no
-	// call has failed or taken a second within the last minute.
+	// call has failed or taken 1 s or longer within the last minute.
 	KeepsUp bool `json:"keeps_up,omitempty"`
 }
 

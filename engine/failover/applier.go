@@ -180,6 +180,9 @@ func (l *Log) endLocked(now time.Time) {
 	if l.mu.call.chore {
 		l.mu.choreEnd = now
 	}
+	if l.mu.call.age(now) >= hangTime {
+		l.mu.mode.hungAt = now
+	}
 	l.mu.call, l.mu.primaryErr = call{}, nil
 	l.backoff = 0
 }

@@ -98,9 +98,6 @@ func (m *mode) turn(over bool, reason string) {
 // primaryResponded records a completed call on the primary, which is the newest of calls. A single slow call that is not
 // overdue does not count: it would keep a log on the side disk for a latency that would never have moved it there.
 func (m *mode) primaryResponded(now time.Time, calls *recent, threshold time.Duration) {
-	if calls[0] >= hangTime {
-		m.hungAt = now
-	}
 	switch {
 	case calls[0] > threshold, calls.sustained() > threshold/2:
 		m.healthySince = time.Time{}

@@ -118,6 +118,9 @@ func TestPrimaryKeepsUp(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		expect := func(when string, want bool) {
 			t.Helper()
+			for want && m.log.Status().Hung > 0 { // an overdue call does not keep up
+				time.Sleep(ms)
+			}
 			if s := m.log.Status(); s.Active != "secondary" || s.KeepsUp != want {
 				t.Errorf("%s: want a failover with KeepsUp = %t, got %+v", when, want, s)
 			}

@@ -89,7 +89,7 @@ func (l *Log) Status() Status {
 	s.Primary, s.Secondary = m.spent(now)
 	if m.failedOver {
 		responds := l.mu.primaryErr == nil && s.Hung <= l.thresholdLocked()
-		s.Active, s.KeepsUp = "secondary", responds && m.keepsUp(now, s.Bytes)
+		s.Active, s.KeepsUp = "secondary", responds && s.Hung < hangTime && m.keepsUp(now, s.Bytes)
 		if responds && m.healthyFor(now, 0) {
 			s.SharedLatency = l.slownessLocked()
 		}

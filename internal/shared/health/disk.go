@@ -44,7 +44,7 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 	}
 	switch v.State {
 	case api.LogFailedOver:
-		f.Kind, f.Severity, f.Harmless = FailedOver, Warning, log.KeepsUp
+		f.Kind, f.Severity, f.Harmless = FailedOver, Warning, log.KeepsUp && v.Hung == 0
 		f.Summary = fmt.Sprintf("the log of %s writes to the side disk %s", s.Path, cmp.Or(v.Side, "of the store"))
 		f.Detail = cmp.Or(v.Why, "the data disk is slow")
 		f.Remedy = fmt.Sprintf("Check %s. The log returns to it automatically once it is healthy. %s", diskName(s), sideLimit)

@@ -109,7 +109,7 @@ func (p *Repairer) run(ctx context.Context) {
 	}
 }
 
-// diskHealthy reports whether the data disk keeps up with the log.
+// diskHealthy reports whether the log is on its data disk, and that disk responds in time.
 func (p *Repairer) diskHealthy() bool {
 	s := p.r.Log().Status()
 	return p.r.Log().OnSideSince().IsZero() && s.Hung <= s.Threshold
