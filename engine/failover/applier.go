@@ -191,6 +191,9 @@ func (l *Log) endLocked(now time.Time) {
 func (l *Log) abandonCall() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if now := l.clock.now(); l.mu.call.chore && l.mu.call.age(now) >= hangTime { // other calls have failed, or read the side disk
+		l.mu.mode.hungAt = now
+	}
 	l.mu.call = call{}
 	l.backoff = 0
 }

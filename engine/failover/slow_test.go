@@ -147,6 +147,55 @@ func TestPrimaryKeepsUp(t *testing.T) {
 	})
 }
 
+// A stall counts even if the call that hung was a chore.
+func TestStalledChoreDoesNotKeepUp(t *testing.T) {
+	for name, chore := range map[string]func(*Log) error{
+		"compaction":       func(l *Log) error { return l.DeleteRange(1, 30) },
+		"metadata rewrite": func(l *Log) error { return l.RewriteMetadata(context.Background()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, m *machine) {
+				for i := range uint64(40) {
+					m.append(i+1, 1, "x")
+				}
+				m.until("a healthy log", healthy)
+				m.stall.Hang(onData, vfstest.Before)
+				done := make(chan error, 1) // one, by the chore
+				go func() { done <- chore(m.log) }()
+				m.until("a hung chore", func(s Status) bool { return s.Hung >= hangTime })
+				m.append(41, 1, "x")
+				m.until("the failover", failedOver)
+				m.stall.Release()
+				if err := <-done; err != nil {
+					t.Error(err)
+				}
+				m.until("an idle primary", func(s Status) bool { return drained(s) && s.Hung == 0 })
+				if s := m.log.Status(); !failedOver(s) || s.KeepsUp {
+					t.Errorf("want a failover without KeepsUp, got %+v", s)
+				}
+			})
+		})
+	}
+}
+
+// A primary whose call hangs does not keep up, even if the threshold is so high that the call is not overdue.
+func TestHungCallBelowThresholdDoesNotKeepUp(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.append(1, 1, "a")
+		m.stall.Hang(onData, vfstest.Before)
+		m.append(2, 1, "b")
+		m.until("the failover", failedOver)
+		m.log.SetLimits(5*hangTime, 0)
+		if s := m.log.Status(); !s.KeepsUp {
+			t.Errorf("while the call is merely slow: want KeepsUp, got %+v", s)
+		}
+		m.until("a hung call", func(s Status) bool { return s.Hung >= hangTime })
+		if s := m.log.Status(); !failedOver(s) || s.KeepsUp {
+			t.Errorf("once the call hangs: want a failover without KeepsUp, got %+v", s)
+		}
+	})
+}
+
 // A leader does not abandon appends on disks that are known to be slow, and still does when they stall.
 func TestSlowIsNotStalled(t *testing.T) {
 	leader := false
