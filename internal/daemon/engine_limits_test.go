@@ -50,9 +50,10 @@ func TestLimitsOf(t *testing.T) {
 func TestSoftLimit(t *testing.T) {
 	for _, tc := range []struct{ memory, live, want int64 }{
 		{256, 10, 160}, {512, 128, 320}, {10240, 4000, 9216}, {512, 400, 464},
-		{4096, 3840, 4032}, // a restore at the default quota
-		{4096, 4000, 4128}, // garbage always has some space
-		{512, 600, 688},    // limits.memory is lower than the data
+		{4096, 3840, 4032},    // a restore at the default quota
+		{16384, 16128, 16320}, // the same on a large server
+		{4096, 4000, 4128},    // garbage always has some space
+		{512, 600, 688},       // limits.memory is lower than the data
 	} {
 		if got := softLimit(tc.memory<<20, tc.live<<20); got != tc.want<<20 {
 			t.Errorf("%d MiB with %d MiB live: got %d MiB, want %d", tc.memory, tc.live, got>>20, tc.want)
