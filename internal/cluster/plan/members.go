@@ -18,20 +18,33 @@ func joinNotice(old, want spec.Cluster) *problem.Error {
 	if len(added) == 0 {
 		return nil
 	}
-	why := fmt.Sprintf(`%s joins the cluster, with its machine and disks:
-    1. it joins without a vote, and copies the data
-    2. it votes once it has been caught up for 10 s`, added[0])
+	why := added[0] + " joins the cluster, with its machine and disks:\n    1. it joins without a vote, and copies the data\n    2. "
 	if len(added) > 1 {
-		why = fmt.Sprintf(`%s join the cluster, with their machines and disks:
-    1. they join without a vote, and copy the data
-    2. each votes once it has been caught up for 10 s`, strings.Join(added, ", "))
+		why = strings.Join(added, ", ") + " join the cluster, with their machines and disks:\n    1. they join without a vote, and copy the data\n    2. "
 	}
+	why += promotion(added, want)
 	was, is := voters(old), voters(want)
 	p := problem.Error{Field: "nodes", What: "This change adds servers", Why: why + "\n" + tolerance(was, is) + " Clients are not affected."}
 	if is%2 == 0 && is > was {
 		p.Next = fmt.Sprintf("%d voters tolerate no more failures than %d: use an odd number.", is, is-1)
 	}
 	return &p
+}
+
+// promotion says which of the added servers will vote.
+func promotion(added []string, want spec.Cluster) string {
+	subject := "it"
+	if len(added) > 1 {
+		subject = "each"
+	}
+	voting := slices.DeleteFunc(slices.Clone(added), func(name string) bool { return !want.Nodes[name].Voter })
+	switch {
+	case len(voting) == 0:
+		return subject + " remains a non-voter"
+	case len(voting) < len(added):
+		subject = "each new voter (" + strings.Join(voting, ", ") + ")"
+	}
+	return subject + " votes once it has been caught up for 10 s"
 }
 
 // leaveNotice returns the plan's warning about leaving servers, or nil.
