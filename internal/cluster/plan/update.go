@@ -115,7 +115,7 @@ func Compute(u Update, seen Observation) Result {
 		r.Warnings = slices.Concat(r.Warnings, RepairNotice(old, want, seen.Nodes), SlowSideDisks(want, seen.Nodes))
 	}
 	if u.Recorded == nil {
-		r.Warnings = slices.Concat(r.Warnings, HealthWarnings(seen.Nodes.Health()), AgentWarnings(seen.Pending, seen.Rejected))
+		r.Warnings = slices.Concat(r.Warnings, HealthWarnings(u.existing(seen.Nodes).Health()), AgentWarnings(seen.Pending, seen.Rejected))
 	} else if u.NeedsDryRun() { // show the dry run as warnings, not operations, because the second plan could differ
 		unlisted := maps.Clone(seen.Platform)
 		maps.DeleteFunc(unlisted, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) })
@@ -234,10 +234,24 @@ func (u Update) NeedsNodes() bool {
 }
 
 // NeedsDryRun reports whether the plan depends on what the agents would do with their new specs. For unchanged specs, the
-// refresh has already recorded that.
+// refresh has already recorded that. The agents of a local cluster manage no disks, so they need to check only the backups.
 func (u Update) NeedsDryRun() bool {
+	if !u.Want.Location.Remote() {
+		return !u.Replanning && !reflect.DeepEqual(u.Old.Backup, u.Want.Backup)
+	}
 	changed := u.SecretsChanged || !reflect.DeepEqual(machineSettings(u.Old), machineSettings(u.Want))
-	return u.Want.Location.Remote() && (u.Recorded == nil || changed && !u.Replanning)
+	return u.Recorded == nil || changed && !u.Replanning
+}
+
+// existing returns the nodes without those that the update adds, which cannot respond yet.
+func (u Update) existing(nodes observe.Nodes) observe.Nodes {
+	nodes = maps.Clone(nodes)
+	for _, name := range missing(u.Want.Nodes, u.Old.Nodes) {
+		if nodes[name].Err != nil {
+			delete(nodes, name)
+		}
+	}
+	return nodes
 }
 
 // machineSettings returns the parts of a configuration that affect the machines rather than the engines.

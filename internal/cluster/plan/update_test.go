@@ -5,11 +5,13 @@ package plan
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -82,6 +84,36 @@ func TestComputeSeverity(t *testing.T) {
 		errs, warnings := append(r.Errors, r.OnApply.Errors...), append(r.Warnings, r.OnApply.Warnings...)
 		if len(errs) != tc.errors || len(warnings) != tc.warnings {
 			t.Errorf("%s: errors %v, warnings %v", name, errs, warnings)
+		}
+	}
+}
+
+// TestAddedNodeIsNotUnreachable checks that a plan without a state warns only of the silent nodes that already exist.
+func TestAddedNodeIsNotUnreachable(t *testing.T) {
+	for node, want := range map[string]bool{"c": true, "d": false} {
+		u := Update{Old: clustertest.ThreeNodes(), Want: clustertest.ThreeNodes(), Known: asKnown(clustertest.ThreeNodes())}
+		u.Want.Nodes["d"] = u.Want.Nodes["a"]
+		r := Compute(u, Observation{Nodes: observe.Nodes{node: {Name: node, Err: problem.ErrNoAnswer}}})
+		if got := slices.ContainsFunc(r.Warnings, func(p problem.Error) bool { return p.What == "Nodes cannot be reached" }); got != want {
+			t.Errorf("node %s is silent: warnings %v", node, r.Warnings)
+		}
+	}
+}
+
+// TestLocalDryRun checks that the agents of a local cluster are asked only about a change of the backups.
+func TestLocalDryRun(t *testing.T) {
+	for name, tc := range map[string]struct {
+		backup           *options.Backup
+		replanning, want bool
+	}{
+		"no change":       {},
+		"new backups":     {backup: &options.Backup{Destination: "file:///backups"}, want: true},
+		"the second plan": {backup: &options.Backup{Destination: "file:///backups"}, replanning: true},
+	} {
+		u := Update{Old: clustertest.ThreeNodes(), Want: clustertest.ThreeNodes(), Replanning: tc.replanning}
+		u.Want.Backup = tc.backup
+		if got := u.NeedsDryRun(); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }
