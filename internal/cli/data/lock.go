@@ -200,5 +200,6 @@ func (o *lock) hold(l *api.Lock, words, variables []string, signals <-chan os.Si
 }
 
 func lostLock(err error) error {
-	return &agentapi.Error{What: "the lock was lost while COMMAND was running", Why: err.Error(), Next: "COMMAND was terminated. Check what it has done before you run it again.", Err: err}
+	why := strings.TrimPrefix(err.Error(), api.ErrLockLost.Error()+": ")
+	return &agentapi.Error{What: "the lock was lost while COMMAND was running", Why: why, Next: "COMMAND was terminated. Check what it has done before you run it again.", Err: err}
 }
