@@ -27,6 +27,9 @@ func Gather(ctx context.Context, cfg Config, expect int, join func(context.Conte
 	cfg.setDefaults()
 	front := frontend.New(cfg.frontend())
 	defer front.Close()
+	if cfg.Issuer != nil { // otherwise client nodes would conclude that this server never issues certificates, and exit
+		front.Mux().SetEnrollment(enrollment.WithoutCluster(cfg.Issuer))
+	}
 	if err := front.ListenPeers(); err != nil {
 		return Founding{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
@@ -107,4 +108,19 @@ func observeConsul(l *lab) {
 	c.await(register("external", "stray"), "^200")
 	c.await(c.put("/v1/agent/service/register", `{"Name": "later"}`), "^200")
 	c.await(c.get("/v1/catalog/service/later"), `"Node":"c"`)
+}
+
+// A client node that starts before its servers have formed a cluster must wait for its certificate instead of exiting.
+func TestEnrollmentWaitsForBootstrap(t *testing.T) {
+	const base = `client_addr = "$IP" ports { dns = -1 serf_lan = -1 } encrypt = "` + gossipKey + `" `
+	l := &lab{T: t, network: newNetwork(t), dir: t.TempDir()}
+	s, c := l.newEngine(), l.newEngine()
+	s.consul, c.consul = true, true
+	nodes := testca.New(l, "nodes")
+	nodes.Issue("server.dc1.consul").Write(s.expand("$DIR/certs"))
+	s.write("ca.key", string(nodes.Key))
+	s.start(base + `server = true node_name = "s" bootstrap_expect = 3 verify_incoming = true auto_encrypt { allow_tls = true ca_key_file = "$DIR/ca.key" }
+		ca_file = "$DIR/certs/ca.crt" cert_file = "$DIR/certs/node.crt" key_file = "$DIR/certs/node.key"`)
+	c.start(base + fmt.Sprintf(`node_name = "c" retry_join = ["%s:$SERVER"] ca_file = "%s/certs/ca.crt" auto_encrypt { tls = true }`, s.ip, s.dir))
+	c.await(c.log, "waiting for a certificate.*has not joined a cluster yet")
 }

@@ -79,6 +79,16 @@ func New(o Options) *Service {
 	return &Service{opts: o, slots: make(chan struct{}, maxInFlight)}
 }
 
+// WithoutCluster returns the service of a server that is still looking for its cluster. It tells client nodes to retry.
+func WithoutCluster(issuer Issuer) *Service {
+	err := errors.New("it has not joined a cluster yet")
+	return New(Options{
+		Issuer: issuer, Audit: hclog.NewNullLogger(),
+		Cluster:      func(context.Context) (Cluster, error) { return Cluster{}, err },
+		ResolveToken: func(context.Context, string) (*acl.Identity, error) { return nil, err },
+	})
+}
+
 // TLS implements peernet.Enrollment.
 func (s *Service) TLS() *tls.Config { return s.opts.Issuer.TLS() }
 
