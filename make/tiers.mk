@@ -13,10 +13,10 @@ FULL_SUITES    := testgce testclients race testsweeps-short
 NIGHTLY_SUITES := testsweeps race-long testacc-main testacc-long testgce testconsul testdocs testmodule testpackage testupgrade \
   testkilled-local testkilled-gce testvault testdiscovery monitoring lint-modules lint-peers fuzz fault testvm-short
 
-# The short tier leaves out the cluster scenarios and the tools in test/, and the packages that need the emulator or an
-# SSH server.
+# The short tier leaves out the cluster scenarios and the tools in test/, and the packages whose tests need the emulator,
+# an SSH server or many host agents.
 TEST_TOOLS := $(addsuffix ...,$(filter-out $(patsubst %,./test/%/,bench clients docs figures),$(wildcard ./test/*/)))
-FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost
+FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost ./internal/cluster/platform/local ./hostagent/agent
 
 # The short tier runs the short form of the unit tests. The full tier runs their long form, except in packages that one
 # of its suites covers. make lint tests docs/reference.
@@ -28,7 +28,7 @@ test: ### run the tests (TIER=short, full or nightly; short needs no root)
 	@$(MAKE) --no-print-directory -j2 $(if $(FULL),deps-all,deps) build terraform $(BIN)/testreport
 	@: > $(SKIPPED)
 	@$(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
-	@$(MAKE) $(SUBMAKE) -j2 $(if $(FULL),unit-modules) compat testacc-short
+	@$(MAKE) $(SUBMAKE) -j2 $(if $(FULL),unit-modules compat) testacc-short
 ifneq ($(FULL),)
 	@$(MAKE) $(SUBMAKE) -o deps-race -o deps-tests -o deps-containers -j2 $(FULL_SUITES) SHORT=1
 endif

@@ -34,6 +34,9 @@ var observedElsewhere = map[string][]string{
 
 // A new key fails this test until a scenario observes its effect. A key without an effect must be reported as ignored.
 func TestEveryObeyedKeyHasAnEffect(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: no engines are started for every configuration key")
+	}
 	shared := newNetwork(t)
 	var wg sync.WaitGroup
 	var completed atomic.Int64
