@@ -12,6 +12,12 @@ corpus=$("$go" env GOCACHE)/fuzz
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+# Go's fuzzer can report the end of its own time as a failure, if it notices the deadline before its workers' context
+# does. A real failure has more lines, which name the input.
+only_deadline() {
+  [ "$(grep -v -e '^fuzz: ' -e '^--- FAIL: ' "$1")" = $'    context deadline exceeded\nFAIL' ]
+}
+
 packages=$(grep -rl --include='*_test.go' --exclude-dir=bin '^func Fuzz' "${@:-.}" | xargs -n1 dirname | sort -u)
 failed=()
 for package in $packages; do
@@ -20,7 +26,8 @@ for package in $packages; do
   cache=$corpus/$("$go" -C "$package" list)
   targets=$(cd "$package" && "$work/fuzz.test" -test.list '^Fuzz')
   for target in $targets; do
-    if (cd "$package" && "$work/fuzz.test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "$duration" -test.fuzzcachedir "$cache") >"$work/output" 2>&1; then
+    if (cd "$package" && "$work/fuzz.test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "$duration" -test.fuzzcachedir "$cache") >"$work/output" 2>&1 ||
+      only_deadline "$work/output"; then
       echo "ok   $package $target $(grep '^fuzz: ' "$work/output" | tail -n 1)"
     else
       cat "$work/output"
