@@ -50,7 +50,9 @@ func duringStall(t *testing.T, files map[string]string, before, during func(dir 
 		check(os.WriteFile(filepath.Join(disk.Dir, name), []byte(content), 0o755))
 	}
 	child := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$")
-	child.Env, child.SysProcAttr = append(os.Environ(), stalledDirVariable+"="+disk.Dir), &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS}
+	// The child is killed, so it cannot remove its temporary files.
+	child.Env = append(os.Environ(), stalledDirVariable+"="+disk.Dir, "TMPDIR="+t.TempDir())
+	child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS}
 	stdin, err := child.StdinPipe()
 	check(err)
 	stdout, childOut, err := os.Pipe()
