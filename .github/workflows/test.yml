@@ -24,6 +24,8 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: make test
+      # The short tier leaves out some packages and the released interfaces, which must also work without root.
+      - run: make unit compat SHORT=1
 
   # .ci/run lints the main module.
   modules:
