@@ -13,9 +13,9 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # Go's fuzzer can report the end of its own time as a failure, if it notices the deadline before its workers' context
-# does. A real failure has more lines, which name the input.
+# does. A real failure prints other lines, even if the time ends while its input is being minimized.
 only_deadline() {
-  [ "$(grep -v -e '^fuzz: ' -e '^--- FAIL: ' "$1")" = $'    context deadline exceeded\nFAIL' ]
+  [ "$(grep -v -e '^fuzz: elapsed: ' -e '^--- FAIL: ' "$1")" = $'    context deadline exceeded\nFAIL' ]
 }
 
 packages=$(grep -rl --include='*_test.go' --exclude-dir=bin '^func Fuzz' "${@:-.}" | xargs -n1 dirname | sort -u)
