@@ -307,6 +307,28 @@ func TestLargeWriteDeposesLeader(t *testing.T) {
 	})
 }
 
+// The fault starts right after a follower's restart, before the leader has opened all of its connections again. No new TLS
+// handshake passes, so the leader cannot check that follower's disks, and may not even know that it runs.
+func TestLargeWriteDeposesLeaderThatCannotConnect(t *testing.T) {
+	t.Parallel()
+	for name, pause := range map[string]time.Duration{"no heartbeats": 0, "heartbeats but no checks": 300 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				s := newSite(t)
+				s.Stop("c")
+				s.Start("c")
+				Eventually(t, "c to be ready", s.Node("c").Ready)
+				time.Sleep(pause)
+				dropsLarge(1500, "ab ac")(s)
+				start := time.Now()
+				s.request(s.api("a"), http.MethodPut, "/v1/kv/k?token=root", strings.Repeat("v", 4000))
+				time.Sleep(clientBound - time.Since(start))
+				s.expectResponse(s.api("b"), "PUT /v1/kv/k?token=root", strings.Repeat("v", 4000), http.StatusOK, "true")
+			})
+		})
+	}
+}
+
 // Slow disks still commit, so all servers must stay ready.
 func TestReadyOnSlowDisks(t *testing.T) {
 	t.Parallel()

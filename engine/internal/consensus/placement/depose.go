@@ -31,6 +31,8 @@ const (
 	longStall  = 3 * time.Second
 	// ackTime is how long a follower with working disks has to acknowledge entries, in addition to the writes themselves.
 	ackTime = time.Second
+	// unansweredLimit is how long the checks of a follower must keep failing before the network is blamed.
+	unansweredLimit = time.Second
 	// checkLifetime, plus a multiple of a check's own duration, is the age at which the check is repeated.
 	checkLifetime = 3 * time.Second
 	// maxPauseDoublings limits the backoff.
@@ -83,6 +85,8 @@ type Follower struct {
 	Tried bool
 	// Check is its latest disk check, or nil.
 	Check *Check
+	// Unanswered is how long its checks have kept failing, from the first failure to the latest.
+	Unanswered time.Duration
 }
 
 // A Check is a follower's response to a request to test its disks.
@@ -104,8 +108,9 @@ type DiskTest struct {
 	Last    lineage.Position `json:"last"` // the end of the log
 }
 
-func (c *Check) took() time.Duration {
-	if c.Disk == nil {
+// Took returns the duration of the test write, or 0 without one. c may be nil.
+func (c *Check) Took() time.Duration {
+	if c == nil || c.Disk == nil {
 		return 0
 	}
 	return c.Disk.Took
@@ -151,13 +156,18 @@ func (s Symptom) decide(followers []Follower) Verdict {
 	v := Verdict{Trouble: s.Trouble, IfFit: s.Trouble >= OnSide}
 	// The leader may be unable to store a vote, and it must not be needed for commits either.
 	quorum := (len(followers)+1)/2 + 1
-	working := filter(followers, s.seemsToWork)
-	if len(working) >= quorum && slices.ContainsFunc(working, s.seemsHealthier) {
+	working, silent := filter(followers, s.seemsToWork), 0
+	// A network that loses this leader's entries may also keep it from connecting to a follower that the others reach. That
+	// follower may as well be down, and an election would then only stop the reads too, so the leader waits longer.
+	if s.Trouble == Uncommitted && s.For > 2*limit {
+		silent = len(filter(followers, func(f Follower) bool { return !f.Responds }))
+	}
+	if len(working)+silent >= quorum && slices.ContainsFunc(working, s.seemsHealthier) {
 		for i, f := range working {
-			if c := f.Check; c != nil && (c.Age+c.took() > s.For || c.Disk != nil && c.Disk.Skipped && !v.IfFit) {
+			if c := f.Check; c != nil && (c.Age+c.Took() > s.For || c.Disk != nil && c.Disk.Skipped && !v.IfFit) {
 				working[i].Check, f.Check = nil, nil // the check is not evidence about this trouble
 			}
-			if f.Check == nil || f.Check.Age > checkLifetime+speedupFactor*f.Check.took() {
+			if f.Check == nil || f.Check.Age > checkLifetime+speedupFactor*f.Check.Took() {
 				v.Check = append(v.Check, f.ID)
 			}
 		}
@@ -168,8 +178,11 @@ func (s Symptom) decide(followers []Follower) Verdict {
 		return v
 	}
 	working = filter(working, s.works)
+	if !slices.ContainsFunc(working, func(f Follower) bool { return f.Storing > 0 }) {
+		silent = 0 // entries reach every follower that works, so the network is not known to be at fault
+	}
 	successors := filter(working, func(f Follower) bool { return !f.Tried && s.seemsHealthier(f) && s.isHealthier(f) })
-	if len(working) < quorum || len(successors) == 0 {
+	if len(working)+silent < quorum || len(successors) == 0 {
 		if len(v.Check) == 0 {
 			v.Why = s.describe()
 		}
@@ -234,9 +247,10 @@ func (s Symptom) seemsHealthier(f Follower) bool {
 func (s Symptom) works(f Follower) bool {
 	switch c := f.Check; {
 	case c == nil:
-		return false
+		// A follower whose disks hang still responds to checks. If it responds only to heartbeats, the network is at fault.
+		return s.Trouble == Uncommitted && f.Unanswered >= unansweredLimit
 	case s.Trouble == Uncommitted: // otherwise its disks may be the cause, or may have just recovered
-		return c.Disk != nil && c.Disk.Written && speedupFactor*c.took() <= s.For && c.Age >= ackTime+2*c.took()
+		return c.Disk != nil && c.Disk.Written && speedupFactor*c.Took() <= s.For && c.Age >= ackTime+2*c.Took()
 	case s.Trouble == Stalled:
 		return c.Disk == nil || c.Disk.Written
 	}
@@ -247,17 +261,25 @@ func (s Symptom) works(f Follower) bool {
 func (s Symptom) isHealthier(f Follower) bool {
 	switch c := f.Check; s.Trouble {
 	case Stalled:
-		return speedupFactor*c.took() <= s.For
+		return speedupFactor*c.Took() <= s.For
 	case Uncommitted:
 		return true
 	default: // the test takes two flushes
-		return c.fit() && (c.Report == nil || c.Report.FitFor >= s.Limit) && (c.Disk == nil || c.Disk.Written && c.took() <= 2*fastWrite)
+		return c.fit() && (c.Report == nil || c.Report.FitFor >= s.Limit) && (c.Disk == nil || c.Disk.Written && c.Took() <= 2*fastWrite)
 	}
 }
 
 // rank orders successors, the best first. Only one with the longest log is sure to win the election.
 func (s Symptom) rank(a, b Follower) int {
 	logs := cmp.Compare(b.Last, a.Last)
+	switch { // the disks of a follower without a check are not known to work
+	case a.Check == nil && b.Check == nil:
+		return cmp.Or(logs, cmp.Compare(a.ID, b.ID))
+	case a.Check == nil:
+		return 1
+	case b.Check == nil:
+		return -1
+	}
 	if s.Trouble == Uncommitted { // it may have entries whose acknowledgements were lost
 		x, y := a.Check.Disk.Last, b.Check.Disk.Last
 		logs = cmp.Or(cmp.Compare(y.Term, x.Term), cmp.Compare(y.Index, x.Index))
@@ -268,7 +290,7 @@ func (s Symptom) rank(a, b Follower) int {
 		}
 		return 1
 	}
-	return cmp.Or(logs, cmp.Compare(a.Check.took(), b.Check.took()), cmp.Compare(a.ID, b.ID))
+	return cmp.Or(logs, cmp.Compare(a.Check.Took(), b.Check.Took()), cmp.Compare(a.ID, b.ID))
 }
 
 func (s Symptom) describe() string {
@@ -286,10 +308,13 @@ func (s Symptom) describe() string {
 }
 
 func evidence(f Follower) string {
+	if f.Check == nil {
+		return fmt.Sprintf("server %s responds to heartbeats, but not to checks of its disks", f.ID)
+	}
 	if f.Check.Disk == nil {
 		return fmt.Sprintf("server %s keeps up with the log, but its version cannot test its disks", f.ID)
 	}
-	return fmt.Sprintf("server %s completed a test write in %v", f.ID, f.Check.took().Round(10*time.Microsecond))
+	return fmt.Sprintf("server %s completed a test write in %v", f.ID, f.Check.Took().Round(10*time.Microsecond))
 }
 
 // filter returns a new slice with the followers that meet a condition.

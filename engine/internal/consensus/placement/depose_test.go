@@ -41,6 +41,7 @@ func TestDecide(t *testing.T) {
 	stored := func(d time.Duration) change { return func(f *Follower) { f.Stored = d } }
 	took := func(d time.Duration) change { return func(f *Follower) { f.Check.Disk.Took = d } }
 	aged := func(d time.Duration) change { return func(f *Follower) { f.Check.Age = d } }
+	unanswered := func(d time.Duration) change { return func(f *Follower) { f.Check, f.Unanswered = nil, d } }
 	all := func(changes ...change) change {
 		return func(f *Follower) {
 			for _, c := range changes {
@@ -103,10 +104,19 @@ func TestDecide(t *testing.T) {
 		"entries do not arrive":              {uncommitted, of(cutOff, cutOff), "b", ""},
 		"nor did any acknowledgement":        {uncommitted, of(all(cutOff, lagging, unfit), all(cutOff, ahead, lagging, unfit)), "c", ""},
 		"the followers' disks hang":          {uncommitted, of(all(cutOff, unchecked), all(cutOff, failing)), "", "b"},
+		"one follower gets no checks":        {uncommitted, of(all(cutOff, unanswered(s)), all(cutOff, unfit)), "c", ""},
+		"no follower gets checks":            {uncommitted, of(all(cutOff, lagging, unanswered(s)), all(cutOff, unanswered(s))), "c", ""},
+		"a single check has failed":          {uncommitted, of(cutOff, all(cutOff, unanswered(0))), "", "c"},
+		"no checks, and no heartbeats":       {uncommitted, of(cutOff, all(dead, unanswered(s))), "", ""},
+		"a stall needs a test write":         {stalled, of(healthy, unanswered(s)), "", "c"},
 		"they have just recovered":           {uncommitted, of(storing(5*s), storing(5*s)), "", ""},
 		"they are very slow":                 {uncommitted, of(all(storing(3*s), stored(3*s), unchecked), all(storing(3*s), stored(3*s), unchecked)), "", ""},
 		"a follower is catching up":          {uncommitted, of(cutOff, all(aged(2*s), storing(300*ms))), "", ""},
 		"one follower could not win":         {uncommitted, of(cutOff, dead), "", ""},
+		"a silent follower may still vote":   {lasting(uncommitted, 11*s), of(all(cutOff, storing(11*s)), dead), "b", ""},
+		"one is silent, one is unchecked":    {lasting(uncommitted, 11*s), of(all(storing(11*s), unchecked), dead), "", "b"},
+		"one is silent, one disk hangs":      {lasting(uncommitted, 11*s), of(all(cutOff, storing(11*s), failing), dead), "", ""},
+		"some are silent, entries arrive":    {lasting(uncommitted, 11*s), of(aged(2*s), all(storing(11*s), failing), dead, dead), "", ""},
 		"older versions give no evidence":    {uncommitted, of(all(cutOff, noDiskTest), all(cutOff, noDiskTest)), "", ""},
 		"uncommitted in a later term":        {after(uncommitted, Backoff{Count: 1, Age: time.Minute}), of(cutOff, cutOff), "", ""},
 		"uncommitted twice as long in it":    {after(lasting(uncommitted, 11*s), Backoff{Count: 1, Age: time.Minute}), of(all(cutOff, storing(11*s)), all(cutOff, storing(11*s))), "b", ""},

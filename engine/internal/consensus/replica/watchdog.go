@@ -4,6 +4,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -25,6 +26,8 @@ const (
 	retryAllAfter = 2 * time.Second
 	// recheckAfter is the pause after a check that failed.
 	recheckAfter = 100 * time.Millisecond
+	// failureGap is the pause between checks that ends a series of failures.
+	failureGap = time.Second
 	// slowGap is how long after a slow write the disks still count as slow.
 	slowGap = 2 * time.Second
 	// stayLogInterval limits how often a leader logs that it has no healthier successor.
@@ -86,6 +89,13 @@ type checked struct {
 	result  *placement.Check // nil if it failed
 	at      time.Time
 	running bool // another check is in progress
+	// failedSince is when the first of a series of checks failed. It is zero if the latest check succeeded.
+	failedSince time.Time
+}
+
+// failing reports whether the latest check failed, and is recent or being repeated.
+func (c checked) failing(now time.Time) bool {
+	return !c.failedSince.IsZero() && (c.running || now.Sub(c.at) < failureGap)
 }
 
 func newWatchdog(r *Replica) *watchdog {
@@ -209,6 +219,8 @@ func (w *watchdog) followers(now time.Time, voters []raft.Server) []placement.Fo
 		if c := w.checks[s.ID]; c.result != nil {
 			f.Check = new(*c.result)
 			f.Check.Age = now.Sub(c.at)
+		} else if c.failing(now) {
+			f.Unanswered = c.at.Sub(c.failedSince)
 		}
 	}
 	return followers
@@ -220,12 +232,18 @@ func (w *watchdog) check(now time.Time, s raft.Server, ifFit bool) {
 	if c.running || c.result == nil && now.Sub(c.at) < recheckAfter {
 		return
 	}
+	if !c.failing(now) {
+		c.failedSince = time.Time{}
+	}
+	failedSince := c.failedSince
 	c.running = w.r.Spawn(func() {
-		next := checked{id: s.ID}
-		if result, err := w.r.checker(w.r.ctx, s, ifFit); err == nil {
+		result, err := w.r.checker(w.r.ctx, s, ifFit)
+		next := checked{id: s.ID, at: time.Now()}
+		if err == nil {
 			next.result = &result
+		} else {
+			next.failedSince = cmp.Or(failedSince, next.at)
 		}
-		next.at = time.Now()
 		select {
 		case w.results <- next:
 		case <-w.r.ctx.Done():
@@ -245,9 +263,7 @@ func (w *watchdog) giveWay(now time.Time, to raft.Server, v placement.Verdict) {
 	}
 	w.attempts[v.Trouble] = attempts{a.count, now, w.term}
 	w.tried, w.triedUntil = append(w.tried, to.ID), now.Add(nextCandidateAfter+electionTrips*r.QuorumRoundTrip())
-	if disk := w.checks[to.ID].result.Disk; disk != nil {
-		w.triedUntil = w.triedUntil.Add(3 * disk.Took) // two votes and an append
-	}
+	w.triedUntil = w.triedUntil.Add(3 * w.checks[to.ID].result.Took()) // two votes and an append
 	switch v.Trouble {
 	case placement.Stalled:
 		r.log.Warn("all disks of the log are stalled: transferring leadership to another server", "to", to.ID, "because", v.Why)
