@@ -15,7 +15,7 @@ import (
 // An election interrupts all clients, so a leader in trouble steps down only if that helps: a majority must work
 // without it, and the successor must be healthier. There are two kinds of evidence. Acknowledgements cost nothing, and
 // rule out followers whose disks are as slow as the leader's. They can be out of date, so a Check then confirms the
-// others.
+// others. The exception is a leader whose entries are lost, because it may be unable to reach a follower that works.
 
 const (
 	// speedupFactor is the factor by which a follower's disk must be faster than the leader's. With equal disks, a write that
@@ -178,8 +178,8 @@ func (s Symptom) decide(followers []Follower) Verdict {
 		return v
 	}
 	working = filter(working, s.works)
-	if !slices.ContainsFunc(working, func(f Follower) bool { return f.Storing > 0 }) {
-		silent = 0 // entries reach every follower that works, so the network is not known to be at fault
+	if !slices.ContainsFunc(working, func(f Follower) bool { return f.Complete && f.Storing > 0 }) {
+		silent = 0 // the followers that work receive entries or may be installing a snapshot, so the network may be fine
 	}
 	successors := filter(working, func(f Follower) bool { return !f.Tried && s.seemsHealthier(f) && s.isHealthier(f) })
 	if len(working)+silent < quorum || len(successors) == 0 {
@@ -272,7 +272,7 @@ func (s Symptom) isHealthier(f Follower) bool {
 // rank orders successors, the best first. Only one with the longest log is sure to win the election.
 func (s Symptom) rank(a, b Follower) int {
 	logs := cmp.Compare(b.Last, a.Last)
-	switch { // the disks of a follower without a check are not known to work
+	switch { // working disks come first: even a lost election deposes the leader, and the longest log then wins the next
 	case a.Check == nil && b.Check == nil:
 		return cmp.Or(logs, cmp.Compare(a.ID, b.ID))
 	case a.Check == nil:

@@ -117,6 +117,7 @@ func TestDecide(t *testing.T) {
 		"one is silent, one is unchecked":    {lasting(uncommitted, 11*s), of(all(storing(11*s), unchecked), dead), "", "b"},
 		"one is silent, one disk hangs":      {lasting(uncommitted, 11*s), of(all(cutOff, storing(11*s), failing), dead), "", ""},
 		"some are silent, entries arrive":    {lasting(uncommitted, 11*s), of(aged(2*s), all(storing(11*s), failing), dead, dead), "", ""},
+		"one is silent, one gets a snapshot": {lasting(uncommitted, 11*s), of(all(cutOff, storing(11*s), lagging), dead), "", ""},
 		"older versions give no evidence":    {uncommitted, of(all(cutOff, noDiskTest), all(cutOff, noDiskTest)), "", ""},
 		"uncommitted in a later term":        {after(uncommitted, Backoff{Count: 1, Age: time.Minute}), of(cutOff, cutOff), "", ""},
 		"uncommitted twice as long in it":    {after(lasting(uncommitted, 11*s), Backoff{Count: 1, Age: time.Minute}), of(all(cutOff, storing(11*s)), all(cutOff, storing(11*s))), "b", ""},
