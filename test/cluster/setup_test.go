@@ -341,3 +341,15 @@ func TestSetupRestrictsBootstrap(t *testing.T) {
 		})
 	}
 }
+
+// ACL bootstrap also reads the state of the setup, and a server that is joining must tell its clients to retry.
+func TestSetupOnJoiningServer(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Unused: true, Absent: "c"})
+		c.Isolate("c", true)
+		joining := c.Start("c")
+		c.expectResponse(joining, "GET /v1/operator/setup", "", http.StatusServiceUnavailable, "still joining")
+		c.expectResponse(joining, "GET /v1/snapshot?stale", "", http.StatusConflict, "not a member of the partition")
+	})
+}

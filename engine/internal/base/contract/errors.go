@@ -25,6 +25,8 @@ var (
 	// ErrSetupPending means that a new cluster accepts no clients yet.
 	ErrSetupPending = fmt.Errorf("%w: the cluster accepts no clients until its restore and ACL setup are complete: "+
 		"wait for the apply that creates it, or run that apply again", ErrNotReady)
+	// ErrNotMember means that a new server has not joined a partition yet.
+	ErrNotMember = fmt.Errorf("%w: it is still joining the cluster: retry, or use another node", ErrNotReady)
 	// ErrBusy means that a queue was full. The request had no effect.
 	ErrBusy = errors.New("the node is overloaded and did not process the request: send fewer concurrent requests")
 	// ErrRefused means that the cluster's current state does not allow the request.

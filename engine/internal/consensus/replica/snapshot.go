@@ -73,7 +73,7 @@ func (r *Replica) Snapshot(ctx context.Context, c contract.Consistency) (s featu
 		return s, err
 	}
 	if !r.Running() || r.fresh.startedEmpty.Load() && !lineage.Servers(r.running.Servers()).Has(raft.ServerID(r.id)) {
-		return s, fmt.Errorf("%w: this node is not a member of the partition %q yet, and has no data: use another node", contract.ErrRefused, r.name)
+		return s, contract.ErrNotMember
 	}
 	s = feature.Snapshot{State: r.machine, KnownLeader: c != contract.Stale || r.view.Load().Addr != ""}
 	switch {

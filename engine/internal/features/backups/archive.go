@@ -5,6 +5,8 @@ package backups
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -28,6 +30,9 @@ func (bs *Backups) Archive(ctx context.Context, partition string, c contract.Con
 			return nil, contract.Meta{}, err
 		}
 		snapshot, err := r.Snapshot(ctx, c)
+		if errors.Is(err, contract.ErrNotMember) { // the API documents status 409 for saving a snapshot
+			err = fmt.Errorf("%w: this node is not a member of the partition %q yet, and has no data: use another node", contract.ErrRefused, name)
+		}
 		if err != nil {
 			return nil, contract.Meta{}, err
 		}
