@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -87,7 +88,7 @@ func (tf *workdir) command(args ...string) (*exec.Cmd, *bytes.Buffer) {
 	var out bytes.Buffer
 	cmd := exec.CommandContext(tf.t.Context(), tf.binary, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = tf.dir, tf.env, &out, &out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // the provider is a child process and exits with Terraform
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // the provider is in Terraform's process group
 	cmd.WaitDelay = 10 * time.Second
 	return cmd, &out
 }
@@ -138,7 +139,7 @@ func (tf *workdir) must(code int, args ...string) string {
 }
 
 // killAt starts a command and kills it as soon as the progress file contains words. If group is set, it also kills the
-// provider, which otherwise exits on its own.
+// provider, which otherwise may run until the test ends.
 func (tf *workdir) killAt(words string, group bool, args ...string) {
 	tf.t.Helper()
 	tf.signalAt(words, syscall.SIGKILL, group, args...)
@@ -181,12 +182,42 @@ func (tf *workdir) signalAt(words string, signal syscall.Signal, group bool, arg
 	if err := syscall.Kill(pid, signal); err != nil {
 		tf.t.Fatal(err)
 	}
-	if err := <-ended; err == nil {
+	err := <-ended
+	tf.killOrphansAtCleanup(cmd.Process.Pid)
+	if err == nil {
 		tf.t.Logf("%s succeeded before the signal arrived", strings.Join(args, " "))
 		return out.String()
 	}
 	tf.t.Logf("%s: %v at %q", strings.Join(args, " "), signal, words)
 	return out.String()
+}
+
+// killOrphansAtCleanup kills the current members of a process group when the test ends. A provider whose Terraform was
+// killed exits only when it next writes to its broken pipe, which an idle provider never does.
+func (tf *workdir) killOrphansAtCleanup(group int) {
+	tf.t.Helper()
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		tf.t.Fatal(err)
+	}
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			continue
+		}
+		if got, err := syscall.Getpgid(pid); err != nil || got != group {
+			continue
+		}
+		orphan, err := os.FindProcess(pid) // holds a pidfd, so it cannot signal a later process with the same ID
+		if err != nil {
+			tf.t.Fatal(err)
+		}
+		tf.t.Cleanup(func() {
+			if err := orphan.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+				tf.t.Errorf("kill the provider with process ID %d: %v", pid, err)
+			}
+		})
+	}
 }
 
 // TestAccKilledApply kills Terraform at various points while it creates, updates and destroys a cluster. Each following
