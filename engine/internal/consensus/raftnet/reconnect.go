@@ -20,6 +20,8 @@ const (
 	// the interval doubles up to maxRedial, which is also the timeout of an attempt.
 	minRedial = 50 * time.Millisecond
 	maxRedial = time.Second
+	// closedPause is how long a closed transport takes to fail an append or a snapshot.
+	closedPause = 10 * time.Millisecond
 )
 
 // awaitFollower withholds a failed append from raft until the follower accepts a connection or acknowledges a heartbeat.
@@ -48,6 +50,14 @@ func (t *Transport) awaitFollower(id raft.ServerID, addr raft.ServerAddress, req
 		case <-t.ctx.Done():
 			return
 		}
+	}
+}
+
+// pauseIfClosed replaces the backoff that raft skips during its shutdown. A leadership transfer that is still pending would
+// otherwise retry in a busy loop, and log every failure, until the transfer times out.
+func (t *Transport) pauseIfClosed() {
+	if t.ctx.Err() != nil {
+		time.Sleep(closedPause)
 	}
 }
 

@@ -6,7 +6,9 @@ package raftnet
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -41,6 +43,40 @@ func TestFailedAppendWaitsForFollower(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Raft retries without a backoff while it shuts down. If a failure took no time, a pending leadership transfer would spin.
+func TestClosedTransportFailsAfterPause(t *testing.T) {
+	for name, send := range map[string]func(*Transport) error{
+		"append": func(tr *Transport) error {
+			return tr.AppendEntries("b", "b", sampleAppend(1), new(raft.AppendEntriesResponse))
+		},
+		"snapshot": func(tr *Transport) error {
+			return tr.InstallSnapshot("b", "b", new(raft.InstallSnapshotRequest), new(raft.InstallSnapshotResponse), strings.NewReader(""))
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			tr := newTransport(raft.NewNetworkTransport(closedStream{}, 1, time.Second, io.Discard), dependencies{lease: newLease("a")})
+			if err := tr.Close(); err != nil {
+				t.Fatal(err)
+			}
+			start := time.Now()
+			if err := send(tr); err == nil || time.Since(start) != closedPause {
+				t.Errorf("%s: got %v after %v, want an error after %v", name, err, time.Since(start), closedPause)
+			}
+			time.Sleep(time.Second) // raft's listener may be in its own backoff
+		})
+	}
+}
+
+// closedStream neither accepts nor opens connections.
+type closedStream struct{}
+
+func (closedStream) Accept() (net.Conn, error) { return nil, net.ErrClosed }
+func (closedStream) Close() error              { return nil }
+func (closedStream) Addr() net.Addr            { return peernet.Addr("a") }
+func (closedStream) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
+	return nil, net.ErrClosed
 }
 
 // The leader does not wait for raft's next heartbeat to notice that a follower has restarted.

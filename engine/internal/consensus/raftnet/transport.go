@@ -302,6 +302,7 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // AppendEntries implements raft.Transport, for heartbeats and for appends outside a pipeline.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	t.pauseIfClosed()
 	args = t.stateLease(args)
 	sent := time.Now()
 	if err := t.sendInParts(id, args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) }); err != nil {
@@ -349,6 +350,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	t.pauseIfClosed()
 	return t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data)
 }
 
