@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -288,35 +289,39 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// TestConnectionsAreReused checks that concurrent writers do not open a connection for each write.
+// TestConnectionsAreReused checks that later bursts of writes use the connections that the first burst opened.
+//
+// A request that starts to dial takes another connection if one becomes idle first, and the dial continues, so the count
+// would depend on scheduling. Each write therefore takes virtual time, which passes only after the whole burst has arrived.
 func TestConnectionsAreReused(t *testing.T) {
-	var conns atomic.Int32
-	srv := httptest.NewUnstartedServer(httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()}))
-	srv.Config.ConnState = func(_ net.Conn, s http.ConnState) {
-		if s == http.StateNew {
-			conns.Add(1)
-		}
-	}
-	srv.Start()
-	defer srv.Close()
-	c := client(t, srv.URL)
-	const clients, rounds = 32, 20
-	errs := make(chan error, clients) // one result per client
-	for range clients {
-		go func() {
-			var err error
-			for range rounds {
-				err = errors.Join(err, c.Put(t.Context(), "k", []byte("v"), api.Write{}))
+	synctest.Test(t, func(t *testing.T) {
+		var conns atomic.Int32
+		store := httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()})
+		c := inMemoryServer(t, &http.Server{
+			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				time.Sleep(time.Millisecond)
+				store.ServeHTTP(w, r)
+			}),
+			ConnState: func(_ net.Conn, s http.ConnState) {
+				if s == http.StateNew {
+					conns.Add(1)
+				}
+			},
+		})
+		const writers, bursts = 32, 20
+		errs := make(chan error, writers) // one result per writer
+		for range bursts {
+			for range writers {
+				go func() { errs <- c.Put(t.Context(), "k", []byte("v"), api.Write{}) }()
 			}
-			errs <- err
-		}()
-	}
-	for range clients {
-		must(t, <-errs)
-	}
-	if n := conns.Load(); n > 2*clients {
-		t.Errorf("%d connections for %d clients", n, clients)
-	}
+			for range writers {
+				must(t, <-errs)
+			}
+		}
+		if n := conns.Load(); n != writers {
+			t.Errorf("%d writers opened %d connections, want one each", writers, n)
+		}
+	})
 }
 
 func BenchmarkPut(b *testing.B) {

@@ -38,8 +38,13 @@ func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 // inMemory returns a client that is connected to handler through in-memory pipes.
 func inMemory(t *testing.T, handler http.Handler) *api.Client {
 	t.Helper()
+	return inMemoryServer(t, &http.Server{Handler: handler}) //nolint:gosec // a test needs no timeouts
+}
+
+// inMemoryServer starts srv and returns a client that is connected to it through in-memory pipes.
+func inMemoryServer(t *testing.T, srv *http.Server) *api.Client {
+	t.Helper()
 	p := pipes{make(chan net.Conn), make(chan struct{})}
-	srv := &http.Server{Handler: handler} //nolint:gosec // a test needs no timeouts
 	done := make(chan struct{})
 	go func() { _ = srv.Serve(p); close(done) }()
 	c, err := api.New(api.Config{Addresses: []string{"127.0.0.1:1"}, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
