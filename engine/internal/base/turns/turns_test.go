@@ -30,6 +30,7 @@ func TestTake(t *testing.T) {
 		if !take("a") {
 			t.Error("a released turn was not passed on")
 		}
+		synctest.Wait() // a release passes its turn on before it leaves the queue
 		for _, release := range held[1:] {
 			release()
 		}
