@@ -63,8 +63,9 @@ func (t *Transport) pauseIfClosed() {
 
 // redial opens the connection for the next append.
 func (t *Transport) redial(to peernet.Peer) error {
-	ctx, cancel := context.WithTimeout(t.ctx, maxRedial)
+	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
+	defer time.AfterFunc(maxRedial, cancel).Stop() // a deadline would not end the handshake with a frozen follower
 	c, err := t.connect(ctx, to)
 	if err == nil {
 		t.appends.keep(to, c)

@@ -111,3 +111,18 @@ func TestFailedFollowerIsRedialed(t *testing.T) {
 		})
 	}
 }
+
+// Only cancellation ends a handshake early, so an attempt that is out of time must cancel its dial.
+func TestRedialCancelsItsDial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr := &Transport{ctx: t.Context(), dependencies: dependencies{
+			dial: func(ctx context.Context, to peernet.Peer, _ peernet.Kind) (net.Conn, error) {
+				return blackHole{}.Dial(ctx, to.Addr)
+			},
+		}}
+		start := time.Now()
+		if err := tr.redial(peernet.Peer{ID: "b", Addr: "b"}); !errors.Is(err, context.Canceled) || time.Since(start) != maxRedial {
+			t.Errorf("redial returned %v after %v, want it to be canceled after %v", err, time.Since(start), maxRedial)
+		}
+	})
+}

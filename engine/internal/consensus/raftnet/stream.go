@@ -22,19 +22,23 @@ type stream struct {
 	endpoint  *peernet.Endpoint
 	advertise net.Addr
 	accepted  chan net.Conn // from the mux; depth 8; never closed
-	done      chan struct{} // closed by Close
+	ctx       context.Context
+	cancel    context.CancelFunc // called by Close
 	conns     peernet.ConnSet
 	inbound   atomic.Pointer[peernet.ConnSet] // the accepted ones among conns
 }
 
 // NewStream registers the raft connections of a server with its endpoint.
 func NewStream(endpoint *peernet.Endpoint, self peernet.Peer) raft.StreamLayer {
-	s := &stream{
-		endpoint: endpoint, advertise: peernet.Addr(self.Addr),
-		accepted: make(chan net.Conn, 8), done: make(chan struct{}),
-	}
-	s.inbound.Store(new(peernet.ConnSet))
+	s := newStream(endpoint, self.Addr)
 	endpoint.Handle(peernet.KindRaft, self.ID, func(conn net.Conn, _ string) { s.receive(conn) })
+	return s
+}
+
+func newStream(endpoint *peernet.Endpoint, address string) *stream {
+	s := &stream{endpoint: endpoint, advertise: peernet.Addr(address), accepted: make(chan net.Conn, 8)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.inbound.Store(new(peernet.ConnSet))
 	return s
 }
 
@@ -49,14 +53,14 @@ func (s *stream) receive(conn net.Conn) {
 	}
 	select {
 	case s.accepted <- tracked:
-	case <-s.done:
+	case <-s.ctx.Done():
 		_ = tracked.Close()
 	}
 }
 
 // Dial implements raft.StreamLayer. The address is a result of target.
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	conn, err := s.endpoint.Dial(ctx, peerOf(to), peernet.KindRaft)
 	if err != nil {
@@ -74,16 +78,16 @@ func (s *stream) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.accepted:
 		return conn, nil
-	case <-s.done:
+	case <-s.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }
 
-// Close implements net.Listener; it closes every connection too.
+// Close implements net.Listener. It also closes every connection and aborts every Dial, because raft's shutdown waits for
+// its requests, including those to unreachable servers.
 func (s *stream) Close() error {
-	if s.conns.Close() {
-		close(s.done)
-	}
+	s.conns.Close()
+	s.cancel()
 	return nil
 }
 

@@ -4,6 +4,8 @@
 package raftnet
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net"
 	"testing"
@@ -27,6 +29,29 @@ func TestPeer(t *testing.T) {
 	}
 }
 
+// blackHole is a network that drops every attempt to connect.
+type blackHole struct{ peernet.Network }
+
+func (blackHole) Dial(ctx context.Context, _ string) (net.Conn, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// TestCloseAbortsDials checks that an unreachable server does not delay raft's shutdown.
+func TestCloseAbortsDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mux := peernet.NewMux(peernet.Options{ClusterID: "c", Node: "a", Network: blackHole{}, Logger: hclog.NewNullLogger()})
+		defer mux.Close()
+		s := NewStream(mux.Endpoint("default"), peernet.Peer{ID: "a", Addr: "a"})
+		time.AfterFunc(time.Second, func() { _ = s.Close() })
+		for _, dial := range []string{"in progress", "after Close"} {
+			if _, err := s.Dial(target("b", "b"), raftTimeout); !errors.Is(err, context.Canceled) {
+				t.Errorf("a dial %s returned %v, want it to be canceled", dial, err)
+			}
+		}
+	})
+}
+
 // pipeTo is a stream whose connections go to another one.
 type pipeTo struct {
 	*stream
@@ -44,15 +69,10 @@ func (p pipeTo) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 // snapshotReader, the follower's read never returns, and the test deadlocks.
 func TestSilentSnapshotIsAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		newStream := func(address string) *stream {
-			s := &stream{advertise: peernet.Addr(address), accepted: make(chan net.Conn, 1), done: make(chan struct{})}
-			s.inbound.Store(new(peernet.ConnSet))
-			return s
-		}
-		own := newStream("b")
+		own := newStream(nil, "b")
 		follower := New(Options{Self: peernet.Peer{ID: "b", Addr: "b"}, Raft: new(Handle), Stream: own, Logger: hclog.NewNullLogger()})
 		defer func() { _ = follower.Close() }()
-		leader := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: pipeTo{newStream("a"), own}, Logger: hclog.NewNullLogger()})
+		leader := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: pipeTo{newStream(nil, "a"), own}, Logger: hclog.NewNullLogger()})
 		defer func() { _ = leader.Close() }()
 
 		const part, parts = 1 << 20, 4 // a part exceeds the transport's buffers

@@ -16,6 +16,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -52,6 +54,7 @@ type transport struct {
 	packets chan *memberlist.Packet // to memberlist; never closed
 	streams chan net.Conn           // to memberlist; never closed
 	done    chan struct{}           // closed by Shutdown
+	dialed  peernet.ConnSet         // outgoing streams: a join waits for its stream, and Pool.Close waits for the join
 	wg      sync.WaitGroup
 
 	mu struct {
@@ -115,7 +118,15 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
 func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	return t.connect(to, forStream, timeout)
+	conn, err := t.connect(to, forStream, timeout)
+	if err != nil {
+		return nil, err
+	}
+	tracked, ok := t.dialed.Add(conn)
+	if !ok {
+		return nil, net.ErrClosed
+	}
+	return tracked, nil
 }
 
 func (t *transport) connect(to memberlist.Address, kind byte, timeout time.Duration) (net.Conn, error) {
@@ -218,6 +229,7 @@ func (t *transport) Shutdown() error {
 	if !closed {
 		close(t.done)
 	}
+	t.dialed.Close()
 	t.wg.Wait()
 	return nil
 }

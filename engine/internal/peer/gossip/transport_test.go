@@ -5,8 +5,11 @@ package gossip
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -45,4 +48,25 @@ func TestTransport(t *testing.T) {
 	if _, err := (<-to.StreamCh()).Read(b); err != nil || b[0] != 'x' {
 		t.Errorf("%q %v", b, err)
 	}
+}
+
+// TestShutdownClosesDialedStreams checks that a member that freezes during a state exchange does not delay a shutdown.
+func TestShutdownClosesDialedStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer func() { _ = far.Close() }()
+		go func() { _, _ = io.Copy(io.Discard, far) }()
+		tr := newTransport(func(context.Context, string, string) (net.Conn, error) { return near, nil }, nil, 0)
+		conn, err := tr.DialTimeout("b", time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, func() { _ = tr.Shutdown() })
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.ErrClosedPipe) {
+			t.Errorf("the read returned %v, want the error of a closed connection", err)
+		}
+	})
 }

@@ -7,8 +7,10 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"time"
 )
 
@@ -53,7 +55,7 @@ func ReadMessage(r io.Reader, v any) error {
 	return nil
 }
 
-// Exchange sends a request on a new connection and decodes the response.
+// Exchange sends a request on a new connection and decodes the response. It treats ctx as Dial does.
 func (m *Mux) Exchange(ctx context.Context, to Peer, r Route, request, response any) error {
 	conn, err := m.Dial(ctx, to, r)
 	if err != nil {
@@ -63,8 +65,29 @@ func (m *Mux) Exchange(ctx context.Context, to Peer, r Route, request, response 
 	if err := conn.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
 		return err
 	}
-	if err := WriteMessage(conn, request); err != nil {
-		return err
+	return abortOnCancel(ctx, conn, func() error {
+		if err := WriteMessage(conn, request); err != nil {
+			return err
+		}
+		return ReadMessage(conn, response)
+	})
+}
+
+// abortOnCancel runs a round trip on conn. If ctx is canceled first, it closes conn and returns the error of ctx, so that a
+// shutdown does not wait for a frozen server.
+//
+// The round trip has a deadline of its own, so that a distant server still has time to respond after a slow connection
+// setup. Once the deadline of ctx has passed, only that one ends it.
+func abortOnCancel(ctx context.Context, conn net.Conn, roundTrip func() error) error {
+	canceled := func() bool { return errors.Is(ctx.Err(), context.Canceled) }
+	stop := context.AfterFunc(ctx, func() {
+		if canceled() {
+			_ = conn.Close() // the round trip sees the error
+		}
+	})
+	err := roundTrip()
+	if !stop() && canceled() {
+		return ctx.Err()
 	}
-	return ReadMessage(conn, response)
+	return err
 }

@@ -350,7 +350,8 @@ func (m *Mux) permitFor(r Route) (permit, error) {
 	return permit{}, nil
 }
 
-// Dial connects to another node and performs the handshake for a route.
+// Dial connects to another node and performs the handshake for a route. Canceling ctx aborts it, but the deadline of ctx
+// limits only connecting and TLS.
 func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
 	return m.dial(ctx, m.connectorFor(to, r), to, r)
 }
@@ -359,18 +360,18 @@ func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
 type connectFunc func(ctx context.Context, address string) (net.Conn, error)
 
 func (m *Mux) dial(ctx context.Context, connect connectFunc, to Peer, r Route) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	connecting, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
 	allowed, err := m.permitFor(r)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := connect(ctx, to.Addr)
+	conn, err := connect(connecting, to.Addr)
 	if err != nil {
 		return nil, err
 	}
 	if m.security != nil {
-		if conn, err = secure(ctx, conn, m.security, NodeOf(to.ID), r.Kind); err != nil {
+		if conn, err = secure(connecting, conn, m.security, NodeOf(to.ID), r.Kind); err != nil {
 			m.handshakeFailed()
 			return nil, fmt.Errorf("TLS with node %s at %s: %w", NodeOf(to.ID), to.Addr, err)
 		}
@@ -379,7 +380,7 @@ func (m *Mux) dial(ctx context.Context, connect connectFunc, to Peer, r Route) (
 		_ = conn.Close() // nothing was sent
 		return nil, err
 	}
-	if err := m.introduce(conn, to, r, allowed.id); err != nil {
+	if err := abortOnCancel(ctx, conn, func() error { return m.introduce(conn, to, r, allowed.id) }); err != nil {
 		if !errors.Is(err, ErrRejected) { // in TLS 1.3, a refused client certificate fails the first read
 			m.handshakeFailed()
 		}
