@@ -16,8 +16,6 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -54,13 +52,12 @@ type transport struct {
 	packets chan *memberlist.Packet // to memberlist; never closed
 	streams chan net.Conn           // to memberlist; never closed
 	done    chan struct{}           // closed by Shutdown
-	dialed  peernet.ConnSet         // outgoing streams: a join waits for its stream, and Pool.Close waits for the join
 	wg      sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
 		outlets map[memberlist.Address]*outlet
-		conns   map[net.Conn]struct{} // incoming connections, until handed to memberlist as streams
+		conns   map[net.Conn]struct{} // dialed streams, and incoming connections until handed to memberlist as streams
 		closed  bool
 	}
 }
@@ -122,11 +119,33 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 	if err != nil {
 		return nil, err
 	}
-	tracked, ok := t.dialed.Add(conn)
-	if !ok {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.closed {
+		_ = conn.Close()
 		return nil, net.ErrClosed
 	}
-	return tracked, nil
+	t.mu.conns[conn] = struct{}{}
+	return dialedStream{conn, t}, nil
+}
+
+// A dialedStream is closed by Shutdown at the latest, because a join waits for its stream, and Pool.Close for the join.
+type dialedStream struct {
+	net.Conn
+	t *transport
+}
+
+// Close implements net.Conn.
+func (s dialedStream) Close() error {
+	s.t.forget(s.Conn)
+	return s.Conn.Close()
+}
+
+// forget stops tracking a connection.
+func (t *transport) forget(conn net.Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.mu.conns, conn)
 }
 
 func (t *transport) connect(to memberlist.Address, kind byte, timeout time.Duration) (net.Conn, error) {
@@ -170,12 +189,7 @@ func (t *transport) take(conn net.Conn) {
 
 // read delivers a connection's packets to memberlist, or hands the connection over if it is a stream.
 func (t *transport) read(conn net.Conn) {
-	forget := func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		delete(t.mu.conns, conn)
-	}
-	defer forget()
+	defer t.forget(conn)
 	var kind [1]byte
 	_ = conn.SetReadDeadline(time.Now().Add(writeTime)) // the read reports a broken connection
 	if _, err := io.ReadFull(conn, kind[:]); err != nil {
@@ -187,7 +201,7 @@ func (t *transport) read(conn net.Conn) {
 		if charged, ok := conn.(interface{ ChargeReads() }); ok { // memberlist reads a whole message before it checks it
 			charged.ChargeReads()
 		}
-		forget()
+		t.forget(conn)
 		select {
 		case t.streams <- conn:
 		case <-t.done:
@@ -229,7 +243,6 @@ func (t *transport) Shutdown() error {
 	if !closed {
 		close(t.done)
 	}
-	t.dialed.Close()
 	t.wg.Wait()
 	return nil
 }
