@@ -11,9 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
@@ -84,6 +87,52 @@ func (es *engines) sameVoters(ctx context.Context, partition string) error {
 	return nil
 }
 
+// retryConversions restarts a server whose log conversion has failed on a full or hanging disk. The server keeps its old
+// log and reports the cluster as degraded until then. Any other cause is a finding.
+func (es *engines) retryConversions(ctx context.Context) error {
+	for _, e := range es.servers() {
+		status, err := e.api.Stores(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(status.Stores, func(s api.Store) bool { return s.EffectiveBackend != s.ConfiguredBackend }) {
+			continue
+		}
+		// A restart would erase the evidence of these findings.
+		for _, p := range status.Problems {
+			if strings.Contains(p.What, " still uses ") && !causedByDisk(p) {
+				es.fail("%s has failed to convert its log: %v", e.name, p)
+			}
+		}
+		for _, store := range status.Stores {
+			es.judgeStore(e, store)
+		}
+		es.count("log conversions retried")
+		e.install("")
+		return fmt.Errorf("%s has not converted its log", e.name)
+	}
+	return nil
+}
+
+// causedByDisk reports whether a log conversion ran out of space or time.
+func causedByDisk(p api.Problem) bool {
+	causes := []error{logstore.ErrNoRoom, syscall.ENOSPC, context.DeadlineExceeded}
+	return slices.ContainsFunc(causes, func(cause error) bool { return strings.Contains(p.Why, cause.Error()) })
+}
+
+// judgeStore requires that a store has neither failed log verification nor diverged, and reports whether that holds.
+func (es *engines) judgeStore(e *engine, store api.Store) bool {
+	switch v, p := store.Verification, store.Partitions[0]; {
+	case v != nil && v.LastFailure != nil:
+		es.fail("%s found damage in its log: %+v", e.name, *v.LastFailure)
+	case p.StateHash.Mismatch() || p.Quarantined():
+		es.fail("%s reports divergence in %s: %+v", e.name, p.Name, p.StateHash)
+	default:
+		return true
+	}
+	return false
+}
+
 // sameReplicas requires an intact log in the configured backend and the same hash of all tables on every server.
 func (es *engines) sameReplicas(ctx context.Context, partition string) error {
 	var first *api.StateHash
@@ -97,19 +146,12 @@ func (es *engines) sameReplicas(ctx context.Context, partition string) error {
 		if first == nil {
 			first = h
 		}
-		switch v := store.Verification; {
-		case v != nil && v.LastFailure != nil:
-			es.fail("%s found damage in its log: %+v", e.name, *v.LastFailure)
-			return nil
-		case h.Mismatch() || store.Partitions[0].Quarantined():
-			es.fail("%s reports divergence in %s: %+v", e.name, partition, h)
+		switch {
+		case !es.judgeStore(e, store):
 			return nil
 		case h == nil || !h.Current || h.Index != first.Index || h.Hash != first.Hash:
 			return fmt.Errorf("%s has the state hash %+v, and the first server %+v", e.name, h, first)
 		case store.EffectiveBackend != store.ConfiguredBackend:
-			// A conversion that fails, as on a full disk, is retried at the next start.
-			es.count("log conversions retried")
-			e.install("")
 			return fmt.Errorf("%s has not converted its log to %s", e.name, store.ConfiguredBackend)
 		}
 	}

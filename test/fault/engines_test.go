@@ -202,6 +202,7 @@ func (es *engines) runHistory(seed uint64) {
 	es.load.Store(load)
 	if onlyPhase == "" || onlyPhase == "random" || es.released != "" {
 		es.injectFaults(rnd)
+		es.await("every log is in its configured backend", processConvergeTime, es.retryConversions)
 	}
 	es.singleFaults(rnd)
 	es.awaitWrites(name)
