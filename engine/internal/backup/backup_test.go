@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -226,7 +227,7 @@ func sum(b []byte) []byte {
 }
 
 // FuzzState checks that, for any state.bin and meta.json with valid checksums, an accepted archive has the declared
-// number of keys in sorted order.
+// numbers of table rows and keys. The rows come first, and the keys are sorted.
 func FuzzState(f *testing.F) {
 	m := kv.New()
 	if _, err := m.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpPut, Key: "a", Value: []byte("v")}, kv.Command{Op: kv.OpPut, Key: "b"})); err != nil {
@@ -236,20 +237,32 @@ func FuzzState(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(state, int64(len(state)), int64(2))
-	f.Add(state, int64(1), int64(0))
-	f.Add([]byte{0}, int64(1), int64(1))
-	f.Fuzz(func(t *testing.T, state []byte, size, keys int64) {
-		n, last := int64(0), ""
-		_, err := Read(bytes.NewReader(withState(t, state, Partition{Name: "p", Size: size, Keys: keys})), Visitor{Key: func(_ *Partition, e *kv.Entry, _ []byte) error {
-			if n > 0 && e.Key <= last {
+	// A table row has an empty key. The reader does not decode its value.
+	row := []byte{7, 0, 1, 'r', 0, 0, 0, 0}
+	for _, s := range [][]byte{slices.Concat(row, row, state), slices.Concat(row, state, row)} {
+		f.Add(s, int64(len(s)), int64(2), int64(2))
+	}
+	f.Add(state, int64(len(state)), int64(0), int64(2))
+	f.Add(state, int64(len(state)), int64(1), int64(2))
+	f.Add(state, int64(1), int64(0), int64(0))
+	f.Add([]byte{0}, int64(1), int64(0), int64(1))
+	f.Fuzz(func(t *testing.T, state []byte, size, rows, keys int64) {
+		declared, found := Partition{Name: "p", Size: size, Rows: rows, Keys: keys}, Partition{Name: "p", Size: int64(len(state))}
+		last := ""
+		_, err := Read(bytes.NewReader(withState(t, state, declared)), Visitor{Key: func(_ *Partition, e *kv.Entry, _ []byte) error {
+			if found.Keys > 0 && e.Key <= last {
 				t.Errorf("%q follows %q", e.Key, last)
 			}
-			n, last = n+1, e.Key
+			if e.Key == "" {
+				found.Rows++
+			} else {
+				found.Keys++
+			}
+			last = e.Key
 			return nil
 		}})
-		if err == nil && (n != keys || size != int64(len(state))) {
-			t.Errorf("declared %d keys in %d bytes, but found %d in %d", keys, size, n, len(state))
+		if d := cmp.Diff(declared, found); err == nil && d != "" {
+			t.Errorf("the archive was accepted, but differs from its meta.json (-declared +found):\n%s", d)
 		}
 	})
 }
