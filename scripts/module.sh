@@ -20,7 +20,7 @@ platform=$("$terraform" version -json | sed -n 's/.*"platform": *"\([^"]*\)".*/\
 printf 'provider_installation {\n  filesystem_mirror { path = "%s" }\n}\n' "$work/mirror" >"$work/mirror.tfrc"
 mirror() { mkdir -p "$work/mirror/$1/$platform" && ln -s "$2" "$work/mirror/$1/$platform/"; }
 offline() { TF_CLI_CONFIG_FILE=$work/mirror.tfrc TF_PLUGIN_CACHE_DIR='' "$terraform" "$@" -no-color; }
-mirror registry.terraform.io/holdfastdb/holdfast/0.3.0 "$bin/terraform-provider-holdfast"
+mirror registry.terraform.io/holdfastdb/holdfast/0.4.0 "$bin/terraform-provider-holdfast"
 
 # Prints the version of a provider that is installed from conda-forge. It must satisfy the module's constraint.
 pinned() {
