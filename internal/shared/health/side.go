@@ -1,0 +1,63 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// minTimeLeft is the threshold for a critical finding during a long stall: the journal is expected to be full within
+// this time.
+const minTimeLeft = 15 * time.Minute
+
+func sideDisks(s *api.Store) (all []Finding) {
+	log := &s.Failover
+	if log.Mode == "" || log.Mode == "disabled" {
+		return nil
+	}
+	if len(log.Sides) == 0 {
+		return []Finding{{Kind: FailoverOff, Severity: Warning, Summary: fmt.Sprintf("the log of %s has no side disk to fail over to", s.Path),
+			Detail: log.Off, Remedy: "Check the engine's log."}}
+	}
+	for _, side := range log.Sides {
+		off := Finding{Kind: FailoverOff, Severity: Warning, Transient: true,
+			Summary: fmt.Sprintf("the log of %s cannot fail over to %s", s.Path, side.Path),
+			Detail:  cmp.Or(side.Error, log.Off, "the side disk is not armed"),
+			Remedy:  "Check the side disk and the engine's log. Failover resumes automatically once the disk is healthy."}
+		switch {
+		case !side.Armed:
+			all = append(all, off)
+		case !side.Healthy:
+			all = append(all, Finding{Kind: SideUnhealthy, Severity: Warning, Transient: true,
+				Summary: fmt.Sprintf("the side disk %s does not respond in time", side.Path), Detail: cmp.Or(side.Error, "its last writes were late"),
+				Remedy: "Check that disk. If the data disk hangs too, writes on this node are blocked."})
+		case side.Alarm, side.TimeLeftNS > 0 && time.Duration(side.TimeLeftNS) < minTimeLeft && log.Outlasting:
+			state := "is almost full"
+			if !side.Alarm {
+				state = "will soon be full"
+			}
+			all = append(all, Finding{Kind: SideFull, Severity: Critical, Summary: fmt.Sprintf("the side disk %s %s", side.Path, state),
+				Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes) + timeLeft(side),
+				Remedy: fmt.Sprintf("Check %s. Once the side disk is full, writes wait for the data disk, and after storage.max_sync_duration the engine exits.", diskName(s))})
+		case side.Error != "" && log.Off != "":
+			all = append(all, off)
+		case log.Off != "": // a healthy side disk that the cluster's settings leave unused
+			off.Severity, off.Transient, off.Remedy = Notice, false, "Change the settings to enable failover."
+			all = append(all, off)
+		}
+	}
+	return all
+}
+
+// timeLeft returns a clause that estimates when a growing journal will be full.
+func timeLeft(side api.Side) string {
+	if side.TimeLeftNS <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("; at the current rate, the side disk is full in %v", time.Duration(side.TimeLeftNS).Round(time.Second))
+}
