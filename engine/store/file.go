@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 // LockName is the lock file's name in a store's directory.
@@ -34,6 +35,9 @@ func write(dir string, id Identity) error {
 }
 
 func writeSynced(path string, data []byte) error {
+	if err := iohook.Before(iohook.Call{Op: iohook.Create, Path: path}); err != nil {
+		return err
+	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err

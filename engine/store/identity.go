@@ -116,7 +116,7 @@ func Create(dir string, id Identity) error {
 
 // Read returns the identity of the store in dir.
 func Read(dir string) (Identity, error) {
-	data, err := os.ReadFile(filepath.Join(dir, FileName))
+	data, err := vfs.ReadAll(vfs.OS{}.Open, filepath.Join(dir, FileName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return Identity{}, noIdentity(dir)
 	}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 // OS is the operating system's file system.
@@ -21,11 +23,19 @@ const (
 
 // Create implements FS.
 func (OS) Create(name string) (File, error) {
+	if err := iohook.Before(iohook.Call{Op: iohook.Create, Path: name}); err != nil {
+		return nil, err
+	}
 	return open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 }
 
 // OpenReadWrite implements FS.
-func (OS) OpenReadWrite(name string) (File, error) { return open(name, os.O_RDWR) }
+func (OS) OpenReadWrite(name string) (File, error) {
+	if err := iohook.Before(iohook.Call{Op: iohook.Reopen, Path: name}); err != nil {
+		return nil, err
+	}
+	return open(name, os.O_RDWR)
+}
 
 // Open implements FS.
 func (OS) Open(name string) (File, error) { return open(name, os.O_RDONLY) }
@@ -39,10 +49,20 @@ func open(name string, flag int) (File, error) {
 }
 
 // Rename implements FS.
-func (OS) Rename(oldname, newname string) error { return os.Rename(oldname, newname) }
+func (OS) Rename(oldname, newname string) error {
+	if err := iohook.Before(iohook.Call{Op: iohook.Rename, Path: oldname}); err != nil {
+		return err
+	}
+	return os.Rename(oldname, newname)
+}
 
 // Remove implements FS.
-func (OS) Remove(name string) error { return os.Remove(name) }
+func (OS) Remove(name string) error {
+	if err := iohook.Before(iohook.Call{Op: iohook.Remove, Path: name}); err != nil {
+		return err
+	}
+	return os.Remove(name)
+}
 
 // List implements FS.
 func (OS) List(dir string) ([]string, error) {
@@ -61,6 +81,9 @@ func (OS) List(dir string) ([]string, error) {
 
 // SyncDir implements FS.
 func (OS) SyncDir(dir string) error {
+	if err := iohook.Before(iohook.Call{Op: iohook.Sync, Path: dir}); err != nil {
+		return err
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -98,6 +121,24 @@ func (fsys OS) Mkdir(dir string) error {
 type osFile struct{ *os.File }
 
 var _ Truncater = osFile{}
+
+func (f osFile) before(op iohook.Op, off, size int64) error {
+	return iohook.Before(iohook.Call{Op: op, Path: f.Name(), File: f.File, Off: off, Len: size})
+}
+
+func (f osFile) ReadAt(p []byte, off int64) (int, error) {
+	if err := f.before(iohook.Read, off, int64(len(p))); err != nil {
+		return 0, err
+	}
+	return f.File.ReadAt(p, off)
+}
+
+func (f osFile) WriteAt(p []byte, off int64) (int, error) {
+	if err := f.before(iohook.Write, off, int64(len(p))); err != nil {
+		return 0, err
+	}
+	return f.File.WriteAt(p, off)
+}
 
 func (f osFile) Size() (int64, error) {
 	info, err := f.Stat()

@@ -8,9 +8,14 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 func (f osFile) Allocate(size int64) error {
+	if err := f.before(iohook.Allocate, 0, size); err != nil {
+		return err
+	}
 	err := f.control(func(fd int) error { return unix.Fallocate(fd, 0, 0, size) })
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
 		old, serr := f.Size()
@@ -29,6 +34,9 @@ func (f osFile) Allocate(size int64) error {
 }
 
 func (f osFile) SyncData() error {
+	if err := f.before(iohook.Sync, 0, 0); err != nil {
+		return err
+	}
 	if err := f.control(unix.Fdatasync); err != nil {
 		return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 	}

@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 // directAlign is the alignment of buffers, offsets and lengths that O_DIRECT accepts on all common disks.
@@ -31,6 +33,9 @@ type directFile struct{ osFile }
 
 // ReadAt reads the aligned range around p.
 func (f directFile) ReadAt(p []byte, off int64) (int, error) {
+	if err := f.before(iohook.Read, off, int64(len(p))); err != nil {
+		return 0, err
+	}
 	skip := int(off % directAlign)
 	size := (skip + len(p) + directAlign - 1) &^ (directAlign - 1)
 	buf := make([]byte, size+directAlign)

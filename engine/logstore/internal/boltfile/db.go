@@ -51,7 +51,7 @@ type Options struct {
 // *vfs.CorruptError. An error of Update is sticky.
 type DB struct {
 	source
-	file     *os.File
+	file     vfs.File
 	layout   Layout
 	pageSize int64
 	bolt     *bbolt.DB
@@ -96,7 +96,7 @@ func Create(path, temp string, layout Layout) error {
 
 // Open verifies the structure of the database at path and opens it. It does not change a file that fails the check.
 func Open(path string, o Options) (_ *DB, err error) {
-	file, err := os.Open(path)
+	file, err := vfs.OS{}.Open(path)
 	if err != nil {
 		return nil, err
 	}

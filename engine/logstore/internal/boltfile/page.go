@@ -10,7 +10,6 @@ import (
 	"hash/fnv"
 	"io"
 	"math"
-	"os"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -295,12 +294,12 @@ func (s *snapshot) checkFreelist() error {
 // prefetcher reads each chunk of a file into the page cache on its first use. A walk of a B+tree is random, and would
 // otherwise wait for the disk once per page.
 type prefetcher struct {
-	file    *os.File
+	file    io.ReaderAt
 	fetched map[int64]bool
 	scratch []byte
 }
 
-func newPrefetcher(file *os.File) *prefetcher {
+func newPrefetcher(file io.ReaderAt) *prefetcher {
 	return &prefetcher{file: file, fetched: map[int64]bool{}, scratch: make([]byte, 512<<10)}
 }
 
