@@ -177,6 +177,9 @@ func (l *Log) reopenJournal(old *journal, mounts uint64) time.Duration {
 // is needed. It stays for inspection.
 func (l *Log) setAside(corrupt *vfs.CorruptError) bool {
 	dir, name := filepath.Split(corrupt.Path)
+	if !strings.HasSuffix(name, journalSuffix) {
+		return false // the directory is unreadable
+	}
 	to := filepath.Join(dir, "corrupt-"+time.Now().UTC().Format("20060102T150405Z")+"-"+strings.TrimSuffix(name, journalSuffix))
 	if err := l.fs.Rename(corrupt.Path, to); err != nil {
 		l.cfg.Logger.Warn("cannot rename a corrupt journal file", "path", corrupt.Path, "error", err)

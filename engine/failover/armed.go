@@ -71,13 +71,26 @@ func readRecord(fsys vfs.FS, dir string) (logRecord, error) {
 	path := filepath.Join(dir, recordName)
 	b, err := readFile(fsys.Open, path)
 	if errors.Is(err, fs.ErrNotExist) {
-		rec.Log = rand.Text()
-		return rec, writeRecord(fsys, dir, rec)
+		return createRecord(fsys, dir)
 	}
 	if err != nil {
 		return rec, err
 	}
 	return decodeLogRecord(path, b)
+}
+
+// createRecord creates the record of a new log. The record is durable before the fence is created, so a fence proves that
+// the record was lost.
+func createRecord(fsys vfs.FS, dir string) (logRecord, error) {
+	names, err := fsys.List(dir)
+	if err != nil {
+		return logRecord{}, err
+	}
+	if slices.Contains(names, fenceName) {
+		return logRecord{}, inFile(filepath.Join(dir, recordName), damaged("the file is missing"))
+	}
+	rec := logRecord{Log: rand.Text()}
+	return rec, writeRecord(fsys, dir, rec)
 }
 
 func decodeLogRecord(path string, b []byte) (logRecord, error) {
@@ -89,14 +102,9 @@ func decodeLogRecord(path string, b []byte) (logRecord, error) {
 	if f.Format != recordFormat {
 		return rec, inFile(path, damaged("its format is %q, not %q", f.Format, recordFormat))
 	}
-	if f.Version < recordVersion {
-		return rec, inFile(path, damaged("it has no valid version"))
-	}
-	if f.Version != recordVersion {
-		return rec, fmt.Errorf("%s has version %d, but this binary supports version %d: run the version that wrote it", path, f.Version, recordVersion)
-	}
-	if crc32.Checksum(f.Record, castagnoli) != f.CRC {
-		return rec, inFile(path, damaged("checksum mismatch"))
+	err := checkVersion("the record", int64(f.Version), recordVersion, crc32.Checksum(f.Record, castagnoli) == f.CRC)
+	if err != nil {
+		return rec, inFile(path, err)
 	}
 	if err := json.Unmarshal(f.Record, &rec); err != nil {
 		return rec, inFile(path, damage{err})

@@ -128,6 +128,7 @@ func (c *Config) setDefaults() {
 	if c.FS == nil {
 		c.FS = vfs.OS{}
 	}
+	c.FS = vfs.Classified(c.FS)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

@@ -63,8 +63,17 @@ func damaged(format string, args ...any) error { return damage{fmt.Errorf(format
 func (d damage) Error() string   { return d.err.Error() }
 func (d damage) Unwrap() []error { return []error{ErrDamaged, d.err} }
 
+// permanent reports whether err is damage that no retry can overcome. A running log retries an unreadable file until
+// MaxSync, like a failed write: the whole disk may be failing for a while, which is what the side disk is for.
+func permanent(err error) bool {
+	return errors.Is(err, vfs.ErrCorrupt) && !errors.Is(err, vfs.ErrUnreadable)
+}
+
 // inFile adds a path to an error. Damage becomes a vfs.CorruptError.
 func inFile(path string, err error) error {
+	if corrupt, ok := errors.AsType[*vfs.CorruptError](err); ok {
+		err = damage{corrupt.Err} // the file may have been opened under a temporary name
+	}
 	if errors.Is(err, ErrDamaged) {
 		return &vfs.CorruptError{Path: path, Err: err}
 	}
@@ -78,4 +87,18 @@ func readExactly(f vfs.File, b []byte, off int64) error {
 		return damaged("the file ends before byte %d", off+int64(len(b)))
 	}
 	return err
+}
+
+// checkVersion returns an error unless a part of a file has the supported version and its checksum is intact. The error
+// is damage, except for a file of a later release.
+func checkVersion(what string, version, supported int64, intact bool) error {
+	switch {
+	case vfs.IsNewer(version, supported, intact):
+		return fmt.Errorf("%s has version %d, but this binary supports version %d: run the version that wrote it", what, version, supported)
+	case !intact:
+		return damaged("%s has a checksum mismatch", what)
+	case version != supported:
+		return damaged("%s has a damaged version field", what)
+	}
+	return nil
 }

@@ -205,11 +205,10 @@ func decodeFence(b []byte, sum uint32) (counter uint64, v fence, err error) {
 		return 0, v, damaged("fence slot has no magic number")
 	}
 	le := binary.LittleEndian
-	if got := le.Uint32(b[8:]); got != fenceVersion {
-		return 0, v, fmt.Errorf("the fence has version %d, but this binary supports version %d: run the version that wrote it", got, fenceVersion)
-	}
-	if crc32.Update(sum, castagnoli, b[16:fenceSize]) != le.Uint32(b[12:]) {
-		return 0, v, damaged("fence slot checksum mismatch")
+	intact := crc32.Update(sum, castagnoli, b[16:fenceSize]) == le.Uint32(b[12:])
+	err = checkVersion("the fence slot", int64(le.Uint32(b[8:])), fenceVersion, intact)
+	if err != nil {
+		return 0, v, err
 	}
 	return le.Uint64(b[16:]), fence{epoch: le.Uint64(b[24:]), seq: seq(le.Uint64(b[32:]))}, nil
 }

@@ -25,6 +25,7 @@ func TestOneSlotOfTheFence(t *testing.T) {
 		refused string
 	}{
 		"a bit flips":          {at: 32, becomes: func(b byte) byte { return b ^ 1 }},
+		"the version flips":    {at: 8, becomes: func(b byte) byte { return b ^ 2 }},
 		"of a newer version":   {at: 8, becomes: func(byte) byte { return fenceVersion + 1 }, refused: "run the version that wrote it"},
 		"of the first version": {at: 8, becomes: func(byte) byte { return 1 }},
 	} {
@@ -51,6 +52,9 @@ func TestOneSlotOfTheFence(t *testing.T) {
 					newest = fenceSlot
 				}
 				overwrite(t, m.mem, path, newest+tc.at, []byte{tc.becomes(b[newest+tc.at])})
+				if tc.refused != "" { // the checksum of a newer version covers that field
+					overwrite(t, m.mem, path, newest+12, []byte{^b[newest+12]})
+				}
 
 				err = m.open(t.Context())
 				if tc.refused != "" {

@@ -173,12 +173,11 @@ func decodeHeader(b []byte) (journalHeader, error) {
 	}
 	le := binary.LittleEndian
 	rest := b[len(journalMagic):]
-	if v := le.Uint32(rest); v != journalVersion {
-		return h, fmt.Errorf("the journal has version %d, but this binary supports version %d: run the version that wrote it", v, journalVersion)
-	}
 	n, sum := int(le.Uint32(rest[4:])), le.Uint32(rest[8:])
-	if n > len(b)-fixed || crc32.Checksum(b[fixed:fixed+n], castagnoli) != sum {
-		return h, damaged("header checksum mismatch")
+	intact := n <= len(b)-fixed && crc32.Checksum(b[fixed:fixed+n], castagnoli) == sum
+	err := checkVersion("the journal's header", int64(le.Uint32(rest)), journalVersion, intact)
+	if err != nil {
+		return h, err
 	}
 	if err := json.Unmarshal(b[fixed:fixed+n], &h); err != nil {
 		return h, damaged("header: %w", err)

@@ -140,6 +140,10 @@ func TestHeaderVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	b[len(journalMagic)] = 2
+	if _, err := decodeHeader(b); !errors.Is(err, ErrDamaged) {
+		t.Fatalf("a damaged version field: %v", err)
+	}
+	b[len(journalMagic)+8]++ // the checksum of a newer version covers that field
 	if _, err := decodeHeader(b); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "version 2") {
 		t.Fatalf("a newer version is not distinguished from corruption: %v", err)
 	}

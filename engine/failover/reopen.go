@@ -8,8 +8,6 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // After an error, the primary is closed and reopened, because a failed handle is not safe to use. Readers wait
@@ -55,7 +53,7 @@ func (l *Log) reopen(keep uint64) bool {
 
 // stopIfCorrupt stops the applier and calls Fatal if err reports a corrupt file, which no retry repairs.
 func (l *Log) stopIfCorrupt(err error) bool {
-	if !errors.Is(err, vfs.ErrCorrupt) {
+	if !permanent(err) {
 		return false
 	}
 	l.corruption = err

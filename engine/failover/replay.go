@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // replayLogEvery is how often a long replay logs its progress.
@@ -117,14 +115,14 @@ func (p *replay) apply(batch []*op) (err error) {
 }
 
 // missing drops the leading entries that the primary already has unchanged. Rewriting them would truncate later
-// entries, which may have been acknowledged (rule 19). For the same reason, a corrupt entry is an error and is not
+// entries, which may have been acknowledged (rule 19). For the same reason, an unreadable entry is an error and is not
 // overwritten.
 func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
 	for len(entries) > 0 && l.pLast != 0 && entries[0].Index >= l.pFirst && entries[0].Index <= l.pLast {
 		var has raft.Log
 		e := entries[0]
 		err := l.primary.GetLog(e.Index, &has)
-		if errors.Is(err, vfs.ErrCorrupt) {
+		if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 			return nil, err
 		}
 		if err != nil || has.Term != e.Term || has.Type != e.Type || !bytes.Equal(has.Data, e.Data) || !bytes.Equal(has.Extensions, e.Extensions) {
@@ -132,7 +130,7 @@ func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
 		}
 		entries = entries[1:]
 	}
-	return entries, nil //nolint:nilerr // any other unreadable entry is written again
+	return entries, nil
 }
 
 // nextEpochRange returns the first epoch number of a process that starts after epoch. Each process has its own range of 2^32

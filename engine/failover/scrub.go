@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -54,11 +53,8 @@ func (l *Log) openUncached(path string) (vfs.File, error) { return vfs.OpenUncac
 func (l *Log) scrubMetadata(pace func(int) error) error {
 	read := func(path string) ([]byte, error) {
 		b, err := readFile(l.openUncached, path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, inFile(path, damaged("the file is missing"))
-		}
 		if err != nil {
-			return nil, err
+			return nil, inFile(path, vfs.RequiredError(path, err))
 		}
 		return b, pace(len(b))
 	}
@@ -122,7 +118,7 @@ func (l *Log) scrubJournal(pace func(int) error) error {
 func (l *Log) scrubJournalFile(path string, bytes int64, sum uint32, pace func(int) error) error {
 	f, err := l.openUncached(path)
 	if err != nil {
-		return err
+		return inFile(path, vfs.RequiredError(path, err))
 	}
 	defer f.Close()
 	b := make([]byte, bytes)

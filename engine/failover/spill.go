@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Beyond Config.MemoryBudget, the oldest appends that are durable in the journal are spilled: the queue and the overlay keep
@@ -141,7 +139,7 @@ func (l *Log) entriesOf(o *op) ([]*raft.Log, error) {
 			return entries, nil
 		case applied:
 			return nil, errApplied
-		case errors.Is(err, vfs.ErrCorrupt):
+		case permanent(err):
 			return nil, err
 		}
 		select {

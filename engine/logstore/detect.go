@@ -6,7 +6,6 @@ package logstore
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -105,7 +104,7 @@ func holdsData(path string) (bool, error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, err
+		return false, vfs.ReadError(path, err)
 	}
 	if !info.Mode().IsRegular() {
 		return false, fmt.Errorf("%w: %s is not a regular file (%s)", ErrIncomplete, path, info.Mode().Type())
@@ -116,12 +115,8 @@ func holdsData(path string) (bool, error) {
 	if info.Size() > emptyLimit {
 		return true, nil
 	}
-	f, err := os.Open(path)
+	content, err := vfs.ReadAll(vfs.OS{}.Open, path)
 	if err != nil {
-		return false, err
-	}
-	content, err := io.ReadAll(f)
-	if err := errors.Join(err, f.Close()); err != nil {
 		return false, err
 	}
 	return strings.Trim(string(content), "\x00") != "", nil
@@ -134,7 +129,7 @@ func anySegment(dir string) (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", err
+		return "", vfs.ReadError(dir, err)
 	}
 	for _, e := range entries {
 		if filepath.Ext(e.Name()) == ".wal" {

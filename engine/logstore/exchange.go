@@ -118,7 +118,7 @@ func recoverConversion(dir string) error {
 // readRecord reads conversion.json. found is false if the file does not exist.
 func readRecord(dir string) (r record, found bool, err error) {
 	path := filepath.Join(dir, recordName)
-	b, err := os.ReadFile(path)
+	b, err := vfs.ReadAll(vfs.OS{}.Open, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, false, nil
 	}

@@ -36,7 +36,7 @@ var (
 	// ErrForeign is returned for a directory that belongs to another cluster,
 	// node or store, or holds files but no identity.
 	ErrForeign = errors.New("the directory does not belong to this store")
-	// ErrCorrupt is returned for an identity file that is malformed or fails its checksum.
+	// ErrCorrupt is returned for an identity file that is unreadable, malformed, fails its checksum or was deleted.
 	ErrCorrupt = errors.New("the identity file is corrupt")
 	// ErrVersion is returned for an identity file of a newer Holdfast.
 	ErrVersion = errors.New("the identity file was written by a newer version")
@@ -117,6 +117,10 @@ func Create(dir string, id Identity) error {
 // Read returns the identity of the store in dir.
 func Read(dir string) (Identity, error) {
 	data, err := vfs.ReadAll(vfs.OS{}.Open, filepath.Join(dir, FileName))
+	if unreadable, ok := errors.AsType[*vfs.CorruptError](err); ok {
+		// The result is not a vfs.CorruptError: setting a partition aside would not repair this file.
+		return Identity{}, fmt.Errorf("%s: %w: %w", unreadable.Path, ErrCorrupt, unreadable.Err)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return Identity{}, noIdentity(dir)
 	}
@@ -135,11 +139,10 @@ func Read(dir string) (Identity, error) {
 func Scrub(dir string) error {
 	path := filepath.Join(dir, FileName)
 	data, err := vfs.ReadAll(vfs.OSUncached, path)
-	if err == nil {
-		_, err = decode(data)
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if err != nil {
+		return vfs.RequiredError(path, err)
 	}
+	_, err = decode(data)
 	if err != nil {
 		return &vfs.CorruptError{Path: path, Err: err}
 	}
@@ -149,8 +152,8 @@ func Scrub(dir string) error {
 // Rewrite durably replaces a corrupt identity file. The caller holds the store's lock.
 func Rewrite(dir string, id Identity) error { return write(dir, id) }
 
-// noIdentity returns the error for a directory without an identity file: ErrNoIdentity if it is empty, and otherwise
-// ErrForeign.
+// noIdentity returns the error for a directory without an identity file: ErrNoIdentity if it is empty, ErrCorrupt if it
+// was a store, and otherwise ErrForeign.
 func noIdentity(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -164,6 +167,10 @@ func noIdentity(dir string) error {
 	}
 	if len(names) == 0 {
 		return fmt.Errorf("%s: %w", dir, ErrNoIdentity)
+	}
+	locked := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == LockName })
+	if locked && slices.Contains(names, "raft") {
+		return fmt.Errorf("%s: %w: it is missing, but an engine has kept a log here", filepath.Join(dir, FileName), ErrCorrupt)
 	}
 	shown := names[:min(len(names), 3)]
 	return fmt.Errorf("%w: %s has no %s but contains %s (%d entries): empty it manually if it is not needed, or choose another directory",
@@ -278,18 +285,20 @@ func decode(data []byte) (Identity, error) {
 	if err := json.Unmarshal(data, &e); err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
+	var body bytes.Buffer
+	err := json.Compact(&body, e.Identity)
+	sum := checksum(body.Bytes())
 	switch {
 	case e.Format != formatMagic:
 		return Identity{}, fmt.Errorf("%w: format %q, want %q", ErrCorrupt, e.Format, formatMagic)
-	case e.Version < 1 || e.Version > formatVersion:
+	case vfs.IsNewer(int64(e.Version), formatVersion, sum == e.CRC32C):
 		return Identity{}, fmt.Errorf("%w: version %d, but this binary supports %d", ErrVersion, e.Version, formatVersion)
-	}
-	var body bytes.Buffer
-	if err := json.Compact(&body, e.Identity); err != nil {
+	case e.Version < 1 || e.Version > formatVersion:
+		return Identity{}, fmt.Errorf("%w: its version field is damaged", ErrCorrupt)
+	case err != nil:
 		return Identity{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	if got := checksum(body.Bytes()); got != e.CRC32C {
-		return Identity{}, fmt.Errorf("%w: checksum %s, but the file records %q: it was edited or is corrupt", ErrCorrupt, got, e.CRC32C)
+	case sum != e.CRC32C:
+		return Identity{}, fmt.Errorf("%w: checksum %s, but the file records %q: it was edited or is corrupt", ErrCorrupt, sum, e.CRC32C)
 	}
 	var id Identity
 	if err := json.Unmarshal(body.Bytes(), &id); err != nil {

@@ -132,7 +132,8 @@ func TestDamaged(t *testing.T) {
 	}{
 		{"edited", `"a"`, `"b"`, ErrCorrupt},
 		{"magic", formatMagic, "something-else", ErrCorrupt},
-		{"newer", `"version": 1`, `"version": 3`, ErrVersion},
+		{"flipped version", `"version": 1`, `"version": 3`, ErrCorrupt},
+		{"newer", "\"\n}", `0", "version": 3}`, ErrVersion}, // with another checksum
 		{"cut off", "}\n", "", ErrCorrupt},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -70,3 +70,13 @@ func writeOut(f *os.File, at, size int64) {
 	const all = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
 	_ = osFile{f}.control(func(fd int) error { return unix.SyncFileRange(fd, at, size, all) }) // errors surface in the next sync
 }
+
+// diskFailures are the errors with which a read reports a fault of the disk or the file system.
+var diskFailures = []error{
+	unix.EIO,
+	unix.ENODATA, // a medium error, with O_DIRECT
+	unix.EILSEQ,  // a failed integrity check of the block layer
+	unix.EBADMSG, // a wrong checksum of ext4 or XFS
+	unix.EUCLEAN, // a corrupt structure of ext4, XFS or btrfs
+	unix.EBADE,   // a wrong checksum of ZFS
+}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 )
 
 // Engines and agents run only on Linux. The provider also links this package on other systems, but stores no log.
@@ -31,3 +32,5 @@ func writeOut(*os.File, int64, int64) {}
 func (OS) Lock(name string) (io.Closer, error) {
 	return nil, fmt.Errorf("lock %s: %w", name, errors.ErrUnsupported)
 }
+
+var diskFailures = []error{syscall.EIO}

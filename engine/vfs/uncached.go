@@ -23,9 +23,9 @@ func OpenUncached(fsys FS, name string) (File, error) {
 	return fsys.Open(name)
 }
 
-// ReadAll returns the content of a small file, which it opens with a function such as FS.Open.
+// ReadAll returns the content of a small file, which it opens with a function such as FS.Open. It applies ReadError.
 func ReadAll(open func(name string) (File, error), name string) ([]byte, error) {
-	f, err := open(name)
+	f, err := openClassified(open, name)
 	if err != nil {
 		return nil, err
 	}

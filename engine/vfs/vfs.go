@@ -90,9 +90,9 @@ var ErrCorrupt = errors.New("corrupt file")
 // continues a sentence.
 var ErrChecksum = errors.New("fails its checksum")
 
-// A CorruptError reports that a file does not contain what was durably written to it: a checksum does not match, or
-// a part of the file is missing. It is not returned for an incomplete write that was never acknowledged, for a format of
-// a later version, or for an I/O error.
+// A CorruptError reports that a file does not contain what was durably written to it: a checksum does not match, a
+// part of the file is missing, or the disk cannot read it (ReadError). It is not returned for an incomplete write that was
+// never acknowledged, for a format of a later version, or for a failed write.
 type CorruptError struct {
 	Path string
 	Err  error // what is wrong, and where in the file

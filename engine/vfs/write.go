@@ -65,6 +65,9 @@ const folioBytes = 16 << 10
 // WriteZeros fills [from, to) with zeros, in preparation for small overwrites. It does not sync.
 func WriteZeros(f File, from, to int64) error {
 	piece := int64(len(zeros))
+	if c, ok := f.(classifiedFile); ok {
+		f = c.File
+	}
 	if _, cached := f.(osFile); cached {
 		piece = folioBytes
 	}

@@ -93,10 +93,10 @@ func checkIssuer(c *config.Config) error {
 	return nil
 }
 
-// checkStores refuses a directory that has other files than those of a store, such as Consul's data.
+// checkStores refuses a directory that has other files than those of a store, such as Consul's data, or a damaged identity.
 func checkStores(c *config.Config) error {
 	for _, s := range c.Stores {
-		if _, err := store.Read(s.Path); errors.Is(err, store.ErrForeign) {
+		if _, err := store.Read(s.Path); errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrCorrupt) {
 			return err
 		}
 	}

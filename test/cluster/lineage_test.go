@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -229,7 +230,16 @@ func TestLeftoverPeersFile(t *testing.T) {
 		c := New(t, Options{Configure: patient})
 		c.replicate("v", "a")
 		c.killAll(c.Names()...)
-		dir := filepath.Join(c.Config("a").Stores[0].Path, "raft")
+		root := c.Config("a").Stores[0].Path
+		id, err := store.Read(root)
+		if err != nil {
+			t.Fatal(err)
+		}
+		id.Level = 0 // those versions recorded neither a level nor a lineage
+		if err := store.Rewrite(root, id); err != nil {
+			t.Fatal(err)
+		}
+		dir := filepath.Join(root, "raft")
 		path := filepath.Join(dir, "peers.json")
 		if err := errors.Join(os.Remove(filepath.Join(dir, "default", "lineage.json")), os.WriteFile(path, []byte(c.peers("a")), 0o600)); err != nil {
 			t.Fatal(err)

@@ -85,11 +85,13 @@ type batch struct {
 	committed, sound bool
 }
 
-// frames reads a segment through a buffer. After an I/O error, which is kept in err, the file appears to be empty.
+// frames reads a segment through a buffer. A few unreadable blocks appear as damaged ones. After any other error, which
+// is kept in err, the file appears to be empty.
 type frames struct {
 	r    io.ReaderAt
 	size int64
 	err  error
+	bad  badBlocks
 
 	buf []byte
 	off int64 // of buf
@@ -105,7 +107,7 @@ func (f *frames) at(off, n int64) []byte {
 		if f.buf == nil {
 			f.buf = make([]byte, min(readStep, f.size))
 		}
-		got, err := f.r.ReadAt(f.buf[:min(readStep, f.size-off)], off)
+		got, err := f.bad.readAround(f.r, f.buf[:min(readStep, f.size-off)], off)
 		if err != nil && !errors.Is(err, io.EOF) {
 			f.err = err
 			return nil

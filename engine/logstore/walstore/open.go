@@ -98,6 +98,7 @@ func open(c config) (*Store, error) {
 	if c.metrics == nil {
 		c.metrics = &metrics.NoOpCollector{}
 	}
+	c.fs = vfs.Classified(c.fs)
 	// An earlier attempt may have failed after creating a file but before syncing the directory.
 	if err := c.fs.SyncDir(c.dir); err != nil {
 		return nil, err

@@ -34,11 +34,11 @@ func OpenReadOnly(dir string) (*ReadOnly, error) {
 	if err := errors.Join(err, db.Close()); err != nil {
 		return nil, err
 	}
-	durable, err := readMark(vfs.OS{}, dir)
+	durable, err := readMark(vfs.Classified(vfs.OS{}), dir)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkSegments(vfs.OS{}, dir, state, durable); err != nil {
+	if err := checkSegments(vfs.Classified(vfs.OS{}), dir, state, durable); err != nil {
 		return nil, err
 	}
 	r := &ReadOnly{&contents{}}
@@ -53,7 +53,7 @@ func OpenReadOnly(dir string) (*ReadOnly, error) {
 func (r *ReadOnly) add(path string, info types.SegmentInfo, durable *mark) error {
 	var known *survey
 	if info.SealTime.IsZero() {
-		file, err := vfs.OS{}.Open(path)
+		file, err := vfs.Classified(vfs.OS{}).Open(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // a crash came before it was created
 		}
@@ -70,7 +70,7 @@ func (r *ReadOnly) add(path string, info types.SegmentInfo, durable *mark) error
 		}
 		known, info.MaxIndex = r.tail.survey, r.tail.lastIndex
 	}
-	s, err := openSegment(vfs.OS{}, path, info, known)
+	s, err := openSegment(vfs.Classified(vfs.OS{}), path, info, known)
 	if err == nil {
 		r.segments = append(r.segments, s)
 	}

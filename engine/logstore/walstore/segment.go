@@ -80,6 +80,9 @@ func (r *segmentReader) GetLog(index uint64) (*types.PooledBuffer, error) {
 		return nil, err
 	}
 	if err := s.require(r.path, index, index); err != nil {
+		if s.unreadable != nil && !r.info.SealTime.IsZero() {
+			r.survey.CompareAndSwap(s, nil) // the failure may be temporary
+		}
 		return nil, err
 	}
 	at := s.entries[index-s.base]

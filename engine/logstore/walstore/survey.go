@@ -5,6 +5,7 @@ package walstore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -49,6 +50,8 @@ type survey struct {
 	dirty int64
 	// foreign is true if the file is intact but holds a different segment.
 	foreign bool
+	// unreadable is set if the disk failed to read a block. A later survey may find more entries.
+	unreadable error
 }
 
 // A gap is a damaged part of a segment. next is the index of the first entry after it.
@@ -86,6 +89,7 @@ func (f *frames) survey(info types.SegmentInfo) (*survey, error) {
 		s.entries = append(s.entries, make([]location, index-s.next())...)
 		off = start
 	}
+	s.unreadable = f.bad.cause
 	return s, f.err
 }
 
@@ -132,6 +136,7 @@ func (f *frames) surveySealed(info types.SegmentInfo) (*survey, error) {
 			s.entries[i] = location{}
 		}
 	}
+	s.unreadable = f.bad.cause
 	return s, f.err
 }
 
@@ -161,7 +166,7 @@ func (s *survey) problem(index uint64) error {
 func (s *survey) require(path string, first, last uint64) error {
 	for index := first; index <= last; index++ {
 		if problem := s.problem(index); problem != nil {
-			return corrupt(path, "entry %d: %w", index, problem)
+			return corrupt(path, "entry %d: %w", index, cmp.Or(s.unreadable, problem))
 		}
 	}
 	return nil

@@ -58,6 +58,9 @@ func scanTail(f *frames, path string, info types.SegmentInfo, durable mark) (tai
 		t.torn = t.dirty-start > frameHeaderLen || value != 0 && (typ == frameEntry || typ == frameCommit)
 	}
 	t.damage = s.require(path, info.MinIndex, t.lastIndex)
+	if t.damage == nil && s.indexStart == 0 && f.bad.after(s.end) {
+		t.damage = corrupt(path, "entries from %d on may be missing: %w", s.next(), f.bad.cause)
+	}
 	if t.damage == nil && f.size < durable.length && t.endUnknown(f.size) {
 		t.truncated = true
 		t.damage = corrupt(path, "it was truncated from %d to %d bytes, so entries from %d on may be missing", durable.length, f.size, s.next())

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -174,7 +173,7 @@ func Condemn(dir string, f Finding) error {
 // Condemned returns the vfs.CorruptError that Condemn has recorded in dir, or nil.
 func Condemned(dir string) error {
 	path := filepath.Join(dir, RecordFile)
-	data, err := os.ReadFile(path)
+	data, err := vfs.ReadAll(vfs.OS{}.Open, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -47,10 +47,16 @@ type lineageTracker struct {
 }
 
 // load reads the stored record. The fence stays closed until prepare.
-func (l *lineageTracker) load(m *Manager) error {
+func (l *lineageTracker) load(m *Manager, state quorum.State) (err error) {
 	l.m = m
 	l.Init()
-	r, err := lineage.Load(m.r.Log().Dir)
+	log := m.r.Log()
+	var r lineage.Record
+	if state == quorum.Bootstrapped && len(m.others.all()) > 0 {
+		r, err = lineage.LoadExisting(log.Dir, log.Identity)
+	} else { // it has no log yet, or no other history to be confused with
+		r, err = lineage.Load(log.Dir)
+	}
 	l.use(r)
 	return err
 }

@@ -108,7 +108,7 @@ func (m *Manager) Start() error {
 	if m.opts.Joins && state == quorum.Blank {
 		state = quorum.Lost // in this state it waits for a server that has a log
 	}
-	if err := m.lineage.load(m); err != nil {
+	if err := m.lineage.load(m, state); err != nil {
 		return err
 	}
 	m.opts.Endpoint.Guard(&m.lineage.Fence)

@@ -107,7 +107,7 @@ func readMeta(open openFunc, dir string, name snapshotName) (m *snapshotMeta, mi
 	path, checksumPath := filepath.Join(dir, metaFile), filepath.Join(dir, checksumFile)
 	data, err := vfs.ReadAll(open, path)
 	if err != nil {
-		return nil, nil, corruptIfMissing(path, err)
+		return nil, nil, vfs.RequiredError(path, err)
 	}
 	if m, err = parseMeta(data, name); err != nil {
 		return nil, nil, &vfs.CorruptError{Path: path, Err: err}
@@ -128,13 +128,6 @@ func readMeta(open openFunc, dir string, name snapshotName) (m *snapshotMeta, mi
 	}
 }
 
-func corruptIfMissing(path string, err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return vfs.Corrupt(path, "the file is missing: %w", fs.ErrNotExist)
-	}
-	return err
-}
-
 // A stateReader reads state.bin. It returns the last bytes only if the checksum of all matches, so a receiver never has
 // the whole of a corrupt file.
 type stateReader struct {
@@ -150,14 +143,14 @@ func openState(open openFunc, dir string, meta *snapshotMeta) (*stateReader, err
 	path := filepath.Join(dir, stateFile)
 	f, err := open(path)
 	if err != nil {
-		return nil, corruptIfMissing(path, err)
+		return nil, vfs.RequiredError(path, err)
 	}
 	size, err := f.Size()
 	if err == nil && size != meta.Size {
 		err = vfs.Corrupt(path, "it has %d bytes instead of %d", size, meta.Size)
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, errors.Join(vfs.ReadError(path, err), f.Close())
 	}
 	return &stateReader{file: f, path: path, meta: meta, sum: crc64.New(ecma)}, nil
 }
@@ -174,7 +167,7 @@ func (r *stateReader) Read(b []byte) (int, error) {
 		r.err = vfs.Corrupt(r.path, "it has %d bytes instead of %d", r.at+int64(n), r.meta.Size)
 		return 0, r.err
 	default:
-		r.err = err
+		r.err = vfs.ReadError(r.path, err)
 		return 0, r.err
 	}
 	r.sum.Write(b)

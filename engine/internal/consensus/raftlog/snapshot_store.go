@@ -73,7 +73,7 @@ func OpenSnapshots(dir string, onCorrupt func(error), log hclog.Logger) (*Snapsh
 	s := &Snapshots{dir: filepath.Join(dir, SnapshotDir), writer: writer, onCorrupt: onCorrupt, log: log}
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return nil, err
+		return nil, vfs.ReadError(s.dir, err)
 	}
 	for _, e := range entries {
 		if name, ok := parseSnapshotName(e.Name()); ok && e.IsDir() {

@@ -148,7 +148,10 @@ func TestRecordFile(t *testing.T) {
 	for _, tc := range []struct {
 		from, to string
 		want     error
-	}{{`"x"`, `"y"`, errCorrupt}, {"holdfast", "other", errCorrupt}, {`"version":1`, `"version":2`, errVersion}} {
+	}{
+		{`"x"`, `"y"`, errCorrupt}, {"holdfast", "other", errCorrupt}, {`"version":1`, `"version":3`, errCorrupt},
+		{"}\n", `,"version":2,"crc32":1}`, errVersion},
+	} {
 		if _, err := decode(bytes.Replace(data, []byte(tc.from), []byte(tc.to), 1)); !errors.Is(err, tc.want) {
 			t.Errorf("with %s: %v", tc.to, err)
 		}

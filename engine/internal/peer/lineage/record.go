@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -45,10 +46,27 @@ type envelope struct {
 	CRC32   uint32          `json:"crc32"`
 }
 
-// Load reads the record in dir. Without a file it returns the zero Record.
-func Load(dir string) (Record, error) { return load(vfs.OS{}.Open, dir, decode) }
+func (e *envelope) intact() bool { return e.CRC32 == crc32.ChecksumIEEE(e.Record) }
 
-// Scrub verifies the record in dir, from the disk rather than the page cache.
+// Load reads the record in dir. Without a file it returns the zero Record.
+func Load(dir string) (Record, error) {
+	r, err := load(vfs.OS{}.Open, dir, decode)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Record{}, nil
+	}
+	return r, err
+}
+
+// LoadExisting is like Load, for a log that exists in the store with the given identity. Every release that records a level
+// in the identity has saved the lineage before, so a missing file is then a vfs.CorruptError.
+func LoadExisting(dir string, id store.Identity) (Record, error) {
+	if id.Level == 0 {
+		return Load(dir)
+	}
+	return load(vfs.OS{}.Open, dir, decode)
+}
+
+// Scrub verifies the record of a running server, from the disk rather than the page cache.
 func Scrub(dir string) error {
 	_, err := load(vfs.OSUncached, dir, decodeExactly)
 	return err
@@ -57,11 +75,8 @@ func Scrub(dir string) error {
 func load(open func(string) (vfs.File, error), dir string, decode func([]byte) (Record, error)) (Record, error) {
 	path := filepath.Join(dir, FileName)
 	data, err := vfs.ReadAll(open, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return Record{}, nil
-	}
 	if err != nil {
-		return Record{}, err
+		return Record{}, vfs.RequiredError(path, err)
 	}
 	r, err := decode(data)
 	if errors.Is(err, errCorrupt) {
@@ -102,9 +117,9 @@ func decode(data []byte) (r Record, err error) {
 	switch {
 	case json.Unmarshal(data, &e) != nil || e.Format != fileFormat:
 		return Record{}, errCorrupt
-	case e.Version > fileVersion:
+	case vfs.IsNewer(int64(e.Version), fileVersion, e.intact()):
 		return Record{}, errVersion
-	case e.CRC32 != crc32.ChecksumIEEE(e.Record) || json.Unmarshal(e.Record, &r) != nil:
+	case e.Version != fileVersion || !e.intact() || json.Unmarshal(e.Record, &r) != nil:
 		return Record{}, errCorrupt
 	}
 	return r, nil

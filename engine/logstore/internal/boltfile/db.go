@@ -98,7 +98,7 @@ func Create(path, temp string, layout Layout) error {
 func Open(path string, o Options) (_ *DB, err error) {
 	file, err := vfs.OS{}.Open(path)
 	if err != nil {
-		return nil, err
+		return nil, vfs.ReadError(path, err)
 	}
 	db := &DB{source: source{path, file}, file: file, layout: o.Layout}
 	defer func() {
@@ -206,7 +206,7 @@ func (db *DB) Close() error {
 // still needs. Settle therefore rewrites both meta pages. It also syncs the directory, because the file's name may not
 // be durable.
 func Settle(path string) error {
-	f, err := (vfs.OS{}).OpenReadWrite(path)
+	f, err := vfs.Classified(vfs.OS{}).OpenReadWrite(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

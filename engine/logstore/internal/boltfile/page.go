@@ -71,7 +71,7 @@ func (s source) read(b []byte, off int64) error {
 	case errors.Is(err, io.EOF):
 		return s.corrupt("it ends before offset %d", off+int64(len(b)))
 	}
-	return err
+	return vfs.ReadError(s.path, err)
 }
 
 // meta reads the meta page at an offset.

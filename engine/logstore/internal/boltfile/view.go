@@ -77,8 +77,8 @@ func (db *DB) lostCommit(found, want uint64) error {
 func (db *DB) checkAnyMeta() error {
 	check := func() error {
 		_, first := db.meta(0)
-		if first != nil && !errors.Is(first, vfs.ErrCorrupt) {
-			return first
+		if errors.Is(first, vfs.ErrUnreadable) || (first != nil && !errors.Is(first, vfs.ErrCorrupt)) {
+			return first // bbolt would fault on the page
 		}
 		_, err := db.meta(db.pageSize)
 		if errors.Is(err, vfs.ErrCorrupt) {
@@ -147,7 +147,7 @@ func (db *DB) uncached(read func(*counter) error) (int, error) {
 		return 0, db.corrupt("it is missing")
 	}
 	if err != nil {
-		return 0, err
+		return 0, vfs.ReadError(db.path, err)
 	}
 	defer file.Close() //nolint:errcheck // read only
 	c := &counter{r: file}
