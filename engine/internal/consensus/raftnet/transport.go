@@ -182,6 +182,7 @@ func (t *Transport) admit() {
 				}
 				t.wg.Go(func() { t.preVote(rpc, req) })
 			default:
+				limitCommit(rpc)
 				if t.newer(rpc) {
 					t.wg.Go(func() { _ = t.deliverExclusively(t.ctx, rpc) })
 					continue
@@ -195,6 +196,17 @@ func (t *Transport) admit() {
 		case <-t.ctx.Done():
 			return
 		}
+	}
+}
+
+// limitCommit lowers the commit index of an append to its last entry. Raft's follower commits up to the end of its own
+// log, where entries of a former leader may follow the ones that the append has matched. That happens when the follower's
+// disk has made it reject appends, because the leader then goes back further than the first conflict.
+//
+// Call it after Observe: readiness needs the leader's real commit index.
+func limitCommit(rpc raft.RPC) {
+	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+		req.LeaderCommitIndex = min(req.LeaderCommitIndex, endOf(req).Index)
 	}
 }
 
