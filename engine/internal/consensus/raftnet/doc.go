@@ -14,9 +14,12 @@
 //	campaign.go         A candidate requests votes while it stores its own, and counts none before.
 //	heartbeat.go        A heartbeat bypasses raft's main loop only if it changes nothing. No vote follows a start too soon.
 //	silence.go          A follower starts an election as soon as the leader's lease has expired, and never votes before.
-//	transport.go        A candidate with a longer log need not be a voter in the local configuration.
+//	transport.go        A candidate with a longer log need not be a voter in the local configuration. A follower
+//	                    commits only entries that an append has matched.
 //
 // The other files change only how messages travel: appends have their own connections and encoding, and resume as soon as a
 // follower returns. Pre-votes are ordered so that an election has one candidate (prevote.go), and the election
 // timeout follows the disks (timeout.go).
+//
+// README.md lists what each file assumes of raft, with the tests. A new interception needs a row there.
 package raftnet
