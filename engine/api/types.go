@@ -262,8 +262,8 @@ type Failover struct {
 	// Outlasting means that the data disk has stalled or failed for longer than storage.max_sync_duration, and that the
 	// engine keeps serving from its side disk because the other servers have no healthy quorum.
 	Outlasting bool `json:"outlasting,omitempty"`
-	// KeepsUp means that the log is on its side disk only because of slow calls: the data disk has nearly all entries, and no
-	// call has failed or taken 1 s or longer within the last minute.
+	// KeepsUp means that the log is on its side disk only because of slow calls: the data disk has nearly all entries, and its
+	// current call has neither failed nor taken 1 s.
 	KeepsUp bool `json:"keeps_up,omitempty"`
 }
 

@@ -180,9 +180,6 @@ func (l *Log) endLocked(now time.Time) {
 	if l.mu.call.chore {
 		l.mu.choreEnd = now
 	}
-	if l.mu.call.age(now) >= hangTime {
-		l.mu.mode.hungAt = now
-	}
 	l.mu.call, l.mu.primaryErr = call{}, nil
 	l.backoff = 0
 }
@@ -191,9 +188,6 @@ func (l *Log) endLocked(now time.Time) {
 func (l *Log) abandonCall() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := l.clock.now(); l.mu.call.chore && l.mu.call.age(now) >= hangTime { // other calls have failed, or read the side disk
-		l.mu.mode.hungAt = now
-	}
 	l.mu.call = call{}
 	l.backoff = 0
 }
@@ -209,7 +203,7 @@ func (l *Log) failed(err error) {
 		l.mu.choreEnd = now
 	}
 	l.mu.call.attempt, l.mu.call.err, l.mu.primaryErr = inFlight{}, err, err
-	l.mu.mode.primaryFailed(now)
+	l.mu.mode.primaryFailed()
 	l.watchSoon()
 }
 

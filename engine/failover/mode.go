@@ -22,8 +22,8 @@ const (
 	relapseAfter = time.Minute
 )
 
-// A primary with one overdue call per minute never fails back. It still keeps up with the log, unless a call has failed or taken
-// hangTime within relapseAfter, or it lacks more than maxBacklog bytes.
+// A primary with one overdue call per minute never fails back. It still keeps up with the log, unless its current call has
+// failed or taken hangTime, or it lacks more than maxBacklog bytes. Earlier pauses do not count once it has made up for them.
 const (
 	hangTime   = time.Second
 	maxBacklog = 4 << 20
@@ -34,7 +34,6 @@ type mode struct {
 	failedOver   bool
 	since        time.Time // when the active disk last changed
 	healthySince time.Time // since when the primary has responded in time; zero if it has not
-	hungAt       time.Time // when a call on the primary last failed, or returned after hangTime
 	hold         time.Duration
 	back         time.Time // time of the latest failback
 	why          string    // why the epoch is closing; becomes lastReason at the failback
@@ -107,12 +106,7 @@ func (m *mode) primaryResponded(now time.Time, calls *recent, threshold time.Dur
 }
 
 // primaryFailed records an error of the primary.
-func (m *mode) primaryFailed(now time.Time) { m.healthySince, m.hungAt = time.Time{}, now }
-
-// keepsUp reports whether the primary is merely slow at times, judging by its completed calls.
-func (m *mode) keepsUp(now time.Time, backlog int) bool {
-	return backlog <= maxBacklog && (m.hungAt.IsZero() || now.Sub(m.hungAt) >= relapseAfter)
-}
+func (m *mode) primaryFailed() { m.healthySince = time.Time{} }
 
 // healthyFor reports whether the primary has responded in time for at least hold.
 func (m *mode) healthyFor(now time.Time, hold time.Duration) bool {

@@ -112,15 +112,12 @@ func TestFailbackToAPrimaryWithSlowCalls(t *testing.T) {
 	}
 }
 
-// A primary that is overdue now and then keeps its log on the side disk. It keeps up, except within a minute of a stall.
+// A primary that is overdue now and then keeps its log on the side disk. It keeps up, except during a stall.
 func TestPrimaryKeepsUp(t *testing.T) {
 	const ms = time.Millisecond
 	inBubble(t, func(t *testing.T, m *machine) {
 		expect := func(when string, want bool) {
 			t.Helper()
-			for want && m.log.Status().Hung > 0 { // an overdue call does not keep up
-				time.Sleep(ms)
-			}
 			if s := m.log.Status(); s.Active != "secondary" || s.KeepsUp != want {
 				t.Errorf("%s: want a failover with KeepsUp = %t, got %+v", when, want, s)
 			}
@@ -140,10 +137,8 @@ func TestPrimaryKeepsUp(t *testing.T) {
 		m.load(200*ms, 2*time.Second)
 		expect("during a stall", false)
 		m.stall.Release()
-		m.load(200*ms, 50*time.Second)
-		expect("after a stall", false)
-		m.load(200*ms, 15*time.Second)
-		expect("a minute later", true)
+		m.load(200*ms, time.Second)
+		expect("after a stall", true)
 	})
 }
 
@@ -165,13 +160,12 @@ func TestStalledChoreDoesNotKeepUp(t *testing.T) {
 				m.until("a hung chore", func(s Status) bool { return s.Hung >= hangTime })
 				m.append(41, 1, "x")
 				m.until("the failover", failedOver)
+				if s := m.log.Status(); s.KeepsUp {
+					t.Errorf("want a failover without KeepsUp, got %+v", s)
+				}
 				m.stall.Release()
 				if err := <-done; err != nil {
 					t.Error(err)
-				}
-				m.until("an idle primary", func(s Status) bool { return drained(s) && s.Hung == 0 })
-				if s := m.log.Status(); !failedOver(s) || s.KeepsUp {
-					t.Errorf("want a failover without KeepsUp, got %+v", s)
 				}
 			})
 		})

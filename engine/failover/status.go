@@ -26,7 +26,7 @@ type Status struct {
 	// SharedLatency is the latency of both disks if the primary works again, and the log postpones its failback because both
 	// are slow. Otherwise it is 0.
 	SharedLatency time.Duration
-	// KeepsUp means that the log has failed over, but the primary has nearly all operations and has neither hung nor failed lately.
+	// KeepsUp means that the log has failed over, but the primary has nearly all operations and neither hangs nor fails.
 	KeepsUp bool
 
 	Switches   uint64 // failovers plus failbacks
@@ -89,7 +89,8 @@ func (l *Log) Status() Status {
 	s.Primary, s.Secondary = m.spent(now)
 	if m.failedOver {
 		responds := l.mu.primaryErr == nil && s.Hung <= l.thresholdLocked()
-		s.Active, s.KeepsUp = "secondary", responds && s.Hung < hangTime && m.keepsUp(now, s.Bytes)
+		s.Active = "secondary"
+		s.KeepsUp = l.mu.primaryErr == nil && s.Hung < hangTime && s.Bytes <= maxBacklog
 		if responds && m.healthyFor(now, 0) {
 			s.SharedLatency = l.slownessLocked()
 		}
