@@ -51,7 +51,7 @@ func (c *Client) RemoveServer(ctx context.Context, partition, id string) error {
 	return err
 }
 
-// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the most up-to-date
+// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the healthiest
 // server if id is empty. As with RemoveServer, older servers accept the request only if they are the leader.
 func (c *Client) TransferLeader(ctx context.Context, partition, id string) error {
 	q := partitionQuery(partition)

@@ -10,10 +10,11 @@ type IncidentKind string
 
 // The kinds of incident.
 const (
-	IncidentElection IncidentKind = "election" // Node became the leader of a partition
-	IncidentFailover IncidentKind = "failover" // a log moved to its side disk
-	IncidentFailback IncidentKind = "failback" // a log returned to its data disk
-	IncidentStall    IncidentKind = "stall"    // a data disk blocked its log
+	IncidentElection  IncidentKind = "election"  // Node became the leader of a partition
+	IncidentFailover  IncidentKind = "failover"  // a log moved to its side disk
+	IncidentFailback  IncidentKind = "failback"  // a log returned to its data disk
+	IncidentStall     IncidentKind = "stall"     // a data disk blocked its log
+	IncidentDeparture IncidentKind = "departure" // Node stopped responding while one of its stores was faulty
 )
 
 // An Incident is an election or a disk stall.

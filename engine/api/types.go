@@ -108,6 +108,8 @@ type NodeStores struct {
 	// Data is nil on a client node. History lists the node's recent incidents since it started, oldest first.
 	Data    *DataUsage `json:"data,omitempty"`
 	History []Incident `json:"history,omitempty"`
+	// Departures lists the other servers that stopped responding while one of their stores was faulty.
+	Departures []Departure `json:"departures,omitempty"`
 	// SetupPending means that the cluster accepts no clients until its restore and ACL setup are complete.
 	SetupPending bool `json:"setup_pending,omitempty"`
 	// Config is the configuration that this process runs with. It is only reported over plain HTTP, which is always
@@ -191,6 +193,8 @@ type Store struct {
 	Verification *Verification `json:"verification,omitempty"`
 	// Integrity is nil from older versions.
 	Integrity *Integrity `json:"integrity,omitempty"`
+	// Condition is zero from versions before 0.4.0.
+	Condition Condition `json:"condition,omitzero"`
 }
 
 // Partition is one raft group as this node sees it.

@@ -16,7 +16,7 @@ const (
 )
 
 // Hanging is the duration of one disk call after which the disk is reported as hanging. It is ten times the default
-// failover threshold, because only messages depend on it, and a warning that flaps would be ignored.
+// failover threshold, because the side disk bridges shorter pauses, and a warning that flaps would be ignored.
 const Hanging = time.Second
 
 // LogState summarizes the state of a store's log and its disk for an operator.
@@ -45,7 +45,7 @@ type LogVerdict struct {
 	Hung time.Duration
 }
 
-// Verdict classifies the state of a store's log. All code that displays or acts on that state uses this method.
+// Verdict describes where a store's log is written, for display. Decisions use the store's Condition.
 func (f *Failover) Verdict() LogVerdict {
 	var v LogVerdict
 	side := slices.IndexFunc(f.Sides, func(s Side) bool { return s.Armed })

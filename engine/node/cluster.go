@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/enrollment"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
@@ -134,19 +135,19 @@ func validatePlacement(policy options.LeaderPlacement) error {
 	return nil
 }
 
-// unfitToLead returns why leadership of a partition should not move to this node, or the empty string.
-func (n *Node) unfitToLead(p *partition) string {
+// fitness returns how well the node's lifecycle lets it lead a partition, and the reason unless it is fit.
+func (n *Node) fitness(p *partition) (placement.Fitness, string) {
 	switch {
 	case !n.up.Load():
-		return "it is starting"
+		return placement.AtRisk, "it is starting"
 	case n.front.Draining().Err() != nil:
-		return "it is stopping"
+		return placement.Leaving, "it is stopping"
 	case n.leaving.Load(), !p.members.Votes():
-		return "it is being demoted to a non-voter"
+		return placement.Leaving, "it is being demoted to a non-voter"
 	case n.services.InMaintenance():
-		return "it is in maintenance mode"
+		return placement.Impaired, "it is in maintenance mode"
 	}
-	return ""
+	return placement.Fit, ""
 }
 
 // Issuer signs the certificates of client nodes that enroll with a token.

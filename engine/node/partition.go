@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement/live"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/repair"
@@ -131,7 +132,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	o := replica.Options{
 		Node: cfg.Node, Address: cfg.AdvertiseAddress, Log: log, Endpoint: endpoint, Timing: cfg.Timing, LogStore: cfg.RaftLogStore,
 		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.front.Fail, OnCorrupt: findings.Report, Logger: n.log,
-		Quota: n.quota, Memory: cfg.Limits.Memory / int64(len(cfg.Stores)),
+		Quota: n.quota, Memory: cfg.Limits.Memory / int64(len(cfg.Stores)), DamagedFile: findings.Oldest,
 	}
 	if isDefault {
 		o.OnSettings = n.onSettings
@@ -153,7 +154,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	})
 	p.placer = live.New(r, live.Options{
 		Endpoint: endpoint, Policy: cfg.LeaderPlacement, Locality: cfg.Locality, DownAfter: membership.RulesOf(&cfg.Timing).Answering,
-		Unfit: func() string { return cmp.Or(n.unfitToLead(p), p.integrity.Unfit()) }, OnLatency: n.front.SetRoundTrip,
+		Fitness: func() (placement.Fitness, string) { return n.fitness(p) }, OnLatency: n.front.SetRoundTrip,
 	})
 	p.transfer = replica.Operation{Path: "/transfer-leader", Do: p.placer.TransferLeader}
 	p.remove = replica.Operation{Path: "/remove-server", Do: p.members.Remove}

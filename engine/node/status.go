@@ -47,6 +47,8 @@ func (n *Node) Stores() api.NodeStores {
 		s.Partitions, s.Verification = []api.Partition{p.hashes.Annotate(p.members.Report())}, p.Verification()
 		s.Partitions[0].Placement = p.placer.Status()
 		s.Integrity = p.integrity.Status()
+		s.Condition = p.Condition()
+		out.Departures = append(out.Departures, p.placer.Departures()...)
 		out.Stores = append(out.Stores, s)
 	}
 	return out
@@ -67,7 +69,8 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		for _, difference := range p.hashes.Problems() {
 			add(health.Diverged, &difference)
 		}
-		add(health.Other, p.Log().Problem(), p.members.Problem(), p.DiskFull())
+		add(health.Other, p.Log().Problem(), p.members.Problem())
+		add(health.DiskFull, p.DiskFull())
 		found = append(found, p.integrity.Problems()...)
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}
@@ -161,9 +164,11 @@ func (n *Node) measure(now time.Time) {
 	n.front.Usage().Prefixes().SetQuotas(n.quota.Prefixes(0))
 	n.front.SetDataSize(n.quota.Usage().Bytes)
 	telemetry.Process().Gauge("peer.failed_links").Set(float64(len(n.front.Mux().Problems())))
-	n.history.Observe(new(n.Stores()), now)
+	report := n.Stores()
+	telemetry.Process().Gauge("peer.departures").Set(float64(len(report.Departures)))
+	n.history.Observe(&report, now)
 	for _, p := range n.partitions {
-		p.Log().Measure(p.DiskFull() != nil)
+		p.Log().Measure(p.Condition())
 		p.hashes.Measure()
 		p.integrity.Measure()
 		telemetry.Process().Gauge("server.ready", telemetry.Label{Name: "partition", Value: p.Name()}).SetBool(p.Ready() == nil)

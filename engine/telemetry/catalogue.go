@@ -71,6 +71,7 @@ var catalogue = []Description{
 	{"views.updates", "counter", nil, "Changes of views that a server sent to client nodes."},
 
 	// Readiness and the links between nodes.
+	{"peer.departures", "gauge", nil, "Faulty stores of other servers that have since stopped responding."},
 	{"peer.failed_links", "gauge", nil, "Links to other servers that fail, including those that a tunnel replaces."},
 	{"server.ready", "gauge", perPartition, "1 while this server can serve reads and writes of the partition."},
 
@@ -102,6 +103,7 @@ var catalogue = []Description{
 	{"storage.wal.failover.write_and_sync.latency", "sample", perStore, "Time until a log operation is durable on the first disk, in ms."},
 
 	// Scrubbing and repairs.
+	{"storage.condition", "gauge", []string{"partition", "store", "state"}, "1 for the state of the store: working, slow, stalled, short_of_space or damaged."},
 	{"storage.corrupt_files", "gauge", perPartition, "Corrupt files of this server that are not repaired yet."},
 	{"storage.corruptions", "counter", perPartition, "Corrupt files that this server has found."},
 	{"storage.repairs", "counter", perPartition, "Repairs that this server has completed from its memory, or started by rejoining the cluster."},

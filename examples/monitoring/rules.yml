@@ -8,13 +8,15 @@ groups:
   - name: holdfast-failover
     rules:
       - alert: HoldfastLogOnSecondary
-        expr: storage_wal_failover_active{job="holdfast"} == 1
+        expr: >-
+          storage_wal_failover_active{job="holdfast"} == 1
+          unless ignoring (state) storage_condition{job="holdfast",state="slow"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log of store {{ $labels.store }} has been on its side disk for over a minute"
           description: >-
-            The data disk of store {{ $labels.store }} (partition {{ $labels.partition }}) is stalled or slow; writes continue on the side disk. Check
+            The data disk of store {{ $labels.store }} (partition {{ $labels.partition }}) does not keep up; writes continue on the side disk. Check
             the disk now: the engine exits once the other servers have a healthy quorum, and otherwise writes until the side disk is full. If the
             disk does not recover, replace it.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogonsecondary
@@ -28,6 +30,17 @@ groups:
             An operation on the data disk has been running for {{ $value | humanizeDuration }}. At storage.max_sync_duration the engine exits, unless
             it has a side disk and the quorum needs it. Make sure that the other voters are healthy, and check the disk and its kernel messages.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprimaryhung
+
+      - alert: HoldfastServerLostWithDisk
+        expr: max by (cluster) (peer_departures{job="holdfast"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: a server stopped responding while its disk was faulty"
+          description: >-
+            An engine exits if its disk accepts no write for storage.max_sync_duration, and its own alerts then resolve. `holdfast status` names the
+            server and the disk.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastserverlostwithdisk
 
       - alert: HoldfastSecondaryInUse
         expr: increase(storage_wal_failover_secondary_duration{job="holdfast"}[5m]) / 1e9 > 0
@@ -233,8 +246,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the disk of store {{ $labels.store }} has no free space for new data"
           description: >-
-            While this node leads partition {{ $labels.partition }}, writes of keys are refused; reads and deletes succeed. Delete keys or unrelated
-            files, or enlarge the disk: writes resume automatically.
+            Leadership of partition {{ $labels.partition }} moves to a server with free space. Without one, new data is refused; reads and deletes
+            succeed. Delete unrelated files or keys, or enlarge the disk.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfull
 
       - alert: HoldfastDataQuotaFilling

@@ -56,6 +56,20 @@ tests:
           - {labels: '{alertname="HoldfastLogOnSecondary",severity="critical",node="a"}', value: 1}
           - {labels: '{alertname="HoldfastJournalFilling",severity="critical",node="a"}', value: 1}
 
+  - name: a disk keeps up despite pauses, and another makes its server exit
+    interval: 10s
+    input_series:
+      - {series: 'storage_wal_failover_active{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '1x60'}
+      - {series: 'storage_condition{job="holdfast",cluster="c",node="a",partition="default",store="s1",state="slow"}', values: '1x60'}
+      - {series: 'peer_departures{job="holdfast",cluster="c",node="a"}', values: '0x30 1x30'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="HoldfastServerLostWithDisk",severity="critical"}', value: 1}]
+
   - name: a disk that stalls again and again
     interval: 1m
     input_series: # two switches per minute, and one per minute

@@ -308,7 +308,7 @@ func TestPlacementAvoidsUnfitServers(t *testing.T) {
 		r.Data("c").Freeze()
 		r.Put("a", "k", "v2")
 		r.stays("a", 5*time.Second, "no eligible voter")
-		ineligible("its log is on the side disk")
+		ineligible("its data disk hangs")
 		r.Thaw()
 		r.stays("a", 25*time.Second, "")
 		r.moves([]string{"c"}, "locality", time.Minute)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -209,7 +210,7 @@ func TestRestoreAcrossElection(t *testing.T) {
 	})
 }
 
-// While the logs are failed over to their small side disks, a restore waits but ordinary writes do not.
+// While the data disks hang and the logs are on their small side disks, a restore waits but ordinary writes do not.
 func TestRestoreWaitsForDisks(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -221,15 +222,8 @@ func TestRestoreWaitsForDisks(t *testing.T) {
 		for _, name := range c.Names() {
 			c.Data(name).Freeze()
 		}
-		Eventually(t, "every log to fail over", func() error {
-			c.Put(leader, "k", "v")
-			for _, name := range c.Names() {
-				if f := c.failoverOf(name); f.Active != "secondary" {
-					return fmt.Errorf("node %s writes to its %s", name, f.Active)
-				}
-			}
-			return nil
-		})
+		c.Put(leader, "k", "v")
+		c.awaitStoreState(leader, api.StoreStalled)
 		done := make(chan error, 1)
 		go func() {
 			done <- c.Node(leader).Restore(context.Background(), bytes.NewReader(archive), httpapi.RestoreOptions{})

@@ -44,7 +44,7 @@ holdfast cluster manages the server, remove it there, which also removes its mac
 var transferLeaderCommand = command.Command{
 	Synopsis: "Transfer leadership of a partition",
 	Usage:    "[options] [-id ID]",
-	Help: `Transfers leadership, for example before maintenance. Without -id, the most up-to-date voter is
+	Help: `Transfers leadership, for example before maintenance. Without -id, the healthiest voter is
 chosen. It is refused if the target does not respond, or lags by more than 1s. Writes wait for a
 few round trips.
 

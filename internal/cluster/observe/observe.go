@@ -86,31 +86,20 @@ func (n Node) leads(partition string) bool {
 
 // OnSecondary returns the paths of the node's stores whose log writes to its side disk.
 func (n Node) OnSecondary() []string {
-	return n.stores(func(log *api.Failover) bool { return log.Verdict().State == api.LogFailedOver })
+	return n.stores(func(s *api.Store) bool { return s.Failover.Verdict().State == api.LogFailedOver })
 }
 
-// stallTime is how long a data disk may be unresponsive merely because its machine is busy.
-const stallTime = 5 * time.Second
+// Stalled returns the paths of the node's stores whose data disk fails, or has hung for longer than a busy machine explains.
+func (n Node) Stalled() []string { return n.stores(health.LastingStall) }
 
-// Stalled returns the paths of the node's stores whose data disk hangs or fails now.
-func (n Node) Stalled() []string {
-	return n.stores(func(log *api.Failover) bool { return log.PrimaryError != "" || log.Verdict().Hung >= stallTime })
-}
+// FailingBack returns the paths of the node's stores whose data disk responds again, and is catching up with the log.
+func (n Node) FailingBack() []string { return n.stores(health.CatchingUp) }
 
-// FailingBack returns the paths of the node's stores whose log writes to its side disk although the data disk responds.
-// It omits those whose data disk keeps up, because no step waits for them.
-func (n Node) FailingBack() []string {
-	return n.stores(func(log *api.Failover) bool {
-		v := log.Verdict()
-		return v.State == api.LogFailedOver && v.Hung == 0 && log.PrimaryError == "" && !log.KeepsUp
-	})
-}
-
-func (n Node) stores(matches func(*api.Failover) bool) []string {
+func (n Node) stores(matches func(*api.Store) bool) []string {
 	paths := []string{}
 	if n.Status.Engine.Stores != nil {
 		for _, s := range n.Status.Engine.Stores.Stores {
-			if matches(&s.Failover) {
+			if matches(&s) {
 				paths = append(paths, s.Path)
 			}
 		}

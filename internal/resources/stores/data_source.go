@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // DataSource is the data source holdfast_stores.
@@ -47,6 +48,7 @@ type store struct {
 	Attrs             []string    `tfsdk:"attrs"`
 	ConfiguredBackend string      `tfsdk:"configured_backend"`
 	EffectiveBackend  string      `tfsdk:"effective_backend"`
+	Condition         string      `tfsdk:"condition"`
 	Partitions        []partition `tfsdk:"partitions"`
 	Failover          failover    `tfsdk:"failover"`
 	Rates             *rates      `tfsdk:"rates"`
@@ -161,7 +163,7 @@ func describe(node string, s api.Store) store {
 		Node: node, ID: s.ID, Path: s.Path, Mountpoint: s.Mountpoint, Device: s.Device, MajMin: s.MajMin,
 		SizeBytes: s.SizeBytes, FreeBytes: s.FreeBytes, Attrs: append([]string{}, s.Attrs...),
 		ConfiguredBackend: s.ConfiguredBackend, EffectiveBackend: s.EffectiveBackend,
-		Partitions: []partition{}, Failover: describeFailover(s.Failover),
+		Partitions: []partition{}, Failover: describeFailover(s.Failover), Condition: string(health.ConditionOf(&s).State),
 	}
 	for _, p := range s.Partitions {
 		d.Partitions = append(d.Partitions, partition{

@@ -54,6 +54,7 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 				"free_bytes":         number("Free space of the file system in bytes."),
 				"attrs":              schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "The store's attributes."},
 				"configured_backend": text("Backend that the log is configured with."),
+				"condition":          text("State of the store's disks: `working`, `slow`, `stalled`, `short_of_space` or `damaged`."),
 				"effective_backend":  text("Backend of the log on disk."),
 				"partitions": list("The raft groups whose log the store keeps.", map[string]schema.Attribute{
 					"name":            text("Name of the partition."),

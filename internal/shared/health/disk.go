@@ -6,6 +6,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -34,6 +35,7 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 	const limit = "The engine exits if the disk accepts no write for storage.max_sync_duration."
 	const sideLimit = "After storage.max_sync_duration, the engine exits if the other servers have a healthy quorum."
 	log := &s.Failover
+	condition := ConditionOf(s)
 	v := log.Verdict()
 	f := Finding{Severity: Critical, Detail: v.Why, Transient: log.PrimaryError == "" && v.Hung < stallTime}
 	if len(s.Partitions) == 1 {
@@ -41,7 +43,8 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 	}
 	switch v.State {
 	case api.LogFailedOver:
-		f.Kind, f.Severity, f.Harmless = FailedOver, Warning, log.KeepsUp && v.Hung == 0
+		f.Kind, f.Severity = FailedOver, Warning
+		f.Harmless = !Faulty(condition)
 		f.Summary = fmt.Sprintf("the log of %s writes to the side disk %s", s.Path, cmp.Or(v.Side, "of the store"))
 		f.Detail = cmp.Or(v.Why, "the data disk is slow")
 		f.Remedy = fmt.Sprintf("Check %s. The log returns to it automatically once it is healthy. %s", diskName(s), sideLimit)
@@ -69,9 +72,54 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 		f.Detail = fmt.Sprintf("it has not responded for %v", v.Hung.Truncate(time.Second))
 		f.Remedy = fmt.Sprintf("Check %s. %s", diskName(s), limit)
 	default:
+		return unbridged(s, condition, f)
+	}
+	return []Finding{f}
+}
+
+// unbridged completes the finding for a fault that the failover log does not report: a read that hangs, or slow writes that
+// have caused no failover.
+func unbridged(s *api.Store, c api.Condition, f Finding) []Finding {
+	wait := time.Duration(c.WaitNS)
+	f.Remedy = fmt.Sprintf("Check %s.", diskName(s))
+	switch {
+	case c.Blocked && wait >= api.Hanging:
+		f.Kind = DiskHung
+		f.Transient = wait < stallTime
+		f.Summary = fmt.Sprintf("the data disk of %s hangs and blocks its log", s.Path)
+		f.Detail = fmt.Sprintf("the log has been waiting for %v", wait.Truncate(time.Second))
+	case c.State == api.StoreSlow:
+		f.Kind, f.Severity = DiskSlow, Notice
+		f.Summary = fmt.Sprintf("the data disk of %s is slow", s.Path)
+		f.Detail = fmt.Sprintf("an operation has taken more than %v", SlowCall)
+	default:
 		return nil
 	}
 	return []Finding{f}
+}
+
+// departed returns what the other servers remember about the stores of a node that does not report.
+func departed(n *Node, nodes []Node) (all []Finding) {
+	if n.Report != nil {
+		return nil
+	}
+	for i := range nodes {
+		if nodes[i].Report == nil {
+			continue
+		}
+		for _, d := range nodes[i].Report.Departures {
+			summary := fmt.Sprintf("the server stopped responding while the disk of %s was faulty", d.Condition.Disk)
+			if d.Node != n.Name || slices.ContainsFunc(all, func(f Finding) bool { return f.Summary == summary }) {
+				continue
+			}
+			all = append(all, Finding{
+				Kind: LostWithDisk, Severity: Critical, Node: n.Name, Role: n.Role, Since: d.At, Summary: summary,
+				Detail: "it last reported that " + d.Condition.Reason,
+				Remedy: "An engine exits if its disk accepts no write for storage.max_sync_duration. Check that disk and the engine's log.",
+			})
+		}
+	}
+	return all
 }
 
 func diskName(s *api.Store) string {

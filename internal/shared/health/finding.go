@@ -46,6 +46,9 @@ const (
 	CutOff             Kind = "cut_off"
 	DiskFailed         Kind = "disk_failed"
 	DiskHung           Kind = "disk_hung"
+	DiskFull           Kind = "disk_full"
+	DiskSlow           Kind = "disk_slow"
+	LostWithDisk       Kind = "lost_with_faulty_disk"
 	SideFull           Kind = "side_disk_full"
 	FailedOver         Kind = "failed_over"
 	SideUnhealthy      Kind = "side_disk_unhealthy"
@@ -107,6 +110,7 @@ var kinds = []kindInfo{
 	{FileCorrupt, noQuorum | repairable, "A file of a server is corrupt"},
 	{NoLeader, 0, "The cluster has no leader"},
 	{NoProgress, 0, "The leader cannot commit writes"},
+	{LostWithDisk, repairable, "A server with a faulty disk has stopped responding"},
 	{Unreachable, down | repairable, "Nodes cannot be reached"},
 	{EngineUnresponsive, down | repairable, "An engine does not respond"},
 	{EngineHeld, down, "An engine is blocked by a disk"},
@@ -117,6 +121,7 @@ var kinds = []kindInfo{
 	{LinkFailed, noQuorum, "A network link between two nodes fails"},
 	{DiskFailed, noQuorum | atRisk, "A data disk is failing"},
 	{DiskHung, noQuorum | atRisk, "A data disk does not respond"},
+	{DiskFull, 0, "A data disk is nearly full"},
 	{SideFull, 0, "A side disk is almost full"},
 	{FailedOver, atRisk, "A log has failed over to its side disk"},
 	{SideUnhealthy, 0, "A side disk is unhealthy"},
@@ -140,6 +145,7 @@ var kinds = []kindInfo{
 	{PreferredLocality, 0, "No voter is in the preferred locality"},
 	{Other, 0, "A node reports a problem"},
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
+	{DiskSlow, 0, "A data disk is slow"},
 	{PrefixQuota, 0, "A key prefix is near or above its quota"},
 	{LenientDefault, 0, "The cluster keeps a less secure default of an earlier release"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens"},

@@ -142,11 +142,11 @@ func (g group) member(n *Node) []Finding {
 	case !CaughtUp(p.AppliedIndex, g.commit):
 		f.Kind, f.Transient = Lagging, true
 		f.Summary, f.Detail = "the server lags in partition "+g.name, fmt.Sprintf("it is %d entries behind", g.commit-p.AppliedIndex)
-		f.Remedy = "If it does not catch up, check its disk, CPU and network."
+		f.Remedy = "If it does not catch up, check the other findings about it and the leader, and then its CPU and network."
 	case p.NotReady != "" && g.commits():
 		f.Kind, f.Transient, f.Detail = NotServing, true, p.NotReady
 		f.Summary = "the server is not ready in partition " + g.name
-		f.Remedy = "If this lasts, check its disk, and its network link to the leader."
+		f.Remedy = "If this lasts, check the other findings about it and the leader, and then the network link between them."
 	default:
 		return nil
 	}
@@ -187,7 +187,7 @@ const (
 )
 
 // Dispensable reports whether a server may exit because of its stalled data disk: in every partition, a majority of the
-// voters must be other servers that follow a leader, are caught up, and write to a healthy data disk. voters has their
+// voters must be other servers that follow a leader, are caught up, and have only working stores. voters has their
 // names by partition, and others the reports that were just received. A missing report counts against the exit.
 //
 // A server that is about to exit is on its side disk, so no two of them count on each other.
@@ -215,7 +215,7 @@ func sustains(r *api.NodeStores, own *api.Partition) bool {
 	member := false
 	for i := range r.Stores {
 		s := &r.Stores[i]
-		if f := &s.Failover; f.Active == api.Secondary || f.PrimaryError != "" || time.Duration(f.HungNS) >= lateCall {
+		if ConditionOf(s).State != api.StoreWorking {
 			return false
 		}
 		member = member || slices.ContainsFunc(s.Partitions, func(p api.Partition) bool {

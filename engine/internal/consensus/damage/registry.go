@@ -132,6 +132,16 @@ func (r *Registry) All() []Finding {
 	return slices.Clone(r.mu.all)
 }
 
+// Oldest returns the path of the oldest finding, or the empty string.
+func (r *Registry) Oldest() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.mu.all) == 0 {
+		return ""
+	}
+	return r.mu.all[0].Err.Path
+}
+
 // Files returns all corrupt files that an error names.
 func Files(err error) (files []*vfs.CorruptError) {
 	switch e := err.(type) { //nolint:errorlint // it walks the tree, of which errors.As finds only the first match

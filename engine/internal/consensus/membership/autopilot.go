@@ -146,21 +146,18 @@ func (m *Manager) replacedBy(id string) {
 
 // lead makes the next change, if one is due.
 func (a *autopilot) lead(v *replica.View) {
+	if !a.m.votes.Load() && len(a.m.voterNodes()) > 1 { // the only voter has to admit a successor first
+		err := a.m.r.TransferLeader(a.m.ctx, replica.Transfer{Why: "this server is being demoted to a non-voter"})
+		if err != nil && !errors.Is(err, contract.ErrRefused) { // without a successor, the next round tries again
+			a.m.log.Warn("leadership transfer failed", "error", err)
+		}
+		return
+	}
 	if a.changing.Acquire(a.m.ctx, 1) != nil {
 		return
 	}
 	defer a.changing.Release(1)
 	now := time.Now()
-	if !a.m.votes.Load() && len(a.m.voterNodes()) > 1 { // the only voter has to admit a successor first
-		to, ok := a.m.r.Successor(now, a.resigning())
-		if !ok {
-			to, ok = a.m.r.Successor(now, nil)
-		}
-		if ok {
-			a.m.r.TransferTo(to, "this server is being demoted to a non-voter")
-		}
-		return
-	}
 	view := a.view(v, now)
 	view.Requests = a.asking(now)
 	rules := a.currentRules()
@@ -231,19 +228,6 @@ func (a *autopilot) currentRules() quorum.Rules {
 		rules.Settle = max(d, time.Nanosecond) // even with 0s, a server must have caught up
 	}
 	return rules
-}
-
-// resigning returns the servers that are also meant to lose their vote, and would transfer leadership straight back.
-func (a *autopilot) resigning() (ids []raft.ServerID) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, s := range a.m.r.Raft().Servers() {
-		request, asks := a.mu.requests[string(s.ID)]
-		if asks && !request.server.Voter || slices.ContainsFunc(a.m.others.all(), func(o contract.Server) bool { return o.Name == peernet.NodeOf(string(s.ID)) && !o.Voter }) {
-			ids = append(ids, s.ID)
-		}
-	}
-	return ids
 }
 
 // view returns what the leader knows about the servers. The caller holds a.changing.

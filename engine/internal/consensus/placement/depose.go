@@ -4,7 +4,6 @@
 package placement
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -23,12 +22,13 @@ const (
 	speedupFactor = 4
 	// fastWrite is the longest append of a healthy disk.
 	fastWrite = 100 * time.Millisecond
-	// SlowWrite is the latency above which a leader's disks count as slow.
-	SlowWrite = speedupFactor * fastWrite
 	// stallPause is the initial backoff between attempts to step down for a stall. A stall that has lasted for longStall
 	// overrides the backoff.
 	stallPause = time.Second
 	longStall  = 3 * time.Second
+	// fullPause is the initial backoff of a leader that is short of space. maxLinkPause limits that of one with bad links.
+	fullPause    = 125 * time.Millisecond
+	maxLinkPause = time.Minute
 	// ackTime is how long a follower with working disks has to acknowledge entries, in addition to the writes themselves.
 	ackTime = time.Second
 	// unansweredLimit is how long the checks of a follower must keep failing before the network is blamed.
@@ -46,11 +46,16 @@ type Trouble int
 
 // The troubles, the most urgent first.
 const (
-	Stalled     Trouble = iota + 1 // no disk completes a write
-	Uncommitted                    // the followers respond, but do not acknowledge entries
-	OnSide                         // the log is on its side disk
-	SlowDisks                      // writes keep taking longer than SlowWrite
+	Stalled      Trouble = iota + 1 // no disk completes a write
+	Uncommitted                     // the followers respond, but do not acknowledge entries
+	Requested                       // an operator, leader placement, a demotion, a rejoin or a shutdown requests a transfer
+	ShortOfSpace                    // the leader has to refuse new data
+	BadLinks                        // a majority cannot write through the leader
+	BadDisk                         // the store is not working, but the leader still commits
 )
+
+// Forced reports whether the trouble rules out an orderly transfer, in which the successor first receives the whole log.
+func (t Trouble) Forced() bool { return t == Stalled || t == Uncommitted }
 
 // A Symptom is the state of one trouble.
 type Symptom struct {
@@ -58,8 +63,15 @@ type Symptom struct {
 	// For is how long the trouble has lasted while this server leads, and Limit how long it is tolerated without backoff.
 	For, Limit time.Duration
 	Backoff    Backoff
-	// SharedLatency is not 0 if the log is OnSide only because both of its disks have this latency.
+	// SharedLatency is not 0 if the log is on its side disk only because both of its disks have this latency.
 	SharedLatency time.Duration
+	// Cause describes a trouble that is not Forced.
+	Cause string
+	// To is the only acceptable successor of a Requested transfer, or empty.
+	To string
+	// Commit is the commit index at the start of the trouble. CheckTime is how long a healthy follower needs for a check.
+	Commit    uint64
+	CheckTime time.Duration
 }
 
 // A Backoff records a server's attempts to step down for one trouble.
@@ -75,6 +87,8 @@ func (b Backoff) double(d time.Duration) time.Duration { return d << min(b.Count
 type Follower struct {
 	ID       string
 	Responds bool
+	// Connected means that it reports working links to a majority. Older versions do not.
+	Connected bool
 	// Last is the last index that it has acknowledged, and Complete whether that covers all committed entries.
 	Last     uint64
 	Complete bool
@@ -116,8 +130,6 @@ func (c *Check) Took() time.Duration {
 	return c.Disk.Took
 }
 
-func (c *Check) fit() bool { return c.Report == nil || c.Report.Unfit == "" }
-
 // Health is the input of a leader's decision to step down.
 type Health struct {
 	Symptoms  []Symptom // the most urgent first
@@ -149,11 +161,21 @@ func (h *Health) Decide() Verdict {
 }
 
 func (s Symptom) decide(followers []Follower) Verdict {
+	switch s.Trouble {
+	case Requested, ShortOfSpace, BadLinks:
+		return s.bestAvailable(followers)
+	default:
+		return s.healthier(followers)
+	}
+}
+
+// healthier decides for a trouble that the followers may have too, so that a move helps only if they are proven healthier.
+func (s Symptom) healthier(followers []Follower) Verdict {
 	limit := s.limit()
-	if s.For <= limit/2 || s.Trouble == Uncommitted && slices.ContainsFunc(followers, s.catchesUp) {
+	if s.For <= limit/2 || (s.Trouble == Uncommitted && slices.ContainsFunc(followers, s.catchesUp)) {
 		return Verdict{}
 	}
-	v := Verdict{Trouble: s.Trouble, IfFit: s.Trouble >= OnSide}
+	v := Verdict{Trouble: s.Trouble, IfFit: s.Trouble == BadDisk}
 	// The leader may be unable to store a vote, and it must not be needed for commits either.
 	quorum := (len(followers)+1)/2 + 1
 	working, silent := filter(followers, s.seemsToWork), 0
@@ -163,14 +185,7 @@ func (s Symptom) decide(followers []Follower) Verdict {
 		silent = len(filter(followers, func(f Follower) bool { return !f.Responds }))
 	}
 	if len(working)+silent >= quorum && slices.ContainsFunc(working, s.seemsHealthier) {
-		for i, f := range working {
-			if c := f.Check; c != nil && (c.Age+c.Took() > s.For || c.Disk != nil && c.Disk.Skipped && !v.IfFit) {
-				working[i].Check, f.Check = nil, nil // the check is not evidence about this trouble
-			}
-			if f.Check == nil || f.Check.Age > checkLifetime+speedupFactor*f.Check.Took() {
-				v.Check = append(v.Check, f.ID)
-			}
-		}
+		v.Check = s.renewChecks(working, v.IfFit)
 	} else {
 		working = nil
 	}
@@ -192,6 +207,24 @@ func (s Symptom) decide(followers []Follower) Verdict {
 	return Verdict{Trouble: s.Trouble, To: to.ID, Why: s.describe() + ", and " + evidence(to)}
 }
 
+// renewChecks removes the checks that are not evidence about this trouble, and returns the followers that need a new one.
+func (s Symptom) renewChecks(followers []Follower, ifFit bool) (due []string) {
+	for i := range followers {
+		f := &followers[i]
+		if c := f.Check; c != nil {
+			predates := c.Age+c.Took() > s.For
+			lacksWrite := c.Disk != nil && c.Disk.Skipped && !ifFit
+			if predates || lacksWrite {
+				f.Check = nil
+			}
+		}
+		if f.Check == nil || f.Check.Age > checkLifetime+speedupFactor*f.Check.Took() {
+			due = append(due, f.ID)
+		}
+	}
+	return due
+}
+
 // limit returns how long the trouble is tolerated.
 func (s Symptom) limit() time.Duration {
 	b := s.Backoff
@@ -211,6 +244,13 @@ func (s Symptom) limit() time.Duration {
 			b.Count--
 		}
 		return b.double(s.Limit)
+	case Requested:
+		return s.Limit
+	case ShortOfSpace:
+		return max(s.Limit, afterPause(fullPause))
+	case BadLinks:
+		pause := min(s.Limit<<min(b.Count, 2*maxPauseDoublings), maxLinkPause)
+		return max(s.Limit, s.For+pause-b.Age)
 	default:
 		return max(s.Limit, afterPause(s.Limit))
 	}
@@ -265,32 +305,10 @@ func (s Symptom) isHealthier(f Follower) bool {
 	case Uncommitted:
 		return true
 	default: // the test takes two flushes
-		return c.fit() && (c.Report == nil || c.Report.FitFor >= s.Limit) && (c.Disk == nil || c.Disk.Written && c.Took() <= 2*fastWrite)
+		settled := c.Report == nil || c.Report.FitFor >= s.Limit
+		fast := c.Disk == nil || (c.Disk.Written && c.Took() <= 2*fastWrite)
+		return f.fitness() == Fit && settled && fast
 	}
-}
-
-// rank orders successors, the best first. Only one with the longest log is sure to win the election.
-func (s Symptom) rank(a, b Follower) int {
-	logs := cmp.Compare(b.Last, a.Last)
-	switch { // working disks come first: even a lost election deposes the leader, and the longest log then wins the next
-	case a.Check == nil && b.Check == nil:
-		return cmp.Or(logs, cmp.Compare(a.ID, b.ID))
-	case a.Check == nil:
-		return 1
-	case b.Check == nil:
-		return -1
-	}
-	if s.Trouble == Uncommitted { // it may have entries whose acknowledgements were lost
-		x, y := a.Check.Disk.Last, b.Check.Disk.Last
-		logs = cmp.Or(cmp.Compare(y.Term, x.Term), cmp.Compare(y.Index, x.Index))
-	}
-	if logs == 0 && a.Check.fit() != b.Check.fit() {
-		if a.Check.fit() {
-			return -1
-		}
-		return 1
-	}
-	return cmp.Or(logs, cmp.Compare(a.Check.Took(), b.Check.Took()), cmp.Compare(a.ID, b.ID))
 }
 
 func (s Symptom) describe() string {
@@ -300,10 +318,8 @@ func (s Symptom) describe() string {
 		return fmt.Sprintf("the log has been waiting for its disks for %v", d)
 	case Uncommitted:
 		return fmt.Sprintf("no entry has been committed for %v", d)
-	case OnSide:
-		return fmt.Sprintf("the log has been on its side disk for %v", d)
 	default:
-		return fmt.Sprintf("writes to the log have been taking more than %v for %v", SlowWrite, d)
+		return s.Cause
 	}
 }
 

@@ -18,9 +18,9 @@ func TestDecide(t *testing.T) {
 	var (
 		stalled     = Symptom{Trouble: Stalled, For: 220 * ms, Limit: 200 * ms}
 		uncommitted = Symptom{Trouble: Uncommitted, For: 5100 * ms, Limit: 5 * s}
-		onSide      = Symptom{Trouble: OnSide, For: 6 * s, Limit: 5 * s}
-		lingering   = Symptom{Trouble: OnSide, For: 6 * s, Limit: 5 * s, SharedLatency: 50 * ms}
-		slow        = Symptom{Trouble: SlowDisks, For: 6 * s, Limit: 5 * s}
+		onSide      = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s}
+		lingering   = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s, SharedLatency: 50 * ms}
+		slow        = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s}
 
 		healthy    = func(*Follower) {}
 		unchecked  = func(f *Follower) { f.Check = nil }

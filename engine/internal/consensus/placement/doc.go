@@ -14,5 +14,6 @@
 //   - The reason for a move must hold without interruption for some time.
 //   - Each attempt doubles the pause before the next one. The servers share this History, so it outlasts a change of leader.
 //
-// Separately, a leader with bad disks or uncommitted entries decides from its Health whether to give way (depose.go).
+// Every transfer, including the Planner's, then passes Health.Decide (depose.go). It decides whether a leader in trouble gives
+// way, and chooses the successor by one ranking (successor.go).
 package placement

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -45,6 +46,9 @@ type Report struct {
 	// Unfit is why the server should not become leader. If it is empty, FitFor is how long the server has been fit.
 	Unfit  string        `json:"unfit,omitempty"`
 	FitFor time.Duration `json:"fit_for,omitempty"`
+	// Fitness grades Unfit, and Store is the verdict on the server's store. Versions before 0.4.0 send neither.
+	Fitness Fitness       `json:"fitness,omitempty"`
+	Store   api.Condition `json:"store,omitzero"`
 }
 
 // A Voter is a server as the leader sees it.

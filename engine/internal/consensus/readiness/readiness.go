@@ -9,7 +9,6 @@ package readiness
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -143,8 +142,6 @@ type Voter struct {
 	Sends, LosesLarge bool
 	// Returns means that the voter's own connections to the leader are not known to fail.
 	Returns bool
-	// Successor means that the voter responds, keeps up with the log, and reaches a majority itself.
-	Successor bool
 }
 
 // Voters are all voters other than the leader.
@@ -175,11 +172,7 @@ func (vs Voters) Blocking() (ids []string) {
 	return ids
 }
 
-// BetterLeader returns a voter through which a majority could write, if a majority cannot write through the current leader.
-func (vs Voters) BetterLeader() (id string, ok bool) {
-	i := slices.IndexFunc(vs, func(v Voter) bool { return v.Successor })
-	if i < 0 || vs.majority(func(v Voter) bool { return v.Sends && v.Returns }) {
-		return "", false
-	}
-	return vs[i].ID, true
+// MajorityWrites reports whether the links let a majority of the voters write through the leader.
+func (vs Voters) MajorityWrites() bool {
+	return vs.majority(func(v Voter) bool { return v.Sends && v.Returns })
 }

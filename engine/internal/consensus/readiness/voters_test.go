@@ -10,25 +10,26 @@ import (
 
 func TestVoters(t *testing.T) {
 	kinds := map[rune]Voter{
-		'+': {Sends: true, Returns: true, Successor: true},
-		'-': {Returns: true},                     // down
-		'L': {LosesLarge: true, Successor: true}, // large packets are lost
-		'l': {LosesLarge: true},                  // the same, and it reaches no majority either
-		'F': {Sends: true, Successor: true},      // it cannot connect to the leader
+		'+': {Sends: true, Returns: true},
+		'-': {Returns: true},    // down
+		'L': {LosesLarge: true}, // large packets are lost
+		'F': {Sends: true},      // it cannot connect to the leader
 	}
-	for _, tc := range []struct{ voters, blocking, better string }{
-		{"", "", ""},
-		{"++", "", ""},
-		{"+L", "", ""},
-		{"+F", "", ""},
-		{"--", "", ""},
-		{"LL", "bc", "b"},
-		{"ll", "bc", ""},
-		{"-l", "c", ""},
-		{"FF", "", "b"},
-		{"lF", "", "c"},
-		{"++LL", "", ""},
-		{"+-LL", "de", "b"},
+	for _, tc := range []struct {
+		voters, blocking string
+		writes           bool
+	}{
+		{"", "", true},
+		{"++", "", true},
+		{"+L", "", true},
+		{"+F", "", true},
+		{"--", "", false},
+		{"LL", "bc", false},
+		{"-L", "c", false},
+		{"FF", "", false},
+		{"LF", "", false},
+		{"++LL", "", true},
+		{"+-LL", "de", false},
 	} {
 		var vs Voters
 		for i, kind := range tc.voters {
@@ -36,9 +37,9 @@ func TestVoters(t *testing.T) {
 			v.ID = string(rune('b' + i))
 			vs = append(vs, v)
 		}
-		better, _ := vs.BetterLeader()
-		if blocking := strings.Join(vs.Blocking(), ""); blocking != tc.blocking || better != tc.better {
-			t.Errorf("%q: blocking %q and better leader %q, want %q and %q", tc.voters, blocking, better, tc.blocking, tc.better)
+		writes := vs.MajorityWrites()
+		if blocking := strings.Join(vs.Blocking(), ""); blocking != tc.blocking || writes != tc.writes {
+			t.Errorf("%q: blocking %q and writes %t, want %q and %t", tc.voters, blocking, writes, tc.blocking, tc.writes)
 		}
 	}
 }

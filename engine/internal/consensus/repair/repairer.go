@@ -31,8 +31,6 @@ const (
 	maxRetry = 30 * time.Second
 	// barrierTimeout is how long a repair waits for a new entry.
 	barrierTimeout = 5 * time.Second
-	// transferInterval is the minimum time between transfers of a leader that cannot read what a follower needs.
-	transferInterval = time.Minute
 	// listInterval is how often the evidence files are listed, so that the status notices when an operator deletes
 	// them.
 	listInterval = time.Minute
@@ -55,8 +53,6 @@ type Repairer struct {
 	opts  Options
 	log   hclog.Logger
 	stats stats
-
-	transferredAt time.Time // for run only
 
 	mu struct {
 		sync.Mutex               // never held during I/O
@@ -101,7 +97,6 @@ func (p *Repairer) run(ctx context.Context) {
 			retry, retryAt = checkInterval, time.Time{}
 		} else if !time.Now().Before(retryAt) {
 			if !p.step(ctx) {
-				p.yieldLeadership(ctx)
 				retryAt, retry = time.Now().Add(retry), min(2*retry, maxRetry)
 			}
 			p.listEvidence()
@@ -109,11 +104,8 @@ func (p *Repairer) run(ctx context.Context) {
 	}
 }
 
-// diskHealthy reports whether the log is on its data disk, and that disk responds in time.
-func (p *Repairer) diskHealthy() bool {
-	s := p.r.Log().Status()
-	return p.r.Log().OnSideSince().IsZero() && s.Hung <= s.Threshold
-}
+// diskHealthy reports whether the data disk can take the additional work of a scrub or a repair.
+func (p *Repairer) diskHealthy() bool { return p.r.Condition().State != api.StoreStalled }
 
 // step takes the next step of the repair, and reports whether it made progress.
 func (p *Repairer) step(ctx context.Context) bool {
@@ -269,18 +261,4 @@ func (p *Repairer) rejoin(ctx context.Context, cause damage.Finding) error {
 	}
 	p.r.Fail(fmt.Errorf("a new snapshot did not repair the log, so the server must restart and rejoin the cluster: %w", cause.Err))
 	return nil
-}
-
-// yieldLeadership transfers leadership if a follower needs data that this server cannot read until it is repaired.
-func (p *Repairer) yieldLeadership(ctx context.Context) {
-	findings := p.opts.Findings.All()
-	i := slices.IndexFunc(findings, func(f damage.Finding) bool { return time.Since(f.ReadAt) < barrierTimeout })
-	if i < 0 || !p.r.View().Ready || time.Since(p.transferredAt) < transferInterval {
-		return
-	}
-	if err := p.r.TransferLeader(ctx, replica.Transfer{Why: findings[i].Err.Error()}); err != nil {
-		p.log.Warn("could not transfer leadership to a server that can supply the followers", "error", err)
-		return
-	}
-	p.transferredAt = time.Now()
 }

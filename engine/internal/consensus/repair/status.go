@@ -134,14 +134,6 @@ func (p *Repairer) Problems() (found []api.Problem) {
 	return found
 }
 
-// Unfit returns why leadership should not move to this server, or the empty string.
-func (p *Repairer) Unfit() string {
-	if len(p.opts.Findings.All()) > 0 {
-		return "it has a corrupt file"
-	}
-	return ""
-}
-
 // Measure sets the gauges.
 func (p *Repairer) Measure() {
 	s := p.Status()

@@ -27,10 +27,11 @@
 // it has applied all earlier terms: default reads under its lease, consistent reads after a majority has confirmed it. A
 // leader that transfers leadership first stops using its lease. A list reflects one state and is read in pages.
 //
-// # Hanging disks
+// # Bad disks and leadership
 //
-// The log fails over to its side disk without raft noticing. A leader whose disks hang or are slow, or whose entries stay
-// uncommitted, gives way if another server is healthier (watchdog.go).
+// The log fails over to its side disk without raft noticing. Condition returns the verdict on the store, which all decisions
+// about disks read. The watchdog (watchdog.go) owns every leadership transfer, whether a caller requests it or the leader has
+// trouble with its store or its links.
 //
 // # Goroutines
 //

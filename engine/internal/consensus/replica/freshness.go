@@ -146,7 +146,6 @@ func (r *Replica) publishSettings() {
 // which cannot make an isolated leader step down while its disk hangs.
 func (r *Replica) watchContact() {
 	r.Spawn(r.watchForwarding)
-	r.Spawn(r.watchLinks)
 	var lag readiness.Lag
 	for previous := new(View); r.inService() == nil; {
 		v := r.view.Load()

@@ -274,9 +274,8 @@ func TestNoReadAfterVote(t *testing.T) {
 func TestDefaultReadsAreConfirmed(t *testing.T) {
 	to := raft.Server{ID: "b", Address: "b"}
 	for name, give := range map[string]func(*testLeader){
-		"every disk hangs":            func(l *testLeader) { l.forceTransfer(to) },
-		"the log is on the side disk": func(l *testLeader) { l.TransferTo(to, "a test asks for it") },
-		"transfer-leader":             func(l *testLeader) { _ = l.TransferLeader(context.Background(), Transfer{To: "b"}) },
+		"every disk hangs":    func(l *testLeader) { l.forceTransfer(to) },
+		"an orderly transfer": func(l *testLeader) { _ = l.handOver(context.Background(), l.raft.CurrentTerm(), to, Transfer{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, l *testLeader) {
@@ -306,6 +305,8 @@ func TestReadsEndWithHandOver(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		l.Spawn(func() { l.Resign(ctx) })
+		q := <-l.transfers // the test plays the watchdog
+		l.Spawn(func() { q.done <- l.handOver(q.ctx, q.term, raft.Server{ID: "b", Address: "b"}, q.Transfer) })
 		synctest.Wait()
 		if len(l.held) == 0 {
 			t.Fatal("b did not receive TimeoutNow")

@@ -33,7 +33,7 @@ func (r *Replica) Ready() error {
 		return fmt.Errorf("%w: partition %q: %w", contract.ErrNotReady, r.name, err)
 	}
 	if r.trans.Leader().Commit > r.running.Applied()+maxReadyLag || time.Since(r.fresh.current.Last()) >= r.leaderLossTimeout() {
-		return fmt.Errorf("%w: partition %q lags behind its leader", contract.ErrNotReady, r.name)
+		return r.withCondition(fmt.Errorf("%w: partition %q lags behind its leader", contract.ErrNotReady, r.name))
 	}
 	return nil
 }

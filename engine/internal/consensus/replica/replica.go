@@ -53,7 +53,9 @@ type Options struct {
 	OnFail  func(error)
 	// OnCorrupt receives every error of a read that found a corrupt file. It must not block, and may be nil.
 	OnCorrupt func(error)
-	Logger    hclog.Logger
+	// DamagedFile returns the path of a file that is not repaired yet, or the empty string. It must not block, and may be nil.
+	DamagedFile func() string
+	Logger      hclog.Logger
 }
 
 // A Replica is this server's member of one raft group. It implements feature.Replica.
@@ -102,8 +104,9 @@ type Replica struct {
 	resigning  bool          // no view becomes ready any more; guarded by viewMu
 	catchingUp atomic.Bool   // catchUp is running
 
-	transferring  atomic.Bool                // TransferLeader is running
-	deferWrites   atomic.Bool                // TransferLeader is waiting for its target to catch up or be elected
+	transfers     chan *transferRequest      // TransferLeader → the watchdog; unbuffered; never closed
+	deferWrites   atomic.Bool                // a transfer is waiting for its target to catch up or be elected
+	staysFull     atomic.Bool                // this leader is short of space, and has found no successor in time
 	stalledAt     atomic.Pointer[time.Time]  // when the watchdog last saw this server stalled as leader
 	steppedDownAt atomic.Pointer[time.Time]  // when it last stepped down because nothing was committed
 	commitWait    atomic.Pointer[commitWait] // nil unless this server leads and has uncommitted entries
@@ -144,6 +147,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	r.hooks.apply = r.machine.Apply
 	o.Quota.Add(r.machine)
 	r.fresh.init(r.leaderLossTimeout())
+	r.transfers = make(chan *transferRequest)
 	r.confirmer = &confirmer{r: r}
 	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, newPacing(&o, r.QuorumRoundTrip), r.stats)
 	r.mu.links = make(map[peernet.Peer]*forward.Link)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -63,7 +64,11 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		return
 	}
 	if why := r.compactor.Refuses(r.machine, cmd); why != "" {
-		to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
+		if r.staysFull.Load() {
+			to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
+		} else { // the watchdog is looking for a successor with free space, which the retry will reach
+			to.Send(&forward.Reply{Outcome: forward.NotLeader})
+		}
 		return
 	}
 	if err := r.opts.Quota.Check(r.machine, cmd); err != nil {
@@ -154,8 +159,8 @@ func (r *Replica) read(q kv.Query) *forward.Reply {
 	return &forward.Reply{Outcome: forward.OK, Scan: r.machine.Scan(q)}
 }
 
-// refusesLoad reports whether the leader defers a part of a restore because its log has failed over. The side disk has
+// refusesLoad reports whether the leader defers a part of a restore because its store is stalled. The side disk has
 // little capacity, and client writes are more urgent.
 func (r *Replica) refusesLoad(cmd []byte) bool {
-	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && !r.opts.Log.OnSideSince().IsZero()
+	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && r.Condition().State == api.StoreStalled
 }

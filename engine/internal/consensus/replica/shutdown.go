@@ -15,28 +15,29 @@ import (
 // resignTimeout limits how long Shutdown waits for the transfer: raft does not respond while the log hangs.
 const resignTimeout = 2 * time.Second
 
-// Resign stops serving reads and, if this server leads and is not alone, transfers leadership. Clients of other nodes then
-// wait for milliseconds instead of an election.
+// Resign stops serving reads and, if this server leads and is not the only voter, transfers leadership. Clients of other nodes
+// then wait for milliseconds instead of an election.
 func (r *Replica) Resign(ctx context.Context) {
-	r.viewMu.Lock()
-	r.resigning = true
-	v := r.view.Load()
-	if v.Self {
-		// A transfer does not wait for the lease to expire, so the next leader may be elected while it seems valid here.
-		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true})
-	}
-	r.viewMu.Unlock()
-	if !v.Self || len(r.running.Servers()) < 2 || r.failure.Load() != nil {
+	defer r.stopReads()
+	if !r.view.Load().Self || len(r.followingVoters()) == 0 || r.failure.Load() != nil {
 		return
 	}
-	done := make(chan error, 1)
-	r.Spawn(func() { done <- r.Wait(r.raft.LeadershipTransfer()) })
-	select {
-	case err := <-done:
-		if err != nil {
-			r.log.Warn("could not transfer leadership: an election will follow", "error", err)
-		}
-	case <-ctx.Done():
+	err := r.requestTransfer(ctx, Transfer{Why: "this server is stopping", Prepare: func(raft.Server) error {
+		r.stopReads()
+		return nil
+	}})
+	if err != nil && r.leads() {
+		r.log.Warn("could not transfer leadership: an election will follow", "error", err)
+	}
+}
+
+// stopReads keeps this server from serving reads as the leader, in this term and in later ones.
+func (r *Replica) stopReads() {
+	r.viewMu.Lock()
+	defer r.viewMu.Unlock()
+	r.resigning = true
+	if v := r.view.Load(); v.Ready {
+		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true})
 	}
 }
 

@@ -67,5 +67,5 @@ func (r *Replica) NoProgress() error {
 		}
 		cause = "no acknowledgement from " + strings.Join(names, ", ")
 	}
-	return fmt.Errorf("the leader %s has committed nothing for %v: %s", r.id, wait.Truncate(time.Second), cause)
+	return r.withCondition(fmt.Errorf("the leader %s has committed nothing for %v: %s", r.id, wait.Truncate(time.Second), cause))
 }

@@ -4,7 +4,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 )
 
@@ -24,43 +24,26 @@ const (
 	electionTrips = 6
 	// retryAllAfter is when followers that were not elected are tried again.
 	retryAllAfter = 2 * time.Second
-	// recheckAfter is the pause after a check that failed.
-	recheckAfter = 100 * time.Millisecond
-	// failureGap is the pause between checks that ends a series of failures.
-	failureGap = time.Second
-	// slowGap is how long after a slow write the disks still count as slow.
-	slowGap = 2 * time.Second
 	// stayLogInterval limits how often a leader logs that it has no healthier successor.
 	stayLogInterval = time.Minute
 )
 
-// A Checker has another server test its disks. With ifFit, a server that is unfit to lead skips the write.
-type Checker func(ctx context.Context, s raft.Server, ifFit bool) (placement.Check, error)
-
-// UseChecker sets how the watchdog checks other servers. It must be called before Start.
-func (r *Replica) UseChecker(c Checker) { r.checker = c }
-
-// TestDisk returns how long a write to the log takes. The replica must be running.
-func (r *Replica) TestDisk(ctx context.Context) (time.Duration, error) { return r.votes.Rewrite(ctx) }
-
-// diskWait returns how long a write has been blocked on all disks of the log, or how long the read of an entry to apply
-// has been blocked.
-func (r *Replica) diskWait() time.Duration {
-	late := r.opts.Log.Stalled()
-	if guard := r.guard.Load(); guard != nil {
-		late = max(late, guard.Stalled())
-	}
-	return late
-}
-
-// stalled reports whether the log's disks hang, as opposed to being slow.
-func (r *Replica) stalled() bool { return r.diskWait() > r.opts.Log.StallLimit() }
-
-// A watchdog moves leadership away from a server that is in trouble. It gathers the input of placement.Health.Decide and
-// acts on the verdict, independently of raft's main loop. Only its own goroutine uses its fields.
+// The watchdog owns all leadership transfers. While this server leads, it repeats these steps:
+//
+//  1. It collects the reasons to move: the troubles of this server, and a caller's request (watchdog_symptoms.go).
+//  2. It collects what is known about the followers (watchdog_followers.go).
+//  3. placement.Health.Decide names a successor, or the followers that must first test their disks.
+//  4. It starts the transfer (transfer.go), and records the attempt for the backoff.
+//
+// It never waits for a disk, the network or raft's main loop. Only its own goroutine uses its fields.
 type watchdog struct {
 	r        *Replica
-	results  chan checked // the goroutines of checks → run; unbuffered; never closed
+	results  chan checked  // the goroutines of checks → run; unbuffered; never closed
+	finished chan struct{} // the goroutine of an orderly transfer → run; depth 1; never closed
+	// request is the one whose successor is being chosen, or nil.
+	request *transferRequest
+	// preempt cancels the orderly transfer. It is nil unless one is running.
+	preempt  context.CancelCauseFunc
 	attempts map[placement.Trouble]attempts
 	loggedAt time.Time // when it last logged that there is no successor
 	tenure
@@ -68,42 +51,23 @@ type watchdog struct {
 
 // tenure is what the watchdog knows about the term that this server leads.
 type tenure struct {
-	term              uint64
-	since             time.Time
-	slowSince, slowAt time.Time // the first and the latest slow write of a series
-	checks            map[raft.ServerID]checked
-	tried             []raft.ServerID
-	triedUntil        time.Time // until when the last of them may still be elected
-}
-
-// attempts records the attempts to step down for one trouble.
-type attempts struct {
-	count int
-	at    time.Time
-	term  uint64
-}
-
-// checked is the latest check of a follower.
-type checked struct {
-	id      raft.ServerID
-	result  *placement.Check // nil if it failed
-	at      time.Time
-	running bool // another check is in progress
-	// failedSince is when the first of a series of checks failed. It is zero if the latest check succeeded.
-	failedSince time.Time
-}
-
-// failing reports whether the latest check failed, and is recent or being repeated.
-func (c checked) failing(now time.Time) bool {
-	return !c.failedSince.IsZero() && (c.running || now.Sub(c.at) < failureGap)
+	term        uint64
+	spells      map[placement.Trouble]spell
+	checks      map[raft.ServerID]checked
+	tried       []raft.ServerID
+	triedAt     time.Time // when the last attempt was over, or will be
+	forcedUntil time.Time // until when the target of a forced transfer may still be elected
 }
 
 func newWatchdog(r *Replica) *watchdog {
-	return &watchdog{r: r, results: make(chan checked), attempts: map[placement.Trouble]attempts{}}
+	return &watchdog{r: r, results: make(chan checked), finished: make(chan struct{}, 1), attempts: map[placement.Trouble]attempts{}}
 }
 
 // run watches until stop is closed.
-func (w *watchdog) run(stop <-chan struct{}) { w.poll(stop, w.inspect) }
+func (w *watchdog) run(stop <-chan struct{}) {
+	w.poll(stop, w.inspect)
+	w.refuse(contract.ErrStopping)
+}
 
 // poll calls inspect every watchdogTick while it reports that this server leads. Otherwise it sleeps until the view
 // changes, as it does with every election, so that a follower is not woken.
@@ -115,41 +79,77 @@ func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads
 		if inspect(time.Now()) {
 			tick = beat.Next(watchdogTick)
 		}
+		var requests <-chan *transferRequest
+		if w.request == nil && w.preempt == nil {
+			requests = w.r.transfers
+		}
 		select {
 		case <-tick:
 		case <-changed:
 		case c := <-w.results:
 			w.checks[c.id] = c
+		case w.request = <-requests:
+			w.request.accepted = time.Now()
+			w.request.commit = w.r.raft.CommitIndex()
+		case <-w.finished:
+			w.preempt = nil
+			w.triedAt = time.Now()
 		case <-stop:
 			return
 		}
 	}
 }
 
-// inspect acts on the troubles of this server, and reports whether it leads.
+// inspect acts on the reasons to move leadership, and reports whether this server leads.
 func (w *watchdog) inspect(now time.Time) (leads bool) {
 	leads = w.r.leads() // before trackCommit, so that the last inspection of a term clears commitWait
 	w.r.trackCommit(now)
-	if leads {
-		w.watch(now)
+	if !leads {
+		w.r.staysFull.Store(false)
+		w.refuse(w.r.errNotLeading())
+		return false
 	}
-	return leads
+	if term := w.r.raft.CurrentTerm(); term != w.term {
+		w.tenure = tenure{term: term, spells: map[placement.Trouble]spell{}, checks: map[raft.ServerID]checked{}}
+	}
+	w.expireRequest(now)
+	w.watch(now)
+	return true
+}
+
+// expireRequest refuses the current request if it can no longer be served.
+func (w *watchdog) expireRequest(now time.Time) {
+	switch q := w.request; {
+	case q == nil:
+	case q.ctx.Err() != nil:
+		w.refuse(q.ctx.Err())
+	case q.term != w.term:
+		w.refuse(w.r.errNotLeading())
+	case now.Sub(q.accepted) > w.searchTime():
+		w.refuse(q.errNoSuccessor())
+	}
+}
+
+// refuse fails the current request, if one exists.
+func (w *watchdog) refuse(err error) {
+	if w.request != nil {
+		w.request.done <- err
+		w.request = nil
+	}
 }
 
 func (w *watchdog) watch(now time.Time) {
-	if term := w.r.raft.CurrentTerm(); term != w.term {
-		w.tenure = tenure{term: term, since: now, checks: map[raft.ServerID]checked{}}
-	}
 	symptoms := w.symptoms(now)
-	if len(symptoms) == 0 || now.Before(w.triedUntil) {
+	if w.preempt != nil { // only a forced transfer may interrupt an orderly one
+		symptoms = slices.DeleteFunc(symptoms, func(s placement.Symptom) bool { return !s.Trouble.Forced() })
+	}
+	if len(symptoms) == 0 || now.Before(w.forcedUntil) {
 		return
 	}
-	if now.Sub(w.triedUntil) >= retryAllAfter {
+	if now.Sub(w.triedAt) >= retryAllAfter {
 		w.tried = nil // they may have been unreachable only briefly
 	}
-	voters := slices.DeleteFunc(slices.Clone(w.r.running.Servers()), func(s raft.Server) bool {
-		return s.Suffrage != raft.Voter || string(s.ID) == w.r.id
-	})
+	voters := w.r.followingVoters()
 	health := placement.Health{Symptoms: symptoms, Followers: w.followers(now, voters)}
 	v := health.Decide()
 	for _, s := range voters {
@@ -167,117 +167,76 @@ func (w *watchdog) watch(now time.Time) {
 	}
 }
 
-// symptoms returns the troubles that this server has now.
-func (w *watchdog) symptoms(now time.Time) (symptoms []placement.Symptom) {
-	r := w.r
-	add := func(t placement.Trouble, lasted, limit time.Duration) {
-		if lasted <= limit/2 {
-			return
-		}
-		s := placement.Symptom{Trouble: t, For: lasted, Limit: limit}
-		if t == placement.OnSide {
-			status := r.opts.Log.Status()
-			if s.SharedLatency = status.SharedLatency; status.Active == "primary" {
-				return // it has just failed back
-			}
-		}
-		if a := w.attempts[t]; now.Sub(a.at) < placement.ForgetTroubleAfter {
-			s.Backoff = placement.Backoff{Count: a.count, Age: now.Sub(a.at), Retry: a.term == w.term}
-		}
-		symptoms = append(symptoms, s)
-	}
-	wait, limit := r.diskWait(), r.opts.Log.StallLimit()
-	if wait > limit {
-		r.stalledAt.Store(new(now))
-	}
-	add(placement.Stalled, wait, limit)
-	if c := r.commitWait.Load(); c != nil {
-		add(placement.Uncommitted, now.Sub(c.since), r.uncommittedLimit())
-	}
-	if since := r.opts.Log.OnSideSince(); !since.IsZero() {
-		add(placement.OnSide, min(now.Sub(since), now.Sub(w.since)), r.opts.Timing.HandOverAfter)
-	}
-	if wait > placement.SlowWrite {
-		if now.Sub(w.slowAt) > slowGap {
-			w.slowSince = now
-		}
-		w.slowAt = now
-		add(placement.SlowDisks, now.Sub(w.slowSince), r.opts.Timing.HandOverAfter)
-	}
-	return symptoms
-}
-
-func (w *watchdog) followers(now time.Time, voters []raft.Server) []placement.Follower {
-	followers, commit := make([]placement.Follower, len(voters)), w.r.raft.CommitIndex()
-	for i, s := range voters {
-		ack, f := w.r.trans.Ack(s.ID), &followers[i]
-		*f = placement.Follower{
-			ID: string(s.ID), Responds: now.Sub(ack.Sent) < maxSuccessorSilence, Last: ack.Last, Complete: ack.Last >= commit,
-			Tried: slices.Contains(w.tried, s.ID),
-		}
-		f.Storing, f.Stored = w.r.trans.StoreTimes(s.ID, w.term)
-		if c := w.checks[s.ID]; c.result != nil {
-			f.Check = new(*c.result)
-			f.Check.Age = now.Sub(c.at)
-		} else if c.failing(now) {
-			f.Unanswered = c.at.Sub(c.failedSince)
-		}
-	}
-	return followers
-}
-
-// check starts a check of a follower, unless one is running or has just failed.
-func (w *watchdog) check(now time.Time, s raft.Server, ifFit bool) {
-	c := w.checks[s.ID]
-	if c.running || c.result == nil && now.Sub(c.at) < recheckAfter {
-		return
-	}
-	if !c.failing(now) {
-		c.failedSince = time.Time{}
-	}
-	failedSince := c.failedSince
-	c.running = w.r.Spawn(func() {
-		result, err := w.r.checker(w.r.ctx, s, ifFit)
-		next := checked{id: s.ID, at: time.Now()}
-		if err == nil {
-			next.result = &result
-		} else {
-			next.failedSince = cmp.Or(failedSince, next.at)
-		}
-		select {
-		case w.results <- next:
-		case <-w.r.ctx.Done():
-		}
-	})
-	w.checks[s.ID] = c
-}
-
 // giveWay starts to move leadership to a follower.
 func (w *watchdog) giveWay(now time.Time, to raft.Server, v placement.Verdict) {
-	r, a := w.r, w.attempts[v.Trouble]
+	w.recordAttempt(now, to, v.Trouble)
+	switch {
+	case v.Trouble.Forced():
+		w.force(now, to, v)
+	case v.Trouble == placement.Requested:
+		q := w.request
+		w.request = nil
+		w.handOver(q.ctx, to, q.Transfer, func(err error) { q.done <- err })
+	default:
+		w.r.log.Warn("transferring leadership to another server", "to", to.ID, "because", v.Why)
+		w.handOver(w.r.ctx, to, Transfer{Why: v.Why}, func(err error) {
+			if err != nil {
+				w.r.log.Warn("leadership transfer failed: the server did not become the leader", "to", to.ID, "error", err)
+			}
+		})
+	}
+}
+
+func (w *watchdog) recordAttempt(now time.Time, to raft.Server, t placement.Trouble) {
+	a := w.attempts[t]
 	if now.Sub(a.at) >= placement.ForgetTroubleAfter {
 		a = attempts{}
 	}
-	if a.term != w.term || v.Trouble >= placement.OnSide {
+	if a.term != w.term || !t.Forced() {
 		a.count++
 	}
-	w.attempts[v.Trouble] = attempts{a.count, now, w.term}
-	w.tried, w.triedUntil = append(w.tried, to.ID), now.Add(nextCandidateAfter+electionTrips*r.QuorumRoundTrip())
-	w.triedUntil = w.triedUntil.Add(3 * w.checks[to.ID].result.Took()) // two votes and an append
-	switch v.Trouble {
-	case placement.Stalled:
+	w.attempts[t] = attempts{count: a.count, at: now, term: w.term}
+	w.tried = append(w.tried, to.ID)
+	w.triedAt = now
+}
+
+// handOver starts an orderly transfer, which passes its result to report.
+func (w *watchdog) handOver(ctx context.Context, to raft.Server, t Transfer, report func(error)) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	w.preempt = cancel
+	finish := func(err error) {
+		cancel(nil)
+		report(err)
+		w.finished <- struct{}{}
+	}
+	term := w.term
+	if !w.r.Spawn(func() { finish(w.r.handOver(ctx, term, to, t)) }) {
+		finish(contract.ErrStopping)
+	}
+}
+
+// force starts a transfer that needs neither this server's disks nor the replication of its entries. Its calls may block for
+// long, so the next follower is tried after a fixed time.
+func (w *watchdog) force(now time.Time, to raft.Server, v placement.Verdict) {
+	r := w.r
+	if w.preempt != nil {
+		w.preempt(errPreempted)
+	}
+	election := nextCandidateAfter + electionTrips*r.QuorumRoundTrip()
+	election += 3 * w.checks[to.ID].result.Took() // two votes and an append
+	if v.Trouble == placement.Stalled {
 		r.log.Warn("all disks of the log are stalled: transferring leadership to another server", "to", to.ID, "because", v.Why)
 		r.Spawn(func() { r.forceTransfer(to) })
-	case placement.Uncommitted:
+	} else {
 		// Raft's transfer would wait for the follower to catch up. This server has the longest log, so it would win any
 		// election in which it took part.
 		r.log.Warn("the followers respond but do not acknowledge entries: stepping down. Check the network from this server, such as its MTU",
 			"to", to.ID, "because", v.Why)
 		r.steppedDownAt.Store(new(now))
 		r.trans.Abstain(r.uncommittedLimit())
-		w.triedUntil = w.triedUntil.Add(r.opts.Timing.HeartbeatTimeout / 5) // the longest pause between heartbeats
+		election += r.opts.Timing.HeartbeatTimeout / 5 // the longest pause between heartbeats
 		r.Spawn(func() { r.forceElectionBetweenHeartbeats(to) })
-	default:
-		r.Spawn(func() { r.TransferTo(to, v.Why) })
 	}
+	w.forcedUntil = now.Add(election)
+	w.triedAt = w.forcedUntil
 }

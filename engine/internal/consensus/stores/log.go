@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // A Log is the raft log of a store's partition, with failover to its side disk.
@@ -165,12 +166,22 @@ func (l *Log) SideDir() string {
 	return filepath.Join(l.side.path, "side", l.Identity.StoreID)
 }
 
-// OnSideSince returns when the log failed over to its side disk, or zero while it writes to the primary.
-func (l *Log) OnSideSince() time.Time {
-	if s := l.Status(); s.Active == "secondary" {
-		return s.LastSwitch
+// Facts returns what the log knows about its disks, for the verdict on the store. It reads memory only.
+func (l *Log) Facts() health.StoreFacts {
+	s := l.Status()
+	facts := health.StoreFacts{
+		Path:       l.StorePath,
+		Wait:       s.Stalled,
+		WaitLimit:  l.StallLimit(),
+		Call:       s.Hung,
+		WriteError: s.PrimaryErr,
+		OnSide:     s.Active == api.Secondary,
+		KeepsUp:    s.KeepsUp,
 	}
-	return time.Time{}
+	if l.side != nil {
+		facts.SidePath = l.side.path
+	}
+	return facts
 }
 
 // QuerySize queries the file system for the disk's capacity and free space. It may block, and returns zeros on an

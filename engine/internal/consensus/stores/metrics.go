@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -20,12 +21,18 @@ type logStats struct {
 	failover   failoverGauges
 	size, free *telemetry.Series // of the disk, in bytes
 	full       *telemetry.Series
+	states     map[api.StoreState]*telemetry.Series
 }
 
 func newLogStats(partition, store string) *logStats {
 	m, at, of := telemetry.Process(), telemetry.Label{Name: "partition", Value: partition}, telemetry.Label{Name: "store", Value: store}
 	gauge := func(name string) *telemetry.Series { return m.Gauge("storage.wal.failover."+name, at, of) }
+	states := map[api.StoreState]*telemetry.Series{}
+	for _, state := range []api.StoreState{api.StoreWorking, api.StoreSlow, api.StoreStalled, api.StoreShortOfSpace, api.StoreDamaged} {
+		states[state] = m.Gauge("storage.condition", at, of, telemetry.Label{Name: "state", Value: string(state)})
+	}
 	return &logStats{
+		states:  states,
 		write:   m.Sample("storage.wal.failover.write_and_sync.latency", at, of),
 		primary: m.Sample("storage.wal.fsync.latency", at, of),
 		side:    m.Sample("storage.wal.failover.side.fsync.latency", at, of),
@@ -43,13 +50,16 @@ func newLogStats(partition, store string) *logStats {
 	}
 }
 
-// Measure sets the gauges of the log and its disk from memory. full is whether the disk is too full for new data.
-func (l *Log) Measure(full bool) {
+// Measure sets the gauges of the log and its disk from memory.
+func (l *Log) Measure(c api.Condition) {
 	l.stats.failover.set(new(l.Status()))
 	total, free := l.Size()
 	l.stats.size.Set(float64(total))
 	l.stats.free.Set(float64(free))
-	l.stats.full.SetBool(full)
+	l.stats.full.SetBool(c.Full)
+	for state, gauge := range l.stats.states {
+		gauge.SetBool(state == c.State)
+	}
 }
 
 // failoverGauges describe a failover log. Durations are in nanoseconds, as in CockroachDB's metrics of the same names.

@@ -25,7 +25,7 @@ type Remover interface {
 
 // Transferrer is a Backend that can hand leadership to another server.
 type Transferrer interface {
-	// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the most up-to-date
+	// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the healthiest
 	// server if id is empty. It returns ErrRefused unless the target is a responsive voter that has all acknowledged
 	// writes.
 	TransferLeader(ctx context.Context, partition, id string) error

@@ -289,7 +289,7 @@ func (l *load) flush(ctx context.Context, last bool) error {
 	return nil
 }
 
-// send applies a command of the load. It waits while the leader defers loads because its log is on the side disk. After an
+// send applies a command of the load. It waits while the leader defers loads because its store is stalled. After an
 // unknown outcome it resends the command, which is idempotent.
 func (l *load) send(ctx context.Context, cmd kv.Command) error {
 	for unknown := 0; ; {

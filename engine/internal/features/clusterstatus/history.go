@@ -21,8 +21,9 @@ type History struct {
 	incidents atomic.Pointer[[]api.Incident]
 
 	// Only Observe uses these.
-	terms map[string]uint64   // of the last known leader, by partition
-	logs  map[string]logState // by store
+	terms      map[string]uint64   // of the last known leader, by partition
+	logs       map[string]logState // by store
+	departures []api.Departure     // of the previous report
 }
 
 type logState struct {
@@ -60,6 +61,13 @@ func (h *History) Observe(r *api.NodeStores, now time.Time) {
 			found = append(found, incident)
 		}
 	}
+	for _, d := range r.Departures {
+		if !slices.Contains(h.departures, d) {
+			found = append(found, api.Incident{At: d.At, Kind: api.IncidentDeparture, Node: d.Node,
+				Detail: fmt.Sprintf("stopped responding after it reported that %s (%s)", d.Condition.Reason, d.Condition.Disk)})
+		}
+	}
+	h.departures = r.Departures
 	if len(found) > 0 {
 		all := slices.Concat(h.Incidents(), found)
 		h.incidents.Store(new(all[max(0, len(all)-maxHistory):]))

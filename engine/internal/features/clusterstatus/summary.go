@@ -42,10 +42,11 @@ type Server struct {
 
 // Disk is the data disk of one store.
 type Disk struct {
-	Path      string       `json:"path"`
-	SizeBytes int64        `json:"size_bytes"`
-	FreeBytes int64        `json:"free_bytes"`
-	Failover  api.LogState `json:"failover"`
+	Path      string        `json:"path"`
+	SizeBytes int64         `json:"size_bytes"`
+	FreeBytes int64         `json:"free_bytes"`
+	Failover  api.LogState  `json:"failover"`
+	Condition api.Condition `json:"condition"`
 }
 
 // An observation is a server's report, or the reason why it is missing.
@@ -74,7 +75,10 @@ func summarize(self *api.NodeStores, all []observation, now time.Time) *Cluster 
 			server.Version, server.StartedAt, server.Data = r.Version, r.StartedAt, r.Data
 			for i := range r.Stores {
 				s := &r.Stores[i]
-				server.Disks = append(server.Disks, Disk{Path: s.Path, SizeBytes: s.SizeBytes, FreeBytes: s.FreeBytes, Failover: s.Failover.Verdict().State})
+				server.Disks = append(server.Disks, Disk{
+					Path: s.Path, SizeBytes: s.SizeBytes, FreeBytes: s.FreeBytes,
+					Failover: s.Failover.Verdict().State, Condition: health.ConditionOf(s),
+				})
 			}
 		}
 		c.Servers, nodes = append(c.Servers, server), append(nodes, node)
@@ -84,19 +88,26 @@ func summarize(self *api.NodeStores, all []observation, now time.Time) *Cluster 
 	return c
 }
 
-// mergeHistory lists an election once, at the time of the server that saw it first.
+// sameDeparture is the time within which two servers have received the last report of a third.
+const sameDeparture = 10 * time.Second
+
+// mergeHistory lists an election or a departure once, at the time of the server that saw it first.
 func mergeHistory(reports []*api.NodeStores) []api.Incident {
 	all := []api.Incident{}
 	for _, r := range reports {
 		all = append(all, r.History...)
 	}
 	slices.SortStableFunc(all, func(a, b api.Incident) int { return a.At.Compare(b.At) })
-	seen := map[api.Incident]bool{}
+	seen := map[api.Incident]time.Time{}
 	all = slices.DeleteFunc(all, func(i api.Incident) bool {
+		at := i.At
 		i.At = time.Time{}
-		repeated := i.Kind == api.IncidentElection && seen[i]
-		seen[i] = true
-		return repeated
+		before, repeated := seen[i]
+		seen[i] = at
+		if i.Kind == api.IncidentDeparture {
+			return repeated && at.Sub(before) < sameDeparture
+		}
+		return repeated && i.Kind == api.IncidentElection
 	})
 	slices.Reverse(all)
 	return all[:min(len(all), maxHistory)]

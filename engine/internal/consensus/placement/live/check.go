@@ -62,7 +62,8 @@ func (p *Placer) check(ctx context.Context, s raft.Server, ifFit bool) (placemen
 
 // testDisk writes to this server's log, and updates its report.
 func (p *Placer) testDisk(ifFit bool) *placement.DiskTest {
-	test := placement.DiskTest{Skipped: ifFit && p.unfit() != ""}
+	fitness, _ := p.fitness()
+	test := placement.DiskTest{Skipped: ifFit && fitness != placement.Fit}
 	if !test.Skipped {
 		ctx, cancel := context.WithTimeout(p.r.Context(), diskTestTimeout)
 		defer cancel()

@@ -35,8 +35,8 @@ type Options struct {
 	Locality string
 	// DownAfter is how long a follower may be silent before it counts as unresponsive.
 	DownAfter time.Duration
-	// Unfit returns why this node should not become leader, or the empty string. It must not block.
-	Unfit func() string
+	// Fitness returns how well this node could lead, apart from its replica, and the reason unless it is fit. It must not block.
+	Fitness func() (placement.Fitness, string)
 	// OnLatency receives this server's quorum latency every second, or 0 while it is unknown. It must not block.
 	OnLatency func(time.Duration)
 }
@@ -67,6 +67,7 @@ type Placer struct {
 type received struct {
 	report placement.Report
 	at     time.Time
+	lost   bool // a probe has failed since
 }
 
 // New returns the placer of a replica that has not started.
@@ -140,21 +141,24 @@ func (p *Placer) otherVoters() (others []string, votes bool) {
 	return others, votes
 }
 
-// unfit returns why this server should not become leader, or the empty string.
-func (p *Placer) unfit() string {
-	if why := p.opts.Unfit(); why != "" {
-		return why
+// fitness returns how well this server could lead, and the reason unless it is fit.
+func (p *Placer) fitness() (placement.Fitness, string) {
+	node, nodeReason := p.opts.Fitness()
+	if _, votes := p.otherVoters(); !votes && node < placement.Leaving {
+		node, nodeReason = placement.Leaving, "it does not vote"
 	}
-	if _, votes := p.otherVoters(); !votes {
-		return "it does not vote"
+	own, reason := p.r.Fitness()
+	if node >= own {
+		return node, nodeReason
 	}
-	return p.r.Unfit()
+	return own, reason
 }
 
 // refresh updates this server's report.
 func (p *Placer) refresh() {
 	others, _ := p.otherVoters()
-	unfit := p.unfit()
+	fitness, unfit := p.fitness()
+	store := p.r.Condition()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -163,7 +167,7 @@ func (p *Placer) refresh() {
 	}
 	p.mu.own = placement.Report{
 		Measurement: p.mu.meter.Measure(now, others), Policy: p.mu.policy, Locality: p.opts.Locality,
-		Uptime: now.Sub(p.started), Unfit: unfit, FitFor: now.Sub(p.mu.unfitAt),
+		Uptime: now.Sub(p.started), Unfit: unfit, FitFor: now.Sub(p.mu.unfitAt), Fitness: fitness, Store: store,
 	}
 	p.metrics.measure(&p.mu.own)
 	p.opts.OnLatency(p.mu.own.Latency)
@@ -242,8 +246,8 @@ func (p *Placer) setDecision(leadsSince time.Time, why string) {
 	p.mu.leadsSince, p.mu.decision = leadsSince, why
 }
 
-// TransferLeader transfers leadership at an operator's request, to the server with an ID or, if that is empty, to the most
-// up-to-date voter. The new leader then stays regardless of the policy, for a limited time.
+// TransferLeader transfers leadership at an operator's request, to the server with an ID or, if that is empty, to the fittest
+// voter. The new leader then stays regardless of the policy, for a limited time.
 func (p *Placer) TransferLeader(ctx context.Context, id string) error {
 	return p.transfer(ctx, p.r.View().Term, placement.Decision{To: id, Reason: placement.Manual, Why: "an operator requested it"})
 }

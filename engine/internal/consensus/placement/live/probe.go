@@ -56,6 +56,7 @@ func (p *Placer) startProbe(ctx context.Context, to peernet.Peer) (stop context.
 		defer p.forget(to, checks)
 		for pause := interval; ; {
 			err := p.probe(ctx, to, checks)
+			p.markLost(raft.ServerID(to.ID))
 			if !errors.Is(err, peernet.ErrRejected) {
 				pause = interval
 			}
@@ -70,6 +71,16 @@ func (p *Placer) startProbe(ctx context.Context, to peernet.Peer) (stop context.
 		}
 	})
 	return stop
+}
+
+// markLost records that a server has stopped responding. Its last report is kept, because it may explain why.
+func (p *Placer) markLost(id raft.ServerID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if last, ok := p.mu.reports[id]; ok {
+		last.lost = true
+		p.mu.reports[id] = last
+	}
 }
 
 func (p *Placer) forget(to peernet.Peer, checks chan *check) {
@@ -98,7 +109,7 @@ func (p *Placer) probe(ctx context.Context, to peernet.Peer, checks <-chan *chec
 		p.adopt(got.History)
 		p.mu.Lock()
 		p.mu.meter.Add(time.Now(), to.ID, took.network)
-		p.mu.reports[raft.ServerID(to.ID)] = received{got.Report, time.Now()}
+		p.mu.reports[raft.ServerID(to.ID)] = received{report: got.Report, at: time.Now()}
 		p.mu.Unlock()
 		if repeats = took.repeats(repeats); repeats > 0 {
 			continue

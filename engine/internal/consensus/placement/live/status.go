@@ -11,8 +11,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // voters returns all voters, and the view that they are from.
@@ -67,6 +69,19 @@ func (p *Placer) Problem() *api.Problem {
 		What: "no voter is in the preferred locality", Why: fmt.Sprintf("leader_placement.preferred_locality is %q", policy.PreferredLocality),
 		Next: "Correct it, or set the locality of the servers. An engine adopts a new locality when it restarts",
 	}
+}
+
+// Departures returns the other servers whose last report was of a faulty store, and that have stopped responding.
+func (p *Placer) Departures() (all []api.Departure) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id, last := range p.mu.reports {
+		if last.lost && health.Faulty(last.report.Store) {
+			all = append(all, api.Departure{Node: peernet.NodeOf(string(id)), Partition: p.r.Name(), At: last.at, Condition: last.report.Store})
+		}
+	}
+	slices.SortFunc(all, func(a, b api.Departure) int { return cmp.Compare(a.Node, b.Node) })
+	return all
 }
 
 type metrics struct {

@@ -1,0 +1,125 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// SlowCall is the duration of a disk operation above which its store is slow.
+const SlowCall = 400 * time.Millisecond
+
+// StoreFacts are the measurements of a store. The zero value describes one that works.
+type StoreFacts struct {
+	// Path is the store's directory. SidePath is that of its side disk, if it has one.
+	Path, SidePath string
+	// Wait is how long raft has been waiting for a write that no disk has completed, or for the read of an entry to apply.
+	// WaitLimit is the longest wait that slow disks explain.
+	Wait, WaitLimit time.Duration
+	// Call is how long the data disk's current operation has taken, including retries. WriteError is its latest error.
+	Call       time.Duration
+	WriteError string
+	// OnSide means that the log has failed over. KeepsUp means that the data disk has nearly all entries nevertheless.
+	OnSide, KeepsUp bool
+	// Full means that the data disk has no space for new data.
+	Full bool
+	// DamagedFile is the path of a file that cannot be read or decoded.
+	DamagedFile string
+}
+
+// JudgeStore returns the verdict on a store. It is the only definition of a bad disk: leadership, readiness, repairs,
+// restores, applies, the exit rule, the status and the alerts all act on its result.
+func JudgeStore(f StoreFacts) api.Condition {
+	state, reason := f.state()
+	if state == api.StoreWorking {
+		return api.Condition{State: state}
+	}
+	c := api.Condition{State: state, Disk: f.Path, Reason: reason, Blocked: f.blocked(), Full: f.Full}
+	if state == api.StoreStalled {
+		c.WaitNS = max(f.Wait, f.Call).Nanoseconds()
+	}
+	if state == api.StoreDamaged && f.damageIsOnSide() {
+		c.Disk = f.SidePath
+	}
+	return c
+}
+
+func (f StoreFacts) blocked() bool { return f.Wait > f.WaitLimit }
+
+// damageIsOnSide reports whether the damaged file is a journal. The side disk may be a parent directory of the store.
+func (f StoreFacts) damageIsOnSide() bool {
+	return f.SidePath != "" && strings.HasPrefix(f.DamagedFile, strings.TrimSuffix(f.SidePath, "/")+"/side/")
+}
+
+// state returns the most urgent state that applies. A stall comes first, because nothing else can be fixed while it lasts.
+func (f StoreFacts) state() (state api.StoreState, reason string) {
+	const full = "its data disk is nearly full"
+	switch {
+	case f.WriteError != "" && f.Full: // the lack of space explains the error
+		return api.StoreShortOfSpace, full
+	case f.WriteError != "":
+		return api.StoreStalled, "its data disk rejects writes: " + f.WriteError
+	case f.blocked():
+		return api.StoreStalled, "its disks are stalled"
+	case f.Call >= api.Hanging:
+		return api.StoreStalled, "its data disk hangs"
+	case f.Full:
+		return api.StoreShortOfSpace, full
+	case f.OnSide && !f.KeepsUp:
+		return api.StoreStalled, "its data disk has not caught up with the log"
+	case f.DamagedFile != "":
+		return api.StoreDamaged, fmt.Sprintf("its file %s is damaged", f.DamagedFile)
+	case f.OnSide:
+		return api.StoreSlow, "its log is on the side disk"
+	case max(f.Wait, f.Call) > SlowCall:
+		return api.StoreSlow, "its data disk is slow"
+	}
+	return api.StoreWorking, ""
+}
+
+// ConditionOf returns the verdict in a store's report. Engines before 0.4.0 report none, so it is derived from the facts that
+// they do report.
+func ConditionOf(s *api.Store) api.Condition {
+	if s.Condition.State != "" {
+		return s.Condition
+	}
+	log := &s.Failover
+	facts := StoreFacts{
+		Path:       s.Path,
+		Call:       time.Duration(log.HungNS),
+		WriteError: log.PrimaryError,
+		OnSide:     log.Active == api.Secondary,
+		KeepsUp:    log.KeepsUp,
+	}
+	if len(log.Sides) > 0 {
+		facts.SidePath = log.Sides[0].Path
+	}
+	if s.Integrity != nil && len(s.Integrity.Damage) > 0 {
+		facts.DamagedFile = s.Integrity.Damage[0].Path
+	}
+	return JudgeStore(facts)
+}
+
+// Faulty reports whether a store needs attention. A store that is merely slow keeps up, and blocks nothing.
+func Faulty(c api.Condition) bool {
+	state := cmp.Or(c.State, api.StoreWorking)
+	return state != api.StoreWorking && state != api.StoreSlow
+}
+
+// LastingStall reports whether a store's data disk rejects writes, or has been stalled for longer than a busy machine explains.
+func LastingStall(s *api.Store) bool {
+	return s.Failover.PrimaryError != "" || time.Duration(ConditionOf(s).WaitNS) >= stallTime
+}
+
+// CatchingUp reports whether a store is stalled only by its backlog, so that waiting resolves the stall.
+func CatchingUp(s *api.Store) bool {
+	c := ConditionOf(s)
+	responds := s.Failover.PrimaryError == "" && !c.Blocked && time.Duration(c.WaitNS) < api.Hanging
+	return c.State == api.StoreStalled && responds
+}

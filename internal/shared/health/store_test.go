@@ -1,0 +1,59 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package health
+
+import (
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// Each fault has its state, and no combination of faults hides that a store is faulty, blocked or full.
+func TestJudgeStore(t *testing.T) {
+	faults := []struct {
+		state api.StoreState
+		apply func(*StoreFacts)
+	}{
+		{api.StoreWorking, func(f *StoreFacts) { f.Wait = SlowCall }},
+		{api.StoreSlow, func(f *StoreFacts) { f.Call = 2 * SlowCall }},
+		{api.StoreSlow, func(f *StoreFacts) { f.OnSide, f.KeepsUp = true, true }},
+		{api.StoreDamaged, func(f *StoreFacts) { f.DamagedFile = "/data/raft/default/fence" }},
+		{api.StoreShortOfSpace, func(f *StoreFacts) { f.Full = true }},
+		{api.StoreStalled, func(f *StoreFacts) { f.OnSide, f.KeepsUp = true, false }},
+		{api.StoreStalled, func(f *StoreFacts) { f.Call = api.Hanging }},
+		{api.StoreStalled, func(f *StoreFacts) { f.Wait = 2 * f.WaitLimit }},
+		{api.StoreStalled, func(f *StoreFacts) { f.WriteError = "read-only file system" }},
+	}
+	for set := 1; set < 1<<len(faults); set++ {
+		facts := StoreFacts{Path: "/data", SidePath: "/side", WaitLimit: time.Second}
+		present := map[api.StoreState]bool{}
+		for i, fault := range faults {
+			if set&(1<<i) != 0 {
+				fault.apply(&facts)
+				present[fault.state] = true
+			}
+		}
+		got := JudgeStore(facts)
+		faulty := present[api.StoreDamaged] || present[api.StoreShortOfSpace] || present[api.StoreStalled]
+		switch {
+		case !present[got.State], Faulty(got) != faulty:
+			t.Errorf("%+v has the state %q", facts, got.State)
+		case got.Full != facts.Full, got.Blocked != (facts.Wait > time.Second):
+			t.Errorf("%+v hides a fault of %+v", got, facts)
+		case (faulty || present[api.StoreSlow]) != (got.Disk == "/data" && got.Reason != ""):
+			t.Errorf("%+v does not explain %+v", got, facts)
+		}
+	}
+}
+
+func TestConditionOfOlderEngine(t *testing.T) {
+	s := &api.Store{Path: "/mnt/data", Failover: api.Failover{Sides: []api.Side{{Path: "/mnt"}}}}
+	for file, disk := range map[string]string{"/mnt/side/1/default/0.jnl": "/mnt", "/mnt/data/raft/default/fence": "/mnt/data"} {
+		s.Integrity = &api.Integrity{Damage: []api.Damage{{Path: file}}}
+		if got := ConditionOf(s); got.State != api.StoreDamaged || got.Disk != disk {
+			t.Errorf("%s is damaged: got %+v, want the disk %s", file, got, disk)
+		}
+	}
+}

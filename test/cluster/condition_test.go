@@ -1,0 +1,172 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+// newFillable is like newLAN with side disks. fill leaves too little free space on the disks of a server.
+func newFillable(t *testing.T, servers int) (c *Cluster, fill func(name string)) {
+	t.Helper()
+	free := map[string]*atomic.Int64{}
+	c = New(t, Options{Servers: servers, Side: true, Configure: func(cfg *node.Config) {
+		free[cfg.Node] = new(atomic.Int64)
+		free[cfg.Node].Store(1 << 30)
+		cfg.Disks = smallDisks{cfg.Disks, free[cfg.Node]}
+		cfg.Timing = node.Timing{}
+	}})
+	c.Put("a", "k", "v")
+	time.Sleep(3 * time.Second) // in virtual time, for the probes
+	return c, func(name string) {
+		free[name].Store(1 << 20)
+		c.awaitStoreState(name, api.StoreShortOfSpace)
+	}
+}
+
+func (c *Cluster) awaitStoreState(name string, want api.StoreState) {
+	c.tb.Helper()
+	Eventually(c.tb, fmt.Sprintf("the store of %s to be %s", name, want), func() error {
+		if got := c.Node(name).Stores().Stores[0].Condition; got.State != want {
+			return fmt.Errorf("%+v", got)
+		}
+		return nil
+	})
+}
+
+// The cluster is idle, so no acknowledgement shows the fault of the follower. Its disks are faster than those of the others.
+func TestTransfersAvoidABadFollower(t *testing.T) {
+	t.Parallel()
+	type action = func(c *Cluster, fill func(string), name string)
+	fills := func(_ *Cluster, fill func(string), name string) { fill(name) }
+	reasons := map[string]action{
+		"stops":    func(c *Cluster, _ func(string), name string) { c.Stop(name) },
+		"fills up": fills,
+		"is asked": func(c *Cluster, _ func(string), name string) {
+			if err := c.Node(name).TransferLeader(c.tb.Context(), "default", ""); err != nil {
+				c.tb.Error(err)
+			}
+		},
+	}
+	faults := map[string]action{
+		"dead":           func(c *Cluster, _ func(string), name string) { c.Kill(name) },
+		"short of space": fills,
+		"hung":           func(c *Cluster, _ func(string), name string) { c.Data(name).Freeze() },
+		"blocked": func(c *Cluster, _ func(string), name string) {
+			c.Data(name).Freeze()
+			c.Side(name).Freeze()
+		},
+	}
+	for reason, move := range reasons {
+		for fault, begin := range faults {
+			t.Run(reason+"/"+fault, func(t *testing.T) {
+				t.Parallel()
+				virtual.Test(t, func(t *testing.T) {
+					c, fill := newFillable(t, 5)
+					leader := c.Leader("default")
+					bad, healthy := c.others(leader)[0], c.others(leader)[1:]
+					for _, name := range healthy {
+						c.Data(name).Slow(10 * time.Millisecond)
+					}
+					term := c.term()
+					begin(c, fill, bad)
+					move(c, fill, leader)
+					start := time.Now()
+					c.Put(healthy[0], "new", "v")
+					took := time.Since(start)
+					next := c.partition(healthy[0])
+					if next.Leader == bad || next.Leader == leader || next.Term != term+1 || took > 200*time.Millisecond {
+						t.Errorf("%s is bad, and %s leads after %d terms; a write took %v", bad, next.Leader, next.Term-term, took)
+					}
+				})
+			})
+		}
+	}
+}
+
+// The test fails if a leader refuses new data before it has looked for a successor.
+func TestFullLeadersCostNoWrite(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, fill := newFillable(t, 3)
+		for i := range 2 {
+			leader := c.Leader("default")
+			fill(leader)
+			c.Put(leader, fmt.Sprint("new", i), "v")
+		}
+		c.keepsLeader(func() {
+			fill(c.Leader("default"))
+			if _, err := c.Node("a").Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "last"}); err == nil {
+				t.Error("new data was accepted, although all disks are full")
+			}
+			time.Sleep(20 * time.Second)
+		})
+	})
+}
+
+// The pauses are too frequent for a failback.
+func TestPausingDisksBlockNothing(t *testing.T) {
+	t.Parallel()
+	for _, pause := range []time.Duration{500 * time.Millisecond, 1500 * time.Millisecond} {
+		t.Run(pause.String(), func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := newLAN(t, Options{Side: true})
+				leader := c.Leader("default")
+				c.putState(leader, "saved")
+				archive := mustSave(t, c, leader)
+				c.putState(leader, "newer")
+				c.set(kv.SettingScrubInterval, "1s")
+				for range 4 { // each relapse doubles the time until the failback
+					c.awaitFailback()
+					for _, name := range c.Names() {
+						c.Data(name).Freeze()
+					}
+					c.writeFor(leader, pause)
+					c.Thaw()
+				}
+				resumed := time.Now()
+				c.restore(leader, archive)
+				c.awaitState("saved")
+				Eventually(t, "a scrub", func() error {
+					if s := c.integrity(leader); !s.LastScrub.After(resumed) {
+						return fmt.Errorf("%+v", s)
+					}
+					return nil
+				})
+				if got := c.Node(leader).Stores().Stores[0].Condition; got.State != api.StoreSlow {
+					t.Errorf("the restore or the scrub waited for the failback: %+v", got)
+				}
+			})
+		})
+	}
+}
+
+func TestPeersRememberWhyAServerLeft(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Side: true, Configure: gossiping})
+		c.set(kv.SettingMaxSyncDuration, "4s")
+		client := c.clientOn(c.net.base, "web", "c")
+		c.Data("a").Freeze()
+		c.writeFor("c", 8*time.Second)
+		if c.exited("a") == nil {
+			t.Fatal("the stalled server has not exited")
+		}
+		c.awaitResponse(client, "/_status/cluster", `"kind":"lost_with_faulty_disk","severity":"critical","node":"a"`)
+		c.Thaw()
+		_ = c.Node("a").Shutdown(t.Context()) // it may repeat the error of its exit
+		c.Start("a")
+		c.awaitResponse(client, "/_status/cluster", `"status":"healthy"`)
+		c.awaitResponse(client, "/_status/cluster", "stopped responding after it reported that its data disk hangs")
+	})
+}
