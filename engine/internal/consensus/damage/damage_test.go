@@ -93,7 +93,7 @@ func TestCorruptReplacements(t *testing.T) {
 func TestKeep(t *testing.T) {
 	store := t.TempDir()
 	e := EvidenceOf(store, "default", time.Now())
-	full := func(bytes int64) error { return Space{Total: 1 << 30}.Fits(bytes, store) }
+	const full = 0
 	segment, database := filepath.Join(store, "1.wal"), filepath.Join(store, "raft.db")
 	if err := errors.Join(os.WriteFile(segment, []byte("bad"), 0o600), os.WriteFile(database, []byte("bad"), 0o600)); err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestKeep(t *testing.T) {
 	if err := e.Keep(database, full); !errors.Is(err, ErrNoSpace) {
 		t.Errorf("a copy to a full disk returned %v", err)
 	}
-	err := errors.Join(e.Keep(segment, full), e.Keep(segment, full), e.Keep(database, func(int64) error { return nil }), e.Keep(database+".missing", full))
+	err := errors.Join(e.Keep(segment, full), e.Keep(segment, full), e.Keep(database, 1<<20), e.Keep(database+".missing", full))
 	if err := errors.Join(err, os.Remove(segment), os.WriteFile(database, []byte("new"), 0o600)); err != nil {
 		t.Fatal(err)
 	}

@@ -18,14 +18,11 @@ import (
 // EvidenceDir is the directory of a store that keeps corrupt files.
 const EvidenceDir = "corrupt"
 
-// reserve is the free space that evidence must leave for the log's next segment.
-const reserve = 64 << 20
+// ErrNoSpace means that a repair, or a copy of a corrupt file, does not fit on the disk.
+var ErrNoSpace = errors.New("the disk has too little free space")
 
-// ErrNoSpace means that the disk cannot hold both the corrupt files and their replacement.
-var ErrNoSpace = errors.New("the disk has too little free space to keep the corrupt data")
-
-// MaxEvidence is the number of directories of evidence at which repairs stop. Without a limit, a disk that corrupts
-// whatever is written to it would fill up with evidence.
+// MaxEvidence is the number of directories of evidence at which repairs stop, so that they do not hide a disk that
+// corrupts whatever is written to it. A directory stays, and counts, when its files are deleted or could not be kept.
 const MaxEvidence = 16
 
 // ErrRecurring means that a store has MaxEvidence directories of evidence.
@@ -34,25 +31,15 @@ var ErrRecurring = errors.New("the disk keeps corrupting files")
 // CheckRecurring returns ErrRecurring if a store must not keep more evidence.
 func CheckRecurring(store string) error {
 	if n := len(ListEvidence(store)); n >= MaxEvidence {
-		return fmt.Errorf("%w: %s has the files of %d earlier repairs", ErrRecurring, filepath.Join(store, EvidenceDir), n)
+		return fmt.Errorf("%w: %s records %d earlier repairs", ErrRecurring, filepath.Join(store, EvidenceDir), n)
 	}
 	return nil
 }
 
-// Space is the size of a disk in bytes. The zero value means that it is unknown.
-type Space struct{ Total, Free int64 }
-
-// Fits returns ErrNoSpace unless the disk of a store has space for more bytes.
-func (s Space) Fits(bytes int64, store string) error {
-	if need := bytes + min(reserve, s.Total/16); s.Total > 0 && s.Free < need {
-		return fmt.Errorf("%w: %d MB are free, and the repair needs %d. Enlarge the disk, or delete files such as those in %s",
-			ErrNoSpace, s.Free>>20, need>>20, filepath.Join(store, EvidenceDir))
-	}
-	return nil
-}
+const stampLayout = "20060102T150405.000Z"
 
 // Stamp formats the time at which evidence was found, for the names of its directories.
-func Stamp(at time.Time) string { return at.UTC().Format("20060102T150405.000Z") }
+func Stamp(at time.Time) string { return at.UTC().Format(stampLayout) }
 
 // Evidence is the directory for the files of one incident. Its methods create it.
 type Evidence string
@@ -89,22 +76,24 @@ func (e Evidence) Move(path string) error {
 }
 
 // Keep durably preserves a file that stays in use. A log segment is linked, because it is only appended to and then
-// deleted. Other files are copied if fits accepts their size. A file that is missing needs nothing.
-func (e Evidence) Keep(path string, fits func(bytes int64) error) error {
+// deleted. Other files are copied if they have at most room bytes. A missing file leaves only the directory.
+//
+// An error must not stop a repair.
+func (e Evidence) Keep(path string, room int64) error {
+	to, err := e.PathFor(path)
+	if err != nil {
+		return err
+	}
 	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Mode().IsRegular()) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	to, err := e.PathFor(path)
-	if err != nil {
-		return err
-	}
 	if _, err := os.Stat(to); err != nil && (filepath.Ext(path) != ".wal" || os.Link(path, to) != nil) {
-		if err := fits(info.Size()); err != nil {
-			return err
+		if info.Size() > room {
+			return fmt.Errorf("%w for a copy of %s", ErrNoSpace, path)
 		}
 		if err := copyFile(path, to); err != nil {
 			return fmt.Errorf("copying %s to %s: %w", path, to, err)

@@ -6,7 +6,7 @@
 //
 // On disk, in a store:
 //
-//	corrupt/TIME-PARTITION/       corrupt files, or a partition's whole directory; only an operator deletes them
+//	corrupt/TIME-PARTITION/       corrupt files, or a partition's directory; Expire decides when files are deleted
 //	raft/PARTITION/corrupt.json   the partition's directory must be set aside before the server starts again
 package damage
 

@@ -23,7 +23,7 @@ type Finding struct {
 	ReadAt time.Time
 	// Rounds counts the repairs from memory that have left a corrupt file of its kind.
 	Rounds int
-	// Kept means that the corrupt file has been saved as evidence, so a repair cannot destroy it.
+	// Kept means that the attempt to save the corrupt file as evidence is over.
 	Kept bool
 }
 

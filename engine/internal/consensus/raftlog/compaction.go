@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -29,51 +30,15 @@ import (
 const (
 	// checkInterval is how often the size of the log and the free space are checked.
 	checkInterval = 250 * time.Millisecond
-	// fullSnapshotInterval is the minimum time between snapshots on a full disk, where every deletion triggers one.
+	// fullSnapshotInterval is the minimum time between snapshots on a full disk, where every deletion triggers one,
+	// and between snapshots of an unchanged state.
 	fullSnapshotInterval = 10 * time.Second
-	// minLogBytes is how much the log may grow even if the state is smaller. Letting it grow as large as the state costs
-	// one additional write per byte.
-	minLogBytes = 256 << 20
-	// logShare limits the log's growth to 1/logShare of the disk, regardless of the state's size.
-	logShare = 16
-	// segmentBytes is the space that a log allocates for its next segment.
-	segmentBytes = 64 << 20
 )
 
-// usage is the input of the compaction decision, in bytes.
-type usage struct {
-	total, free int64 // of the disk; 0: not known yet
-	state       int64 // the newest snapshot
-	since       int64 // of the log after that snapshot
-	full        bool  // the previous decision
-}
-
-// compaction is the decision.
-type compaction struct {
-	keep     int64 // bytes of the log to retain before a snapshot
-	snapshot bool  // one is due
-	full     bool  // new data is refused
-	need     int64 // bytes that must stay free
-}
-
-// decide limits the log. One more snapshot and one more segment must fit on the disk, or the log could be neither compacted
-// nor written. As free space nears that amount the log is shortened, and below it new data is refused.
-func (r usage) decide() compaction {
-	c := compaction{keep: minLogBytes, need: r.state + r.since + segmentBytes}
-	if r.total > 0 {
-		c.keep = min(max(minLogBytes, r.state), r.total/logShare)
-		if r.full {
-			c.need += c.need / 8 // hysteresis, so that the decision does not flap with every write
-		}
-		switch c.full = r.free < c.need; {
-		case c.full:
-			c.keep = 0
-		case r.free < 2*c.need:
-			c.keep /= 8
-		}
-	}
-	c.snapshot = r.since > c.keep
-	return c
+// A Disk is the data disk of a log.
+type Disk interface {
+	// Plan adds the disk's state to what the compactor knows, and returns the resulting budget. It may block.
+	Plan(*space.Usage) space.Budget
 }
 
 // logSizes tracks the size of the log by index.
@@ -140,7 +105,8 @@ func (a *logSizes) trailing(last uint64, keep int64) uint64 {
 // A Compactor limits the size of a partition's log.
 type Compactor struct {
 	dir    string
-	size   func() (total, free int64) // of the disk; 0 if unknown
+	disk   Disk
+	data   func() int64
 	logger hclog.Logger
 	log    logSizes
 	full   atomic.Pointer[api.Problem] // why new data is refused, or nil
@@ -149,9 +115,9 @@ type Compactor struct {
 	next   time.Time                   // the earliest next snapshot on a full disk
 }
 
-// NewCompactor returns the compactor of the log in dir. size returns the disk's capacity and free space, or zeros.
-func NewCompactor(dir string, size func() (total, free int64), logger hclog.Logger) *Compactor {
-	return &Compactor{dir: dir, size: size, logger: logger}
+// NewCompactor returns the compactor of the log in dir. data returns the size of the state in memory.
+func NewCompactor(dir string, disk Disk, data func() int64, logger hclog.Logger) *Compactor {
+	return &Compactor{dir: dir, disk: disk, data: data, logger: logger}
 }
 
 // Applied counts an entry that the state machine applies.
@@ -216,31 +182,33 @@ func (c *Compactor) retain(entries uint64) func(*raft.ReloadableConfig) {
 // check adjusts the length of the log, and reports whether the caller must take a snapshot.
 func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now time.Time) bool {
 	was := c.full.Load()
-	total, free := c.size()
+	u := space.Usage{Data: c.data(), WasFull: was != nil}
 	c.log.Lock()
-	r := usage{total: total, free: free, state: c.log.state, since: c.log.total - c.log.snapshot, full: was != nil}
+	u.Snapshot = c.log.state
+	u.Since = c.log.total - c.log.snapshot
 	c.log.Unlock()
-	d := r.decide()
+	budget := c.disk.Plan(&u)
 	switch {
-	case d.full && was == nil:
+	case budget.Full && was == nil:
 		full := &api.Problem{
 			What: "the disk of " + c.dir + " is nearly full and takes no new data",
-			Why:  fmt.Sprintf("%d MB are free, and the log and its next snapshot need %d", r.free>>20, d.need>>20),
+			Why:  fmt.Sprintf("%d MB are free, and the log and its next snapshot need %d", u.Free>>20, budget.Need>>20),
 			Next: "Delete keys or other files, or enlarge the disk", Failing: true,
 		}
 		c.full.Store(full)
 		c.logger.Error(full.What, "why", full.Why, "next", full.Next)
-	case !d.full && was != nil:
+	case !budget.Full && was != nil:
 		c.full.Store(nil)
-		c.logger.Info("the disk has free space again: accepting new data", "free_mb", r.free>>20)
+		c.logger.Info("the disk has free space again: accepting new data", "free_mb", u.Free>>20)
 	}
 	rc := rf.ReloadableConfig()
-	if keep := min(maxTrailing, c.log.trailing(rf.LastIndex(), d.keep)); keep != rc.TrailingLogs {
+	if keep := min(maxTrailing, c.log.trailing(rf.LastIndex(), budget.Keep)); keep != rc.TrailingLogs {
 		if err := reload(c.retain(keep)); err != nil {
 			c.logger.Error("could not set the number of trailing log entries", "entries", keep, "error", err)
 		}
 	}
-	if !d.snapshot || d.full && now.Before(c.next) || !c.busy.CompareAndSwap(false, true) {
+	tooSoon := (budget.Full || u.Since == 0) && now.Before(c.next)
+	if !budget.SnapshotDue || tooSoon || !c.busy.CompareAndSwap(false, true) {
 		return false
 	}
 	c.next = now.Add(fullSnapshotInterval)

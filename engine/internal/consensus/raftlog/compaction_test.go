@@ -5,33 +5,6 @@ package raftlog
 
 import "testing"
 
-func TestLimitOfTheLog(t *testing.T) {
-	const mb, gb, tb = 1 << 20, 1 << 30, 1 << 40
-	for name, c := range map[string]struct {
-		room           usage
-		keep           int64
-		snapshot, full bool
-	}{
-		"a disk of 1 GB":                  {usage{total: gb, free: 900 * mb, since: 64 * mb}, 64 * mb, false, false},
-		"it has grown by its limit":       {usage{total: gb, free: 900 * mb, since: 65 * mb}, 64 * mb, true, false},
-		"1 TB and a small state":          {usage{total: tb, free: tb / 2, state: 5 * mb, since: 200 * mb}, 256 * mb, false, false},
-		"1 TB and a large one":            {usage{total: tb, free: tb / 2, state: 8 * gb, since: 7 * gb}, 8 * gb, false, false},
-		"the size is not known":           {usage{since: 257 * mb}, 256 * mb, true, false},
-		"little space for a snapshot":     {usage{total: gb, free: 300 * mb, state: 90 * mb, since: 9 * mb}, 8 * mb, true, false},
-		"no space for a snapshot":         {usage{total: gb, free: 160 * mb, state: 100 * mb, since: 1}, 0, true, true},
-		"nothing that could be compacted": {usage{total: gb, free: 10 * mb, state: 100 * mb}, 0, false, true},
-		"a little more is not enough":     {usage{total: gb, free: 170 * mb, state: 100 * mb, full: true}, 0, false, true},
-		"enough space again":              {usage{total: gb, free: 190 * mb, state: 100 * mb, full: true}, 8 * mb, false, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			d := c.room.decide()
-			if d.keep != c.keep || d.snapshot != c.snapshot || d.full != c.full {
-				t.Errorf("%+v: %+v, want keep %d, snapshot %v, full %v", c.room, d, c.keep, c.snapshot, c.full)
-			}
-		})
-	}
-}
-
 func TestTrailingEntries(t *testing.T) {
 	const mb = 1 << 20
 	var log logSizes

@@ -13,6 +13,7 @@ import (
 	"hash/crc64"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -207,3 +208,15 @@ func verifyState(open openFunc, dir string, meta *snapshotMeta, pace func(bytes 
 }
 
 func unpaced(int) error { return nil }
+
+// LargestSnapshot returns the size of the largest snapshot of the partition in dir, or 0 if none can be found.
+func LargestSnapshot(dir string) (bytes int64) {
+	snapshots, _ := os.ReadDir(filepath.Join(dir, SnapshotDir)) // OpenSnapshots reports an error
+	for _, s := range snapshots {
+		info, err := os.Stat(filepath.Join(dir, SnapshotDir, s.Name(), stateFile))
+		if err == nil {
+			bytes = max(bytes, info.Size())
+		}
+	}
+	return bytes
+}

@@ -164,14 +164,23 @@ func (s *Snapshots) deleteOld() {
 			continue
 		}
 		s.forget(one.id)
-		doomed := s.path(one.id + incompleteSuffix) // so that a crash leaves no snapshot with missing files
-		if err := os.Rename(s.path(one.id), doomed); err != nil {
+		if err := s.remove(one.id); err != nil {
 			s.add(&one)
 			s.log.Warn("could not delete an old snapshot", "snapshot", one.id, "error", err)
-		} else if err := os.RemoveAll(doomed); err != nil {
-			s.log.Warn("could not delete an old snapshot: the next start retries", "snapshot", one.id, "error", err)
 		}
 	}
+}
+
+// remove deletes a snapshot's directory. After an error, it is unchanged.
+func (s *Snapshots) remove(id string) error {
+	doomed := s.path(id + incompleteSuffix) // so that a crash leaves no snapshot with missing files
+	if err := os.Rename(s.path(id), doomed); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(doomed); err != nil {
+		s.log.Warn("could not delete an old snapshot: the next start retries", "snapshot", id, "error", err)
+	}
+	return nil
 }
 
 // Select verifies the snapshot that raft will start from. A corrupt one is bypassed if an older one and the log contain
@@ -348,7 +357,8 @@ func (s *Snapshots) Scrub(pace func(bytes int) error) (found error) {
 	return found
 }
 
-// Retire calls move with the directory of each corrupt snapshot that an intact one has superseded. move must rename it.
+// Retire calls move with the directory of each corrupt snapshot that an intact one has superseded. move should rename it.
+// If it cannot, the snapshot is deleted.
 func (s *Snapshots) Retire(move func(dir string) error) error {
 	all := s.list()
 	for _, one := range all {
@@ -356,7 +366,12 @@ func (s *Snapshots) Retire(move func(dir string) error) error {
 		if one.corrupt == nil || !superseded {
 			continue
 		}
-		if err := move(s.path(one.id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := move(s.path(one.id))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.log.Warn("could not keep a corrupt snapshot as evidence: deleting it", "snapshot", one.id, "error", err)
+			err = s.remove(one.id)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		s.forget(one.id)

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -46,7 +45,8 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	} else if !errors.Is(err, vfs.ErrCorrupt) { // without the record, a leader of another lineage could permit the rejoin
 		return err
 	}
-	err := cmp.Or(damage.CheckRecurring(l.StorePath), fitsCopy(l.Dir, l.StorePath, l.QuerySize))
+	room := newRejoinSpace(l.StorePath, l.Dir, server.Lineage, l.QuerySize)
+	err := cmp.Or(damage.CheckRecurring(l.StorePath), room.check())
 	if err == nil {
 		err = server.Ask(ctx, cause)
 	}
@@ -56,37 +56,26 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	if err != nil {
 		return fmt.Errorf("%w. %s", err, nextStep(err, l.StorePath))
 	}
+	room.free(o.Logger) // older evidence goes first, and the next steps need a few blocks
 	now := time.Now()
 	to, err := damage.EvidenceOf(l.StorePath, l.Partition, now).PathFor(l.Dir)
 	if err == nil {
 		err = damage.Condemn(l.Dir, damage.Finding{Err: cause, FoundAt: now})
 	}
 	if err == nil {
-		err = l.SetAside(to, ".corrupt-"+damage.Stamp(now))
+		err = l.SetAside(to, damage.JournalSuffix(now))
 	}
 	if err != nil {
 		_ = os.Remove(filepath.Dir(to)) // only if it is empty: each attempt would leave one
 		return fmt.Errorf("setting the data aside: %w. Check the disk; the next start continues the repair", err)
 	}
+	room.free(o.Logger)
 	stats := newStats(l.Partition)
 	stats.found.Add(1) // a start that fails has no registry of findings
 	stats.repairs.Add(1)
 	o.Logger.Warn("set the partition's data aside because of a corrupt file: this server rejoins the cluster under a new ID",
 		"partition", l.Partition, "file", cause.Path, "error", cause.Err, "kept_in", to)
 	return nil
-}
-
-// fitsCopy returns an error unless the disk has space for the leader's snapshot and the one that follows it.
-func fitsCopy(dir, store string, size func() (total, free int64)) error {
-	var largest int64
-	snapshots, _ := os.ReadDir(filepath.Join(dir, raftlog.SnapshotDir)) // without them, only the log needs space
-	for _, s := range snapshots {
-		if info, err := os.Stat(filepath.Join(dir, raftlog.SnapshotDir, s.Name(), "state.bin")); err == nil {
-			largest = max(largest, info.Size())
-		}
-	}
-	total, free := size()
-	return damage.Space{Total: total, Free: free}.Fits(2*largest, store)
 }
 
 func autoRepair(settings map[string]string) bool { return settings[kv.SettingAutoRepair] != "false" }

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
@@ -66,6 +67,7 @@ func New(r *replica.Replica, o Options) *Repairer {
 	p := &Repairer{r: r, opts: o, log: r.Logger(), stats: newStats(r.Name())}
 	p.listEvidence()
 	r.Use(feature.Hooks{Run: p.run})
+	r.Use(feature.Hooks{Run: p.expireEvidence})
 	return p
 }
 
@@ -137,33 +139,6 @@ func (p *Repairer) step(ctx context.Context) bool {
 	case damage.None:
 	}
 	return false
-}
-
-func (p *Repairer) evidence(f damage.Finding) damage.Evidence {
-	return damage.EvidenceOf(p.r.Log().StorePath, p.r.Name(), f.FoundAt)
-}
-
-// keepEvidence protects corrupt files from a repair, and from regular compactions.
-func (p *Repairer) keepEvidence(findings []damage.Finding) error {
-	log := p.r.Log()
-	fits := func(bytes int64) error {
-		total, free := log.QuerySize()
-		return damage.Space{Total: total, Free: free}.Fits(bytes, log.StorePath)
-	}
-	for _, f := range findings {
-		if f.Kept || damage.KindOf(f.Err.Path, log.Dir) == damage.Snapshot { // a snapshot stays until it is retired
-			continue
-		}
-		if err := p.evidence(f).Keep(f.Err.Path, fits); err != nil {
-			return err
-		}
-		p.opts.Findings.Update(f.Err.Path, func(f *damage.Finding) { f.Kept = true })
-	}
-	return p.retireSnapshots()
-}
-
-func (p *Repairer) retireSnapshots() error {
-	return p.opts.Snapshots.Retire(damage.EvidenceOf(p.r.Log().StorePath, p.r.Name(), time.Now()).Move)
 }
 
 // fromMemory replaces the files of some kinds, and verifies the result.
@@ -250,7 +225,8 @@ func currentIdentity(id store.Identity, partition, server string, level uint64, 
 func (p *Repairer) rejoin(ctx context.Context, cause damage.Finding) error {
 	log := p.r.Log()
 	// SetAside makes the same checks after the restart, but a refusal at that point would leave the server down.
-	if err := cmp.Or(damage.CheckRecurring(log.StorePath), fitsCopy(log.Dir, log.StorePath, log.QuerySize)); err != nil {
+	room := newRejoinSpace(log.StorePath, log.Dir, &lineage.Record{ID: p.opts.Members.Lineage()}, log.QuerySize)
+	if err := cmp.Or(damage.CheckRecurring(log.StorePath), room.check()); err != nil {
 		return err
 	}
 	if err := p.opts.Members.AskToRejoin(ctx, cause.Err); err != nil {

@@ -128,7 +128,8 @@ func (p *Repairer) Problems() (found []api.Problem) {
 	if len(s.Evidence) > 0 && len(s.Damage) == 0 {
 		found = append(found, api.Problem{
 			Kind: string(health.CorruptionKept), What: fmt.Sprintf("this server has repaired corrupt files of partition %s", p.r.Name()),
-			Why: "they are kept in " + filepath.Dir(s.Evidence[0]), Next: "Check the disk for errors, and then delete that directory",
+			Why:  "they are kept in " + filepath.Dir(s.Evidence[0]) + " while the disk has space",
+			Next: "Check the disk for errors, and then delete that directory",
 		})
 	}
 	return found

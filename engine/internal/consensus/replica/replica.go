@@ -143,7 +143,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 		stopped: make(chan struct{}), starting: make(chan struct{}, 1), raftStopping: make(chan struct{}), raftStopped: make(chan struct{}),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log.QuerySize, r.log)
+	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log, func() int64 { return r.machine.Bytes() + r.machine.LoadBytes() }, r.log)
 	r.hooks.apply = r.machine.Apply
 	o.Quota.Add(r.machine)
 	r.fresh.init(r.leaderLossTimeout())

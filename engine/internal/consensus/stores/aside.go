@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -42,17 +43,10 @@ func (set *Set) ClosedLog(i int) ClosedLog {
 	return l
 }
 
-// QuerySize is like Log.QuerySize.
-func (l ClosedLog) QuerySize() (total, free int64) {
-	size := statfs
-	if s, ok := l.disks.(sizer); ok {
-		size = s.Size
-	}
-	total, free, err := size(l.Dir)
-	if err != nil {
-		return 0, 0
-	}
-	return total, free
+// QuerySize queries the size of the data disk. It may block, and returns the zero value on an error.
+func (l ClosedLog) QuerySize() space.Size {
+	size, _ := querySize(l.disks, l.StorePath) // an unknown size limits nothing
+	return size
 }
 
 // SetAside durably moves the log out of the way, after which the store treats it as lost. It first appends journalSuffix

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // sizeInterval is the maximum age of the free space in a store's status, as long as its disk responds.
@@ -19,21 +19,22 @@ const sizeInterval = 10 * time.Second
 // diskWatch polls the sizes of stores and side disks, and the devices of side disks, so that status requests never wait for
 // a disk. Each disk has its own goroutine, which exits on close or, if the disk hangs, with the process.
 type diskWatch struct {
-	log  hclog.Logger
-	stop chan struct{} // closed by close
+	disks Disks
+	log   hclog.Logger
+	stop  chan struct{} // closed by close
 }
 
 type watchedDisk struct {
 	path   string
-	size   *atomic.Pointer[diskSize]
+	size   *atomic.Pointer[space.Size]
 	mount  *atomic.Pointer[mountinfo.Mount] // nil for a store, whose open files pin its mount
-	polled func(diskSize)                   // may be nil
+	polled func(space.Size)                 // may be nil
 	failed bool                             // the last poll failed, and that was logged
 }
 
 // watchDisks polls the stores synchronously, because their disks have just responded, and then all disks in the background.
 func (set *Set) watchDisks() *diskWatch {
-	w := &diskWatch{log: set.log, stop: make(chan struct{})}
+	w := &diskWatch{disks: set.cfg.Disks, log: set.log, stop: make(chan struct{})}
 	for _, s := range set.stores {
 		d := &watchedDisk{path: s.cfg.Path, size: &s.size}
 		w.poll(d)
@@ -42,24 +43,11 @@ func (set *Set) watchDisks() *diskWatch {
 	for _, s := range set.sides {
 		d := &watchedDisk{path: s.path, size: &s.size, mount: &s.mount}
 		if set.cfg.Failover.JournalBudget == 0 {
-			d.polled = func(size diskSize) { s.disk.SetHeadroom(headroom(size, set.cfg.Failover.Mode)) }
+			d.polled = func(size space.Size) { s.disk.SetHeadroom(set.sideBudget(size).Headroom) }
 		}
 		go w.run(d)
 	}
 	return w
-}
-
-// minReserve is the minimum number of bytes that the journals leave free on a side disk.
-const minReserve = 256 << 20
-
-// headroom returns how many more bytes journals may allocate on a side disk. A disk that holds another store keeps half of
-// its capacity for that store's log and snapshots.
-func headroom(size diskSize, mode string) int64 {
-	reserve := size.total / 20
-	if mode == options.AmongStores {
-		reserve = size.total / 2
-	}
-	return size.free - max(reserve, minReserve)
 }
 
 func (w *diskWatch) run(d *watchedDisk) {
@@ -76,7 +64,7 @@ func (w *diskWatch) run(d *watchedDisk) {
 }
 
 func (w *diskWatch) poll(d *watchedDisk) {
-	total, free, err := statfs(d.path)
+	size, err := querySize(w.disks, d.path)
 	if err == nil && d.mount != nil {
 		var m mountinfo.Mount
 		if m, err = mountinfo.MountOf(d.path); err == nil {
@@ -89,7 +77,6 @@ func (w *diskWatch) poll(d *watchedDisk) {
 	if d.failed = err != nil; d.failed {
 		return
 	}
-	size := diskSize{total, free}
 	d.size.Store(&size)
 	if d.polled != nil {
 		d.polled(size)

@@ -4,6 +4,7 @@
 package stores
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,7 @@ type Log struct {
 	primary     atomic.Pointer[logstore.Store]   // the one that was opened last
 	unconverted *api.Problem                     // why the log is not in the configured backend
 	stats       *logStats
+	space       logSpace
 	log         hclog.Logger
 }
 
@@ -58,8 +60,10 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	if err := (vfs.OS{}).MkdirAll(l.Dir); err != nil {
 		return nil, err
 	}
+	budget := l.planStart()
+	segmentMB := min(cmp.Or(cfg.LogStore.WAL.SegmentSizeMB, logstore.DefaultWALSegmentSizeMB), int(budget.Segment>>20))
 	opts := logstore.Options{
-		Backend: logstore.Backend(cfg.LogStore.Backend), WALSegmentSizeMB: cfg.LogStore.WAL.SegmentSizeMB, NoFreelistSync: cfg.LogStore.BoltDB.NoFreelistSync,
+		Backend: logstore.Backend(cfg.LogStore.Backend), WALSegmentSizeMB: segmentMB, NoFreelistSync: cfg.LogStore.BoltDB.NoFreelistSync,
 		Logger: l.log, Metrics: raftlog.Metrics("raft.wal."),
 	}
 	warned := cfg.ConvertLog // a conversion logs its own result
@@ -184,20 +188,6 @@ func (l *Log) Facts() health.StoreFacts {
 	return facts
 }
 
-// QuerySize queries the file system for the disk's capacity and free space. It may block, and returns zeros on an
-// error.
-func (l *Log) QuerySize() (total, free int64) {
-	size := statfs
-	if s, ok := l.set.cfg.Disks.(sizer); ok {
-		size = s.Size
-	}
-	total, free, err := size(l.Dir)
-	if err != nil {
-		return 0, 0 // the disk watcher logs it
-	}
-	return total, free
-}
-
 // convert closes the log, which empties its journal on the side disk, and moves it to the configured backend. A log that
 // cannot be converted stays in use, and the node's status reports why: availability matters more than the backend.
 func (set *Set) convert(ctx context.Context, w logstore.Watchdog, l *Log, log *failover.Log, opts logstore.Options) error {
@@ -233,7 +223,7 @@ func (l *Log) keepBackend(from, to logstore.Backend, why error) {
 // Size returns the disk's capacity and free space as they were last polled.
 func (l *Log) Size() (total, free int64) {
 	size := l.store.size.Load()
-	return size.total, size.free
+	return size.Total, size.Free
 }
 
 // Report returns the status of the store, without its partition. It reads memory only.
@@ -272,6 +262,6 @@ func (l *Log) failoverStatus() api.Failover {
 	if l.side == nil || len(f.Sides) == 0 {
 		return f
 	}
-	f.Sides[0].Device, f.Sides[0].FreeBytes = l.side.mount.Load().Device(), l.side.size.Load().free
+	f.Sides[0].Device, f.Sides[0].FreeBytes = l.side.mount.Load().Device(), l.side.size.Load().Free
 	return f
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -18,7 +19,7 @@ import (
 type side struct {
 	path  string
 	disk  *failover.Side
-	size  atomic.Pointer[diskSize]
+	size  atomic.Pointer[space.Size]
 	mount atomic.Pointer[mountinfo.Mount] // as last polled: the disk may be replaced
 }
 
@@ -74,7 +75,7 @@ func (set *Set) OpenSides(ctx context.Context, clock *Deadline) {
 
 func (set *Set) openSide(ctx context.Context, path string) *side {
 	s := &side{path: path}
-	s.size.Store(&diskSize{})
+	s.size.Store(&space.Size{})
 	mount, _ := mountinfo.MountOf(path) // OpenSide reports a missing path
 	s.mount.Store(&mount)
 	ctx, cancel := NewDeadline(sideOpenTimeout).Context(ctx)

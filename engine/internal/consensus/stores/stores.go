@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -111,10 +111,8 @@ type openStore struct {
 	id    store.Identity
 	lock  *store.Lock
 	mount mountinfo.Mount // as it was at the start
-	size  atomic.Pointer[diskSize]
+	size  atomic.Pointer[space.Size]
 }
-
-type diskSize struct{ total, free int64 }
 
 // openStoreDir verifies that the directory belongs to this node, and locks it.
 func openStoreDir(s Store, cfg *Options) (*openStore, error) {
@@ -125,7 +123,7 @@ func openStoreDir(s Store, cfg *Options) (*openStore, error) {
 		return nil, err
 	}
 	st := &openStore{cfg: s, id: id, lock: lock}
-	st.size.Store(&diskSize{})
+	st.size.Store(&space.Size{})
 	if st.mount, err = mountinfo.MountOf(s.Path); err != nil {
 		// This affects only the status.
 		cfg.Logger.Warn("cannot determine the store's device", "store", s.Path, "error", err)
@@ -251,16 +249,4 @@ func (OSDisks) OpenLog(dir string, o logstore.Options) (logstore.Store, string, 
 // ConvertLog implements Converter.
 func (OSDisks) ConvertLog(ctx context.Context, dir string, o logstore.Options) (logstore.Conversion, error) {
 	return logstore.Convert(ctx, dir, o)
-}
-
-// sizer is implemented by Disks that report their own sizes.
-type sizer interface {
-	// Size returns the capacity and free space of dir's disk, in bytes.
-	Size(dir string) (total, free int64, err error)
-}
-
-func statfs(dir string) (total, free int64, err error) {
-	var fs unix.Statfs_t
-	err = unix.Statfs(dir, &fs)
-	return int64(fs.Blocks) * fs.Bsize, int64(fs.Bavail) * fs.Bsize, err
 }

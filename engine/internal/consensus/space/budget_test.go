@@ -1,0 +1,90 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package space
+
+import (
+	"math/rand/v2"
+	"testing"
+)
+
+const mb, gb, tb = 1 << 20, 1 << 30, 1 << 40
+
+func TestLimitOfTheLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		usage          Usage
+		keep           int64
+		snapshot, full bool
+	}{
+		"a disk of 1 GB":                  {Usage{Size: Size{gb, 900 * mb}, Since: 64 * mb}, 64 * mb, false, false},
+		"it has grown by its limit":       {Usage{Size: Size{gb, 900 * mb}, Since: 65 * mb}, 64 * mb, true, false},
+		"1 TB and a small state":          {Usage{Size: Size{tb, tb / 2}, Snapshot: 5 * mb, Since: 200 * mb}, 256 * mb, false, false},
+		"1 TB and a large one":            {Usage{Size: Size{tb, tb / 2}, Snapshot: 8 * gb, Since: 7 * gb}, 8 * gb, false, false},
+		"the size is not known":           {Usage{Since: 257 * mb}, 256 * mb, true, false},
+		"little space for a snapshot":     {Usage{Size: Size{gb, 300 * mb}, Snapshot: 90 * mb, Since: 9 * mb}, 8 * mb, true, false},
+		"no space for a snapshot":         {Usage{Size: Size{gb, 160 * mb}, Snapshot: 100 * mb, Since: 1}, 0, true, true},
+		"nothing that could be compacted": {Usage{Size: Size{gb, 10 * mb}, Snapshot: 100 * mb}, 0, false, true},
+		"a little more is not enough":     {Usage{Size: Size{gb, 170 * mb}, Snapshot: 100 * mb, WasFull: true}, 0, false, true},
+		"enough space again":              {Usage{Size: Size{gb, 190 * mb}, Snapshot: 100 * mb, WasFull: true}, 8 * mb, false, false},
+		"a stall with overwrites":         {Usage{Size: Size{10 * gb, 9 * gb}, Since: 23 * gb, Data: mb}, 256 * mb, true, false},
+		"a stall with new keys":           {Usage{Size: Size{10 * gb, 9 * gb}, Since: 9 * gb, Data: 9 * gb}, 0, true, true},
+		"a backlog after a restart":       {Usage{Size: Size{10 * gb, 9 * gb}, AwaitsSnapshot: true}, 0, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := Plan(c.usage)
+			if b.Keep != c.keep || b.SnapshotDue != c.snapshot || b.Full != c.full {
+				t.Errorf("%+v: %+v, want keep %d, snapshot %v, full %v", c.usage, b, c.keep, c.snapshot, c.full)
+			}
+		})
+	}
+}
+
+func TestSideDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		usage    Usage
+		headroom int64
+		short    bool
+	}{
+		"large":             {Usage{Size: Size{40 * gb, 30 * gb}}, 28 * gb, false},
+		"1 GB":              {Usage{Size: Size{gb, gb}}, 768 * mb, false},
+		"among stores":      {Usage{Size: Size{40 * gb, 30 * gb}, Shared: true}, 10 * gb, false},
+		"next to much data": {Usage{Size: Size{40 * gb, 10 * gb}, Shared: true}, -10 * gb, false},
+		"large and full":    {Usage{Size: Size{40 * gb, 100 * mb}}, 100*mb - 2*gb, true},
+		"small":             {Usage{Size: Size{128 * mb, 40 * mb}}, -216 * mb, false},
+		"small and full":    {Usage{Size: Size{128 * mb, 0}}, -256 * mb, true},
+		"unknown":           {Usage{}, 0, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := Plan(c.usage).Side
+			if b.Headroom != c.headroom || b.Short != c.short {
+				t.Errorf("%+v, want headroom %d, short %v", b, c.headroom, c.short)
+			}
+		})
+	}
+}
+
+// TestPriorities checks the order in the package comment on generated disks.
+func TestPriorities(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	size := func() int64 { return rnd.Int64N(mb << rnd.IntN(16)) }
+	for range 10000 {
+		u := Usage{Snapshot: size(), Since: size(), Data: size(), Evidence: size(), WasFull: rnd.IntN(2) == 0, Shared: rnd.IntN(2) == 0}
+		u.Free = size()
+		u.Total = u.Free + u.Evidence + u.Snapshot + size()
+		clean := u
+		clean.Free += u.Evidence
+		clean.Evidence = 0
+		b, without := Plan(u), Plan(clean)
+		for rule, holds := range map[string]bool{
+			"evidence costs neither data nor log":     b.Full == without.Full && b.Keep == without.Keep,
+			"a full disk keeps no evidence":           !b.Full || -b.Evidence >= u.Evidence,
+			"evidence leaves space for a snapshot":    u.Free-b.Evidence >= b.Need,
+			"a backlog leaves space for a snapshot":   b.Backlog == minBacklog || u.Free-logOverhead*b.Backlog >= b.Need,
+			"a short side disk gives up its evidence": !b.Side.Short || b.Side.Evidence < 0,
+		} {
+			if !holds {
+				t.Fatalf("%s: not for %+v, whose budget is %+v", rule, u, b)
+			}
+		}
+	}
+}
