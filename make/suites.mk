@@ -41,6 +41,10 @@ testsweeps: $(BIN)/testreport ## the long form of the tests of clusters, the sta
 	@$(UNIT) $(SWEEPS) ./engine/internal/consensus/replica | $(REPORT)
 	@$(UNIT) ./test/cluster -run '^TestAllDataDisksStall$$' -stall 1h | $(REPORT)
 
+.PHONY: testbaddisk
+testbaddisk: $(BIN)/testreport ## every disk fault in every place and situation, judged by four rules; CELLS=truncated/journal selects cells
+	@HOLDFAST_SWEEP=all GOGC=400 $(UNIT) -timeout 90m ./test/cluster -run '^TestDiskSweep$$/$(CELLS)' | $(REPORT)
+
 .PHONY: check
 check: ## quick check: the short engine and agent tests that need neither root nor Terraform
 	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...

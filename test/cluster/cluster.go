@@ -77,6 +77,18 @@ func InVirtualTime(t *testing.T, f func(t *testing.T)) {
 // New starts a cluster, and stops it when the test ends.
 func New(tb testing.TB, opts Options) *Cluster {
 	tb.Helper()
+	c := newStopped(tb, opts)
+	for _, name := range c.names {
+		if name != opts.Absent {
+			c.Start(name)
+		}
+	}
+	return c
+}
+
+// newStopped creates the stores and configurations of a cluster.
+func newStopped(tb testing.TB, opts Options) *Cluster {
+	tb.Helper()
 	opts.Servers = max(opts.Servers, 0)
 	if opts.Servers == 0 {
 		opts.Servers = 3
@@ -98,11 +110,6 @@ func New(tb testing.TB, opts Options) *Cluster {
 	tb.Cleanup(c.close)
 	for i, name := range c.names {
 		c.prepare(name, ports[i])
-	}
-	for _, name := range c.names {
-		if name != opts.Absent {
-			c.Start(name)
-		}
 	}
 	return c
 }

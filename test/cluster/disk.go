@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 // Disk is a directory whose writes can be blocked, like those of a process in D state. While it is frozen, in-flight
@@ -23,6 +25,8 @@ import (
 type Disk struct {
 	dir   string
 	stall *vfstest.Stall // shared by all disks of the node
+
+	delayed atomic.Int64 // counts the calls that had to wait
 
 	mu     sync.Mutex
 	change *sync.Cond
@@ -55,6 +59,9 @@ func (c *Cluster) SlowDisks(flush time.Duration) {
 func (d *Disk) queueFlush() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.flushTime > 0 {
+		d.delayed.Add(1)
+	}
 	took := max(time.Until(d.idleAt), 0) + d.flushTime
 	d.idleAt = time.Now().Add(took)
 	return took
@@ -102,6 +109,7 @@ func (d *Disk) pass() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for d.frozen {
+		d.delayed.Add(1)
 		d.held++
 		d.change.Wait()
 		d.held--
@@ -195,6 +203,11 @@ func (l *stallableLog) do(flushes int, f func() error) error {
 	}
 	if err := l.disk.pass(); err != nil {
 		return err
+	}
+	if flushes == commitFlushes { // bbolt writes without package vfs
+		if err := iohook.Before(iohook.Call{Op: iohook.Write, Path: l.disk.dir}); err != nil {
+			return err
+		}
 	}
 	return f()
 }

@@ -1,0 +1,170 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package baddisk lists what can be wrong with a disk, where, and in which situation, and judges a cluster by the four
+// rules for a bad disk in docs/design/guarantees.md.
+//
+// Cells crosses the lists, and Run takes a Cluster through one cell. cluster.TestDiskSweep does that in virtual time, and
+// fault.TestDiskSample with real processes. The random histories of package fault draw from the same lists.
+package baddisk
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Fault is what is wrong with a disk.
+type Fault string
+
+// The faults of a whole disk last until they are ended.
+const (
+	Stall          Fault = "stall"
+	Pauses         Fault = "pauses" // a stall of PauseTime in every PausePeriod
+	Slow           Fault = "slow"   // a flush takes SlowFlush
+	NearlyFull     Fault = "nearly-full"
+	Full           Fault = "full"
+	WriteError     Fault = "write-error"
+	ReadOnly       Fault = "read-only"
+	IgnoredFlushes Fault = "ignored-flushes" // a power cut undoes all writes since the fault began
+)
+
+// The faults of one file last until it is written again.
+const (
+	ReadError  Fault = "read-error"
+	FlippedBit Fault = "flipped-bit"
+	Truncated  Fault = "truncated"
+	Deleted    Fault = "deleted"
+	// ZeroedBlock differs from FlippedBit only at particular offsets, so it is left to the histories, which draw them.
+	ZeroedBlock Fault = "zeroed-block"
+)
+
+// The lists of faults.
+var (
+	DiskFaults = []Fault{Stall, Pauses, Slow, NearlyFull, Full, WriteError, ReadOnly, IgnoredFlushes}
+	FileFaults = []Fault{ReadError, FlippedBit, Truncated, Deleted, ZeroedBlock}
+)
+
+// The extent of the faults.
+const (
+	PauseTime   = 500 * time.Millisecond
+	PausePeriod = 3 * time.Second
+	SlowFlush   = 250 * time.Millisecond
+	// NearlyFullBytes are free on a disk that is NearlyFull.
+	NearlyFullBytes = 50 << 20
+)
+
+// Damages reports whether f is a fault of one file.
+func (f Fault) Damages() bool { return slices.Contains(FileFaults, f) }
+
+// Delays reports whether all calls on the disk still complete, only later.
+func (f Fault) Delays() bool { return f == Pauses || f == Slow }
+
+// Blocks reports whether the disk completes no write.
+func (f Fault) Blocks() bool { return f == Stall || f == WriteError || f == ReadOnly }
+
+// A Disk is one of a server's two disks, as the default partition uses it. Among stores, the second partition uses them
+// the other way around.
+type Disk string
+
+// The disks.
+const (
+	Data Disk = "data"
+	Side Disk = "side"
+)
+
+// Disks lists the disks.
+var Disks = []Disk{Data, Side}
+
+// The log backends.
+const (
+	WAL    = "wal"
+	BoltDB = "boltdb"
+)
+
+// A File is a kind of file.
+type File struct {
+	Name string
+	Disk Disk
+	// Backend is empty if the file exists with both.
+	Backend string
+	// Entries is true for the files that hold log entries.
+	Entries bool
+	// Disposable is true if the server needs nothing in the file.
+	Disposable bool
+
+	glob   string // relative to the store or the side directory
+	marker string // identifies the file and the place to damage; if empty, any place in the newest file will do
+}
+
+// The values that Run writes in order to find their entries in the files.
+const (
+	closedMarker  = "entry-in-a-closed-segment"
+	logMarker     = "entry-in-the-log"
+	otherMarker   = "another-entry"
+	journalMarker = "entry-in-the-journal"
+)
+
+// The files that the scenario or an exception refers to.
+var (
+	closedSegment = File{Name: "closed-segment", Disk: Data, Backend: WAL, Entries: true, glob: "raft/default/wal/*.wal", marker: closedMarker}
+	lastSegment   = File{Name: "last-segment", Disk: Data, Backend: WAL, Entries: true, glob: "raft/default/wal/*.wal", marker: logMarker}
+	database      = File{Name: "database", Disk: Data, Backend: BoltDB, Entries: true, glob: "raft/default/raft.db", marker: logMarker}
+	journal       = File{Name: "journal", Disk: Side, Entries: true, glob: "side/*/default/*.jnl", marker: journalMarker}
+	identity      = File{Name: "identity", Disk: Data, glob: "holdfast-store.json"}
+)
+
+// Files lists the kinds of file that every server has. Run fails if it finds another.
+var Files = []File{
+	closedSegment, lastSegment, database, journal, identity,
+	{Name: "segment-list", Disk: Data, Backend: WAL, glob: "raft/default/wal/wal-meta.db", marker: "BaseIndex"},
+	{Name: "durable-end", Disk: Data, Backend: WAL, Disposable: true, glob: "raft/default/wal/durable-end"},
+	{Name: "spare-segment", Disk: Data, Backend: WAL, Disposable: true, glob: "raft/default/wal/spare*"},
+	{Name: "snapshot", Disk: Data, glob: "raft/default/snapshots/*/state.bin"},
+	{Name: "snapshot-metadata", Disk: Data, glob: "raft/default/snapshots/*/meta.json"},
+	{Name: "snapshot-checksum", Disk: Data, glob: "raft/default/snapshots/*/meta.crc"},
+	{Name: "lineage", Disk: Data, glob: "raft/default/lineage.json"},
+	{Name: "fence", Disk: Data, glob: "raft/default/fence"},
+	{Name: "failover-record", Disk: Data, glob: "raft/default/failover.json"},
+	{Name: "probe", Disk: Side, Disposable: true, glob: "side/.probe"},
+}
+
+// KindOf returns the kind of a file of any partition. It does not tell a closed segment from the last.
+func KindOf(path string) (File, bool) {
+	for _, f := range Files {
+		pattern := f.glob[strings.LastIndexByte(f.glob, '/')+1:]
+		if ok, _ := filepath.Match(pattern, filepath.Base(path)); ok { // the patterns are valid
+			return f, true
+		}
+	}
+	return File{}, false
+}
+
+// A Situation is what else happens to a cluster of three servers. The victim has the fault, the peer has what the situation
+// says, and the witness is healthy.
+type Situation struct {
+	Name string
+	// PeerDown stops the peer before the fault, so that only the two others have the latest writes.
+	PeerDown bool
+	// PeerBehind starts it again once the fault has begun. It then needs a snapshot.
+	PeerBehind bool
+	// PeerDamaged flips a bit in another entry of the peer's log.
+	PeerDamaged bool
+	// Failover stalls the victim's data disk from before the fault until some seconds into it.
+	Failover bool
+	// PowerCut turns all servers off before a damaged file can be noticed. The witness returns last.
+	PowerCut bool
+}
+
+// Situations lists the situations.
+var Situations = []Situation{
+	{Name: "all-up"},
+	{Name: "peer-down", PeerDown: true},
+	{Name: "peer-behind", PeerDown: true, PeerBehind: true},
+	{Name: "peer-damaged", PeerDamaged: true},
+	{Name: "failover", Failover: true},
+	{Name: "power-cut", PeerDown: true, PowerCut: true},
+	{Name: "cut-in-failover", PeerDown: true, Failover: true, PowerCut: true},
+	{Name: "cut-with-damage", PeerDamaged: true, PowerCut: true},
+}
