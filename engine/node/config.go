@@ -147,6 +147,11 @@ type Config struct {
 	// OpenTimeout is how long the disks may take to respond at the start; 40 s by default. Reading snapshots and logs may
 	// take one more second per 10 MiB, and a conversion continues for as long as it makes progress.
 	OpenTimeout time.Duration
+	// RepairWait is how long Start waits for other servers if a file is corrupt and they have no leader; 3 s by default.
+	// Damaged servers repair each other only while both wait, so it must exceed the caller's pause between starts.
+	RepairWait time.Duration
+	// AbortRepair, when closed, cancels that wait and the repair, but no other part of Start. It may be nil.
+	AbortRepair <-chan struct{}
 
 	// Options holds the engine options that have no field above; the others are ignored here. A new option needs no
 	// field in Config. agentapi.OptionDefault returns the default of one that is unset.
@@ -194,6 +199,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.Failover.Mode, FailoverDisabled)
 	setDefault(&c.RetryWindow, 7*time.Second)
 	setDefault(&c.OpenTimeout, 40*time.Second)
+	setDefault(&c.RepairWait, 3*time.Second)
 	c.Limits = c.Limits.WithDefaults()
 	c.Restrictions.ACL.Start()
 	t := &c.Timing

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/repair"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
@@ -72,23 +73,26 @@ type Node struct {
 // If a disk does not respond within Config.OpenTimeout, Start fails with failover.ErrHung. The hung call keeps the store
 // locked, so the caller must exit the process.
 //
-// If a corrupt file prevents the start, it sets the partition's data aside and joins as a new server, provided that the
-// leader permits it. Otherwise it fails with ErrLogDamaged, and possibly ErrRepairPending.
+// If a corrupt file prevents the start, it fetches the damaged entries or snapshot from other servers. If that is not
+// possible, it sets the partition's data aside and joins as a new server, provided that the leader permits it. Otherwise
+// it fails with ErrLogDamaged, and possibly ErrRepairPending.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	for repaired := -1; ; {
+	next := make([]repair.Method, len(cfg.Stores)) // each method is used once per store
+	for {
 		n, err := startOnce(ctx, cfg)
 		corrupt, ok := errors.AsType[*corruptPartition](err)
-		if !ok || corrupt.store <= repaired { // the disk has also corrupted the new files
+		if !ok || next[corrupt.store] > repair.Rejoin { // the disk has also corrupted the new files
 			return n, err
 		}
-		if refusal := setAside(ctx, cfg, corrupt); refusal != nil {
+		used, refusal := repairStopped(ctx, cfg, corrupt, next[corrupt.store])
+		if refusal != nil {
 			return nil, fmt.Errorf("%w; %w", err, refusal)
 		}
-		repaired = corrupt.store
+		next[corrupt.store] = used + 1
 	}
 }
 

@@ -152,6 +152,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	p.integrity = repair.New(r, repair.Options{
 		Findings: findings, Snapshots: snapshots, Members: p.members, Settings: func() kv.Settings { return n.activeSettings(cmp.Or(o.Default, r)) },
 	})
+	p.integrity.Supply(endpoint, cfg.Node)
 	p.placer = live.New(r, live.Options{
 		Endpoint: endpoint, Policy: cfg.LeaderPlacement, Locality: cfg.Locality, DownAfter: membership.RulesOf(&cfg.Timing).Answering,
 		Fitness: func() (placement.Fitness, string) { return n.fitness(p) }, OnLatency: n.front.SetRoundTrip,

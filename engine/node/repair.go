@@ -27,26 +27,47 @@ type corruptPartition struct {
 func (e *corruptPartition) Error() string   { return e.file.Error() }
 func (e *corruptPartition) Unwrap() []error { return []error{ErrLogDamaged, e.file} }
 
-// setAside renames the data of a partition that is corrupt, if the leader permits that. The node must not be running.
-func setAside(ctx context.Context, cfg Config, corrupt *corruptPartition) error {
+// repairStopped repairs a corrupt partition of a node that is not running. See repair.Stopped.
+func repairStopped(ctx context.Context, cfg Config, corrupt *corruptPartition, first repair.Method) (repair.Method, error) {
 	n := &Node{cfg: cfg, log: cfg.Logger, front: frontend.New(cfg.frontend())}
 	defer n.front.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	clock := stores.NewDeadline(cfg.OpenTimeout + askTimeout)
+	var method repair.Method
 	done := make(chan error, 1) // buffered: the caller may be gone
 	go func() {
-		set, err := stores.Lock(n.storeOptions())
-		if err == nil {
-			log := set.ClosedLog(corrupt.store)
-			server := repair.Offline{Log: log, Servers: cfg.Servers, Endpoint: n.front.Mux().Endpoint(log.Partition), Settings: set.CachedSettings(), Logger: n.log}
-			err = errors.Join(server.SetAside(ctx, corrupt.file), set.Unlock(ctx))
-		}
+		var err error
+		method, err = n.lockAndRepair(ctx, clock, corrupt, first)
 		done <- err
 	}()
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(cfg.OpenTimeout + askTimeout):
-		return fmt.Errorf("%w: one of the disks of %s does not respond", failover.ErrHung, cfg.paths())
+	for abort := cfg.AbortRepair; ; abort = nil {
+		select {
+		case err := <-done:
+			return method, err
+		case <-abort:
+			cancel()
+		case <-clock.Expired():
+			return first, fmt.Errorf("%w: one of the disks of %s does not respond", failover.ErrHung, cfg.paths())
+		}
 	}
+}
+
+func (n *Node) lockAndRepair(ctx context.Context, clock *stores.Deadline, corrupt *corruptPartition, first repair.Method) (_ repair.Method, err error) {
+	set, err := stores.Lock(n.storeOptions())
+	if err != nil {
+		return first, err
+	}
+	defer func() { err = errors.Join(err, set.Unlock(ctx)) }()
+	n.front.SetRevoked(set.CachedSettings())
+	if err := n.front.ListenPeers(); err != nil {
+		return first, err
+	}
+	server := repair.Stopped{
+		Stores: set, Partitions: len(n.cfg.Stores), Servers: n.cfg.Servers, Mux: n.front.Mux(),
+		Clock: clock, Wait: n.cfg.RepairWait, Logger: n.log,
+	}
+	return server.Repair(ctx, corrupt.store, corrupt.file, first)
 }
 
 // askTimeout is longer than a request to the other servers can take.

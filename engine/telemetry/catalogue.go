@@ -106,7 +106,8 @@ var catalogue = []Description{
 	{"storage.condition", "gauge", []string{"partition", "store", "state"}, "1 for the state of the store: working, slow, stalled, short_of_space or damaged."},
 	{"storage.corrupt_files", "gauge", perPartition, "Corrupt files of this server that are not repaired yet."},
 	{"storage.corruptions", "counter", perPartition, "Corrupt files that this server has found."},
-	{"storage.repairs", "counter", perPartition, "Repairs that this server has completed from its memory, or started by rejoining the cluster."},
+	{"storage.repair.fetched_bytes", "counter", perPartition, "Bytes of entries and snapshots that this server has fetched from others to repair its own."},
+	{"storage.repairs", "counter", perPartition, "Repairs that this server has completed from its memory or from other servers, or started by rejoining the cluster."},
 	{"storage.scrub.bytes", "counter", perPartition, "Bytes that the scrubber has read."},
 	{"storage.scrub.last_completed", "gauge", perPartition, "When the scrubber last finished reading all files, in seconds since 1970; 0 if it has not."},
 

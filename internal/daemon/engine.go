@@ -259,8 +259,11 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	pipes := newPipeListener()
 	cfg.Listeners.InProcess = pipes
 	stopExtending := extendStartTimeout(env, log)
-	started, err := startNode(ctx, c, cfg)
+	started, err := startRepairing(ctx, c, cfg)
 	stopExtending()
+	if errors.Is(err, errStopped) {
+		return nil
+	}
 	if err != nil {
 		return startFailed(c, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/signal"
 	"syscall"
 	"time"
 
@@ -22,6 +23,22 @@ const (
 	minRepairDelay = 500 * time.Millisecond
 	maxRepairDelay = 10 * time.Second
 )
+
+// repairWait exceeds maxRepairDelay and the host agent's longest backoff, so that the waits of two damaged servers overlap.
+const repairWait = 15 * time.Second
+
+// startRepairing is startNode, but returns errStopped if a signal ends the wait for a repair.
+func startRepairing(ctx context.Context, c *config.Config, cfg node.Config) (runningNode, error) {
+	signaled, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	cfg.RepairWait = repairWait
+	cfg.AbortRepair = signaled.Done()
+	started, err := startNode(ctx, c, cfg)
+	if errors.Is(err, node.ErrRepairPending) && signaled.Err() != nil {
+		return nil, errStopped
+	}
+	return started, err
+}
 
 // A restartError means that the engine has stopped because of a corrupt file, which a later start repairs.
 type restartError struct{ error }

@@ -386,7 +386,8 @@ func TestCorruptEntryIsNotReplicated(t *testing.T) {
 				}
 				path := c.corrupt(bad, closedSegment, flipBit)
 				if restart {
-					c.wantPending(bad, path)
+					c.Start(bad)
+					c.wantEvidence(bad, path)
 				}
 				c.Start(away)
 				c.Leader("default")
@@ -396,7 +397,7 @@ func TestCorruptEntryIsNotReplicated(t *testing.T) {
 				Eventually(t, "the follower to catch up", c.Node(away).Ready)
 				c.setSetting(kv.SettingScrubInterval, "1s")
 				c.awaitRepair(bad)
-				if kept := slices.Contains(strings.Fields(c.voters(bad)), bad); kept == restart {
+				if !slices.Contains(strings.Fields(c.voters(bad)), bad) {
 					t.Errorf("the voters are %s", c.voters(bad))
 				}
 				c.wantIntact(bad)
@@ -460,8 +461,15 @@ func TestCorruptSnapshotOnLeader(t *testing.T) {
 	}
 }
 
-// corruptBeyondRepair stops a node and damages a snapshot that its log cannot replace.
+// corruptBeyondRepair stops a node and damages the file with its term and vote, which no other server can supply.
 func (c *Cluster) corruptBeyondRepair(name string) string {
+	c.tb.Helper()
+	c.Stop(name)
+	return c.corrupt(name, corruptible{glob: "raft/default/wal/wal-meta.db", marker: "CurrentTerm"}, flipBit)
+}
+
+// corruptSnapshot stops a node and damages a snapshot that its log cannot replace.
+func (c *Cluster) corruptSnapshot(name string) string {
 	c.tb.Helper()
 	c.Stop(name)
 	return c.corrupt(name, snapshotState, flipBit)
@@ -526,11 +534,11 @@ func TestRepairIsRefused(t *testing.T) {
 			c := compactedCluster(t, Options{Servers: 1})
 			c.corrupt("a", activeSegment, flipBit)
 			c.awaitRepair("a") // the server repairs its log from its state in memory
-			refused(c, c.corruptBeyondRepair("a"), "no other server")
+			refused(c, c.corruptSnapshot("a"), "no other server")
 		},
 		"disabled": func(t *testing.T) {
 			c := compactedCluster(t, Options{})
-			path := c.corruptBeyondRepair("a")
+			path := c.corruptSnapshot("a")
 			c.setSetting(kv.SettingAutoRepair, "false")
 			refused(c, path, kv.SettingAutoRepair)
 			c.setSetting(kv.SettingAutoRepair, "true")
@@ -552,7 +560,7 @@ func TestRepairIsRefused(t *testing.T) {
 				}
 				return nil
 			})
-			refused(c, c.corruptBeyondRepair("a"), why)
+			refused(c, c.corruptSnapshot("a"), why)
 			if err := os.RemoveAll(evidence); err != nil {
 				t.Fatal(err)
 			}
@@ -561,7 +569,7 @@ func TestRepairIsRefused(t *testing.T) {
 		"full disk": func(t *testing.T) {
 			opts, free := small(Options{})
 			c := compactedCluster(t, opts)
-			path := c.corruptBeyondRepair("a")
+			path := c.corruptSnapshot("a")
 			free.Store(1 << 10)
 			refused(c, path, "too little free space")
 		},

@@ -41,6 +41,11 @@ func (ds *disks) OpenLog(dir string, _ logstore.Options) (logstore.Store, string
 	return l, "", nil
 }
 
+// SalvageLog opens a damaged log for a repair from other servers.
+func (ds *disks) SalvageLog(dir string, _ logstore.Options) (logstore.Salvage, error) {
+	return walstore.SalvageOn(ds.wal, filepath.Join(dir, walstore.DirName), segmentSize, vfstest.NewMetaStore(ds.wal))
+}
+
 // stallableLog is a log on one of the disks. Each write takes as long as all flushes that it causes: one for an append, two
 // for a commit of the metadata, and several for a new segment.
 type stallableLog struct {

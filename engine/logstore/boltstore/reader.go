@@ -135,14 +135,16 @@ func (r *reader) LastIndex() (uint64, error) {
 // GetLog is as in raft.LogStore.
 func (r *reader) GetLog(index uint64, log *raft.Log) error {
 	defer metrics.MeasureSince([]string{"raft", "boltdb", "getLog"}, time.Now())
-	return r.db.View(func(v *boltfile.View) error {
-		if next, _, found := r.runs(v.Summary()).seek(index); !found || next != index {
-			return raft.ErrLogNotFound
-		}
-		return r.walk(v, index, index, func(_, term uint64, value []byte) (err error) {
-			*log, err = r.verify(v, index, term, value)
-			return err
-		})
+	return r.db.View(func(v *boltfile.View) error { return r.get(v, index, log) })
+}
+
+func (r *reader) get(v *boltfile.View, index uint64, log *raft.Log) error {
+	if next, _, found := r.runs(v.Summary()).seek(index); !found || next != index {
+		return raft.ErrLogNotFound
+	}
+	return r.walk(v, index, index, func(_, term uint64, value []byte) (err error) {
+		*log, err = r.verify(v, index, term, value)
+		return err
 	})
 }
 

@@ -35,6 +35,9 @@ func (m *meta) Load(dir string) (types.PersistentState, error) {
 	if err != nil {
 		return state, err
 	}
+	if err := settleRewrite(m.files.fs, dir, state); err != nil {
+		return state, err
+	}
 	durable, err := readMark(m.files.fs, dir)
 	if err != nil {
 		return state, err

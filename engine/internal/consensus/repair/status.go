@@ -21,7 +21,7 @@ import (
 
 // stats are the metrics of one partition.
 type stats struct {
-	corrupt, found, repairs, scrubbed, lastScrub *telemetry.Series
+	corrupt, found, repairs, fetched, scrubbed, lastScrub *telemetry.Series
 }
 
 func newStats(name string) stats {
@@ -30,6 +30,7 @@ func newStats(name string) stats {
 		corrupt:   m.Gauge("storage.corrupt_files", partition),
 		found:     m.Counter("storage.corruptions", partition),
 		repairs:   m.Counter("storage.repairs", partition),
+		fetched:   m.Counter("storage.repair.fetched_bytes", partition),
 		scrubbed:  m.Counter("storage.scrub.bytes", partition),
 		lastScrub: m.Gauge("storage.scrub.last_completed", partition),
 	}

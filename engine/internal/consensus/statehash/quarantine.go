@@ -37,6 +37,12 @@ const (
 	liftedSuffix = ".lifted"
 )
 
+// Quarantined reports whether the partition in dir, which is not running, may be quarantined.
+func Quarantined(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, quarantineFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // quarantine stops raft and records why. Requests are already being refused.
 func (c *Checker) quarantine(q *divergence.Quarantine) {
 	r := c.r

@@ -52,6 +52,7 @@ type Mux struct {
 	log       hclog.Logger
 
 	enrollment Enrollment // nil unless the node issues certificates
+	only       Kind       // set by ServeOnly
 
 	handshakes, gossip *slots.Pool
 	pacer              *pace.Pacer
@@ -182,6 +183,13 @@ func (m *Mux) Serve() {
 	}
 }
 
+// ServeOnly is Serve for a node that is not running. It closes connections of other kinds without a response, because a
+// caller takes a rejection for a running server of an older version.
+func (m *Mux) ServeOnly(kind Kind) {
+	m.only = kind
+	m.Serve()
+}
+
 func (m *Mux) serve(ln net.Listener) {
 	m.wg.Go(func() {
 		for delay := time.Duration(0); ; {
@@ -261,6 +269,9 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 		return nil, "", io.EOF // nothing follows
 	}
 	p, err := readPreamble(conn)
+	if m.only != 0 && p.kind != m.only {
+		return nil, "", io.EOF
+	}
 	if err == nil {
 		err = m.authenticate(conn, &p)
 	}

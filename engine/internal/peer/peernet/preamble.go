@@ -56,6 +56,7 @@ const (
 	KindProbe     Kind = 9  // leader placement
 	KindPing      Kind = 10 // checks the path to a server; of no partition
 	KindTunnel    Kind = 11 // to another server; of no partition
+	KindRefill    Kind = 12 // entries and snapshots for a server that repairs its own
 )
 
 // forClientNodes reports whether a client node may use the kind.

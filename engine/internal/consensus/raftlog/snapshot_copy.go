@@ -1,0 +1,71 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// Intact returns the snapshots that are not known to be corrupt, the newest first. It reads memory only.
+func (s *Snapshots) Intact() (metas []raft.SnapshotMeta) {
+	for _, one := range s.list() {
+		if one.corrupt == nil {
+			metas = append(metas, one.meta.SnapshotMeta)
+		}
+	}
+	return metas
+}
+
+// Newest returns the last entry of the newest snapshot, even if that is corrupt, or zeros.
+func (s *Snapshots) Newest() (index, term uint64) {
+	all := s.list()
+	if len(all) == 0 {
+		return 0, 0
+	}
+	return all[0].index, all[0].term
+}
+
+// Export writes the state of a snapshot to w. If the state is corrupt, it fails before it has written the last bytes.
+func (s *Snapshots) Export(id string, w io.Writer) error {
+	var meta *snapshotMeta
+	s.update(id, func(found *snapshot) { meta = found.meta })
+	if meta == nil {
+		return fmt.Errorf("snapshot %q: %w", id, fs.ErrNotExist)
+	}
+	state, err := openState(vfs.OS{}.Open, s.path(id), meta)
+	if err == nil {
+		_, err = io.CopyBuffer(w, state, make([]byte, readStep))
+		err = errors.Join(err, state.Close())
+	}
+	if s.markCorrupt(id, err) {
+		s.onCorrupt(err)
+	}
+	return err
+}
+
+// Import atomically and durably adds another server's snapshot, whose state write supplies. Raft must not be running.
+func (s *Snapshots) Import(meta raft.SnapshotMeta, write func(io.Writer) error) error {
+	sink, err := s.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, peerEncoder{})
+	if err != nil {
+		return err
+	}
+	if err := write(sink); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	return sink.Close()
+}
+
+// peerEncoder is the one method of a transport that raft's snapshot store calls.
+type peerEncoder struct{ raft.Transport }
+
+func (peerEncoder) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
+	return []byte(address)
+}
