@@ -161,7 +161,7 @@ func entry(ctx context.Context, s raft.LogStore, index uint64) (*raft.Log, error
 	var e raft.Log
 	err := s.GetLog(index, &e)
 	if errors.Is(err, raft.ErrLogNotFound) {
-		return nil, fmt.Errorf("%w: entry %d is missing. Replace this server's store: it rejoins with a new log", ErrGap, index)
+		return nil, fmt.Errorf("%w: entry %d is missing. If the other servers have a leader, replace this server's store", ErrGap, index)
 	}
 	return &e, err
 }

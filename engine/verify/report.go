@@ -138,7 +138,7 @@ const (
 	storageAdvice = "Do not trust this server's disk. Keep a quorum of the other servers; stop this engine, inspect the log with `holdfast debug log verify` and check the " +
 		"disk with its diagnostic tools. Then remove this server from the cluster, and only after that move its raft directory away (it holds its vote) and let it rejoin with an empty one."
 	corruptFileAdvice = "The server repairs the file automatically, and `holdfast status` shows the result. Check the disk for errors. If the repair is disabled " +
-		"or fails, remove this server from the cluster, move its raft directory away and let it rejoin with an empty one."
+		"or fails, and the other servers have a leader, remove this server from the cluster, move its raft directory away and let it rejoin with an empty one."
 	inFlightAdvice = "Check which servers report the same range. If only this one does, entries were corrupted in transit to it: check its memory and network, remove it from the cluster, " +
 		"move its raft directory away and let it rejoin with an empty one. If several do, suspect the server that was the leader at the time: transfer leadership and check that server's memory."
 )

@@ -28,8 +28,8 @@ func TestAccDamagedStoreRepairsItself(t *testing.T) {
 	s.write(50)
 	s.damage("b")
 	s.eventually(2*time.Minute, func() error {
-		if kept, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "b", "data1", "store", "corrupt", "*", "default", "wal", "*.wal")); len(kept) == 0 {
-			return errors.New("the corrupt log was not set aside")
+		if kept, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "b", "data1", "store", "corrupt", "*", "*.wal")); len(kept) == 0 {
+			return errors.New("the corrupt segment was not kept")
 		}
 		return errors.Join(s.hasVoters(3)(nil), s.readsEverywhere("acked/49", "value 49")(nil))
 	})

@@ -318,3 +318,28 @@ func TestProcedureAfterRefusedRepair(t *testing.T) {
 		c.wantMarked(3, "c")
 	})
 }
+
+// TestRefillWhileDisabled follows the error of servers that may not repair themselves, and have no leader to change that.
+func TestRefillWhileDisabled(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		c.setSetting(kv.SettingAutoRepair, "false")
+		c.putMarked(0, 3)
+		c.killTogether()
+		c.Start("c")
+		c.harmEntry("a", 1, flipBit)
+		allow := filepath.Join(c.Config("a").Stores[0].Path, "allow-repair")
+		if _, err := c.TryStart("a"); err == nil || !strings.Contains(err.Error(), allow) {
+			t.Fatalf("the start returned %v", err)
+		}
+		if err := os.WriteFile(allow, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.Start("a")
+		c.wantMarked(3, "a")
+		if _, err := os.Stat(allow); err == nil {
+			t.Errorf("%s allows another repair", allow)
+		}
+	})
+}

@@ -60,7 +60,8 @@ func cannotRead(err error) *agentapi.Error {
 		e.Next = "Run it as the engine's user, or as root."
 	case errors.Is(err, logstore.ErrIncomplete), errors.Is(err, logstore.ErrBothBackends):
 	default:
-		e.Next = "Nothing was changed. If the files are damaged: remove this server from the cluster, move its raft directory elsewhere, and let it rejoin with an empty one."
+		e.Next = "Nothing was changed. If the files are damaged, keep them and start the engine: " +
+			"it repairs them from the other servers, or its error names the next step."
 	}
 	return e
 }

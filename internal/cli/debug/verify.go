@@ -169,5 +169,7 @@ func (v *verifiedLog) err() error {
 		return nil
 	}
 	return &agentapi.Error{What: "the log is damaged", Why: fmt.Sprintf("%d problems found in %s", v.Log.Found+uint64(len(v.Damage)), v.Path),
-		Next: "Do not start this engine with this log while the other servers have a quorum. Check the disk and remove this server from the cluster. Only then move its raft directory elsewhere (it holds the server's vote), and let it rejoin with an empty one."}
+		Next: "Keep this log: it holds the server's vote, and may have the last copy of some writes. Check the disk. " +
+			"The engine repairs a corrupt file from the other servers when it starts. " +
+			"If the problem remains and they have a leader, run holdfast operator reset-server."}
 }

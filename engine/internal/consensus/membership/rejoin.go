@@ -238,7 +238,8 @@ func (m *Manager) CorruptServers() (found []api.Problem) {
 		if report := r.mu.byNode[node]; time.Since(report.at) < reportLifetime {
 			found = append(found, api.Problem{
 				What: fmt.Sprintf("node %s has a corrupt file in partition %s", node, m.r.Name()), Why: report.cause,
-				Next: "It repairs itself once the other servers are a healthy majority, if " + kv.SettingAutoRepair + " is true. Its log says what it is waiting for",
+				Next: "Keep its store, and start all servers. It repairs itself from their copies, if " +
+					kv.SettingAutoRepair + " is true. Its log says what it is waiting for",
 			})
 		}
 	}

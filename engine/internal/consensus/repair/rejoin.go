@@ -80,20 +80,27 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 
 func autoRepair(settings map[string]string) bool { return settings[kv.SettingAutoRepair] != "false" }
 
-// nextStep tells an operator what to do about a rejoin that was refused.
+// nextStep tells an operator what to do about a rejoin that was refused. Only a leader proves that the other servers have
+// all the data, so no advice gives up a store without one.
 func nextStep(refusal error, store string) string {
 	reset := "`holdfast operator reset-server -http-addr OTHER_SERVER " + store + "`"
+	const keep = "Keep this store, which may have the last copy of some writes. "
 	switch {
+	case errors.Is(refusal, membership.ErrNoMajority):
+		return keep + "Start all other servers, including damaged ones: they then repair each other. " +
+			"If that does not help, copy every store, and run `holdfast operator recover` on a server that starts; " +
+			"it keeps the writes that the running servers have"
 	case errors.Is(refusal, membership.ErrRejoinLater):
-		return "Start any servers that are down: this one then repairs itself. If a majority is lost, see `holdfast operator recover`"
+		return "Keep this store, and start any servers that are down: this one then repairs itself"
 	case errors.Is(refusal, membership.ErrRepairDisabled):
-		return "Set it to true, or stop the engine and run " + reset
+		return "If the other servers have a leader, set it to true, or stop the engine and run " + reset +
+			". Otherwise keep this store, create the file " + filepath.Join(store, allowFile) + ", and start the engine again"
 	case errors.Is(refusal, membership.ErrNoOtherServer):
-		return "Its files are unchanged. Check the disk, and restore a snapshot into a new cluster"
+		return keep + "Its files are unchanged. Check the disk, and restore a snapshot into a new cluster in another directory"
 	case errors.Is(refusal, damage.ErrRecurring):
-		return "Replace the disk. To resume repairs on this one, delete that directory"
+		return "To resume repairs, move that directory elsewhere. Replace the disk once the other servers have a leader"
 	case errors.Is(refusal, damage.ErrNoSpace):
 		return "Nothing was changed"
 	}
-	return "To discard its data, stop the engine and run " + reset
+	return "If the other servers have a leader, stop the engine and run " + reset + ", which keeps the store under another name"
 }

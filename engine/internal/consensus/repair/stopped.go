@@ -141,14 +141,16 @@ func (a *attempts) try(ctx context.Context) (Method, error) {
 	a.Clock.Progress()
 	notRefilled := a.refill(ctx)
 	if notRefilled == nil {
+		a.consumeAllowance()
 		return Refill, nil
 	}
 	log := a.Stores.ClosedLog(a.store)
-	server := Offline{Log: log, Servers: a.Servers, Endpoint: a.Mux.Endpoint(log.Partition), Settings: a.Stores.CachedSettings(), Logger: a.Logger}
+	server := Offline{Log: log, Servers: a.Servers, Endpoint: a.Mux.Endpoint(log.Partition), Settings: a.settings(), Logger: a.Logger}
 	err := server.SetAside(ctx, a.cause)
 	switch {
 	case err == nil:
 		a.Logger.Info("the corrupt file could not be repaired from other servers", "partition", log.Partition, "why", notRefilled)
+		a.consumeAllowance()
 		return Rejoin, nil
 	case errors.Is(err, damage.ErrNoSpace) && errors.Is(notRefilled, refill.ErrNoCopy) && len(a.Servers) > 1:
 		err = fmt.Errorf("%w, or do not respond; %w", membership.ErrNoMajority, err) // a refill may need less space
@@ -165,7 +167,7 @@ func (a *attempts) refill(ctx context.Context) error {
 	case a.unreadable != nil:
 		return a.unreadable
 	}
-	result, err := a.open[a.store].Restore(ctx, a.cause, autoRepair(a.Stores.CachedSettings()))
+	result, err := a.open[a.store].Restore(ctx, a.cause, autoRepair(a.settings()))
 	if err != nil {
 		return err
 	}

@@ -132,7 +132,8 @@ func newRaft(c *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.Sta
 		switch broken := recover().(type) {
 		case nil:
 		case error:
-			err = fmt.Errorf("%w: %w. Its disk lost synced data: check the disk, and give this server an empty store; it replicates the data from the other servers",
+			err = fmt.Errorf("%w: %w. Its disk lost synced data: check the disk. If the other servers have a leader, "+
+				"run `holdfast operator reset-server` here. Otherwise keep this store, which may have the last copy of some writes",
 				contract.ErrLogDamaged, broken)
 		default:
 			panic(broken)
