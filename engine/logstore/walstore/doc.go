@@ -30,6 +30,7 @@
 //	spare.tmp                a spare that is being filled
 //	durable-end              the length of the last segment, and how far it is known to be synced (mark.go)
 //	<segment>.dropped-<n>    a copy of a torn batch that was removed at offset n; never read
+//	<segment>.rewritten      a segment that a repair is writing (rewrite.go)
 //
 // Unmodified raft-wal can open this directory, and this package can open one that unmodified raft-wal has written.
 //
