@@ -17,7 +17,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 // Disk is a directory whose writes can be blocked, like those of a process in D state. While it is frozen, in-flight
@@ -203,11 +202,6 @@ func (l *stallableLog) do(flushes int, f func() error) error {
 	}
 	if err := l.disk.pass(); err != nil {
 		return err
-	}
-	if flushes == commitFlushes { // bbolt writes without package vfs
-		if err := iohook.Before(iohook.Call{Op: iohook.Write, Path: l.disk.dir}); err != nil {
-			return err
-		}
 	}
 	return f()
 }

@@ -64,8 +64,10 @@ func (d *device) before(call iohook.Call) error {
 		}
 		return nil
 	}
-	// raft-wal holds a mutex during I/O, which would stop virtual time. stallableLog delays its calls instead.
-	if !strings.Contains(strings.TrimPrefix(call.Path, d.disk.dir), "/wal") && call.Op != iohook.Reopen {
+	// The backends hold a mutex during I/O, which would stop virtual time. stallableLog delays their calls instead.
+	name := strings.TrimPrefix(call.Path, d.disk.dir)
+	inBackend := strings.Contains(name, "/wal") || strings.HasSuffix(name, ".db")
+	if !inBackend && call.Op != iohook.Reopen {
 		if call.Op == iohook.Sync {
 			time.Sleep(d.disk.queueFlush())
 		}

@@ -9,32 +9,47 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 )
 
 // scrubInterval is short enough for several passes in a phase.
 const scrubInterval = 15 * time.Second
 
-// damageServer damages files of one server, while it runs or is stopped. Another server may be away meanwhile, and then
-// needs old entries or a snapshot. The damaged server must become a full member again without an operator.
+// drawSituation leaves out a second damaged server: with damage in arbitrary places, two servers may need an operator.
+func drawSituation(rnd *rand.Rand) baddisk.Situation {
+	return pick(rnd, slices.DeleteFunc(slices.Clone(baddisk.Situations), func(s baddisk.Situation) bool { return s.PeerDamaged })...)
+}
+
+// damageServer damages files of one server in a random situation. In place of a power cut of all, that server stops in any
+// way. It must become a full member again without an operator.
 func (w *world) damageServer(rnd *rand.Rand) {
 	partition, members := pick(rnd, w.partitionNames()...), shuffled(rnd, w.members())
 	s := members[0]
 	if oneIn(rnd, 2) {
 		s = cmp.Or(w.leader(partition), s)
 	}
+	situation := drawSituation(rnd)
+	w.note("situation: %s", situation.Name)
 	bringBack := func() {}
-	if oneIn(rnd, 2) {
+	if situation.PeerDown {
 		bringBack = w.takeAway(rnd, without(members, s)[0])
 	}
 	time.Sleep(upTo(rnd, 20*time.Second))
+	thaw := func() {}
+	if situation.Failover {
+		thaw = w.impair(s, drawImpairment(rnd, diskKind{fault: baddisk.Stall, disks: []baddisk.Disk{baddisk.Data}}))
+		time.Sleep(upTo(rnd, 5*time.Second))
+	}
 
 	own := rand.New(rand.NewPCG(rnd.Uint64(), 0)) // a separate source, because the number of draws depends on the files
-	if oneIn(rnd, 2) {
+	if !situation.PowerCut && !oneIn(rnd, 4) {
 		s.mu.Lock()
 		err := s.damageLocked(own)
 		s.mu.Unlock()
@@ -47,6 +62,7 @@ func (w *world) damageServer(rnd *rand.Rand) {
 		s.beforeStart(func() error { return s.damageLocked(own) })
 		start()
 	}
+	thaw()
 	time.Sleep(maxDelay)
 	if oneIn(rnd, 2) {
 		w.transfer(partition, s)
@@ -93,15 +109,18 @@ func (s *server) damageLocked(rnd *rand.Rand) error {
 	inMemory := mem.Files()
 	for _, path := range drawFiles(rnd, append(filesUnder(s.dir), inMemory...)) {
 		var (
-			h   harm
+			h   baddisk.Harm
 			err error
 		)
 		d := damage{path: path}
 		if slices.Contains(inMemory, path) {
 			err = mem.Damage(path, func(content []byte) []byte {
 				h = d.draw(rnd, content)
-				return h.apply(content)
+				return h.Apply(content)
 			})
+			if h.Fault == baddisk.Deleted {
+				err = errors.Join(err, mem.Remove(path), mem.SyncDir(filepath.Dir(path)))
+			}
 		} else {
 			h, err = harmFile(rnd, &d)
 		}
@@ -117,8 +136,8 @@ func (s *server) damageLocked(rnd *rand.Rand) error {
 
 // overwriteLocked replaces the content of a file, on the in-memory disk or the real one.
 func (s *server) overwriteLocked(path string, content []byte) error {
-	if mem := s.mu.now.disks.mem; slices.Contains(mem.Files(), path) {
-		return mem.Damage(path, func([]byte) []byte { return slices.Clone(content) })
+	if mem := s.mu.now.disks.mem; filepath.Base(filepath.Dir(path)) == "services" {
+		return vfs.WriteFileAtomic(mem, path, content)
 	}
 	return writeFile(path, content)
 }

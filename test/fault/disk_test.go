@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 )
 
 // disks is the storage of a server for one run of its process, until a crash or power cut. It is a single in-memory
@@ -32,8 +33,15 @@ type disks struct {
 	hangs  atomic.Int32   // active hangs; if zero, calls skip the gate to save CPU time
 	wal    vfs.FS         // the file system that raft-wal uses
 
-	mu   sync.Mutex
-	slow map[*slowness]struct{}
+	mu    sync.Mutex
+	slow  map[*slowness]struct{}
+	short map[*shortage]struct{}
+}
+
+// shortage sets the free space under a directory.
+type shortage struct {
+	dir  string
+	free int64
 }
 
 // slowness sets the duration of flushes under a directory.
@@ -59,12 +67,13 @@ const (
 )
 
 func newDisks(mem *vfstest.Mem, liar bool) *disks {
-	ds := &disks{mem: mem, faults: vfstest.NewFaults(mem), slow: map[*slowness]struct{}{}}
-	ds.wal = ds.faults
+	ds := &disks{mem: mem, faults: vfstest.NewFaults(mem), slow: map[*slowness]struct{}{}, short: map[*shortage]struct{}{}}
+	sectors := badSectors{ds.faults}
+	ds.wal = sectors
 	if liar {
-		ds.wal = vfstest.Forgetful(ds.faults, vfstest.Match{Kind: vfstest.SyncData, Name: "*.wal"})
+		ds.wal = vfstest.Forgetful(sectors, vfstest.Match{Kind: vfstest.SyncData, Name: "*.wal"})
 	}
-	ds.stall = vfstest.NewStall(ds.faults)
+	ds.stall = vfstest.NewStall(sectors)
 	ds.gate = vfstest.NewStall(vfstest.NewMem())
 	ds.stall.Latency = ds.latency
 	return ds
@@ -138,6 +147,31 @@ func (ds *disks) slowFlushes(s slowness) (release func()) {
 	}
 }
 
+// limitSpace lowers the reported free space until release is called.
+func (ds *disks) limitSpace(s shortage) (release func()) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	ds.short[&s] = struct{}{}
+	return func() {
+		ds.mu.Lock()
+		defer ds.mu.Unlock()
+		delete(ds.short, &s)
+	}
+}
+
+// Size replaces statfs.
+func (ds *disks) Size(dir string) (total, free int64, err error) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	free = 90 << 30
+	for s := range ds.short {
+		if within(dir, s.dir) {
+			free = min(free, s.free)
+		}
+	}
+	return 100 << 30, free, nil
+}
+
 // RenameDir moves a directory both in memory and in the operating system, as a repair requires.
 func (ds *disks) RenameDir(from, to string) error {
 	inMemory, inOS := ds.mem.RenameDir(from, to), os.Rename(from, to)
@@ -170,4 +204,35 @@ func broken(dir string, times int, lost bool) []vfstest.Fault {
 		faults = append(faults, vfstest.Fault{Match: vfstest.Match{Kind: k, Under: dir}, Err: syscall.EIO, Times: times, Lost: lost})
 	}
 	return faults
+}
+
+// badSectors fails the reads that meet a baddisk.ReadError.
+type badSectors struct{ vfs.FS }
+
+func (b badSectors) Create(name string) (vfs.File, error) { return checkReads(b.FS.Create, name) }
+func (b badSectors) Open(name string) (vfs.File, error)   { return checkReads(b.FS.Open, name) }
+func (b badSectors) OpenReadWrite(name string) (vfs.File, error) {
+	return checkReads(b.FS.OpenReadWrite, name)
+}
+
+func checkReads(open func(string) (vfs.File, error), name string) (vfs.File, error) {
+	f, err := open(name)
+	if err != nil {
+		return nil, err
+	}
+	return checkedFile{f, name}, nil
+}
+
+type checkedFile struct {
+	vfs.File
+	name string
+}
+
+func (f checkedFile) Truncate(size int64) error { return vfs.Truncate(f.File, size) }
+
+func (f checkedFile) ReadAt(p []byte, off int64) (int, error) {
+	if err := baddisk.CheckRead(f.File, off, int64(len(p))); err != nil {
+		return 0, &fs.PathError{Op: "read", Path: f.name, Err: err}
+	}
+	return f.File.ReadAt(p, off)
 }

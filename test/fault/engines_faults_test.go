@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 )
 
@@ -60,17 +61,16 @@ func (es *engines) kinds(ctx context.Context) []kind {
 			return es.down(syscall.SIGTERM, e)
 		})
 	}
-	if es.thawer != nil {
-		add("data disk hangs", 6, one(func(e *engine) func() { return e.hang(e.data) }))
-		add("side disk hangs", 2, one(func(e *engine) func() { return e.hang(e.side) }))
-		add("both disks hang", 3, one(func(e *engine) func() { return e.hang(e.data, e.side) }))
-		add("data disk is full", 3, one(func(e *engine) func() { return e.fill(e.data) }))
-		add("side disk is full", 1, one(func(e *engine) func() { return e.fill(e.side) }))
+	for _, k := range diskKinds() {
+		if k.everywhere || !es.supports(k.fault) { // singleFaults has those of all servers
+			continue
+		}
+		add(k.String(), k.weight(), func(rnd *rand.Rand, e, _ *engine) func() {
+			flush := drawFlushTime(rnd)
+			return onEach(k.disks, func(d baddisk.Disk) func() { return e.impair(d, k.fault, flush) })
+		})
 	}
 	if len(es.devices) > 0 {
-		add("data disk is slow", 2, func(rnd *rand.Rand, e, _ *engine) func() { return es.drag(drawFlushTime(rnd), e.data) })
-		add("both disks are slow", 1, func(rnd *rand.Rand, e, _ *engine) func() { return es.drag(drawFlushTime(rnd), e.data, e.side) })
-		add("data disk flaps", 2, background((*engine).flap))
 		add("reads and writes hang", 2, background((*engine).stall))
 	}
 	if es.network != nil {
@@ -143,17 +143,6 @@ func (e *engine) stall(ctx context.Context, rnd *rand.Rand) {
 	defer e.addDiskFaults(-1)
 	defer e.in.impair(e.data, faultdisk.Fault{Stall: true})()
 	sleepUnlessDone(ctx, upTo(rnd, 20*time.Second))
-}
-
-// flap makes the data disk slow and healthy in turns.
-func (e *engine) flap(ctx context.Context, rnd *rand.Rand) {
-	flush, period := drawFlushTime(rnd), pick(rnd, 300*time.Millisecond, 2*time.Second)
-	for i := 0; i < 8 && ctx.Err() == nil; i++ {
-		end := e.in.drag(flush, e.data)
-		sleepUnlessDone(ctx, period)
-		end()
-		sleepUnlessDone(ctx, period)
-	}
 }
 
 // leader returns the leader of a partition as e knows it, or nil, and e's own server ID.

@@ -55,6 +55,8 @@ func (e *engine) raftDir(partition string) string {
 	return filepath.Join(e.storeDir(partition), "raft", partition)
 }
 
+const snapshotThreshold = 200
+
 // writeConfig writes the configuration. Segments and snapshot thresholds are small, so that there are many of both.
 func (e *engine) writeConfig(o engineOptions) error {
 	f := config.File{
@@ -82,7 +84,11 @@ func (e *engine) writeConfig(o engineOptions) error {
 		if o.binary == "" {
 			f.Limits.Memory = "512MiB" // so that a careless client reaches the limits
 		}
-		f.RaftSnapshotThreshold, f.RaftSnapshotInterval, f.RaftTrailingLogs = 200, "5s", 300
+		f.RaftSnapshotThreshold, f.RaftSnapshotInterval, f.RaftTrailingLogs = snapshotThreshold, "5s", 300
+		if e.in.cell != nil {
+			f.RaftLogStore.WAL.SegmentSizeMB = 1
+			f.RaftTrailingLogs = snapshotThreshold / 4
+		}
 		f.Backup = &options.Backup{Destination: "file://" + e.in.backupDir(), Interval: "1m", RetainCount: 3}
 	}
 	b, err := json.Marshal(f)

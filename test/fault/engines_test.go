@@ -41,6 +41,11 @@ func holdfast(args ...string) []string {
 }
 
 func runHoldfast(args []string) int {
+	if args[0] == "engine" {
+		base := strings.TrimSuffix(args[len(args)-1], ".json")
+		hookDisk(base + dataSuffix)
+		hookDisk(base + sideSuffix)
+	}
 	return cli.Run(context.Background(), args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Version: "test"})
 }
 
@@ -125,27 +130,42 @@ func TestProcesses(t *testing.T) {
 	t.Log(&sum)
 }
 
-// startEngines starts a cluster that runs until the test finishes.
+// startEngines starts a cluster whose shape follows the seed.
 func startEngines(t *testing.T, seed uint64, released string) *engines {
-	place, err := scratchDirs.Make()
-	if err != nil {
-		t.Fatal(err)
-	}
-	es := &engines{journal: newJournal(), dir: place.Path, released: released, lenient: released != "", partitions: []string{"default"}, devices: map[string]*faultdisk.Disk{}}
+	es := newEngines(t, released)
 	if seed%5 < 3 {
 		es.partitions = append(es.partitions, "p2")
 	}
-	var running sync.WaitGroup
-	t.Cleanup(func() {
-		running.Wait()
-		if err := errors.Join(es.close(), place.Remove()); err != nil {
-			t.Error(err)
-		}
-	})
 	servers := 3
 	if seed%3 == 0 { // a leaving server gives up its vote only in a cluster of more than three
 		servers = 5
 	}
+	es.start(t, seed, servers)
+	return es
+}
+
+// newEngines returns a cluster without nodes.
+func newEngines(t *testing.T, released string) *engines {
+	place, err := scratchDirs.Make()
+	if err != nil {
+		t.Fatal(err)
+	}
+	es := &engines{
+		journal: newJournal(), dir: place.Path, released: released, lenient: released != "",
+		partitions: []string{"default"}, devices: map[string]*faultdisk.Disk{},
+	}
+	t.Cleanup(func() {
+		if err := errors.Join(es.close(), place.Remove()); err != nil {
+			t.Error(err)
+		}
+	})
+	return es
+}
+
+// start creates the nodes, which run until the test finishes.
+func (es *engines) start(t *testing.T, seed uint64, servers int) {
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
 	if err := es.prepare(rand.New(rand.NewPCG(seed, 1)), servers); err != nil {
 		t.Fatal(err)
 	}
@@ -154,12 +174,11 @@ func startEngines(t *testing.T, seed uint64, released string) *engines {
 		running.Go(func() { e.supervise(t.Context()) })
 	}
 	es.setUp()
-	if released != "" {
+	if es.released != "" {
 		es.all[0].install("")
 		es.all[0].upgraded.Store(true)
 	}
 	es.report(t, seed)
-	return es
 }
 
 // report fails the test if there are findings, and saves the journal and the nodes' logs.

@@ -20,6 +20,8 @@ const (
 	noticeTime = 15 * time.Second
 )
 
+var diskErrors = []error{failover.ErrHung, syscall.EIO, syscall.ENOSPC, syscall.EROFS}
+
 // judgeExit judges why an engine exited without being asked to.
 func (w *world) judgeExit(s *server, err error) {
 	since := time.Now().Add(-noticeTime)
@@ -29,7 +31,7 @@ func (w *world) judgeExit(s *server, err error) {
 		s.beforeStart(func() error { return named.restore(s.overwriteLocked) })
 	case s.stalledSince(since) && s.healthySince(since) && !w.mayHaveQuorum(s, since):
 		w.fail("the engine of %s exited although its side disk works and the others have no healthy quorum: %v", s.name, err)
-	case s.mayExit() && (errors.Is(err, failover.ErrHung) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC)):
+	case s.mayExit() && slices.ContainsFunc(diskErrors, func(cause error) bool { return errors.Is(err, cause) }):
 		w.count("exits after a disk fault")
 	case (s.removed.Load() || s.abandoned.Load()) && strings.Contains(err.Error(), "is no longer a member of the cluster"):
 		w.count("exits of former members")

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -133,6 +135,7 @@ func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
 	dir := t.TempDir()
+	defer iohook.Install(dir, baddisk.CheckReadCall)()
 	var at atomic.Pointer[world]
 	stop := watch(&at)
 	defer stop()

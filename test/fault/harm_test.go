@@ -6,7 +6,6 @@ package fault
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -15,47 +14,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 )
-
-// harm is damage to the content of a file.
-type harm struct {
-	what string
-	at   int
-	data []byte // replaces the bytes there; nil truncates the file
-}
-
-func (h harm) String() string { return fmt.Sprintf("%s at byte %d", h.what, h.at) }
-
-const blockSize = 4096
-
-// drawHarm picks a random harm: it flips a bit, zeroes a block or truncates the file. It picks no offset that holds a zero
-// byte, because zeros fill unused space and the judge's own writes.
-func drawHarm(rnd *rand.Rand, content []byte) harm {
-	if len(bytes.TrimLeft(content, "\x00")) == 0 {
-		return harm{what: "truncated"}
-	}
-	used := len(bytes.TrimRight(content, "\x00"))
-	at := rnd.IntN(used)
-	for content[at] == 0 {
-		at = rnd.IntN(used)
-	}
-	switch rnd.IntN(5) {
-	case 0:
-		return harm{"truncated", at, nil}
-	case 1:
-		at -= at % blockSize
-		return harm{"a block is zeroed", at, make([]byte, min(blockSize, len(content)-at))}
-	}
-	return harm{"a bit is flipped", at, []byte{content[at] ^ 1<<rnd.IntN(8)}}
-}
-
-func (h harm) apply(content []byte) []byte {
-	if h.data == nil {
-		return content[:h.at]
-	}
-	copy(content[h.at:], h.data)
-	return content
-}
 
 // damage is a file that was damaged.
 type damage struct {
@@ -64,11 +25,11 @@ type damage struct {
 }
 
 // draw draws what happens to the file, and keeps its content if the operator will need it.
-func (d *damage) draw(rnd *rand.Rand, content []byte) harm {
+func (d *damage) draw(rnd *rand.Rand, content []byte) baddisk.Harm {
 	if needsOperator(d.path) {
 		d.original = bytes.Clone(content)
 	}
-	return drawHarm(rnd, content)
+	return baddisk.DrawHarm(rnd, pick(rnd, baddisk.FileFaults...), content)
 }
 
 // damages are those of one server.
@@ -114,22 +75,13 @@ func deleteEvidence(partitions []string, storeDir func(partition string) string)
 func isEvidence(path string) bool { return strings.Contains(path, "corrupt") }
 
 // harmFile damages a file of the operating system in place.
-func harmFile(rnd *rand.Rand, d *damage) (harm, error) {
-	path := d.path
-	content, err := os.ReadFile(path)
+func harmFile(rnd *rand.Rand, d *damage) (baddisk.Harm, error) {
+	content, err := os.ReadFile(d.path)
 	if err != nil {
-		return harm{}, err
+		return baddisk.Harm{}, err
 	}
 	h := d.draw(rnd, content)
-	if h.data == nil {
-		return h, os.Truncate(path, int64(h.at))
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		return h, err
-	}
-	_, err = f.WriteAt(h.data, int64(h.at))
-	return h, errors.Join(err, f.Close())
+	return h, h.ApplyTo(d.path)
 }
 
 // filesUnder lists the regular files of the operating system. It skips what disappears meanwhile.
@@ -147,7 +99,7 @@ func filesUnder(dirs ...string) (paths []string) {
 
 var serial = regexp.MustCompile(`[0-9a-f]{8,}|[0-9]+`)
 
-// fileKind is the name of a file without its numbers.
+// fileKind is the name of a file without its numbers. Unlike baddisk.Files, it covers the files of optional features.
 func fileKind(path string) string { return serial.ReplaceAllString(filepath.Base(path), "N") }
 
 // drawFiles draws up to three different files that are in use.
@@ -167,7 +119,7 @@ func drawFile(rnd *rand.Rand, paths []string) string {
 	var log []string
 	for _, path := range paths {
 		byKind[fileKind(path)] = append(byKind[fileKind(path)], path)
-		if strings.HasSuffix(path, ".wal") || filepath.Base(path) == "raft.db" {
+		if kind, _ := baddisk.KindOf(path); kind.Entries {
 			log = append(log, path)
 		}
 	}

@@ -91,29 +91,7 @@ func down(servers []*server, kill func(*server)) func() {
 
 // kinds returns the kinds of faults that are available in virtual time.
 func (w *world) kinds() []kind {
-	return slices.Concat(w.slowKinds(), w.stallKinds(), w.lossKinds(), w.leaderKinds(), []kind{
-		{"side disk hangs", 3, func(rnd *rand.Rand, a, _ string) func() func() {
-			at := moment(rnd)
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.hang(s.sideDir(), at) })
-		}},
-		{"both disks hang", 3, func(rnd *rand.Rand, a, _ string) func() func() {
-			at := moment(rnd)
-			return w.onDisk(a, func(s *server, ds *disks) func() { return both(ds.hang(s.dataDir(), at), ds.hang(s.sideDir(), at)) })
-		}},
-		{"data disk fails", 3, func(rnd *rand.Rand, a, _ string) func() func() {
-			times, lost := 1+rnd.IntN(3), rnd.IntN(2) == 0
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(broken(s.dataDir(), times, lost)...) })
-		}},
-		{"side disk fails", 2, func(rnd *rand.Rand, a, _ string) func() func() {
-			times, lost := 1+rnd.IntN(3), rnd.IntN(2) == 0
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(broken(s.sideDir(), times, lost)...) })
-		}},
-		{"data disk is full", 2, func(_ *rand.Rand, a, _ string) func() func() {
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(full(s.dataDir())...) })
-		}},
-		{"side disk is full", 2, func(_ *rand.Rand, a, _ string) func() func() {
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(full(s.sideDir())...) })
-		}},
+	return slices.Concat(w.diskKinds(slows, stalls, disables), w.hungReadKinds(), w.lossKinds(), w.leaderKinds(), []kind{
 		{"network cut", 4, func(rnd *rand.Rand, a, b string) func() func() {
 			return w.cut(rnd, virtual.Way{From: a, To: b}, virtual.Way{From: b, To: a})
 		}},

@@ -14,16 +14,16 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
@@ -34,9 +34,10 @@ type engines struct {
 	*journal
 	partitions []string
 	dir        string
-	all        []*engine // the servers, then the client node
-	released   string    // the binary that the cluster has yet to be upgraded from, or empty
-	lenient    bool      // a release bootstrapped it, so it has the defaults of an existing cluster
+	all        []*engine     // the servers, then the client node
+	released   string        // the binary that the cluster has yet to be upgraded from, or empty
+	lenient    bool          // a release bootstrapped it, so it has the defaults of an existing cluster
+	cell       *baddisk.Cell // nil except in TestDiskSample
 	tls        *tls.Config
 	thawer     *stall.Thawer              // nil without root
 	network    *netns.Network             // nil without root
@@ -61,20 +62,24 @@ type engine struct {
 
 	mu struct {
 		sync.Mutex
-		options engineOptions
-		process *os.Process // nil while not running
-		killed  bool        // by a fault
-		down    int         // number of faults that keep it down
-		paused  int
-		damaged damages   // until the server has recovered
-		sick    int       // number of active disk faults
-		well    time.Time // when a disk fault last started or ended
-		changed chan struct{}
+		options  engineOptions
+		process  *os.Process // nil while not running
+		killed   bool        // by a fault
+		down     int         // number of faults that keep it down
+		paused   int
+		lastExit string    // its error, unless a fault has ended the last process
+		damaged  damages   // until the server has recovered
+		sick     int       // number of active disk faults
+		well     time.Time // when a disk fault last started or ended
+		changed  chan struct{}
 	}
 }
 
 const (
-	diskMB = 512
+	diskMB = 1024
+	// The mount points of a node are named like its configuration file.
+	dataSuffix = "-data"
+	sideSuffix = "-side"
 	// hangTime is the time after which a frozen disk is thawed automatically.
 	hangTime = 3 * time.Minute
 )
@@ -93,12 +98,15 @@ func (es *engines) prepare(rnd *rand.Rand, servers int) (err error) {
 		base := filepath.Join(es.dir, name)
 		e := &engine{
 			in: es, name: name, host: fmt.Sprintf("127.%d.%d.%d", 100+os.Getpid()/250%100, 1+os.Getpid()%250, i+1),
-			data: base + "-data", side: base + "-side", config: base + ".json", log: base + ".log",
+			data: base + dataSuffix, side: base + sideSuffix, config: base + ".json", log: base + ".log",
 		}
 		if es.network != nil {
 			e.namespace, e.host = es.network.Hosts[i], es.network.Hosts[i].Addr.String()
 		}
 		e.mu.changed, e.mu.options = make(chan struct{}), engineOptions{binary: es.released, boltdb: oneIn(rnd, 3), multiplier: 1}
+		if es.cell != nil {
+			e.mu.options.boltdb = es.cell.Backend == baddisk.BoltDB
+		}
 		e.upgraded.Store(es.released == "")
 		es.all = append(es.all, e)
 	}
@@ -200,6 +208,10 @@ func (e *engine) supervise(ctx context.Context) {
 		e.mu.Lock()
 		killed, sick := e.mu.killed, e.mu.sick > 0 || time.Since(e.mu.well) < time.Minute
 		e.mu.process, e.mu.killed = nil, false
+		e.mu.lastExit = ""
+		if !killed {
+			_, e.mu.lastExit, _ = strings.Cut(e.logTail(), "\nError: ")
+		}
 		named := e.mu.damaged.namedIn(e.logTail())
 		e.mu.Unlock()
 		switch {
@@ -415,38 +427,4 @@ func (e *engine) hang(points ...string) (end func()) {
 		}
 		e.addDiskFaults(-1)
 	}
-}
-
-// fill consumes all free space of a file system. It works in the background because the file system may be frozen, and
-// end does not wait for the space to be released.
-func (e *engine) fill(point string) (end func()) {
-	e.addDiskFaults(1)
-	name := filepath.Join(point, "filler")
-	over := make(chan struct{}) // closed by end
-	e.in.background.Go(func() {
-		defer e.addDiskFaults(-1)
-		if err := fill(name); err != nil {
-			e.in.note("%s: filling %s: %v", e.name, point, err)
-		}
-		<-over
-		if err := os.Remove(name); err != nil {
-			e.in.note("%s: %v", e.name, err)
-		}
-	})
-	return func() { close(over) }
-}
-
-func fill(name string) error {
-	f, err := os.Create(name)
-	if err != nil {
-		return err
-	}
-	for size, at := int64(64<<20), int64(0); size >= 4096; {
-		if unix.Fallocate(int(f.Fd()), 0, at, size) == nil {
-			at += size
-		} else {
-			size /= 2
-		}
-	}
-	return f.Close()
 }

@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,9 +29,10 @@ import (
 
 // Fault is the behavior of a disk. The zero value is a healthy disk.
 type Fault struct {
-	FlushDelay time.Duration // added to each cache flush; one fsync causes one or two flushes
-	Stall      bool          // reads, writes and flushes block until the fault changes
-	Fail       bool          // reads, writes and flushes fail with EIO
+	FlushDelay    time.Duration // added to each cache flush; one fsync causes one or two flushes
+	Stall         bool          // reads, writes and flushes block until the fault changes
+	Fail          bool          // reads, writes and flushes fail with EIO
+	IgnoreFlushes bool          // flushes succeed, and make nothing durable
 }
 
 // Options configure a disk.
@@ -50,6 +52,7 @@ type Disk struct {
 	device  string // the loop device
 	server  *exec.Cmd
 	control *rpc.Client
+	fault   atomic.Value // the Fault that was last set
 }
 
 // Available returns why this process cannot create disks, or nil.
@@ -94,7 +97,16 @@ func New(dir string, opts Options) (*Disk, error) {
 }
 
 // Set replaces the disk's fault. It also applies to the requests that are stalled.
-func (d *Disk) Set(f Fault) error { return d.control.Call("Device.Set", f, nil) }
+func (d *Disk) Set(f Fault) error {
+	d.fault.Store(f)
+	return d.control.Call("Device.Set", f, nil)
+}
+
+// Fault returns the disk's fault.
+func (d *Disk) Fault() Fault {
+	f, _ := d.fault.Load().(Fault)
+	return f
+}
 
 // CutPower discards every block that was not flushed. Stalled and later requests fail with EIO.
 // Kill the processes that use the disk, and then call PowerOn.

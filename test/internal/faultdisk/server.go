@@ -169,7 +169,9 @@ func (d *device) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	d.mu.Unlock()
 	time.Sleep(delay)
 	return d.do(in.Fh, func() error {
-		d.flushed = map[int64][]byte{}
+		if !d.fault.IgnoreFlushes {
+			d.flushed = map[int64][]byte{}
+		}
 		return nil
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 // A Tx is a write transaction.
@@ -44,6 +46,9 @@ func (db *DB) updateLocked(change func(*Tx) error) error {
 		return err
 	}
 	if _, _, _, err := s.freelistHeader(); err != nil {
+		return err
+	}
+	if err := iohook.Before(iohook.Call{Op: iohook.Write, Path: db.path}); err != nil {
 		return err
 	}
 	next := &state{small: maps.Clone(st.small), summary: st.summary, protected: true}
