@@ -215,7 +215,6 @@ func copyEntries(ctx context.Context, to, from backendStore, first, last uint64)
 type votes struct {
 	term, lastVote      uint64 // 0 if never set
 	candidate, promised string
-	droppedTail         string
 }
 
 // KeyPromised is set in the stable store once a server has promised to bootstrap its log with the other servers. No log
@@ -235,15 +234,14 @@ func readVotes(s raft.StableStore) (v votes, err error) {
 		}
 		return err
 	}
-	var candidate, promised, droppedTail []byte
-	var errs [5]error
+	var candidate, promised []byte
+	var errs [4]error
 	v.term, errs[0] = s.GetUint64(keyTerm)
 	v.lastVote, errs[1] = s.GetUint64(keyLastVote)
 	candidate, errs[2] = s.Get(keyCandidate)
 	promised, errs[3] = s.Get(KeyPromised)
-	droppedTail, errs[4] = s.Get([]byte(walstore.KeyDroppedTail))
-	v.candidate, v.promised, v.droppedTail = string(candidate), string(promised), string(droppedTail)
-	return v, errors.Join(set(errs[0]), set(errs[1]), set(errs[2]), set(errs[3]), set(errs[4]))
+	v.candidate, v.promised = string(candidate), string(promised)
+	return v, errors.Join(set(errs[0]), set(errs[1]), set(errs[2]), set(errs[3]))
 }
 
 func (v votes) write(s raft.StableStore) error {
@@ -259,9 +257,6 @@ func (v votes) write(s raft.StableStore) error {
 	}
 	if v.promised != "" {
 		errs = append(errs, s.Set(KeyPromised, []byte(v.promised)))
-	}
-	if v.droppedTail != "" {
-		errs = append(errs, s.Set([]byte(walstore.KeyDroppedTail), []byte(v.droppedTail)))
 	}
 	return errors.Join(errs...)
 }

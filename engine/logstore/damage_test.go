@@ -299,8 +299,8 @@ func (im image) sweep(t *testing.T, n int) {
 		before := readFiles(t, dir)
 		if s, err := openSmall(dir, ""); !d.corrupt(t, dir, err) {
 			im.verify(t, dir, d, s)
-			if tail, dropped := s.(logstore.TailReporter).DroppedTail(); dropped && tail.First <= im.last {
-				t.Fatalf("%v: dropped %+v", d, tail)
+			if last, err := s.LastIndex(); err != nil || last != im.last {
+				t.Fatalf("%v: the log ends at %d, %v", d, last, err)
 			}
 			must(t, s.Close())
 		} else if !bytes.Equal(before[d.file], readFiles(t, dir)[d.file]) {
@@ -366,7 +366,7 @@ func TestDamageBeforeTheFirstStart(t *testing.T) {
 			left := im
 			left.last, err = s.LastIndex()
 			must(t, err)
-			switch tail, dropped := s.(logstore.TailReporter).DroppedTail(); {
+			switch {
 			case d.kind == "flip" && strings.HasSuffix(d.file, ".db"):
 				if err := s.(logstore.Scrubber).Scrub(t.Context(), unpaced); err != nil && !errors.Is(err, vfs.ErrCorrupt) {
 					t.Fatalf("%v: %v", d, err)
@@ -375,10 +375,9 @@ func TestDamageBeforeTheFirstStart(t *testing.T) {
 				if strings.HasSuffix(d.file, ".wal") {
 					im.verify(t, dir, d, s)
 				}
-			case dropped && tail.First == left.last+1 && tail.Last >= im.last:
-			case strings.HasPrefix(d.kind, "zero") && left.last == 0 && strings.HasSuffix(d.file, ".wal"): // no trace of any batch is left
+			case d.kind != "flip" && strings.HasSuffix(d.file, ".wal"): // it looks like a torn write, which the vote floor covers
 			default:
-				t.Fatalf("%v: the log ends at %d instead of %d, and reports %+v", d, left.last, im.last, tail)
+				t.Fatalf("%v: the log ends at %d instead of %d", d, left.last, im.last)
 			}
 			must(t, s.Close())
 		}

@@ -181,16 +181,11 @@ type store struct {
 // Backend implements Store.
 func (s *store) Backend() Backend { return s.backend }
 
-// DroppedTail implements TailReporter. A boltdb log has a record if it was converted from a wal that had one.
-func (s *store) DroppedTail() (DroppedTail, bool) { return walstore.ReadDroppedTail(s) }
+// DroppedTail implements the deprecated TailReporter.
+func (s *store) DroppedTail() (DroppedTail, bool) { return DroppedTail{}, false }
 
-// ForgetDroppedTail implements TailReporter.
-func (s *store) ForgetDroppedTail() error {
-	if _, dropped := s.DroppedTail(); !dropped {
-		return nil
-	}
-	return s.Set([]byte(walstore.KeyDroppedTail), nil)
-}
+// ForgetDroppedTail implements the deprecated TailReporter.
+func (s *store) ForgetDroppedTail() error { return nil }
 
 // Close implements Store. It releases the lock last, so that the next holder finds the files closed.
 func (s *store) Close() error {

@@ -128,14 +128,14 @@ type BatchSetter interface {
 	SetAll(values map[string][]byte, numbers map[string]uint64) error
 }
 
-// DroppedTail describes an incomplete last batch that Open removed from a log.
-type DroppedTail = walstore.DroppedTail
-
-// A TailReporter is a Store that reports when Open may have shortened its log.
+// DroppedTail describes an incomplete last batch that release 0.3.0 removed from a log.
 //
-// After a crash, a last batch with unwritten sectors is almost always a write that was never acknowledged. It can also be
-// an acknowledged batch of which the disk lost a sector, and the file does not show which. Open removes such a batch
-// and records that durably. The boltdb backend commits atomically and never removes one.
+// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
+type DroppedTail = walstore.DroppedTail //nolint:staticcheck // both are deprecated
+
+// A TailReporter is a Store that reports when release 0.3.0 may have shortened its log.
+//
+// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
 type TailReporter interface {
 	// DroppedTail returns what was removed since the last ForgetDroppedTail, across restarts. It does no I/O.
 	DroppedTail() (tail DroppedTail, dropped bool)

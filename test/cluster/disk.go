@@ -181,7 +181,6 @@ type backendLog interface {
 	logstore.Store
 	logstore.Scrubber
 	logstore.BatchSetter
-	logstore.TailReporter
 }
 
 // stallableLog wraps a log so that its writes are subject to the stalls, delays and errors of a Disk.
@@ -231,12 +230,4 @@ func (l *stallableLog) SetUint64(k []byte, n uint64) error {
 // SetAll implements logstore.BatchSetter.
 func (l *stallableLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
 	return l.do(commitFlushes, func() error { return l.backendLog.SetAll(values, numbers) })
-}
-
-// ForgetDroppedTail implements logstore.TailReporter.
-func (l *stallableLog) ForgetDroppedTail() error {
-	if _, dropped := l.DroppedTail(); !dropped {
-		return nil
-	}
-	return l.do(commitFlushes, l.backendLog.ForgetDroppedTail)
 }

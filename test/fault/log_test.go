@@ -142,8 +142,6 @@ func (l *stallableLog) SetAll(values map[string][]byte, numbers map[string]uint6
 	return l.write(func() error { return l.Store.SetAll(values, numbers) })
 }
 
-func (l *stallableLog) ForgetDroppedTail() error { return l.write(l.Store.ForgetDroppedTail) }
-
 func (l *stallableLog) Scrub(ctx context.Context, pace func(bytes int) error) error {
 	return l.Store.Scrub(ctx, func(bytes int) error {
 		l.pass(reading)

@@ -4,7 +4,6 @@
 package walstore
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,14 +14,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// KeyDroppedTail is the key in the stable store under which a DroppedTail is stored as JSON. Earlier releases ignore
-// it.
+// KeyDroppedTail is the key in the stable store under which release 0.3.0 stored a DroppedTail as JSON.
+//
+// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
 const KeyDroppedTail = "HoldfastDroppedTail"
 
-// keyTerm is raft's stable key of the current term.
-const keyTerm = "CurrentTerm"
-
-// DroppedTail describes an incomplete last batch that Open removed, and that may have been acknowledged.
+// DroppedTail describes an incomplete last batch that release 0.3.0 removed.
+//
+// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
 type DroppedTail struct {
 	// Path is the segment that held the batch.
 	Path string `json:"path"`
@@ -35,6 +34,8 @@ type DroppedTail struct {
 }
 
 // ReadDroppedTail returns the record in a store, if it has one.
+//
+// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
 func ReadDroppedTail(s raft.StableStore) (tail DroppedTail, dropped bool) {
 	raw, err := s.Get([]byte(KeyDroppedTail))
 	dropped = err == nil && json.Unmarshal(raw, &tail) == nil
@@ -42,43 +43,18 @@ func ReadDroppedTail(s raft.StableStore) (tail DroppedTail, dropped bool) {
 }
 
 // DroppedTail implements logstore.TailReporter.
+//
+// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
 func (s *Store) DroppedTail() (tail DroppedTail, dropped bool) { return ReadDroppedTail(s) }
 
 // ForgetDroppedTail implements logstore.TailReporter.
+//
+// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
 func (s *Store) ForgetDroppedTail() error {
 	if _, dropped := s.DroppedTail(); !dropped {
 		return nil
 	}
 	return s.Set([]byte(KeyDroppedTail), nil)
-}
-
-// term returns the stored term, or 0.
-func (m *meta) term() (uint64, error) {
-	raw, err := m.GetStable([]byte(keyTerm))
-	if len(raw) != 8 {
-		return 0, err
-	}
-	return binary.LittleEndian.Uint64(raw), err
-}
-
-// recordDropped durably adds entries to the record.
-func (m *meta) recordDropped(path string, first, last uint64) error {
-	term, err := m.term()
-	if err != nil {
-		return err
-	}
-	raw, err := m.GetStable([]byte(KeyDroppedTail))
-	if err != nil {
-		return err
-	}
-	tail := DroppedTail{Path: path, First: first, Last: last, Term: term}
-	if old := (DroppedTail{}); json.Unmarshal(raw, &old) == nil {
-		tail.First, tail.Last = min(first, old.First), max(last, old.Last)
-	}
-	if raw, err = json.Marshal(tail); err != nil {
-		return err
-	}
-	return m.SetStable([]byte(KeyDroppedTail), raw)
 }
 
 // keepRemains copies a torn batch to a file next to its segment, for a person to inspect. It keeps an existing copy, which

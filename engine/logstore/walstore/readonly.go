@@ -111,7 +111,7 @@ func (r *ReadOnly) GetLog(index uint64, log *raft.Log) error {
 // error per segment.
 //
 // torn is the length of an incomplete batch at the end, which the next Open
-// removes (see DroppedTail). It is 0 after a clean stop.
+// removes. It is 0 after a clean stop.
 func (r *ReadOnly) Scan() (damage []error, torn int64, err error) {
 	for _, s := range r.segments {
 		found, err := s.surveyed()

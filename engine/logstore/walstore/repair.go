@@ -4,10 +4,10 @@
 package walstore
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -72,6 +72,18 @@ func (m *meta) CommitState(state types.PersistentState) error {
 	return nil
 }
 
+// keyTerm is raft's stable key of the current term.
+const keyTerm = "CurrentTerm"
+
+// term returns the stored term, or 0.
+func (m *meta) term() (uint64, error) {
+	raw, err := m.GetStable([]byte(keyTerm))
+	if len(raw) != 8 {
+		return 0, err
+	}
+	return binary.LittleEndian.Uint64(raw), err
+}
+
 // segments returns the current list of segments. A segment leaves it before its file is removed.
 func (m *meta) segments() []types.SegmentInfo { return m.state.Load().Segments }
 
@@ -86,7 +98,7 @@ func (m *meta) segment(id uint64) (info types.SegmentInfo, listed bool) {
 
 // repair completes the operation that a crash interrupted in the tail segment of state.
 //
-// It changes nothing if the tail is corrupt (see scanTail). A torn batch is recorded, copied and then overwritten with
+// It changes nothing if the tail is corrupt (see scanTail). A torn batch is copied and then overwritten with
 // zeros. raft-wal would only skip it, and a later, shorter batch would be followed by frames of the old one.
 //
 // If the last batch's sync failed, the batch may exist only in the page cache. It is rewritten, so that no later write
@@ -105,7 +117,7 @@ func (m *meta) repair(state types.PersistentState, durable *mark) (_ types.Persi
 	path := f.path(segment.FileName(tail))
 	file, err := f.fs.OpenReadWrite(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return state, false, m.recordUnknownEnd(path, tail.BaseIndex) // raft-wal creates it
+		return state, false, nil // raft-wal creates it
 	}
 	if err != nil {
 		return state, false, err
@@ -153,20 +165,11 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 		return nil, fmt.Errorf("%w; this server's vote is in the log, so it must not start with an empty one while it is a voter", scan.damage)
 	}
 	if scan.torn {
-		first, last := scan.tornEntries()
-		if err := m.recordDropped(path, first, last); err != nil {
-			return nil, fmt.Errorf("recording a torn write in segment %s: %w", path, err)
-		}
 		if err := m.files.keepRemains(file, path, scan.end, scan.dirty); err != nil {
 			m.files.log.Warn("cannot keep a copy of the incomplete batch", "path", path, "error", err)
 		}
 		m.files.log.Info("removing an incomplete batch left by a crash", "path", path, "offset", scan.end,
-			"bytes", scan.dirty-scan.end, "first_index", first)
-	}
-	if durable.of(info.ID).length == 0 && in.size < int64(info.SizeLimit) && scan.endUnknown(in.size) {
-		if err := m.recordUnknownEnd(path, scan.next()); err != nil {
-			return nil, err
-		}
+			"bytes", scan.dirty-scan.end, "first_index", scan.next())
 	}
 	// Preallocate the tail, because a file that grows with its appends has no known length to check later. If the disk
 	// is full, the error is ignored and the file grows with its appends after all.
@@ -190,15 +193,4 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 		return scan.survey, file.SyncData()
 	}
 	return scan.survey, nil
-}
-
-// recordUnknownEnd records that entries from index next on may be lost. It is called for a tail that is missing or
-// short, if no mark states the tail's length. The cause may be damage, or a crash during the file's creation, after
-// which earlier releases let the file grow with its appends. If no term is stored, the server has not acknowledged
-// anything, so nothing is recorded.
-func (m *meta) recordUnknownEnd(path string, next uint64) error {
-	if term, err := m.term(); err != nil || term == 0 {
-		return err
-	}
-	return m.recordDropped(path, next, math.MaxUint64)
 }

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -127,8 +126,8 @@ func TestDroppedTail(t *testing.T) {
 	check(t, os.Remove(filepath.Join(dir, markName)))
 	for range 2 {
 		s := testOpen(t, dir, nil, 64<<10)
-		if got, _ := s.DroppedTail(); got != (DroppedTail{Path: path, First: 7, Last: math.MaxUint64, Term: 7}) {
-			t.Errorf("dropped %+v", got)
+		if last, err := s.LastIndex(); err != nil || last != 6 {
+			t.Errorf("the log ends at %d, %v", last, err)
 		}
 		check(t, s.Close())
 	}
@@ -138,11 +137,6 @@ func TestDroppedTail(t *testing.T) {
 	}
 	if kept, err := os.ReadFile(copies[0]); err != nil || !bytes.Equal(bytes.TrimRight(kept, "\x00"), bytes.TrimRight(b[start:], "\x00")) {
 		t.Errorf("the copy differs from the batch, %v", err)
-	}
-	s := testOpen(t, dir, nil, 64<<10)
-	check(t, s.ForgetDroppedTail(), s.Close())
-	if got, dropped := testOpen(t, dir, nil, 64<<10).DroppedTail(); dropped {
-		t.Errorf("still dropped: %+v", got)
 	}
 }
 

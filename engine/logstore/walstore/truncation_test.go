@@ -5,7 +5,6 @@ package walstore
 
 import (
 	"errors"
-	"math"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -89,17 +88,13 @@ func TestTruncatedTailIsCorrupt(t *testing.T) {
 				// Only unused space is lost.
 				s = memOpen(t, truncated(t, left, tail, ends[2]+frameHeaderLen))
 				wantAll(t, s, last+9)
-				if got, dropped := s.DroppedTail(); dropped {
-					t.Errorf("dropped %+v", got)
-				}
 			})
 		})
 	}
 }
 
 // TestShortTailOfUnknownLength covers tails that an earlier release wrote, which have no mark or the mark of an earlier
-// segment. Such a release lets a file grow with its appends if a crash left it empty, so the log must open. It must
-// also report that entries may be missing.
+// segment. Such a release lets a file grow with its appends if a crash left it empty, so the log must open.
 func TestShortTailOfUnknownLength(t *testing.T) {
 	for name, old := range map[string][]byte{"no mark": nil, "an earlier mark": (&mark{last: 70, length: memSegment}).encode()} {
 		t.Run(name, func(t *testing.T) {
@@ -113,9 +108,6 @@ func TestShortTailOfUnknownLength(t *testing.T) {
 					whole, _ := slices.BinarySearch(ends, length+1)
 					last := 70 + 3*uint64(whole)
 					s := memOpen(t, truncated(t, left, tail, length))
-					if got, _ := s.DroppedTail(); got != (DroppedTail{Path: tail, First: last + 1, Last: math.MaxUint64, Term: 7}) {
-						t.Errorf("%d of %d bytes: dropped %+v", length, ends[2], got)
-					}
 					check(t, s.StoreLogs(logs(last+1, last+1)))
 					wantAll(t, s, last+1)
 				}

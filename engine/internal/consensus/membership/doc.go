@@ -7,6 +7,7 @@
 //	hello.go      the request that servers exchange outside of raft
 //	bootstrap.go  a server without a log bootstraps or joins
 //	votefloor.go  a restarted server asks what it may have acknowledged
+//	rollcall.go   decides from the responses when it may vote, and for whom
 //	autopilot.go  the leader adds, promotes, demotes and removes servers
 //	health.go     the leader's view of the servers, which the others follow
 //	rejoin.go     the leader permits a server to set a corrupt log aside

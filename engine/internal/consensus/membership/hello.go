@@ -179,6 +179,10 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 		}
 		return peernet.WriteMessage(conn, &w)
 	}
+	select {
+	case m.hellos <- &h:
+	default:
+	}
 	w.Hash = m.opts.Hashes.Respond(from, h.Hash)
 	if rf := m.r.Raft().Load(); rf != nil {
 		acked := m.r.Transport().Acknowledged(raft.ServerID(h.ID))

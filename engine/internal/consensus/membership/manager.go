@@ -65,11 +65,13 @@ type Manager struct {
 	autopilot *autopilot
 	health    *healthTracker
 	rejoins   rejoinReports
+
+	hellos chan *hello // respond → restoreVoteFloor; depth 16, dropped when full; never closed
 }
 
 // New returns the manager of a replica that has not started.
 func New(r *replica.Replica, o Options) *Manager {
-	m := &Manager{r: r, opts: o, node: o.Node, log: r.Logger(), ctx: r.Context()}
+	m := &Manager{r: r, opts: o, node: o.Node, log: r.Logger(), ctx: r.Context(), hellos: make(chan *hello, 16)}
 	m.address = o.Servers[slices.IndexFunc(o.Servers, m.isSelf)].Address
 	m.SetServers(o.Servers)
 	m.autopilot, m.health = newAutopilot(m, &o.Timing), newHealthTracker(m)

@@ -5,100 +5,96 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// droppedTailGrace is the length of the grace period after a dropped batch, in heartbeat timeouts.
-const droppedTailGrace = 5
+// restartGrace is the length of each grace period after a start, in heartbeat timeouts.
+const restartGrace = 5
 
-// restoreVoteFloor asks the other servers what they remember of this one, until a majority of the voters has responded.
-//
-// If the log has dropped an incomplete last batch, that batch was almost certainly never acknowledged, but the disk may
-// instead have lost part of an acknowledged one. The server therefore waits up to one grace period for all voters. For
-// a second grace period, it votes only for logs as long as the longest one reported. Both are limited, because after a
-// power failure any majority must be able to elect a leader.
+// restoreVoteFloor asks the other servers about their logs and what they remember of this one, and restricts this server's
+// part in elections accordingly (rollcall.go). It returns when the floor is final.
 func (m *Manager) restoreVoteFloor(ctx context.Context) {
-	var graceEnd time.Time
-	grace := droppedTailGrace * m.opts.Timing.HeartbeatTimeout
-	if tail, dropped := walstore.ReadDroppedTail(m.r.Log()); dropped {
-		m.log.Warn("the log ended with an incomplete write, which was removed", "file", tail.Path, "first_index", tail.First)
-		graceEnd = time.Now().Add(grace)
-		defer m.forgetDroppedTail(ctx)
+	if m.r.VoteFloor().Known() {
+		return
 	}
-	// What a server has reported remains true if it stops responding.
-	var (
-		acked, longest lineage.Position
-		term           uint64
-	)
-	for delay := minRetry; !m.r.VoteFloor().Known(); delay = min(2*delay, maxRetry) {
-		bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
-		greetings := m.greetAll(bound)
-		cancel()
-		responded := []string{m.node}
-		// The membership may have changed while this server was down, so that only a newer one has a live majority.
-		memberships := [][]string{m.voterNodes()}
-		last := m.r.Raft().LastPosition()
-		for _, g := range greetings {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	call := newRollCall(m.node, time.Now(), restartGrace*m.opts.Timing.HeartbeatTimeout)
+	greetings := make(chan greeting) // from keepGreeting; never closed
+	greeted := map[string]bool{}
+	tick := time.NewTicker(minRetry)
+	defer tick.Stop()
+	for {
+		for _, s := range m.others.all() { // the list may grow
+			if !greeted[s.Name] {
+				greeted[s.Name] = true
+				m.r.Spawn(func() { m.keepGreeting(ctx, s.Name, greetings) })
+			}
+		}
+		select {
+		case g := <-greetings:
 			if g.Replaced != "" {
 				m.replacedBy(g.Replaced)
 				return
 			}
-			if g.err != nil && !errors.Is(g.err, peernet.ErrRejected) { // the first release refuses a hello, but is running
-				continue
-			}
-			responded = append(responded, g.server.Name)
-			if last.Before(g.lineagePeer().Last) {
-				memberships = append(memberships, g.Voters)
-			}
-			if at := (lineage.Position{Term: g.AckedTerm, Index: g.Acked}); acked.Before(at) {
-				acked = at
-			}
-			if at := g.lineagePeer().Last; longest.Before(at) && slices.Contains(memberships[0], g.server.Name) {
-				longest = at
-			}
-			term = max(term, g.Term)
-		}
-		inGrace := time.Now().Before(graceEnd)
-		missing := slices.ContainsFunc(memberships[0], func(voter string) bool { return !slices.Contains(responded, voter) })
-		if (!inGrace || !missing) && slices.ContainsFunc(memberships, func(voters []string) bool { return isMajority(responded, voters) }) {
-			if !graceEnd.IsZero() && last.Before(longest) && acked.Before(longest) {
-				m.r.VoteFloor().Set(longest, term)
-				if !retry.Sleep(ctx, grace) {
-					return
-				}
-			}
-			m.r.VoteFloor().Set(acked, term)
-			if last.Before(acked) {
-				m.reportWaiting(fmt.Sprintf("this store is an outdated copy: it ends at entry %v, but the server acknowledged entry %v. It does not vote for candidates with a shorter log", last, acked))
-			}
+			call.record(g)
+		case h := <-m.hellos:
+			call.overhear(h)
+		case <-tick.C:
+		case <-ctx.Done():
 			return
 		}
-		if !retry.Sleep(ctx, delay) {
+		if m.updateVoteFloor(call) {
 			return
 		}
 	}
 }
 
-// forgetDroppedTail deletes the record of a dropped batch once the server has caught up with a leader.
-func (m *Manager) forgetDroppedTail(ctx context.Context) {
-	for !m.r.Status().CaughtUp {
-		if !retry.Sleep(ctx, maxRetry) {
+// keepGreeting sends the result of each hello to a node until ctx is done. Each node has its own goroutine, so that an
+// unreachable one delays no other's response.
+func (m *Manager) keepGreeting(ctx context.Context, node string, results chan<- greeting) {
+	slowest := min(m.opts.Timing.HeartbeatTimeout/4, maxRetry) // well before the first campaign of a node that returns
+	for delay := time.Duration(0); retry.Sleep(ctx, delay); delay = min(max(2*delay, minRetry), slowest) {
+		others := m.others.all()
+		i := slices.IndexFunc(others, func(s contract.Server) bool { return s.Name == node })
+		if i < 0 {
+			continue
+		}
+		bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+		w, err := m.greet(bound, node, others[i].Address)
+		cancel()
+		select {
+		case results <- greeting{others[i], w, err}:
+		case <-ctx.Done():
 			return
 		}
 	}
-	if err := m.r.Log().Set([]byte(walstore.KeyDroppedTail), nil); err != nil {
-		m.log.Warn("could not delete the record of an incomplete write: the next start waits for all servers again", "error", err)
+}
+
+// updateVoteFloor applies the roll call's current decision, and reports whether it is final.
+func (m *Manager) updateVoteFloor(call *rollCall) bool {
+	own := logReport{last: m.r.Raft().LastPosition(), voters: m.voterNodes()}
+	d := call.decide(time.Now(), own, m.r.Status().CaughtUp)
+	if !d.open {
+		return false
 	}
+	if len(d.absent) > 0 && !m.r.VoteFloor().Known() {
+		m.log.Warn("some voters did not return in time: this server now takes part in elections without them", "voters", d.absent)
+	}
+	m.r.VoteFloor().Set(d.floor, call.term)
+	if d.final && own.last.Before(d.floor) {
+		m.reportWaiting(fmt.Sprintf("this store is an outdated copy: it ends at entry %v, but the server acknowledged entry %v. "+
+			"It does not vote for candidates with a shorter log", own.last, d.floor))
+	}
+	return d.final
 }
 
 // isMajority reports whether nodes include more than half of voters.

@@ -21,7 +21,7 @@ type position = lineage.Position
 // the others first, and takes part in no election until a majority has responded. What they remember then counts as if it
 // were in its own log.
 //
-// It does not help if all servers that remember are down, or have restarted too.
+// In case all servers that remember have restarted too, package membership sets the floor later and higher for a limited time.
 type VoteFloor struct {
 	mu struct {
 		sync.Mutex
@@ -76,7 +76,7 @@ func (p *VoteFloor) AllowsCandidate(last position) error {
 	defer p.mu.Unlock()
 	switch {
 	case !p.mu.known:
-		return fmt.Errorf("%w: it has not contacted a majority yet", errVoteFloor)
+		return fmt.Errorf("%w: it is waiting for the other voters to respond", errVoteFloor)
 	case last.Term < p.mu.recovered:
 		return errors.New("the candidate has not received the recovered membership")
 	case last.Before(p.mu.acked):

@@ -40,7 +40,6 @@ type Log struct {
 	store       *openStore
 	side        *side                            // nil without failover
 	backend     atomic.Pointer[logstore.Backend] // the effective one
-	primary     atomic.Pointer[logstore.Store]   // the one that was opened last
 	unconverted *api.Problem                     // why the log is not in the configured backend
 	stats       *logStats
 	space       logSpace
@@ -79,7 +78,6 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 				warned = true
 				l.log.Warn(warning)
 			}
-			l.primary.Store(&logs)
 			backend := logs.Backend()
 			l.backend.Store(&backend)
 			return logs, nil
@@ -144,22 +142,6 @@ func (l *Log) StallLimit() time.Duration {
 		return max(minStallLimit, limit)
 	}
 	return limit
-}
-
-// DroppedTail implements logstore.TailReporter.
-func (l *Log) DroppedTail() (logstore.DroppedTail, bool) {
-	if r, ok := (*l.primary.Load()).(logstore.TailReporter); ok {
-		return r.DroppedTail()
-	}
-	return logstore.DroppedTail{}, false
-}
-
-// ForgetDroppedTail implements logstore.TailReporter. It waits for the data disk.
-func (l *Log) ForgetDroppedTail() error {
-	if r, ok := (*l.primary.Load()).(logstore.TailReporter); ok {
-		return r.ForgetDroppedTail()
-	}
-	return nil
 }
 
 // SideDir returns the store's directory on the side disk, which contains the log's journal. It is empty without failover.
