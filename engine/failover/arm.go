@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"time"
@@ -39,7 +40,8 @@ type armState struct {
 	want    bool     // the state that the applier should record
 	err     error    // why the disk is not armed; nil while it is
 
-	unrecorded error // why the record could not be updated; nil after a successful write
+	corrupt    *vfs.CorruptError // the file of journal in which a scrub has found damage
+	unrecorded error             // why the record could not be updated; nil after a successful write
 }
 
 const (
@@ -148,7 +150,14 @@ func (l *Log) reopenJournal(old *journal, mounts uint64) time.Duration {
 	if !l.closeJournal(old) {
 		return sideCheckInterval
 	}
-	j, runs, err := lockJournal(l.fs, sideDir(l.side.Dir(), l.id.Store, l.id.Partition), l.id, &l.cfg, func() {})
+	l.mu.Lock()
+	found := l.mu.side.corrupt
+	l.mu.side.corrupt = nil
+	l.mu.Unlock()
+	if found != nil && !errors.Is(found, fs.ErrNotExist) {
+		l.setAside(found) // the page cache may hide the damage from lockJournal
+	}
+	j, runs, err := lockJournal(l.fs, sideDir(l.side.Dir(), l.id.Store, l.id.Partition), l.id, &l.cfg, false, func() {})
 	if corrupt, ok := errors.AsType[*vfs.CorruptError](err); ok && l.setAside(corrupt) {
 		return 0
 	}
@@ -180,13 +189,18 @@ func (l *Log) setAside(corrupt *vfs.CorruptError) bool {
 	if !strings.HasSuffix(name, journalSuffix) {
 		return false // the directory is unreadable
 	}
-	to := filepath.Join(dir, "corrupt-"+time.Now().UTC().Format("20060102T150405Z")+"-"+strings.TrimSuffix(name, journalSuffix))
+	to := filepath.Join(dir, asideName(name))
 	if err := l.fs.Rename(corrupt.Path, to); err != nil {
 		l.cfg.Logger.Warn("cannot rename a corrupt journal file", "path", corrupt.Path, "error", err)
 		return false
 	}
 	l.cfg.Logger.Warn("renamed a corrupt journal file that held no needed records", "to", to, "error", corrupt)
 	return true // opening the journal syncs the directory
+}
+
+// asideName returns the name under which a journal file is kept for inspection.
+func asideName(name string) string {
+	return "corrupt-" + time.Now().UTC().Format("20060102T150405Z") + "-" + strings.TrimSuffix(name, journalSuffix)
 }
 
 // disarmLocked stops using the side disk and records why. No epoch may be open.

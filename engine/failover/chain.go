@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -51,8 +52,8 @@ type journal struct {
 }
 
 // openJournal opens a log's journal in dir, and returns the run of records in each file for recovery. It creates the
-// initial files if they are missing.
-func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles int, progress func()) (*journal, []run, error) {
+// initial files if they are missing. armed means that the journal may hold records which the primary lacks.
+func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles int, armed bool, progress func()) (*journal, []run, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, nil, err
 	}
@@ -81,14 +82,30 @@ func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles 
 		progress()
 		runs = append(runs, r)
 	}
+	if err := j.complete(armed); err != nil {
+		return nil, nil, errors.Join(err, j.Close())
+	}
+	return j, runs, nil
+}
+
+// complete checks that no file is lost, creates the initial files, and lists all files in the inventory.
+func (j *journal) complete(armed bool) error {
+	listed, err := j.checkInventory(armed)
+	if err != nil {
+		return err
+	}
 	for len(j.files) < initialFiles {
-		f, err := createJournalFile(fsys, dir, j.nextNumber(), fileSize, j.header, func() bool { return false })
+		f, err := createJournalFile(j.fs, j.dir, j.nextNumber(), j.fileSize, j.header, func() bool { return false })
 		if err != nil {
-			return nil, nil, errors.Join(err, j.Close())
+			return err
 		}
 		j.files = append(j.files, f)
 	}
-	return j, runs, nil
+	found := inventoryOf(j.files)
+	if maps.Equal(found.Sizes, listed.Sizes) {
+		return nil
+	}
+	return j.saveInventory(found)
 }
 
 func (j *journal) nextNumber() int {

@@ -62,7 +62,7 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 	f, err := fsys.OpenReadWrite(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if !may {
-			return nil, fence{}, inFile(path, damaged("the fence is missing, and a side disk is armed. Restore the file. "+startEmpty))
+			return nil, fence{}, inFile(path, damaged("the fence is missing, and a side disk is armed, so it is unknown which of its records to replay"))
 		}
 		return createFence(fsys, path, sum)
 	}

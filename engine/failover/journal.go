@@ -200,7 +200,7 @@ func openJournalFiles(fsys vfs.FS, dir string, id Identity, progress func()) (fi
 	}
 	for _, name := range names {
 		path := filepath.Join(dir, name)
-		if strings.HasSuffix(name, journalSuffix+".new") {
+		if strings.HasSuffix(name, journalSuffix+".new") && name != inventoryName {
 			if err := fsys.Remove(path); err != nil {
 				return fail(err)
 			}

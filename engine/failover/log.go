@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -91,6 +92,7 @@ type Log struct {
 	stop     chan struct{} // closed by Close
 	halt     sync.Once
 	ended    sync.Once      // guards the call of Fatal
+	gaveUp   atomic.Bool    // Fatal has been called
 	drained  chan struct{}  // closed when the applier returns
 	owned    sync.WaitGroup // the watcher, but not the armer, which a stalled side disk may block
 	shutdown shutdown

@@ -118,6 +118,11 @@ func (o *opening) run() (l *Log, err error) {
 	}
 	o.closers = append(o.closers, fenceFile)
 
+	fenced, err = o.applyConsent(&rec, id, fenceFile, fenced)
+	if err != nil {
+		return nil, err
+	}
+
 	o.setStep("opening the primary in %s", cfg.Dir)
 	primary, err := cfg.Open()
 	if err != nil {
@@ -200,9 +205,9 @@ func (o *opening) openArmed(rec logRecord, id Identity) ([]armedJournal, error) 
 		}
 		o.setStep("reading the side journal on %s", side)
 		dir := sideDir(side, id.Store, id.Partition)
-		j, runs, err := o.openJournal(dir, id)
+		j, runs, err := o.openJournal(side, dir, id)
 		if err != nil {
-			return nil, fmt.Errorf("the side journal %s, which may hold the only copy of some writes and votes: %w", dir, err)
+			return nil, fmt.Errorf("the side journal %s, which may hold the only copy of some writes and votes: %w", dir, withRemedy(err))
 		}
 		if want := rec.Journals[side]; want != "" && j.header.Journal != want {
 			return nil, fmt.Errorf("%w: %s contains the journal %q of the log %s, but the armed journal is %q: this is a former side disk, and the required data is on another one. "+
@@ -213,15 +218,8 @@ func (o *opening) openArmed(rec logRecord, id Identity) ([]armedJournal, error) 
 	return out, nil
 }
 
-// lostSide is the remedy for a missing journal of an armed side disk.
-const lostSide = "Mount the side disk and restart. " + startEmpty
-
-// startEmpty is the remedy for a log that may lack votes and acknowledged writes.
-const startEmpty = "If it is lost, votes and acknowledged writes may be lost too, and this log must not be used again. " +
-	"Move the whole store away and start with an empty one, one server at a time. The server joins the cluster as a new server"
-
 // openJournal opens a journal that must already exist.
-func (o *opening) openJournal(dir string, id Identity) (*journal, []run, error) {
+func (o *opening) openJournal(side, dir string, id Identity) (*journal, []run, error) {
 	names, err := o.cfg.FS.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
@@ -233,10 +231,9 @@ func (o *opening) openJournal(dir string, id Identity) (*journal, []run, error) 
 		}
 	}
 	if found < initialFiles {
-		return nil, nil, fmt.Errorf("%w: it has %d of at least %d files of the log %s. "+lostSide,
-			ErrSideMissing, found, initialFiles, o.cfg.Dir)
+		return nil, nil, o.errMissing(side, dir, found)
 	}
-	j, runs, err := lockJournal(o.cfg.FS, dir, id, &o.cfg, o.cfg.Progress)
+	j, runs, err := lockJournal(o.cfg.FS, dir, id, &o.cfg, true, o.cfg.Progress)
 	if err == nil {
 		o.closers = append(o.closers, j)
 	}
@@ -244,7 +241,7 @@ func (o *opening) openJournal(dir string, id Identity) (*journal, []run, error) 
 }
 
 // lockJournal locks a journal's directory, and opens or creates the journal.
-func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, progress func()) (*journal, []run, error) {
+func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, armed bool, progress func()) (*journal, []run, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, nil, sideAdvice(dir, err)
 	}
@@ -255,12 +252,12 @@ func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, progress fun
 	case err != nil:
 		return nil, nil, sideAdvice(dir, err)
 	}
-	j, runs, err := openJournal(fsys, dir, id, cfg.JournalFileSize, int(cfg.JournalBudget/cfg.JournalFileSize), progress)
+	j, runs, err := openJournal(fsys, dir, id, cfg.JournalFileSize, int(cfg.JournalBudget/cfg.JournalFileSize), armed, progress)
 	if err == nil {
 		j.lock, j.grows = lock, cfg.MemoryBudget > 0
 		return j, runs, nil
 	}
-	if err = errors.Join(err, lock.Close()); !errors.Is(err, ErrForeignJournal) && !errors.Is(err, ErrDamaged) {
+	if err = errors.Join(err, lock.Close()); !errors.Is(err, ErrForeignJournal) && !errors.Is(err, vfs.ErrCorrupt) {
 		err = sideAdvice(dir, err)
 	}
 	return nil, nil, err

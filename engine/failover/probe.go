@@ -177,6 +177,9 @@ func (s *Side) probe(file vfs.File) vfs.File {
 		_ = file.Close() // err is the more useful error
 		file = nil
 	}
+	if errors.Is(err, vfs.ErrUnreadable) {
+		_ = s.fs.Remove(filepath.Join(s.dir, "side", probeName)) // it holds no needed data; the next probe creates it, or fails again
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := &s.mu.health

@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // After an error, the primary is closed and reopened, because a failed handle is not safe to use. Readers wait
@@ -53,7 +55,8 @@ func (l *Log) reopen(keep uint64) bool {
 
 // stopIfCorrupt stops the applier and calls Fatal if err reports a corrupt file, which no retry repairs.
 func (l *Log) stopIfCorrupt(err error) bool {
-	if !permanent(err) {
+	expired := l.gaveUp.Load() && errors.Is(err, vfs.ErrUnreadable) // the log must be able to close for the repair
+	if !permanent(err) && !expired {
 		return false
 	}
 	l.corruption = err

@@ -37,7 +37,7 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 	}
 	runs, err := chain(runs, sum, fenced)
 	if err != nil {
-		return fmt.Errorf("the journal of the log %s: %w. Restore the side disk. "+startEmpty, o.cfg.Dir, inFile(journals[0].journal.dir, err))
+		return fmt.Errorf("the journal of the log %s: %w", o.cfg.Dir, withRemedy(inFile(journals[0].journal.dir, err)))
 	}
 	o.setStep("replaying %d journal files onto %s", len(runs), o.cfg.Dir)
 	p := replay{log: l, fenced: fenced, at: fenced, appends: !slices.ContainsFunc(runs, func(r run) bool { return r.other > fenced.seq })}

@@ -92,7 +92,8 @@ func ownFile(path string, err error) error {
 
 func (l *Log) scrubJournal(pace func(int) error) error {
 	l.mu.Lock()
-	j, armed := l.mu.side.journal, l.mu.side.armed
+	j := l.mu.side.journal
+	armed := l.mu.side.armed && l.mu.sideErr == nil // a failed journal is about to be disarmed
 	l.mu.Unlock()
 	if !armed {
 		return nil
@@ -105,22 +106,59 @@ func (l *Log) scrubJournal(pace func(int) error) error {
 		if end == 0 {
 			continue
 		}
-		err := l.scrubJournalFile(f.path, end, j.sum, pace)
+		err := l.scrubJournalFile(f, end, j.sum, pace)
 		// A file that was reused or removed during the read is not needed any more.
 		if endNow, usesNow := l.neededPart(f); err != nil && usesNow == uses && endNow >= end {
+			l.noteCorrupt(j, err)
 			return err
 		}
 	}
 	return nil
 }
 
-// scrubJournalFile verifies the first bytes of a file, which it reads in steps.
-func (l *Log) scrubJournalFile(path string, bytes int64, sum uint32, pace func(int) error) error {
+// noteCorrupt remembers a corrupt file of a journal for renewJournal.
+func (l *Log) noteCorrupt(j *journal, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	corrupt, ok := errors.AsType[*vfs.CorruptError](err)
+	if ok && l.mu.side.journal == j {
+		l.mu.side.corrupt = corrupt
+	}
+}
+
+// renewJournal treats a journal with a corrupt file like one whose write has failed: the side disk is disarmed once the
+// primary has all records, and the armer then replaces the file. Writes wait for the primary meanwhile, so it must not lag.
+func (l *Log) renewJournal() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	corrupt := l.mu.side.corrupt
+	switch {
+	case corrupt == nil || !l.mu.side.armed:
+	case !l.mu.led.open:
+		l.sideBrokenLocked(corrupt)
+	case len(l.mu.queue) > 0 && l.clock.since(l.mu.queue[0].since) > l.sideLimitLocked():
+		return fmt.Errorf("cannot replace %s until the log in %s has caught up with it", corrupt.Path, l.cfg.Dir)
+	default:
+		l.sideFailedLocked(corrupt)
+	}
+	return nil
+}
+
+// scrubJournalFile verifies the size and the first bytes of a file, which it reads in steps.
+func (l *Log) scrubJournalFile(file *journalFile, bytes int64, sum uint32, pace func(int) error) error {
+	path := file.path
 	f, err := l.openUncached(path)
 	if err != nil {
 		return inFile(path, vfs.RequiredError(path, err))
 	}
 	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return inFile(path, err)
+	}
+	if size < file.size {
+		return errTruncated(path, file.size, size)
+	}
 	b := make([]byte, bytes)
 	at := int64(0)
 	for part := range slices.Chunk(b, maxExtent) {
@@ -169,7 +207,7 @@ func verifyJournalFile(b []byte, sum uint32) error {
 }
 
 // RewriteMetadata replaces the fence and failover.json with what the log has in memory, which repairs any damage to them.
-// They are durable when it returns.
+// They are durable when it returns. It also starts to replace a journal file in which Scrub has found damage.
 func (l *Log) RewriteMetadata(ctx context.Context) error {
 	done := make(chan error, 1) // sent by the applier, once
 	for requests := l.rewrites; ; requests = nil {
@@ -193,5 +231,5 @@ func (l *Log) rewriteMetadata() error {
 	if err := writeRecord(l.fs, l.cfg.Dir, l.record); err != nil {
 		return err
 	}
-	return l.fence.replace()
+	return errors.Join(l.fence.replace(), l.renewJournal())
 }

@@ -6,6 +6,7 @@ package failover
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,7 +137,8 @@ func TestUnarmedCorruptFileIsSetAside(t *testing.T) {
 		flipBit(t, m.mem, journalPath(journalDir, 1), 30)
 		m.start()
 		m.until("the side disk to be armed", healthy)
-		if names, _ := m.mem.List(journalDir); !strings.HasPrefix(names[len(names)-1], "corrupt-") {
+		names, _ := m.mem.List(journalDir)
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "corrupt-") }) {
 			t.Errorf("the file was not kept: %v", names)
 		}
 		m.stall.Hang(onData, vfstest.Before)

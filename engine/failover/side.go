@@ -78,7 +78,7 @@ func AwaitSide(fsys vfs.FS, dir string) *Side {
 		fsys = vfs.OS{}
 	}
 	s := &Side{
-		dir: filepath.Clean(dir), fs: fsys, allocRequests: make(chan *journal, 64),
+		dir: filepath.Clean(dir), fs: vfs.Classified(fsys), allocRequests: make(chan *journal, 64),
 		probed: make(chan struct{}), stop: make(chan struct{}),
 	}
 	s.allocated = sync.NewCond(&s.mu.Mutex)

@@ -108,12 +108,20 @@ func (j *journal) resize(s *Side) {
 // growLocked adds a file. It releases the mutex meanwhile.
 func (j *journal) growLocked(s *Side) error {
 	num := j.nextNumber()
+	inv := inventoryOf(j.files)
 	s.mu.Unlock()
 	f, err := createJournalFile(j.fs, j.dir, num, j.fileSize, j.header, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return !j.closed && len(j.spareLocked()) > 0 && s.mu.health.syncs.sustained() <= maxPacedSync
 	})
+	if err == nil {
+		inv.Sizes[num] = f.size
+		err = j.saveInventory(inv)
+		if err != nil {
+			err = errors.Join(err, f.file.Close()) // the file stays, because it may be listed
+		}
+	}
 	s.mu.Lock()
 	if err == nil {
 		j.files = append(j.files, f)
@@ -127,8 +135,12 @@ func (j *journal) shrinkLocked(s *Side, f *journalFile) error {
 	j.files = slices.DeleteFunc(j.files, func(other *journalFile) bool { return other == f })
 	j.removals--
 	f.removed = true
+	inv := inventoryOf(j.files)
 	s.mu.Unlock()
-	err := j.fs.Remove(f.path)
+	err := j.saveInventory(inv)
+	if err == nil {
+		err = j.fs.Remove(f.path)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}

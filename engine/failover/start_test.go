@@ -52,11 +52,11 @@ func TestStart(t *testing.T) {
 		},
 		"the armed side is missing": {
 			over: true, wrong: func(t *testing.T, m *machine) { removeAll(t, m.mem, journalDir) },
-			err: ErrSideMissing, says: []string{journalDir, dataDir, "Mount the side disk", "start with an empty one", "votes and acknowledged writes may be lost"},
+			err: ErrSideMissing, says: []string{journalDir, dataDir, "Mount the side disk", "accept-journal-loss", "votes and acknowledged writes may be lost"},
 		},
 		"the armed side is a disk that was this log's before": {
 			over: true, wrong: otherDisk,
-			err: ErrSideMissing, says: []string{journalDir, dataDir, "a former side disk", "Mount the side disk", "start with an empty one"},
+			err: ErrSideMissing, says: []string{journalDir, dataDir, "a former side disk", "Mount the side disk", "accept-journal-loss"},
 		},
 		"a side that is not needed is a disk that was this log's before": {wrong: otherDisk},
 		"a side is missing that is not needed": {
@@ -102,7 +102,7 @@ func TestStart(t *testing.T) {
 		},
 		"the fence is gone, and a side armed": {
 			over: true, wrong: func(t *testing.T, m *machine) { removeFile(t, m.mem, dataDir+"/"+fenceName) },
-			err: ErrDamaged, says: []string{"fence", "start with an empty one"},
+			err: ErrDamaged, says: []string{"fence", "a side disk is armed"},
 		},
 		"the primary is locked": {
 			wrong: func(t *testing.T, m *machine) {
@@ -254,7 +254,7 @@ func otherDisk(t *testing.T, m *machine) {
 	}
 	removeAll(t, m.mem, journalDir)
 	id := Identity{Cluster: "c", Node: "a", Store: "s", Partition: "default", Log: rec.Log}
-	j, _, err := openJournal(m.mem, journalDir, id, 64<<10, initialFiles, func() {})
+	j, _, err := openJournal(m.mem, journalDir, id, 64<<10, initialFiles, false, func() {})
 	if err != nil {
 		t.Fatal(err)
 	}

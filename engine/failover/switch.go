@@ -162,7 +162,10 @@ func (l *Log) runWatcher() {
 }
 
 // fatal calls Config.Fatal, at most once.
-func (l *Log) fatal(err error) { l.ended.Do(func() { l.cfg.Fatal(err) }) }
+func (l *Log) fatal(err error) {
+	l.gaveUp.Store(true)
+	l.ended.Do(func() { l.cfg.Fatal(err) })
+}
 
 // watch checks the deadlines once. again reports whether the next check should follow soon. An error is fatal.
 func (l *Log) watch(now time.Time) (again bool, err error) {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -682,4 +684,82 @@ func TestScrubPausesWhileFailedOver(t *testing.T) {
 			return nil
 		})
 	})
+}
+
+// TestMissingOrUnreadableFile deletes every kind of file that must exist, or gives it a bad sector.
+func TestMissingOrUnreadableFile(t *testing.T) {
+	t.Parallel()
+	for _, file := range corruptibles {
+		for _, fault := range []string{"deleted/running", "deleted/stopped", "unreadable/running", "unreadable/stopped"} {
+			how, when, _ := strings.Cut(fault, "/")
+			switch {
+			case testing.Short() && (file != lineageFile || fault != "deleted/stopped"):
+			case how == "deleted" && file.name == "snapshot checksum": // earlier releases wrote none
+			case when == "stopped" && file == identityFile: // it needs an operator
+			default:
+				t.Run(file.name+"/"+fault, func(t *testing.T) {
+					t.Parallel()
+					virtual.Test(t, func(t *testing.T) { loseFile(t, file, how == "deleted", when == "running") })
+				})
+			}
+		}
+	}
+}
+
+func loseFile(t *testing.T, file corruptible, deleted, running bool) {
+	c := New(t, Options{Side: true, Configure: func(cfg *node.Config) {
+		snapshotEvery(1000)(cfg)
+		cfg.RaftLogStore.Backend = cmp.Or(file.backend, "wal")
+	}})
+	c.setSetting(kv.SettingScrubInterval, "2s")
+	c.setSetting(kv.SettingMaxSyncDuration, "5s") // for so long, a read that blocks writes is retried
+	c.fillFiles()
+	bad := c.Follower("default")
+	if !running {
+		c.Stop(bad)
+	}
+	var offsets []int64
+	path := c.corrupt(bad, file, func(_ *os.File, at, _ int64) error {
+		offsets = append(offsets, at)
+		return nil
+	})
+	if !deleted {
+		failReads(t, path, offsets)
+	} else if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	since := time.Now()
+	Eventually(t, "a complete scrub without findings", func() error {
+		if err := c.supervise(bad); err != nil {
+			return err
+		}
+		s := c.integrity(bad)
+		if len(s.Damage) > 0 || s.LastScrub.Sub(since) < 2*time.Second || len(strings.Fields(c.voters(bad))) != len(c.names) {
+			return fmt.Errorf("%+v", s)
+		}
+		return c.Node(bad).Ready()
+	})
+	c.wantIntact(bad)
+}
+
+// failReads makes some bytes of a file unreadable, but not those of a file that replaces it.
+func failReads(t *testing.T, path string, offsets []int64) {
+	held, err := os.Open(path) // so that no other file gets its inode
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = held.Close() })
+	bad, err := held.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(iohook.Install(filepath.Dir(path), func(call iohook.Call) error {
+		if call.Op != iohook.Read || !slices.ContainsFunc(offsets, func(at int64) bool { return call.Off <= at && at < call.Off+call.Len }) {
+			return nil
+		}
+		if info, err := call.File.Stat(); err == nil && os.SameFile(info, bad) {
+			return syscall.EIO
+		}
+		return nil
+	}))
 }

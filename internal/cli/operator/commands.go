@@ -35,6 +35,7 @@ func Commands() command.Set {
 		"operator raft remove-peer":     removePeerCommand,
 		"operator raft transfer-leader": transferLeaderCommand,
 		"operator recover":              operatorRecoverCommand,
+		"operator accept-journal-loss":  operatorAcceptLossCommand,
 		"operator reset-server":         operatorResetCommand,
 		"reload":                        reloadCommand,
 		"settings":                      {Synopsis: "Read and change cluster settings", Help: settingsHelp},

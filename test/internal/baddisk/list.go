@@ -128,6 +128,7 @@ var Files = []File{
 	{Name: "fence", Disk: Data, glob: "raft/default/fence"},
 	{Name: "failover-record", Disk: Data, glob: "raft/default/failover.json"},
 	{Name: "probe", Disk: Side, Disposable: true, glob: "side/.probe"},
+	{Name: "journal-inventory", Disk: Side, Disposable: true, glob: "side/*/default/inventory.jnl.new"},
 }
 
 // KindOf returns the kind of a file of any partition. It does not tell a closed segment from the last.

@@ -37,7 +37,7 @@ func TestNext(t *testing.T) {
 		"disabled":            {findings: []Finding{finding("raft.db", 0)}, disabled: true, want: Report},
 		"disabled, persists":  {findings: []Finding{finding("raft.db", MaxRounds)}, disabled: true, want: Report},
 		"two segments":        {findings: []Finding{finding("wal/1.wal", 0), finding("wal/2.wal", MaxRounds-1)}, want: FromMemory, kinds: []Kind{Log}},
-		"journal":             {findings: []Finding{finding("/side/side/s/default/000001.jnl", 0)}, want: FromMemory, kinds: []Kind{Log}},
+		"journal":             {findings: []Finding{finding("/side/side/s/default/000001.jnl", 0)}, want: FromMemory, kinds: []Kind{Failover}},
 		"snapshot and fence":  {findings: []Finding{finding("snapshots/1-2-3/meta.json", 0), finding("fence", 0)}, want: FromMemory, kinds: []Kind{Snapshot, Failover}},
 		"lineage":             {findings: []Finding{finding("lineage.json", 0)}, want: FromMemory, kinds: []Kind{Lineage}},
 		"persists":            {findings: []Finding{finding("wal/wal-meta.db", MaxRounds)}, want: Rejoin},

@@ -20,11 +20,11 @@ import (
 type Kind int
 
 const (
-	// Log is a file of the log or its journal. A snapshot makes its entries unnecessary.
+	// Log is a file of the log. A snapshot makes its entries unnecessary.
 	Log Kind = iota
 	// Snapshot is a file of a raft snapshot. A new snapshot supersedes it.
 	Snapshot
-	// Failover is the fence or the record of the side disks. Like the kinds Lineage and Identity, it is repaired by
+	// Failover is the fence, the record of the side disks or a journal file. Like the kinds Lineage and Identity, it is repaired by
 	// rewriting it from memory.
 	Failover
 	Lineage
@@ -37,7 +37,7 @@ func KindOf(path, dir string) Kind {
 	switch rel = filepath.ToSlash(rel); {
 	case strings.HasPrefix(rel, "snapshots/"):
 		return Snapshot
-	case rel == "fence", rel == "failover.json":
+	case rel == "fence", rel == "failover.json", filepath.Ext(path) == ".jnl":
 		return Failover
 	case rel == "lineage.json":
 		return Lineage

@@ -1,0 +1,139 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// An armed journal that is lost may have held acknowledged writes and votes, and nothing on the primary shows whether it did.
+// The log then opens only with an operator's consent. The consent is a file that Open acts on, so that a tool which runs as
+// another user changes none of the log's own files.
+const consentName = "accept-journal-loss"
+
+const (
+	// keepPrimary is the remedy for a journal that cannot be brought back.
+	keepPrimary = "If that is impossible and no other server can lead, keep this store and run `holdfast operator accept-journal-loss` " +
+		"with its directory: votes and acknowledged writes may be lost, but only those that the data disk lacks"
+	// lostSide is the remedy for a missing journal of an armed side disk.
+	lostSide = "Mount the side disk and restart. " + keepPrimary
+
+	// lostOperations is more than any journal holds.
+	lostOperations = 1 << 40
+)
+
+// AcceptJournalLoss permits the next Open of the log in dir to continue without the records of an armed journal that is missing
+// or corrupt. An intact journal is replayed as usual. It does nothing if no side disk is armed, and returns vfs.ErrLocked
+// while the log is open.
+func AcceptJournalLoss(dir string) error {
+	sides, err := Armed(dir)
+	if err != nil || len(sides) == 0 {
+		return err
+	}
+	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, consentName), nil)
+}
+
+// errMissing returns the error for an armed journal in dir with too few files. That is damage if the side disk works. A disk
+// that does not work may just not be mounted yet.
+func (o *opening) errMissing(side, dir string, files int) error {
+	err := fmt.Errorf("%w: it has %d of at least %d files of the log %s. "+lostSide, ErrSideMissing, files, initialFiles, o.cfg.Dir)
+	if disk := o.cfg.Side; disk != nil && disk.Dir() == side {
+		<-disk.probed // like any call on an armed disk, this is bounded by the caller of Open
+		if disk.Err() == nil {
+			return &vfs.CorruptError{Path: dir, Err: err}
+		}
+	}
+	return err
+}
+
+// withRemedy adds the next step to the cause of an error that reports a corrupt journal.
+func withRemedy(err error) error {
+	corrupt, ok := errors.AsType[*vfs.CorruptError](err)
+	if !ok || errors.Is(err, ErrSideMissing) {
+		return err
+	}
+	return vfs.Corrupt(corrupt.Path, "%w. Restore the side disk. "+keepPrimary, corrupt.Err)
+}
+
+// applyConsent gives up the lost records if AcceptJournalLoss was called, and returns the resulting fence. Each step may be
+// repeated after a crash. The consent is removed before the log accepts a write, so it never covers a later loss.
+func (o *opening) applyConsent(rec *logRecord, id Identity, file *fenceFile, fenced fence) (fence, error) {
+	cfg := &o.cfg
+	names, err := cfg.FS.List(cfg.Dir)
+	if err != nil || !slices.Contains(names, consentName) {
+		return fenced, err
+	}
+	o.setStep("examining the side journals of %s", cfg.Dir)
+	cause := o.verifyRemains(*rec, id, fenced)
+	if cause == nil {
+		cfg.Logger.Warn("an operator accepted the loss of journal records: replaying those that remain", "dir", cfg.Dir)
+		return fenced, removeDurably(cfg.FS, cfg.Dir, consentName)
+	}
+	if !errors.Is(cause, ErrSideMissing) && !errors.Is(cause, ErrForeignJournal) && !errors.Is(cause, vfs.ErrCorrupt) {
+		return fenced, cause
+	}
+	cfg.Logger.Warn("an operator accepted the loss of the side journal: starting from the data disk alone", "dir", cfg.Dir, "sides", rec.Armed)
+	fenced.seq += lostOperations // if the journal reappears, the fence has passed all its records
+	if err := file.writeBoth(fenced); err != nil {
+		return fenced, err
+	}
+	if errors.Is(cause, vfs.ErrCorrupt) {
+		o.keepRemains(*rec, id)
+	}
+	*rec = logRecord{Log: rec.Log}
+	if err := writeRecord(cfg.FS, cfg.Dir, *rec); err != nil {
+		return fenced, err
+	}
+	return fenced, removeDurably(cfg.FS, cfg.Dir, consentName)
+}
+
+// verifyRemains forgets which files the armed journals should have, and returns nil if the existing ones can be replayed.
+func (o *opening) verifyRemains(rec logRecord, id Identity, fenced fence) error {
+	for _, side := range rec.Armed {
+		dir := sideDir(side, id.Store, id.Partition)
+		if err := removeDurably(o.cfg.FS, dir, inventoryName); err != nil {
+			return fmt.Errorf("%w. Repair the side disk, or unmount it to start without it", err)
+		}
+	}
+	trial := &opening{cfg: o.cfg}
+	trial.cfg.Previous = rec.Armed // a disk that was only removed from the configuration is not lost
+	journals, err := trial.openArmed(rec, id)
+	for _, c := range trial.closers {
+		err = errors.Join(err, c.Close())
+	}
+	if err != nil {
+		return err
+	}
+	var runs []run
+	for _, j := range journals {
+		runs = append(runs, j.runs...)
+	}
+	if _, err := chain(runs, logSum(rec.Log), fenced); err != nil {
+		return inFile(journals[0].journal.dir, err)
+	}
+	return nil
+}
+
+// keepRemains renames the files of abandoned journals, so that they are not overwritten. A failure must not prevent the start.
+func (o *opening) keepRemains(rec logRecord, id Identity) {
+	for _, side := range rec.Armed {
+		dir := sideDir(side, id.Store, id.Partition)
+		names, err := o.cfg.FS.List(dir)
+		for _, name := range names {
+			if strings.HasSuffix(name, journalSuffix) {
+				err = errors.Join(err, o.cfg.FS.Rename(filepath.Join(dir, name), filepath.Join(dir, asideName(name))))
+			}
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			o.cfg.Logger.Warn("cannot keep the files of an abandoned journal", "dir", dir, "error", err)
+		}
+	}
+}
