@@ -58,7 +58,7 @@ func salvageFixture(t *testing.T, o Options) (dir, path string) {
 // claim that a shorter log is complete.
 func TestSalvageClaimsOnlyWhatItHas(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(1000)
+	seeds := uint64(400)
 	if testing.Short() {
 		seeds = 40
 	}

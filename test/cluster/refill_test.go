@@ -343,3 +343,45 @@ func TestRefillWhileDisabled(t *testing.T) {
 		}
 	})
 }
+
+// TestRefillFromNewerSnapshot repairs a server whose whole log the only other one has compacted, in a later term.
+func TestRefillFromNewerSnapshot(t *testing.T) {
+	t.Parallel()
+	for _, backend := range []string{"wal", "boltdb"} {
+		t.Run(backend, func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Configure: func(cfg *node.Config) {
+					snapshotEvery(1)(cfg)
+					cfg.RaftLogStore.Backend = backend
+				}})
+				c.putMarked(0, 2)
+				bad := c.Leader("default")
+				c.Kill(bad)
+				c.putMarked(2, 30)
+				c.Kill(c.Leader("default"))
+				c.harmEntry(bad, 0, zeroBlock)
+				c.Start(bad)
+				c.wantMarked(30, bad)
+			})
+		})
+	}
+}
+
+// TestRefillKeepsTheJournal damages the last entry on a data disk that has missed an election.
+func TestRefillKeepsTheJournal(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Side: true})
+		c.putMarked(0, 2)
+		away := c.Leader("default")
+		bad := c.Follower("default")
+		c.Data(bad).Freeze()
+		c.Kill(away)
+		c.putMarked(2, 4)
+		c.killTogether(bad)
+		c.harmEntry(bad, 1, flipBit)
+		c.startTogether(bad, away)
+		c.wantMarked(4, bad, away) // the later values were only in the journal
+	})
+}
