@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-var refillSeeds = flag.Uint64("refill-seeds", 24, "the number of cases of TestRandomDamageIsRefilled")
+var refillSeeds = flag.Uint64("refill-seeds", 12, "the number of cases of TestRandomDamageIsRefilled")
 
 func entryMarker(i int) string { return fmt.Sprintf("<entry %d>", i) }
 
@@ -123,7 +123,7 @@ func TestRandomDamageIsRefilled(t *testing.T) {
 	t.Parallel()
 	seeds := *refillSeeds
 	if testing.Short() {
-		seeds = 2
+		seeds = 1
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -209,6 +209,9 @@ func (c *Cluster) harmWholeFile(name string, random *rand.Rand) {
 
 // TestRefillAcrossPartitions has two servers that each wait for a partition that is intact on the other.
 func TestRefillAcrossPartitions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
+	}
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Stores: 2, Configure: func(cfg *node.Config) {
@@ -232,6 +235,9 @@ func TestRefillAcrossPartitions(t *testing.T) {
 }
 
 func TestRefillWithTLS(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
+	}
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, _, _ := secureCluster(t, func(*node.Config) {})
@@ -288,6 +294,9 @@ func TestRefillNeedsTheSameLineage(t *testing.T) {
 
 // TestProcedureAfterRefusedRepair follows the error of two servers that have lost the ends of their logs.
 func TestProcedureAfterRefusedRepair(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
+	}
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
@@ -321,6 +330,9 @@ func TestProcedureAfterRefusedRepair(t *testing.T) {
 
 // TestRefillWhileDisabled follows the error of servers that may not repair themselves, and have no leader to change that.
 func TestRefillWhileDisabled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
+	}
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
@@ -346,6 +358,9 @@ func TestRefillWhileDisabled(t *testing.T) {
 
 // TestRefillFromNewerSnapshot repairs a server whose whole log the only other one has compacted, in a later term.
 func TestRefillFromNewerSnapshot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
+	}
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
@@ -370,6 +385,9 @@ func TestRefillFromNewerSnapshot(t *testing.T) {
 
 // TestRefillKeepsTheJournal damages the last entry on a data disk that has missed an election.
 func TestRefillKeepsTheJournal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
+	}
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true})

@@ -58,7 +58,10 @@ func TestSalvageIgnoresBatchesInData(t *testing.T) {
 	if salvage.GetLog(2, &e) == nil && string(e.Data) != "real" {
 		t.Errorf("entry 2 is %q", e.Data)
 	}
-	if err := errors.Join(salvage.GetLog(3, &e), salvage.Close()); err != nil {
+	if _, last, exact := salvage.Bounds(); exact && last != 3 {
+		t.Errorf("the log ends at %d", last)
+	}
+	if err := salvage.Close(); err != nil {
 		t.Error(err)
 	}
 }

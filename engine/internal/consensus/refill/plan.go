@@ -71,6 +71,9 @@ func makePlan(own remains, peers []*inventory) (*plan, error) {
 		p.Runs = nil
 		p.History = history{p.snapshotTerm: p.snapshotIndex}
 	}
+	if p.History[p.term] > 0 { // no entry on the data disk has a later term than the one that is stored there
+		p.History.add(p.term, p.last)
+	}
 	p.learn()
 	p.identifyTail()
 	pieces, missing := p.cover(p.base())

@@ -168,9 +168,9 @@ func TestPlanWithJournal(t *testing.T) {
 		"a replay would remove entries after the damage": {5, 9, 3, 4, false, compacted, nil},
 		"a truncation allows exact copies":               {2, 9, 0, 0, true, model{terms: terms}, []uint64{1, 9}},
 		"a truncation allows no snapshot":                {2, 9, 0, 0, true, compacted, nil},
-		"a truncation allows no other last entry":        {9, 9, 0, 0, true, model{terms: terms}, nil},
+		"a truncation allows no other last entry":        {9, 9, 0, 0, true, model{terms: append(terms[:8:8], 2)}, nil},
 	} {
-		own := (&model{terms: terms, damaged: []uint64{c.damaged}}).remains(t, 1)
+		own := (&model{terms: terms, damaged: []uint64{c.damaged}}).remains(t, 2)
 		own.last = c.last
 		own.journalFirst = c.journalFirst
 		own.journalLast = c.journalLast
