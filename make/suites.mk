@@ -71,7 +71,7 @@ testdiscovery: build $(BIN)/testreport ## the workloads of make bench-discovery 
 
 .PHONY: compat
 # Oldest first: 0.1.0, 0.1.1 and 0.2.0.
-RELEASES := 38dbf5e 73de1d1 4da97906
+RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f
 compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
 	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
 	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released

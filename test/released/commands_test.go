@@ -149,12 +149,12 @@ func listFlags(t *testing.T, p program, command []string) (lines []string) {
 // sample returns the flag arg with a value that the command accepts.
 func sample(t *testing.T, p program, command, arg string) string {
 	t.Helper()
-	for _, value := range []string{"", "=x", "=1", "=1s", "=1MiB", "=info", "=path=/x", "=a=127.0.0.1:1", "=127.0.0.1:1", "=user@127.0.0.1:1", "=a=b", "=json", "=key", "=/bin/true"} {
+	for _, value := range []string{"", "=x", "=1", "=1s", "=1MiB", "=info", "=path=/x", "=a=127.0.0.1:1", "=127.0.0.1:1", "=user@127.0.0.1:1", "=a=b", "=json", "=key", "=/bin/true", "=name=x", "=hashed"} {
 		if p.refused(t, command, arg+value) == "" {
 			return arg + value
 		}
 	}
-	t.Fatalf("holdfast %s %s: none of the sample values is accepted", command, arg)
+	t.Errorf("holdfast %s %s: none of the sample values is accepted", command, arg)
 	return ""
 }
 

@@ -65,6 +65,9 @@ func TestData(t *testing.T) {
 		d := newDeployment(t, binary, "a")
 		d.start(t, binary, nil)
 		d.denyByDefault(t)
+		if hasLevel11() {
+			d.servers[0].must(t, "PUT", "/v1/operator/settings", `{"settings": {"acl.secret_storage": "readable"}}`)
+		}
 		restore(d)
 		containsAll(t, file, readStored(t, d), slices.DeleteFunc(slices.Clone(want), notRestored.MatchString))
 		for _, s := range stored {
@@ -94,13 +97,16 @@ func TestData(t *testing.T) {
 	t.Run("certificates", checkCertificates)
 }
 
-// notRestored matches node-local services, and the indexes that a restore reassigns.
-var notRestored = regexp.MustCompile(` /v1/agent/|(Create|Modify|X-Consul-)Index = `)
+// notRestored matches node-local services, cluster settings, and the indexes that a restore reassigns.
+var notRestored = regexp.MustCompile(` /v1/agent/|^/v1/operator/settings|(Create|Modify|X-Consul-)Index = `)
 
 func readStored(t *testing.T, d *deployment) (lines []string) {
 	t.Helper()
 	for _, s := range stored {
 		lines = slices.Concat(lines, s.read(t, d.servers[0]), s.readLocal(t, d))
+	}
+	if hasLevel11() {
+		lines = append(lines, readSettings(t, d.servers[0])...)
 	}
 	return lines
 }

@@ -67,6 +67,9 @@ func (s dataset) write(t *testing.T, d *deployment) {
 		send("PUT", "/v1/catalog/register", `{"Node": "@-cache", "Address": "192.0.2.4", "Locality": {"Region": "us-east4", "Zone": "us-east4-a"},
 			"Service": {"Service": "@-cache", "Locality": {"Region": "us-east4"}, "Ports": [{"Name": "data", "Port": 6379, "Default": true}, {"Name": "metrics", "Port": 9121}]}}`)
 	}
+	if hasLevel11() {
+		s.writeLevel11(t, p)
+	}
 
 	for _, node := range []*process{p, d.client} {
 		node.must(t, "PUT", "/v1/agent/service/register", s.expand(`{"Name": "@-local", "Port": 80, "Tags": ["v1"], "Meta": {"version": "1"}, "Check": {"TTL": "1h"}}`))
@@ -94,6 +97,9 @@ func (s dataset) read(t *testing.T, p *process) (lines []string) {
 	}
 	if hasLevel7() {
 		paths = slices.Concat(paths, loginPaths, []string{"/v1/acl/policy/name/@-enroll", "/v1/catalog/service/@-cache"})
+	}
+	if hasLevel11() {
+		paths = append(paths, s.level11Paths()...)
 	}
 	for _, path := range paths {
 		path = s.expand(path)
@@ -161,6 +167,9 @@ func (s dataset) checkEnforced(t *testing.T, p *process) {
 	})
 	if hasLevel7() {
 		s.checkLogins(t, p)
+	}
+	if hasLevel11() {
+		s.checkLevel11(t, p)
 	}
 	p.must(t, "PUT", "/v1/session/renew/"+s.holder(t, p), "")
 	contender := p.create(t, "PUT", "/v1/session/create", s.expand(`{"Node": "@-db", "NodeChecks": []}`))

@@ -91,6 +91,9 @@ func newDeployment(t *testing.T, binary string, servers ...string) *deployment {
 		data := filepath.Join(d.dir, "data", name)
 		p.config["stores"] = []map[string]string{{"path": data + "1"}, {"path": data + "2"}}
 		p.config["raft_logstore"] = map[string]any{"wal": map[string]int{"segment_size_mb": 1}}
+		if hasLevel11() {
+			p.config["limits"] = map[string]int{"kv_max_value_size": len(largeValue)}
+		}
 		d.servers, members = append(d.servers, p), append(members, map[string]string{"name": name, "address": address})
 	}
 	d.client, _ = add("web")

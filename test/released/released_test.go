@@ -23,8 +23,14 @@ const firstRelease = "38dbf5e"
 // secondRelease has no auth methods or encrypted snapshots.
 const secondRelease = "73de1d1"
 
+// thirdRelease has no templated policies, readable secrets, prefix quotas or values over 512 KiB.
+const thirdRelease = "4da97906"
+
 // hasLevel7 reports whether the release is 0.2.0 or later.
 func hasLevel7() bool { return *release != firstRelease && *release != secondRelease }
+
+// hasLevel11 reports whether the release is 0.3.0 or later.
+func hasLevel11() bool { return hasLevel7() && *release != thirdRelease }
 
 var release = flag.String("release", firstRelease, "the `commit` to compare with")
 

@@ -143,6 +143,10 @@ func checkRoutes(t *testing.T, d *deployment, binary string) {
 		p.must(t, "PUT", "/v1/acl/auth-method", dataset("routes").authMethod(t, "routes"))
 		ids = append(ids, "RULE", p.create(t, "PUT", "/v1/acl/binding-rule", `{"AuthMethod": "routes", "BindType": "service", "BindName": "routes"}`))
 	}
+	if hasLevel11() {
+		requests = append(requests, level11Requests...)
+		calls = append(calls, level11Calls...)
+	}
 	client := &http.Client{Transport: authorized{p.http.Transport, strings.NewReplacer(ids...)}}
 	sameResponses(t, "server.txt", "Responses of a server with TLS and ACLs: status, headers and JSON fields.", client, p.url, requests)
 	sameResponses(t, "client.txt", "Responses of a client node: status, headers and JSON fields.", client, d.client.url, nodeRequests)

@@ -95,26 +95,33 @@ func upgradeDeployment(t *testing.T, before, now string) {
 	stage("raised")
 	w.finish(t)
 
-	// The release must now refuse both the snapshot and the log, and leave them intact.
-	for _, p := range []*process{b, c} {
-		p.stop(t)
-		logged := len(p.log())
-		p.start(t, before, nil)
-		cluster.Eventually(t, "the release to refuse the data of "+p.name, func() error {
-			if !strings.Contains(p.log()[logged:], "newer version") {
-				return errors.New("no such message in its log")
-			}
-			return nil
-		})
-		_ = p.terminate() // it exits with an error even without the signal
-		p.start(t, now, nil)
-		p.waitReady(t)
+	if released < kv.LatestLevel() {
+		// The release must now refuse both the snapshot and the log, and leave them intact.
+		b.checkRefused(t, before, now)
+		c.checkRefused(t, before, now)
+		stage("refused")
 	}
-	stage("refused")
 	for s := range written {
 		s.checkCascade(t, d.client)
 	}
 	waitEqualHashes(t, d.servers)
+}
+
+// checkRefused checks that the binary before refuses a server's data, and restarts the server with the binary now.
+func (p *process) checkRefused(t *testing.T, before, now string) {
+	t.Helper()
+	p.stop(t)
+	logged := len(p.log())
+	p.start(t, before, nil)
+	cluster.Eventually(t, "the release to refuse the data of "+p.name, func() error {
+		if !strings.Contains(p.log()[logged:], "newer version") {
+			return errors.New("no such message in its log")
+		}
+		return nil
+	})
+	_ = p.terminate() // it exits with an error even without the signal
+	p.start(t, now, nil)
+	p.waitReady(t)
 }
 
 // advanceIndexes updates the X-Consul-Index lines of want from got. Raising the level discards tombstones, which may
