@@ -104,6 +104,13 @@ func (l *Log) step() stepResult {
 		l.writeFence()
 		return worked
 	}
+	if obsolete := l.obsoleteLocked(); len(obsolete) > 0 {
+		l.mu.pinned = max(l.mu.pinned, obsolete[len(obsolete)-1].seq)
+		l.mu.Unlock()
+		l.skip(obsolete)
+		return worked
+	}
+	l.mu.awaitsSnapshot = l.awaitsSnapshotLocked()
 	if batch := l.batchLocked(); len(batch) > 0 {
 		l.mu.pinned = max(l.mu.pinned, batch[len(batch)-1].seq)
 		l.mu.Unlock()
@@ -148,7 +155,7 @@ func (l *Log) fenceDueLocked(now time.Time) bool {
 // consecutive appends. While the epoch is closing, the batch stops at the last journaled operation. The fence is
 // therefore written next, and the journal can continue without a gap if the closing is canceled.
 func (l *Log) batchLocked() []*op {
-	if len(l.mu.queue) == 0 {
+	if len(l.mu.queue) == 0 || l.mu.awaitsSnapshot {
 		return nil
 	}
 	head, led, n := l.mu.queue[0], &l.mu.led, 1
@@ -223,30 +230,36 @@ func (l *Log) pause() bool {
 	}
 }
 
-// applyBatch writes a batch to the primary. After an error it reopens the primary and retries, until the log stops or a
-// file is found to be corrupt.
+// applyBatch writes a batch to the primary.
 func (l *Log) applyBatch(batch []*op) {
 	entries, ok := l.load(batch)
 	if !ok {
 		return
 	}
-	keep := l.lastKept(batch[0])
-	for {
-		start := l.begin(false)
-		var err error
+	start, ok := l.persist(l.lastKept(batch[0]), func() error {
 		if batch[0].lead != 0 && len(batch) > 1 {
-			err = l.applySets(batch)
-		} else {
-			err = l.apply(batch[0], entries)
+			return l.applySets(batch)
 		}
+		return l.apply(batch[0], entries)
+	})
+	if ok {
+		l.onApplied(batch, start)
+	}
+}
+
+// persist runs a write on the primary, and returns the start of the attempt that succeeded. After an error it reopens the
+// primary, which must still have the entries up to keep, and retries until the log stops or a file is found to be corrupt.
+func (l *Log) persist(keep uint64, write func() error) (start time.Time, ok bool) {
+	for {
+		start = l.begin(false)
+		err := write()
 		l.cfg.Metrics.PrimarySync(l.clock.since(start))
 		if err == nil {
-			l.onApplied(batch, start)
-			return
+			return start, true
 		}
 		l.failed(err)
 		if l.stopIfCorrupt(err) || !l.reopen(keep) {
-			return
+			return start, false
 		}
 	}
 }
@@ -351,7 +364,7 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 // fails.
 func (l *Log) writeFence() {
 	l.mu.Lock()
-	open, v := l.mu.led.open, fence{epoch: l.mu.led.epoch, seq: l.mu.led.applied}
+	open, v := l.mu.led.open, l.fenceLocked()
 	l.mu.Unlock()
 	if !open {
 		l.abandonCall() // a failed fence write needs no retry

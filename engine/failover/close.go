@@ -21,7 +21,7 @@ type shutdown struct {
 // Close stops the log. A clean stop drains the journal, writes the fence and disarms the side disk, so that the next
 // start does not need that disk. If the primary is stalled, Close returns ErrHung once ctx is done and the side disk
 // stays armed; the process should then exit. Close may be called again. Waiting operations fail with ErrClosed, and
-// their outcome is unknown.
+// their outcome is unknown. A backlog that exceeds Config.Room stays on the side disk, which stays armed.
 //
 // The applier drains its queue and stops first, then the watcher and the armer. The files are closed next, and the lock
 // is released last.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"strings"
 	"time"
@@ -56,6 +57,7 @@ type Config struct {
 	// Fatal should terminate the process. It is called at most once, without locks held, in these cases:
 	//
 	//   - The primary has stalled (ErrHung) or failed (ErrFailing) for MaxSync, and Outlast does not prevent it.
+	//   - The backlog exceeds Room, and the side disk has accepted no write for MaxSync (ErrFailing).
 	//   - A raft configuration could not be stored. Fatal is called before StoreLogs returns.
 	//   - A corrupt file (vfs.ErrCorrupt) prevents writes to the primary.
 	Fatal func(error)
@@ -78,6 +80,10 @@ type Config struct {
 	// MemoryBudget, if positive, limits the bytes of memory for entries that the primary does not have yet. Older entries
 	// are read back from the journal, which may then exceed JournalBudget by the headroom of its Side.
 	MemoryBudget int64
+	// Room, if set, returns the largest backlog in bytes that may be copied to the primary. A larger one stays in the
+	// journal, also across restarts, until the caller has taken a snapshot and removed enough of it with DeleteRange; see
+	// Status.AwaitsSnapshot. It is called with locks held, and must not block.
+	Room func() int64
 	// CompactionPiece is how many entries the first compaction call removes from the primary. The default is 512. Later
 	// calls adapt it to take a few milliseconds, because each call delays the next operation.
 	CompactionPiece uint64
@@ -137,6 +143,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Metrics == nil {
 		c.Metrics = noMetrics{}
+	}
+	if c.Room == nil {
+		c.Room = func() int64 { return math.MaxInt64 }
 	}
 	if c.Progress == nil {
 		c.Progress = func() {}

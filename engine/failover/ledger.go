@@ -37,18 +37,19 @@ type ledger struct {
 	closing bool
 	closeAt seq
 
-	other seq // the newest operation that is not an append
+	adopted seq // the newest operation whose record an earlier process has written (rule 23)
+
+	other seq // the newest operation that is not an append, or that was skipped or adopted
 	// either allows the primary to acknowledge appends while earlier records can still be replayed (rule 19).
 	either bool
 }
 
-// submit returns the sequence number of a new operation.
-func (l *ledger) submit(isAppend bool) seq {
+// submit counts a new operation, whose sequence number is then last.
+func (l *ledger) submit(isAppend bool) {
 	l.last++
 	if !isAppend {
 		l.other = l.last
 	}
-	return l.last
 }
 
 // openEpoch starts journaling. All operations that the primary has not applied are journaled, in order, before any
@@ -70,6 +71,28 @@ func (l *ledger) startChain() {
 	l.issued = l.applied
 	l.durable = l.applied
 }
+
+// adopt opens an epoch that continues the durable records of earlier processes, which the primary lacks (rule 23).
+func (l *ledger) adopt(first, last seq) {
+	l.applied = first - 1
+	l.openEpoch()
+	l.last = last
+	l.issued = last
+	l.durable = last
+	l.adopted = last
+	l.other = last
+}
+
+// durableInEpoch returns the newest operation that is durable in the open epoch's own chain, or 0.
+func (l *ledger) durableInEpoch() seq {
+	if l.durable < l.first || l.durable <= l.adopted {
+		return 0
+	}
+	return l.durable
+}
+
+// journaled reports whether operation s is durable in the journal.
+func (l *ledger) journaled(s seq) bool { return l.open && s >= l.first && s <= l.durable }
 
 // toIssue returns the range [from, to] of operations that the journal lacks; to < from if it is empty. The caller
 // passes them to the journal's writer and calls onIssued, without releasing its mutex in between.
@@ -108,6 +131,10 @@ func (l *ledger) onDurable(epoch uint64, s seq) {
 // onApplied records that the primary has all operations up to s.
 func (l *ledger) onApplied(s seq) { l.applied = max(l.applied, s) }
 
+// onSkipped records that the primary was emptied instead of receiving the appends up to s (rule 21). Rule 19 does not
+// cover them: earlier versions would replay them over later entries.
+func (l *ledger) onSkipped(s seq) { l.other = max(l.other, s) }
+
 // onFenced records that a fence at s is durable.
 func (l *ledger) onFenced(s seq) {
 	l.fenced = max(l.fenced, s)
@@ -143,7 +170,7 @@ func (l *ledger) wantsFence() bool {
 // epoch if it wins the race, but a later one only after the fence has passed all earlier records. As an exception,
 // replaying only appends removes nothing from a log that has them (rule 19).
 func (l *ledger) ackable(s seq) bool {
-	if l.open && s >= l.first && s <= l.durable {
+	if l.journaled(s) {
 		return true
 	}
 	return l.applied >= s && (!l.replayableBelow(s) || l.either && l.other < l.oldestReplayable())

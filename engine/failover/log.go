@@ -53,6 +53,8 @@ type Log struct {
 		fenced             time.Time // when the latest fence write finished
 		wantsFence         bool      // a fence is needed although the epoch stays open
 		compactTo          uint64    // entries below this index may be removed from the primary
+		reset              seq       // the newest operation that removes all entries
+		awaitsSnapshot     bool      // the applier has found that the backlog does not fit
 		side               armState
 		sideErr            error           // the open epoch's journal failed; sticky until the epoch ends
 		primaryErr         error           // the primary's latest error; nil after a success
@@ -220,7 +222,8 @@ func (l *Log) appendOps(entries []*raft.Log, ahead bool) (last *op, err error) {
 }
 
 // DeleteRange removes a prefix or a suffix of the log. Removing a prefix changes the first index immediately, and the
-// primary is compacted when it is idle. That is not durable: the entries may reappear after a crash.
+// primary is compacted when it is idle. That is not durable: the entries may reappear after a crash. Those
+// that are only in the journal never reach the primary.
 func (l *Log) DeleteRange(low, high uint64) error {
 	l.mu.Lock()
 	v := &l.mu.view
@@ -279,6 +282,20 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 	o.size = recordSize(o)
 	o.since = l.clock.begin()
 	l.mu.submitted = o.since
+	o.seq = l.mu.led.last + 1
+	if err := l.pushLocked(o); err != nil {
+		return err
+	}
+	l.mu.led.submit(o.kind == opAppend)
+	o.hedge = l.hedgeAfterLocked(o.since, o.size)
+	if waited {
+		l.mu.unacked = append(l.mu.unacked, o)
+	}
+	return nil
+}
+
+// pushLocked adds an operation to the queue, and to what readers see. After an error, nothing has changed.
+func (l *Log) pushLocked(o *op) error {
 	switch o.kind {
 	case opAppend:
 		if err := l.mu.view.append(o); err != nil {
@@ -289,17 +306,13 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 	case opReset:
 		l.mu.view.reset()
 		l.mu.compactTo = 0
+		l.mu.reset = o.seq
 	case opSet, opSetUint64:
 		l.mu.stable[string(o.key)] = stableValue{value: o.value}
 	}
-	o.seq = l.mu.led.submit(o.kind == opAppend)
-	o.hedge = l.hedgeAfterLocked(o.since, o.size)
 	l.mu.queue = append(l.mu.queue, o)
 	l.mu.bytes += int64(o.size)
 	l.mu.held += o.memory()
-	if waited {
-		l.mu.unacked = append(l.mu.unacked, o)
-	}
 	return nil
 }
 
@@ -339,9 +352,7 @@ func (l *Log) issueLocked() {
 	ops := l.mu.queue[l.positionLocked(from) : l.positionLocked(to)+1]
 	led.onIssued(to)
 	w := &journalWrite{journal: l.mu.side.journal, epoch: led.epoch, ops: slices.Clone(ops), fenced: led.fenced, result: l.onJournaled}
-	if led.durable >= led.first {
-		w.durable = led.durable
-	}
+	w.durable = led.durableInEpoch()
 	l.side.write(w)
 }
 

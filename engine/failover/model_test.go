@@ -57,6 +57,9 @@ type state struct {
 	writing     []modelRecord // in flight on the side disk
 	wrote       int           // number of records in writing that are already durable
 
+	skipping bool // the call in flight empties the primary instead of applying
+	covered  int  // number of entries that a snapshot has
+
 	crashes int
 }
 
@@ -72,15 +75,24 @@ type rules struct {
 	oneSlot           bool // a fence takes effect once one slot has it
 	replayCuts        bool // a replay of only appends truncates the entries after them
 	eitherAlways      bool // the primary acknowledges while records of any kind can be replayed
+	skipKeeps         bool // appends are skipped without emptying the primary
+	eitherSkipped     bool // the primary acknowledges while skipped records can be replayed
+	adoptAlways       bool // a start adopts records although the primary has them and later entries
 }
 
 // hole marks the position at which an append found the log too short.
 const hole = -1
 
+// gone marks the positions before the first entry of a log.
+const gone = -2
+
 func apply(log []int, op modelOp) []int {
 	log = slices.Clone(log)
 	if op.entry == 0 {
 		return log[:min(op.at, len(log))]
+	}
+	if len(log) > 0 && log[len(log)-1] == gone { // a log that was emptied for a skip may start anywhere
+		log = slices.Repeat([]int{gone}, op.at)
 	}
 	if len(log) < op.at {
 		return append(log, hole)
@@ -114,7 +126,8 @@ func (s *state) key() string {
 	}
 	l := &s.led
 	put(int(l.last), int(l.applied), int(l.fenced), int(l.epoch), int(l.first), int(l.issued), int(l.durable), int(l.closeAt))
-	put(int(l.other))
+	put(int(l.other), s.covered)
+	flag(s.skipping)
 	flag(l.open)
 	flag(l.closing)
 	put(int(s.acked), s.crashes, s.landed, s.wrote, int(s.fencing), int(s.disk.applied), int(s.disk.fence.epoch), int(s.disk.fence.seq), int(s.disk.other.epoch), int(s.disk.other.seq))
@@ -144,6 +157,8 @@ func (s *state) history(n seq) []int {
 type search struct {
 	r       rules
 	either  bool // the first durable copy acknowledges an append
+	backlog bool // appends may be skipped, and records adopted (rules 21 to 23)
+	earlier bool // recovery replays entries before the first of the primary, like earlier versions
 	maxOps  int
 	crashes int
 	seen    map[string]bool
@@ -194,10 +209,10 @@ func (m *search) next(s state, visit func(string, state)) {
 	if len(s.ops) < m.maxOps {
 		length := len(s.history(seq(len(s.ops))))
 		choices := []modelOp{{length, len(s.ops) + 1}}
-		if length > 0 {
+		if length > s.covered {
 			choices = append(choices, modelOp{length - 1, 0})
 		}
-		if length > 1 {
+		if length > 1 && s.covered == 0 {
 			choices = append(choices, modelOp{0, 0})
 		}
 		for _, op := range choices {
@@ -262,15 +277,31 @@ func (m *search) next(s state, visit func(string, state)) {
 			})
 		}
 	}
+	if m.maySkip(&s) {
+		step("skip", func(n *state) {
+			n.applying = []seq{n.led.applied + 1}
+			n.skipping = true
+			n.covered = max(n.covered, n.ops[n.led.applied].at+1)
+		})
+	}
 	// Another operation becomes durable without the log's knowledge, or the call returns.
 	if s.landed < len(s.applying) {
 		step("land on primary", func(n *state) {
 			q := n.applying[n.landed]
-			n.disk.primary, n.disk.applied = apply(n.disk.primary, n.ops[q-1]), q
+			if !n.skipping {
+				n.disk.primary = apply(n.disk.primary, n.ops[q-1])
+			} else if !m.r.skipKeeps {
+				n.disk.primary = []int{gone}
+			}
+			n.disk.applied = q
 			n.landed++
 		})
 	} else if len(s.applying) > 0 {
 		step("primary returns", func(n *state) {
+			if n.skipping && !m.r.eitherSkipped {
+				n.led.onSkipped(n.applying[0])
+			}
+			n.skipping = false
 			n.led.onApplied(n.applying[len(n.applying)-1])
 			n.applying, n.landed = nil, 0
 		})
@@ -306,7 +337,48 @@ func (m *search) next(s state, visit func(string, state)) {
 	// The power fails. Writes in flight keep the parts that are already durable.
 	if s.crashes < m.crashes {
 		step("crash", func(n *state) { m.crash(n) })
+		if records := m.adoptable(&s); len(records) > 0 {
+			step("crash and adopt", func(n *state) { m.adopt(n, records) })
+		}
 	}
+}
+
+// maySkip reports whether the applier is idle, and its next operation is a journaled append that a snapshot may cover.
+func (m *search) maySkip(s *state) bool {
+	if !m.backlog || len(s.applying) > 0 || s.fencing != 0 || !s.led.journaled(s.led.applied+1) {
+		return false
+	}
+	pending := s.ops[s.led.applied:]
+	return !slices.ContainsFunc(pending, func(op modelOp) bool { return op.entry == 0 && op.at <= pending[0].at })
+}
+
+// adoptable returns the records that a restart may adopt instead of replaying them.
+func (m *search) adoptable(s *state) []modelRecord {
+	if !m.backlog {
+		return nil
+	}
+	records := slices.DeleteFunc(slices.Clone(s.disk.journal), func(r modelRecord) bool { return r.seq <= s.disk.fence.seq })
+	needed := slices.ContainsFunc(records, func(r modelRecord) bool { return r.op.entry == 0 || r.op.at >= len(s.disk.primary) })
+	if !needed && !m.r.adoptAlways {
+		return nil
+	}
+	return records
+}
+
+// adopt simulates a restart that leaves the records in the journal. All of them count as acknowledged from then on.
+func (m *search) adopt(n *state, records []modelRecord) {
+	first, last := records[0], records[len(records)-1]
+	if n.acked > last.seq {
+		m.bad = fmt.Sprintf("adopting %v would lose operation %d of %v", records, n.acked, n.ops)
+	}
+	*n = state{ops: n.ops[:last.seq], acked: last.seq, disk: n.disk, covered: n.covered, crashes: n.crashes + 1}
+	if first.op.entry != 0 {
+		n.disk.primary = apply(n.disk.primary, modelOp{at: first.op.at})
+	}
+	n.disk.applied = first.seq - 1
+	n.disk.other = n.disk.fence
+	n.led = ledger{fenced: n.disk.fence.seq, epoch: last.epoch, either: m.either}
+	n.led.adopt(first.seq, last.seq)
 }
 
 // recovered returns the log that a restart recovers from the disks, its newest operation and the newest epoch.
@@ -315,7 +387,8 @@ func (m *search) recovered(s *state) (log []int, last seq, epoch uint64) {
 	appends := !slices.ContainsFunc(s.disk.journal, func(r modelRecord) bool { return r.op.entry == 0 && r.seq > s.disk.fence.seq })
 	for _, r := range s.disk.journal {
 		epoch = max(epoch, r.epoch)
-		if appends && !m.r.replayCuts && !m.r.fenceIgnored && r.seq > s.disk.fence.seq && r.op.at < len(log) && log[r.op.at] == r.op.entry {
+		has := r.op.at < len(log) && (log[r.op.at] == r.op.entry || (log[r.op.at] == gone && !m.earlier))
+		if appends && !m.r.replayCuts && !m.r.fenceIgnored && r.seq > s.disk.fence.seq && has {
 			last = max(last, r.seq)
 			continue // the log has this entry, so later entries are kept
 		}
@@ -360,9 +433,18 @@ func (m *search) judge(s *state) {
 	}
 }
 
+// restores reports whether a log equals want, except for leading entries that the snapshot has.
+func (s *state) restores(log, want []int) bool {
+	first := slices.IndexFunc(log, func(entry int) bool { return entry != gone })
+	if first < 0 {
+		return len(want) <= s.covered
+	}
+	return first <= s.covered && len(log) == len(want) && slices.Equal(log[first:], want[first:])
+}
+
 func (m *search) judgeLog(s *state, log []int, when string) {
 	for k := s.acked; k <= seq(len(s.ops)); k++ {
-		if slices.Equal(log, s.history(k)) {
+		if s.restores(log, s.history(k)) {
 			return
 		}
 	}
@@ -381,6 +463,7 @@ func (m *search) crash(n *state) {
 	n.disk.other = n.disk.fence
 	n.led = ledger{last: last, applied: last, fenced: n.disk.fence.seq, epoch: epoch, either: m.either}
 	n.applying, n.landed, n.fencing, n.fenceLanded, n.writing, n.wrote = nil, 0, 0, false, nil, 0
+	n.skipping = false
 	n.crashes++
 }
 
@@ -424,6 +507,41 @@ func TestModel(t *testing.T) {
 			t.Fatal(m.bad)
 		}
 		t.Logf("%d states", n)
+	}
+}
+
+func TestModelWithBacklog(t *testing.T) {
+	searches := []search{{either: true, earlier: true, maxOps: 2, crashes: 2}}
+	if !testing.Short() {
+		searches = []search{{maxOps: 3, crashes: 2}, {either: true, maxOps: 3, crashes: 2}, {either: true, earlier: true, maxOps: 3, crashes: 2}}
+	}
+	for _, m := range searches {
+		m.backlog = true
+		n := m.run()
+		if m.bad != "" {
+			t.Fatal(m.bad)
+		}
+		t.Logf("%d states", n)
+	}
+}
+
+func TestModelFindsMissingBacklogRules(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it searches for a second")
+	}
+	for name, r := range map[string]rules{
+		"skip without emptying the primary":                 {skipKeeps: true},
+		"acknowledge from the primary over skipped records": {eitherSkipped: true},
+		"adopt what the primary has":                        {adoptAlways: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := search{r: r, either: true, backlog: true, earlier: true, maxOps: 3, crashes: 1}
+			m.run()
+			if m.bad == "" {
+				t.Fatal("the model found nothing wrong without this rule")
+			}
+			t.Log(m.bad)
+		})
 	}
 }
 

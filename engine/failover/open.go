@@ -70,6 +70,7 @@ type opening struct {
 
 	mounts  uint64 // Side.mounts before the journal was opened
 	closers []io.Closer
+	adopted []run // the part of the chain that was not replayed
 }
 
 func (o *opening) setStep(format string, args ...any) {
@@ -146,6 +147,9 @@ func (o *opening) run() (l *Log, err error) {
 		return nil, err
 	}
 	l.mu.view = overlay{first: l.pFirst, last: l.pLast, base: l.pLast + 1}
+	if err := l.adopt(o.adopted, sum); err != nil {
+		return nil, err
+	}
 	if err := o.keepArmed(l, journals); err != nil {
 		return nil, err
 	}

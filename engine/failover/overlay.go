@@ -57,6 +57,9 @@ func (o *overlay) append(by *op) error {
 
 // contiguous returns an error if the indexes of logs have a gap.
 func contiguous(logs []*raft.Log) error {
+	if len(logs) == 0 {
+		return nil
+	}
 	from := logs[0].Index
 	for i, l := range logs {
 		if l.Index != from+uint64(i) { //nolint:gosec // small

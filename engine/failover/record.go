@@ -256,6 +256,8 @@ type op struct {
 	// spilled is set if the op stands for consecutive appends that are only in the journal. It then has no logs, the seq of
 	// the last one, and their total size.
 	spilled *extent
+	// adoptedFrom is the epoch of its record, if an earlier process has written that.
+	adoptedFrom uint64
 
 	// done receives one value when the operation is acknowledged or abandoned. It has depth 1 and is never closed. An
 	// operation from StoreAhead may have several waiters, so each of them puts the value back.

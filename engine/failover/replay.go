@@ -27,7 +27,7 @@ type replay struct {
 
 // replay applies the journal records above the fence to the primary, and advances the fence so that they are never
 // replayed over later operations. The new fence also starts this process's range of epoch numbers (rule 13), so that no
-// number is reused, whatever a torn journal still contains.
+// number is reused, whatever a torn journal still contains. It leaves records that do not fit in o.adopted.
 func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fence) error {
 	var runs []run
 	epoch := fenced.epoch
@@ -35,12 +35,21 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 		runs = append(runs, j.runs...)
 		epoch = max(epoch, j.journal.epoch)
 	}
+	for _, r := range runs {
+		for stray := range r.durable { // after an adoption, a torn write may be the only trace of an epoch
+			epoch = max(epoch, stray)
+		}
+	}
 	runs, err := chain(runs, sum, fenced)
 	if err != nil {
 		return fmt.Errorf("the journal of the log %s: %w", o.cfg.Dir, withRemedy(inFile(journals[0].journal.dir, err)))
 	}
 	o.setStep("replaying %d journal files onto %s", len(runs), o.cfg.Dir)
 	p := replay{log: l, fenced: fenced, at: fenced, appends: !slices.ContainsFunc(runs, func(r run) bool { return r.other > fenced.seq })}
+	runs, o.adopted, err = p.split(runs, journals, sum)
+	if err != nil {
+		return err
+	}
 	logged := time.Now()
 	for i := range runs {
 		// Write the fence before each file. The first write makes the fence that was read durable, in case its earlier
@@ -56,11 +65,14 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 			return err
 		}
 	}
-	p.at.epoch = nextEpochRange(epoch)
+	epoch = nextEpochRange(epoch)
+	if len(o.adopted) == 0 {
+		p.at.epoch = epoch
+	}
 	if err := p.fence(); err != nil {
 		return err
 	}
-	l.mu.led = ledger{last: p.at.seq, applied: p.at.seq, fenced: p.at.seq, epoch: p.at.epoch, either: o.cfg.Hedge != HedgeAuto}
+	l.mu.led = ledger{last: p.at.seq, applied: p.at.seq, fenced: p.at.seq, epoch: epoch, either: o.cfg.Hedge != HedgeAuto}
 	l.mu.hedge.fixed = o.cfg.Hedge
 	l.mu.replayed = p.replayed
 	if p.replayed > 0 {
@@ -118,7 +130,10 @@ func (p *replay) apply(batch []*op) (err error) {
 // entries, which may have been acknowledged (rule 19). For the same reason, an unreadable entry is an error and is not
 // overwritten.
 func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
-	for len(entries) > 0 && l.pLast != 0 && entries[0].Index >= l.pFirst && entries[0].Index <= l.pLast {
+	for len(entries) > 0 && entries[0].Index < l.pFirst { // compacted or skipped
+		entries = entries[1:]
+	}
+	for len(entries) > 0 && l.pLast != 0 && entries[0].Index <= l.pLast {
 		var has raft.Log
 		e := entries[0]
 		err := l.primary.GetLog(e.Index, &has)

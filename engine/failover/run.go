@@ -234,6 +234,9 @@ func chain(runs []run, sum uint32, fenced fence) ([]run, error) {
 			if first := max(r.first, fenced.seq+1); first <= newest {
 				return nil, damaged("operation %d of epoch %d is older than operation %d of an earlier epoch", first, s.epoch, newest)
 			}
+			if newest != 0 && r.first != newest+1 { // an epoch follows needed records only if it has adopted them
+				return nil, damaged("operation %d was durable when epoch %d started; the chain ends at %d", r.first-1, s.epoch, newest)
+			}
 			out = append(out, r)
 			newest = r.last
 		}

@@ -49,15 +49,11 @@ func (l *Log) spillLocked() {
 			l.mu.pinned = from
 			continue
 		}
-		n, size := mergeable(durable, int(min(maxExtent, budget/4)), func(o *op) bool { return o.file == head.file })
+		n, _ := mergeable(durable, int(min(maxExtent, budget/4)), func(o *op) bool { return o.file == head.file })
 		if n == len(durable) {
 			return // the extent can still grow, and many small ones would not bound the memory
 		}
-		tail := durable[n-1]
-		o := &op{
-			seq: tail.seq, kind: opAppend, size: size, since: head.since, hedge: head.hedge, file: head.file, off: head.off,
-			spilled: &extent{epoch: led.epoch, from: from, first: head.firstIndex(), last: tail.lastIndex()},
-		}
+		o := spilledOp(durable[:n], led.epoch)
 		l.mu.held += o.memory()
 		for _, gone := range durable[:n] {
 			l.mu.held -= gone.memory()
@@ -65,6 +61,19 @@ func (l *Log) spillLocked() {
 		l.mu.queue, l.mu.pinned = slices.Replace(l.mu.queue, at, at+n, o), o.seq
 		l.mu.view.spill(o)
 	}
+}
+
+// spilledOp returns the operation that stands for mergeable appends whose records are in one file.
+func spilledOp(ops []*op, epoch uint64) *op {
+	head, tail := ops[0], ops[len(ops)-1]
+	o := &op{
+		seq: tail.seq, kind: opAppend, since: head.since, hedge: head.hedge, file: head.file, off: head.off,
+		spilled: &extent{epoch: epoch, from: head.seq, first: head.firstIndex(), last: tail.lastIndex()},
+	}
+	for _, part := range ops {
+		o.size += part.size
+	}
+	return o
 }
 
 // mergeable returns how many operations at the start of ops can be merged into one append, and their size in bytes. ops[0]

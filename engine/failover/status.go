@@ -23,6 +23,8 @@ type Status struct {
 
 	// Outlasting means that the primary is beyond MaxSync, and that Config.Outlast keeps the log running.
 	Outlasting bool
+	// AwaitsSnapshot means that the primary has responded, but the backlog exceeds Config.Room.
+	AwaitsSnapshot bool
 	// SharedLatency is the latency of both disks if the primary works again, and the log postpones its failback because both
 	// are slow. Otherwise it is 0.
 	SharedLatency time.Duration
@@ -79,7 +81,7 @@ func (l *Log) Status() Status {
 		Switches: m.switches, Hedges: m.hedges, EpochOpen: l.mu.led.open,
 		LastSwitch: l.mu.switched, LastReason: m.lastReason,
 		Replayed: l.mu.replayed, Pending: l.mu.led.pending(), Bytes: int(l.mu.bytes), Memory: l.mu.held,
-		Outlasting: l.mu.outlasting,
+		Outlasting: l.mu.outlasting, AwaitsSnapshot: l.mu.awaitsSnapshot,
 		Budget:     Budget{Bytes: l.budgetLocked(), Used: l.mu.bytes},
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 	}

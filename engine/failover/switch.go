@@ -11,8 +11,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// offLocked reports whether failover is disabled, by a threshold above MaxSync.
-func (l *Log) offLocked() bool { return l.mu.threshold > l.mu.maxSync }
+// offLocked reports whether failover is disabled, by a threshold above MaxSync. That takes effect only once the
+// backlog fits on the primary, because the snapshot that replaces it needs a writable log.
+func (l *Log) offLocked() bool { return l.mu.threshold > l.mu.maxSync && !l.mu.awaitsSnapshot }
 
 // canFailOverLocked reports whether the side disk may be written: it is armed and usable, and failover is enabled.
 func (l *Log) canFailOverLocked() bool {
@@ -185,6 +186,9 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 	if len(l.mu.queue) > 0 && l.mu.led.open {
 		l.overdueLocked(l.mu.queue[0], now)
 	}
+	if err := l.noRoomLocked(now); err != nil {
+		return false, err
+	}
 	switch err := l.beyondMaxSyncLocked(now); {
 	case err == nil:
 		l.mu.outlasting = false
@@ -217,6 +221,10 @@ func (l *Log) overdueLocked(head *op, now time.Time) {
 	if err := l.mu.call.err; err != nil {
 		reason = fmt.Sprintf("the primary has been failing for %s: %v", waited.Round(time.Millisecond), err)
 	}
+	l.failOverLocked(now, reason)
+}
+
+func (l *Log) failOverLocked(now time.Time, reason string) {
 	if l.mu.mode.failOver(now, reason) {
 		l.mu.hedging, l.mu.switched = false, time.Now()
 		l.cfg.Logger.Warn("failing over: writes go to the side disk", "dir", l.cfg.Dir, "side", l.side.Dir(), "reason", reason)

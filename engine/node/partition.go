@@ -99,7 +99,7 @@ func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int)
 	}
 	var p *partition
 	closeLog := log.Close
-	err = clock.Extend(store.ReadTime(log.StorePath), func() error {
+	err = clock.Extend(log.ReadTime(), func() error {
 		logger := n.log.With("partition", log.Partition)
 		findings := repair.NewFindings(log.Partition, logger)
 		snapshots, err := raftlog.OpenSnapshots(log.Dir, findings.Report, logger)

@@ -87,6 +87,7 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 		Threshold: limits.threshold, MaxSync: limits.maxSync, Hedge: limits.hedge,
 		JournalFileSize: cfg.Failover.JournalFileSize, JournalBudget: cfg.Failover.JournalBudget,
 		MemoryBudget: memoryBudget, Metrics: l.stats, Progress: clock.Progress,
+		Room:    func() int64 { return l.Budget().Backlog },
 		Outlast: func(ctx context.Context) bool { return !set.limits.Load().exitAlways && !cfg.Dispensable(ctx) },
 		Fatal: func(err error) {
 			cfg.Fatal(fmt.Errorf("the disk of the store %s (%s): %w", st.cfg.Path, st.describeDevice(), err))
@@ -246,4 +247,12 @@ func (l *Log) failoverStatus() api.Failover {
 	}
 	f.Sides[0].Device, f.Sides[0].FreeBytes = l.side.mount.Load().Device(), l.side.size.Load().Free
 	return f
+}
+
+// slowestJournalRead is the lowest expected throughput of a side disk, in bytes per second.
+const slowestJournalRead = 10 << 20
+
+// ReadTime is store.ReadTime, plus the time to read a backlog that is still on the side disk.
+func (l *Log) ReadTime() time.Duration {
+	return store.ReadTime(l.StorePath) + time.Duration(l.Status().Bytes/slowestJournalRead)*time.Second
 }

@@ -61,6 +61,8 @@ func (l *Log) planStart() space.Budget {
 func (l *Log) Plan(u *space.Usage) space.Budget {
 	u.Evidence = l.space.evidence.Load() // first, so that evidence that is deleted meanwhile is not missing from both
 	u.Size = l.QuerySize()
+	status := l.Status()
+	u.AwaitsSnapshot = status.AwaitsSnapshot
 	budget := space.Plan(*u)
 	l.space.budget.Store(&budget)
 	return budget
