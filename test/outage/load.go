@@ -158,18 +158,43 @@ func (l *load) put(ctx context.Context, client *http.Client, writer int, version
 	return nil
 }
 
-// verify reads all keys, and describes those that lack an acknowledged write.
-func (l *load) verify(ctx context.Context) ([]string, error) {
-	client, err := l.cluster.client(l.cluster.machines[0], l.cluster.token)
+// catchUpTimeout is how long a server may take to apply the last writes.
+const catchUpTimeout = 2 * time.Minute
+
+// verify reads all keys from each server's own copy, and describes those that lack an acknowledged write.
+func (l *load) verify(ctx context.Context) (lost []string, err error) {
+	for _, n := range l.cluster.machines {
+		pairs, err := l.keysOf(ctx, n)
+		if err != nil {
+			return nil, fmt.Errorf("reading the keys from %s: %w", n.url(), err)
+		}
+		for _, key := range l.lost(pairs) {
+			lost = append(lost, key+" on "+n.url())
+		}
+	}
+	return lost, nil
+}
+
+// keysOf returns a server's copy of the keys, once that is as recent as the leader's.
+func (l *load) keysOf(ctx context.Context, n *machine) (pairs []api.KVPair, err error) {
+	client, err := l.cluster.client(n, l.cluster.token)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	pairs, _, err := client.List(ctx, keyPrefix, api.Read{Consistency: api.Consistent})
-	if err != nil {
-		return nil, fmt.Errorf("reading the keys: %w", err)
-	}
-	return l.lost(pairs), nil
+	err = retry(ctx, catchUpTimeout, observeInterval, func() error {
+		_, leader, err := client.List(ctx, keyPrefix, api.Read{Consistency: api.Consistent})
+		if err != nil {
+			return err
+		}
+		own, meta, err := client.List(ctx, keyPrefix, api.Read{Consistency: api.Stale})
+		if err == nil && meta.Index < leader.Index {
+			return fmt.Errorf("it has index %d, and the leader %d", meta.Index, leader.Index)
+		}
+		pairs = own
+		return err
+	})
+	return pairs, err
 }
 
 func (l *load) lost(pairs []api.KVPair) (lost []string) {
