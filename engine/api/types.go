@@ -328,6 +328,10 @@ type Side struct {
 	BudgetBytes  int64  `json:"budget_bytes"`
 	Alarm        bool   `json:"alarm"`
 	Error        string `json:"error,omitempty"`
-	// TimeLeftNS estimates when the journal is full at its recent rate of growth. It is 0 unless the journal grows.
+	// TimeLeftNS estimates when a stall starts to cost writes, at their recent rate. It is 0 unless the journal grows.
 	TimeLeftNS int64 `json:"time_left_ns,omitempty"`
+	// DataDiskFirst means that the data outgrows the data disk at that time. Otherwise the journal is full then.
+	DataDiskFirst bool `json:"data_disk_first,omitempty"`
+	// ShortOfSpace means that the side disk has too little free space to bridge a stall.
+	ShortOfSpace bool `json:"short_of_space,omitempty"`
 }

@@ -29,6 +29,7 @@ type Side struct {
 		sync.Mutex
 		journals map[*journal]struct{} // in use by a log
 		headroom int64                 // bytes that journals may still allocate beyond their budgets
+		free     *int64                // bytes that the disk has left; nil if unknown
 		health   health
 		closed   bool
 	}

@@ -31,6 +31,22 @@ func (s *Side) SetHeadroom(bytes int64) {
 	s.mu.headroom = bytes
 }
 
+// SetFree sets the free space of the side disk. Call it periodically, so that Status reports no budget that the disk
+// cannot provide. It limits no write.
+func (s *Side) SetFree(bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.free = &bytes
+}
+
+// chargeLocked accounts for a file until the caller reports the disk's space again. bytes is negative for a removal.
+func (s *Side) chargeLocked(bytes int64) {
+	s.mu.headroom -= bytes
+	if s.mu.free != nil {
+		*s.mu.free -= bytes
+	}
+}
+
 // limitLocked returns how many files the journal may have.
 func (j *journal) limitLocked(s *Side) int {
 	if !j.grows {
@@ -125,7 +141,7 @@ func (j *journal) growLocked(s *Side) error {
 	s.mu.Lock()
 	if err == nil {
 		j.files = append(j.files, f)
-		s.mu.headroom -= f.size
+		s.chargeLocked(f.size)
 	}
 	return err
 }
@@ -147,7 +163,7 @@ func (j *journal) shrinkLocked(s *Side, f *journalFile) error {
 	err = errors.Join(err, f.file.Close())
 	s.mu.Lock()
 	if err == nil {
-		s.mu.headroom += f.size
+		s.chargeLocked(-f.size)
 	}
 	return err
 }
@@ -200,6 +216,22 @@ func (l *Log) budgetLocked() int64 {
 	return max(l.cfg.JournalBudget, int64(j.limitLocked(l.side))*j.fileSize)
 }
 
+// capacityLocked returns the part of the budget for which the side disk has space.
+func (l *Log) capacityLocked() int64 {
+	budget := l.budgetLocked()
+	j := l.mu.side.journal
+	if j == nil || !l.mu.side.armed || l.mu.closed {
+		return budget
+	}
+	l.side.mu.Lock()
+	defer l.side.mu.Unlock()
+	if l.side.mu.free == nil {
+		return budget
+	}
+	files := int64(len(j.files)) + max(*l.side.mu.free, 0)/j.fileSize
+	return min(budget, files*j.fileSize)
+}
+
 func (l *Log) overBudgetLocked() bool {
 	return l.mu.bytes > l.cfg.JournalBudget && l.mu.bytes > l.budgetLocked()
 }
@@ -214,7 +246,7 @@ func (l *Log) timeLeftLocked(b Budget) time.Duration {
 	l.side.mu.Lock()
 	defer l.side.mu.Unlock()
 	for j := range l.side.mu.journals {
-		if j != own && j.grows && b.Bytes > l.cfg.JournalBudget {
+		if j != own && j.grows && b.Bytes != l.cfg.JournalBudget {
 			rate += j.growth
 		}
 	}

@@ -82,7 +82,7 @@ func (l *Log) Status() Status {
 		LastSwitch: l.mu.switched, LastReason: m.lastReason,
 		Replayed: l.mu.replayed, Pending: l.mu.led.pending(), Bytes: int(l.mu.bytes), Memory: l.mu.held,
 		Outlasting: l.mu.outlasting, AwaitsSnapshot: l.mu.awaitsSnapshot,
-		Budget:     Budget{Bytes: l.budgetLocked(), Used: l.mu.bytes},
+		Budget:     Budget{Bytes: l.capacityLocked(), Used: l.mu.bytes},
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 	}
 	if l.mu.hedge.concurrent() {

@@ -97,6 +97,28 @@ groups:
             necessary.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastjournalfilling
 
+      - alert: HoldfastSideDiskFull
+        expr: storage_wal_failover_side_full{job="holdfast"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the side disk of store {{ $labels.store }} has too little free space"
+          description: >-
+            Writes are not affected yet, but the side disk could bridge only a brief stall of the data disk. Delete other files from it, or
+            enlarge it.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsidediskfull
+
+      - alert: HoldfastDataDiskRunningOut
+        expr: 0 <= storage_disk_seconds_left{job="holdfast"} < 900
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data disk of store {{ $labels.store }} is full in {{ $value | humanizeDuration }}"
+          description: >-
+            The data grows while the data disk stalls. Once its next snapshot would not fit on that disk, new data is refused. Delete keys, or
+            stop the clients that add most.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdatadiskrunningout
+
       - alert: HoldfastSideDiskRunningOut
         expr: 0 <= storage_wal_failover_journal_seconds_left{job="holdfast"} < 900
         for: 30s

@@ -368,6 +368,20 @@ tests:
         eval_time: 20m
         exp_samples: []
 
+  - name: a side disk is full for a while, and later the data outgrows a stalled data disk
+    interval: 1m
+    input_series:
+      - {series: 'storage_wal_failover_side_full{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '1x3 0x11'}
+      - {series: 'storage_disk_seconds_left{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '-1x15'}
+      - {series: 'storage_disk_seconds_left{job="holdfast",cluster="c",node="b",partition="default",store="s2"}', values: '1200-60x15'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="HoldfastSideDiskFull",severity="warning",node="a"}', value: 1}]
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="HoldfastDataDiskRunningOut",severity="critical",node="b"}', value: 1}]
+
   - name: the side disk fills during a long stall
     interval: 1m
     input_series: # on node b, the journal does not grow

@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -13,8 +14,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -116,4 +119,63 @@ func TestBacklogExceedsDataDisk(t *testing.T) {
 			})
 		})
 	}
+}
+
+func (c *Cluster) diskFindings(name string) []health.Finding {
+	return health.Disks(new(c.Node(name).Stores()), time.Now())
+}
+
+// The time left predicts the first refusal, although the side disk has space for hours.
+func TestTimeLeftOnDataDisk(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, m := meteredCluster(t, 1, "wal")
+		m.dataFree.Store(nextSegment + 2<<20)
+		c.set(kv.SettingMaxSyncDuration, "2s")
+		c.Data("a").Freeze()
+		var predicted, sent time.Time
+		for i := range 200 {
+			sent = time.Now()
+			_, err := c.Node("a").Apply(t.Context(), "", kv.Command{Op: kv.OpPut, Key: fmt.Sprint(i), Value: make([]byte, 20<<10)})
+			if err != nil {
+				break
+			}
+			if i == 50 {
+				predicted = time.Now().Add(time.Duration(c.failoverOf("a").Sides[0].TimeLeftNS))
+				found := c.diskFindings("a")
+				if last := found[len(found)-1]; last.Kind != health.DiskFull || !strings.Contains(last.Summary, c.Config("a").Stores[0].Path) {
+					t.Errorf("the findings are %+v", found)
+				}
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		if off := sent.Sub(predicted); off.Abs() > time.Second {
+			t.Errorf("new data was refused %v after the predicted time", off)
+		}
+	})
+}
+
+func TestFullSideDiskIsReported(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, m := meteredCluster(t, 1, "wal")
+		m.sideFree.Store(1 << 20)
+		Eventually(t, "the finding", func() error {
+			found := c.diskFindings("a")
+			if len(found) != 1 || found[0].Kind != health.SideFull || !strings.Contains(found[0].Summary, c.Config("a").Failover.Path) {
+				return fmt.Errorf("the findings are %+v", found)
+			}
+			return nil
+		})
+		if budget := c.failoverOf("a").Sides[0].BudgetBytes; budget != 4*c.Config("a").Failover.JournalFileSize {
+			t.Errorf("the journal cannot grow beyond its four files, but reports a budget of %d bytes", budget)
+		}
+		m.sideFree.Store(1 << 30)
+		Eventually(t, "the finding to clear", func() error {
+			if found := c.diskFindings("a"); len(found) > 0 {
+				return errors.New(found[0].Summary)
+			}
+			return nil
+		})
+	})
 }

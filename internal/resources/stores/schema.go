@@ -103,7 +103,7 @@ func failoverAttributes() map[string]schema.Attribute {
 			"free_bytes":    number("Free space in bytes."),
 			"journal_bytes": number("Size in bytes of the journaled operations that the data disk does not have yet."),
 			"budget_bytes":  number("Limit of `journal_bytes`."),
-			"time_left_ns":  number("Estimated time until the journal is full; 0 unless it grows."),
+			"time_left_ns":  number("Estimated time until the side disk or the data disk is full; 0 unless the journal grows."),
 			"alarm":         flag("Whether 80% of `budget_bytes` is used."),
 			"error":         text("Why the directory cannot be used; empty if it is usable."),
 		}),

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// minTimeLeft is the threshold for a critical finding during a long stall: the journal is expected to be full within
+// minTimeLeft is the threshold for a critical finding during a long stall: either disk is expected to be full within
 // this time.
 const minTimeLeft = 15 * time.Minute
 
@@ -29,6 +29,12 @@ func sideDisks(s *api.Store) (all []Finding) {
 			Summary: fmt.Sprintf("the log of %s cannot fail over to %s", s.Path, side.Path),
 			Detail:  cmp.Or(side.Error, log.Off, "the side disk is not armed"),
 			Remedy:  "Check the side disk and the engine's log. Failover resumes automatically once the disk is healthy."}
+		soon := log.Outlasting && side.TimeLeftNS > 0 && time.Duration(side.TimeLeftNS) < minTimeLeft
+		if soon && side.DataDiskFirst && !ConditionOf(s).Full {
+			all = append(all, Finding{Kind: DiskFull, Severity: Critical, Summary: fmt.Sprintf("the data disk of %s will soon be full", s.Path),
+				Detail: "the next snapshot must fit on it" + timeLeft(side),
+				Remedy: "Delete keys, or stop the clients that add most. Once the disk is full, new data is refused."})
+		}
 		switch {
 		case !side.Armed:
 			all = append(all, off)
@@ -36,7 +42,7 @@ func sideDisks(s *api.Store) (all []Finding) {
 			all = append(all, Finding{Kind: SideUnhealthy, Severity: Warning, Transient: true,
 				Summary: fmt.Sprintf("the side disk %s does not respond in time", side.Path), Detail: cmp.Or(side.Error, "its last writes were late"),
 				Remedy: "Check that disk. If the data disk hangs too, writes on this node are blocked."})
-		case side.Alarm, side.TimeLeftNS > 0 && time.Duration(side.TimeLeftNS) < minTimeLeft && log.Outlasting:
+		case side.Alarm, soon && !side.DataDiskFirst:
 			state := "is almost full"
 			if !side.Alarm {
 				state = "will soon be full"
@@ -44,6 +50,11 @@ func sideDisks(s *api.Store) (all []Finding) {
 			all = append(all, Finding{Kind: SideFull, Severity: Critical, Summary: fmt.Sprintf("the side disk %s %s", side.Path, state),
 				Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes) + timeLeft(side),
 				Remedy: fmt.Sprintf("Check %s. Once the side disk is full, writes wait for the data disk, and after storage.max_sync_duration the engine exits.", diskName(s))})
+		case side.ShortOfSpace:
+			all = append(all, Finding{Kind: SideFull, Severity: Warning,
+				Summary: fmt.Sprintf("the side disk %s has too little free space to bridge a stall", side.Path),
+				Detail:  fmt.Sprintf("%d MB are free, and the journal can hold %d MB", side.FreeBytes>>20, side.BudgetBytes>>20),
+				Remedy:  "Delete other files from the side disk, or enlarge it. No restart is needed."})
 		case side.Error != "" && log.Off != "":
 			all = append(all, off)
 		case log.Off != "": // a healthy side disk that the cluster's settings leave unused
@@ -54,10 +65,14 @@ func sideDisks(s *api.Store) (all []Finding) {
 	return all
 }
 
-// timeLeft returns a clause that estimates when a growing journal will be full.
+// timeLeft returns a clause that estimates when the first disk will be full during a stall.
 func timeLeft(side api.Side) string {
 	if side.TimeLeftNS <= 0 {
 		return ""
 	}
-	return fmt.Sprintf("; at the current rate, the side disk is full in %v", time.Duration(side.TimeLeftNS).Round(time.Second))
+	disk := "side"
+	if side.DataDiskFirst {
+		disk = "data"
+	}
+	return fmt.Sprintf("; at the current rate, the %s disk is full in %v", disk, time.Duration(side.TimeLeftNS).Round(time.Second))
 }

@@ -193,7 +193,7 @@ func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now 
 		full := &api.Problem{
 			What: "the disk of " + c.dir + " is nearly full and takes no new data",
 			Why:  fmt.Sprintf("%d MB are free, and the log and its next snapshot need %d", u.Free>>20, budget.Need>>20),
-			Next: "Delete keys or other files, or enlarge the disk", Failing: true,
+			Next: "Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is one", Failing: true,
 		}
 		c.full.Store(full)
 		c.logger.Error(full.What, "why", full.Why, "next", full.Next)

@@ -42,8 +42,13 @@ func (set *Set) watchDisks() *diskWatch {
 	}
 	for _, s := range set.sides {
 		d := &watchedDisk{path: s.path, size: &s.size, mount: &s.mount}
-		if set.cfg.Failover.JournalBudget == 0 {
-			d.polled = func(size space.Size) { s.disk.SetHeadroom(set.sideBudget(size).Headroom) }
+		d.polled = func(size space.Size) {
+			if size.Total > 0 {
+				s.disk.SetFree(size.Free)
+			}
+			if set.cfg.Failover.JournalBudget == 0 {
+				s.disk.SetHeadroom(set.sideBudget(size).Headroom)
+			}
 		}
 		go w.run(d)
 	}

@@ -245,7 +245,14 @@ func (l *Log) failoverStatus() api.Failover {
 	if l.side == nil || len(f.Sides) == 0 {
 		return f
 	}
-	f.Sides[0].Device, f.Sides[0].FreeBytes = l.side.mount.Load().Device(), l.side.size.Load().Free
+	side := &f.Sides[0]
+	side.Device = l.side.mount.Load().Device()
+	side.FreeBytes = l.side.size.Load().Free
+	side.ShortOfSpace = l.SideBudget().Short
+	if left := l.space.timeLeft.Load(); left > 0 && left < side.TimeLeftNS {
+		side.TimeLeftNS = left
+		side.DataDiskFirst = true
+	}
 	return f
 }
 

@@ -21,6 +21,8 @@ type logStats struct {
 	failover   failoverGauges
 	size, free *telemetry.Series // of the disk, in bytes
 	full       *telemetry.Series
+	left       *telemetry.Series // seconds until the data disk is full during a stall, or -1
+	sideFull   *telemetry.Series
 	states     map[api.StoreState]*telemetry.Series
 }
 
@@ -32,13 +34,15 @@ func newLogStats(partition, store string) *logStats {
 		states[state] = m.Gauge("storage.condition", at, of, telemetry.Label{Name: "state", Value: string(state)})
 	}
 	return &logStats{
-		states:  states,
-		write:   m.Sample("storage.wal.failover.write_and_sync.latency", at, of),
-		primary: m.Sample("storage.wal.fsync.latency", at, of),
-		side:    m.Sample("storage.wal.failover.side.fsync.latency", at, of),
-		size:    m.Gauge("storage.disk.size", at, of),
-		free:    m.Gauge("storage.disk.free", at, of),
-		full:    m.Gauge("storage.disk.full", at, of),
+		states:   states,
+		write:    m.Sample("storage.wal.failover.write_and_sync.latency", at, of),
+		primary:  m.Sample("storage.wal.fsync.latency", at, of),
+		side:     m.Sample("storage.wal.failover.side.fsync.latency", at, of),
+		size:     m.Gauge("storage.disk.size", at, of),
+		free:     m.Gauge("storage.disk.free", at, of),
+		full:     m.Gauge("storage.disk.full", at, of),
+		left:     m.Gauge("storage.disk.seconds_left", at, of),
+		sideFull: gauge("side.full"),
 		failover: failoverGauges{
 			secondary: gauge("secondary.duration"), primary: gauge("primary.duration"),
 			switches: gauge("switch.count"), hedges: gauge("hedge.count"),
@@ -56,6 +60,8 @@ func (l *Log) Measure(c api.Condition) {
 	total, free := l.Size()
 	l.stats.size.Set(float64(total))
 	l.stats.free.Set(float64(free))
+	l.stats.left.Set(cmp.Or(time.Duration(l.space.timeLeft.Load()).Seconds(), -1))
+	l.stats.sideFull.SetBool(l.SideBudget().Short)
 	l.stats.full.SetBool(c.Full)
 	for state, gauge := range l.stats.states {
 		gauge.SetBool(state == c.State)

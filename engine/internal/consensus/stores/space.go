@@ -5,6 +5,7 @@ package stores
 
 import (
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -42,6 +43,8 @@ func statfs(dir string) (total, free int64, err error) {
 type logSpace struct {
 	budget   atomic.Pointer[space.Budget] // the latest one
 	evidence atomic.Int64                 // bytes that may be deleted
+	timeLeft atomic.Int64                 // nanoseconds until new data is refused during a stall, or 0
+	forecast space.Forecast               // for Plan only
 }
 
 // QuerySize queries the size of the data disk. It may block, and returns the zero value on an error.
@@ -65,6 +68,12 @@ func (l *Log) Plan(u *space.Usage) space.Budget {
 	u.AwaitsSnapshot = status.AwaitsSnapshot
 	budget := space.Plan(*u)
 	l.space.budget.Store(&budget)
+	if status.Budget.TimeLeft > 0 && !status.KeepsUp { // the backlog grows
+		l.space.timeLeft.Store(int64(l.space.forecast.Sample(time.Now(), *u)))
+	} else {
+		l.space.forecast = space.Forecast{}
+		l.space.timeLeft.Store(0)
+	}
 	return budget
 }
 
