@@ -46,7 +46,8 @@ func salvageFixture(t *testing.T, o Options) (dir, path string) {
 	dir = t.TempDir()
 	s, _, err := Open(dir, o)
 	requireNoError(t, err)
-	for batch := range salvageBatches {
+	for batch, err := range salvageBatches {
+		requireNoError(t, err)
 		requireNoError(t, s.StoreLogs(batch))
 	}
 	requireNoError(t, errors.Join(s.SetUint64(keyTerm, 7), s.Set(keyCandidate, []byte("b")), s.Close()))
