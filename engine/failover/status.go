@@ -4,7 +4,9 @@
 package failover
 
 import (
+	"errors"
 	"fmt"
+	"syscall"
 	"time"
 )
 
@@ -45,8 +47,9 @@ type Status struct {
 	Memory   int64 // bytes that they occupy in memory
 	Budget   Budget
 
-	PrimaryErr string // the primary's latest error; empty after a success
-	SideErr    string // the error of the journal in the open epoch
+	PrimaryErr  string // the primary's latest error; empty after a success
+	PrimaryFull bool   // that error is a lack of space
+	SideErr     string // the error of the journal in the open epoch
 }
 
 // Budget limits the data that the primary has not applied, in memory or on the side disk.
@@ -84,6 +87,7 @@ func (l *Log) Status() Status {
 		Outlasting: l.mu.outlasting, AwaitsSnapshot: l.mu.awaitsSnapshot,
 		Budget:     Budget{Bytes: l.capacityLocked(), Used: l.mu.bytes},
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
+		PrimaryFull: errors.Is(l.mu.primaryErr, syscall.ENOSPC) || errors.Is(l.mu.primaryErr, syscall.EDQUOT),
 	}
 	if l.mu.hedge.concurrent() {
 		s.Hedge = 0

@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -113,6 +114,26 @@ func TestFullLeadersCostNoWrite(t *testing.T) {
 	})
 }
 
+// pauseDataDisks makes all data disks pause, with a second between two pauses, until stop is called.
+func (c *Cluster) pauseDataDisks(pause time.Duration) (stop func()) {
+	var stopped atomic.Bool
+	var running sync.WaitGroup
+	running.Go(func() {
+		for !stopped.Load() {
+			for _, name := range c.Names() {
+				c.Data(name).Freeze()
+			}
+			time.Sleep(pause)
+			c.Thaw()
+			time.Sleep(time.Second)
+		}
+	})
+	return func() {
+		stopped.Store(true)
+		running.Wait()
+	}
+}
+
 // The pauses are too frequent for a failback.
 func TestPausingDisksBlockNothing(t *testing.T) {
 	t.Parallel()
@@ -126,14 +147,10 @@ func TestPausingDisksBlockNothing(t *testing.T) {
 				archive := mustSave(t, c, leader)
 				c.putState(leader, "newer")
 				c.set(kv.SettingScrubInterval, "1s")
-				for range 4 { // each relapse doubles the time until the failback
-					c.awaitFailback()
-					for _, name := range c.Names() {
-						c.Data(name).Freeze()
-					}
-					c.writeFor(leader, pause)
-					c.Thaw()
-				}
+				c.startTraffic(leader)
+				defer c.pauseDataDisks(pause)()
+				c.awaitStoreState(leader, api.StoreSlow)
+				time.Sleep(3 * time.Second) // in virtual time, for the scrub in progress
 				resumed := time.Now()
 				c.restore(leader, archive)
 				c.awaitState("saved")
@@ -143,8 +160,8 @@ func TestPausingDisksBlockNothing(t *testing.T) {
 					}
 					return nil
 				})
-				if got := c.Node(leader).Stores().Stores[0].Condition; got.State != api.StoreSlow {
-					t.Errorf("the restore or the scrub waited for the failback: %+v", got)
+				if got := c.failoverOf(leader); got.SwitchCount != 1 {
+					t.Errorf("the log has failed back: %+v", got)
 				}
 			})
 		})
@@ -168,5 +185,35 @@ func TestPeersRememberWhyAServerLeft(t *testing.T) {
 		c.Start("a")
 		c.awaitResponse(client, "/_status/cluster", `"status":"healthy"`)
 		c.awaitResponse(client, "/_status/cluster", "stopped responding after it reported that its data disk hangs")
+	})
+}
+
+// A transfer to a server whose disks hang waits for a second. A stall must not wait behind it, and every request must be answered.
+func TestStallOvertakesRequestedTransfers(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := newLAN(t, Options{Servers: 5, Side: true})
+		leader := c.Leader("default")
+		blocked := c.others(leader)[0]
+		c.Data(blocked).Freeze()
+		c.Side(blocked).Freeze()
+		var requests sync.WaitGroup
+		for range 3 {
+			requests.Go(func() {
+				if err := c.Node(leader).TransferLeader(t.Context(), "default", blocked); err == nil {
+					t.Error("leadership was transferred to a server whose disks hang")
+				}
+			})
+		}
+		time.Sleep(150 * time.Millisecond) // in virtual time, so that the first transfer starts just before the stall is noticed
+		c.Data(leader).Freeze()
+		c.Side(leader).Freeze()
+		start := time.Now()
+		c.Put(leader, "k", "v2")
+		c.LeaderOther("default", leader)
+		if took := time.Since(start); took > 500*time.Millisecond {
+			t.Errorf("%s was replaced after %v", leader, took)
+		}
+		requests.Wait()
 	})
 }

@@ -28,8 +28,8 @@ backend in the node's spec, verifies the copy, and switches to it, in about a se
 holdfast cluster do this for all nodes, one at a time.
 
 It is refused while another voter is not live or lags far behind. If a log is on its side disk and
-its data disk responds again, it waits up to 3 minutes for the failback, unless that disk was
-merely slow. Nodes are queried as by holdfast node status.
+its data disk responds again, it waits up to 3 minutes for that disk to catch up.
+Nodes are queried as by holdfast node status.
 
   $ sudo holdfast operator convert-log
   $ sudo holdfast operator convert-log -http-addr https://10.0.0.1:8501 -ca-file ca.crt`,

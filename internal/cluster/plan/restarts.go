@@ -223,11 +223,11 @@ func IsConverted(nodes []Node, name string) string {
 	return ""
 }
 
-// A log stays on its side disk for up to a minute after a stall of its data disk. No server is stopped in that time,
-// but a plan does not refuse a change because of it: the apply waits.
+// After a stall, a data disk has to receive what the side disk has. No server is stopped in that time, but a plan does not
+// refuse a change because of it: the apply waits.
 
-// FailbackTime is how long a step waits for logs to return to data disks that respond. A disk that stalled repeatedly must be
-// healthy for a minute, and first receives what the side disk has.
+// FailbackTime is how long a step waits for data disks that respond again. Engines before 0.4.0 report that their disk keeps up
+// only a minute after a stall.
 const FailbackTime = 3 * time.Minute
 
 // Failback describes the failbacks that an apply can wait for, or returns the empty string.

@@ -44,7 +44,9 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 	switch v.State {
 	case api.LogFailedOver:
 		f.Kind, f.Severity = FailedOver, Warning
-		f.Harmless = !Faulty(condition)
+		// A pause may be the start of a hang, so a stop waits for the moment between two pauses.
+		pausing := time.Duration(log.HungNS) >= lateCall
+		f.Harmless = condition.State != api.StoreStalled && log.KeepsUp && !pausing
 		f.Summary = fmt.Sprintf("the log of %s writes to the side disk %s", s.Path, cmp.Or(v.Side, "of the store"))
 		f.Detail = cmp.Or(v.Why, "the data disk is slow")
 		f.Remedy = fmt.Sprintf("Check %s. The log returns to it automatically once it is healthy. %s", diskName(s), sideLimit)
@@ -55,7 +57,7 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 		case log.PrimaryError != "":
 		case v.Hung > 0:
 			f.Detail = fmt.Sprintf("the data disk has not responded for %v", v.Hung.Truncate(time.Second))
-		case time.Duration(log.HungNS) < lateCall && now.Sub(f.Since) < failbackTime:
+		case !pausing && now.Sub(f.Since) < failbackTime:
 			f.Severity = Notice // the disk responds again
 		}
 		if log.Outlasting {

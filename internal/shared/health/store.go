@@ -25,6 +25,8 @@ type StoreFacts struct {
 	// Call is how long the data disk's current operation has taken, including retries. WriteError is its latest error.
 	Call       time.Duration
 	WriteError string
+	// NoSpace means that WriteError is a lack of space.
+	NoSpace bool
 	// OnSide means that the log has failed over. KeepsUp means that the data disk has nearly all entries nevertheless.
 	OnSide, KeepsUp bool
 	// Full means that the data disk has no space for new data.
@@ -57,22 +59,22 @@ func (f StoreFacts) damageIsOnSide() bool {
 	return f.SidePath != "" && strings.HasPrefix(f.DamagedFile, strings.TrimSuffix(f.SidePath, "/")+"/side/")
 }
 
-// state returns the most urgent state that applies. A stall comes first, because nothing else can be fixed while it lasts.
+// state returns the most urgent state that applies. A stall comes first unless a lack of space causes it, because nothing
+// else can be fixed while it lasts.
 func (f StoreFacts) state() (state api.StoreState, reason string) {
-	const full = "its data disk is nearly full"
 	switch {
-	case f.WriteError != "" && f.Full: // the lack of space explains the error
-		return api.StoreShortOfSpace, full
+	case f.NoSpace:
+		return api.StoreShortOfSpace, "its data disk is full"
 	case f.WriteError != "":
 		return api.StoreStalled, "its data disk rejects writes: " + f.WriteError
 	case f.blocked():
 		return api.StoreStalled, "its disks are stalled"
 	case f.Call >= api.Hanging:
 		return api.StoreStalled, "its data disk hangs"
-	case f.Full:
-		return api.StoreShortOfSpace, full
 	case f.OnSide && !f.KeepsUp:
 		return api.StoreStalled, "its data disk has not caught up with the log"
+	case f.Full:
+		return api.StoreShortOfSpace, "its data disk is nearly full"
 	case f.DamagedFile != "":
 		return api.StoreDamaged, fmt.Sprintf("its file %s is damaged", f.DamagedFile)
 	case f.OnSide:

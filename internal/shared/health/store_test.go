@@ -38,7 +38,7 @@ func TestJudgeStore(t *testing.T) {
 		got := JudgeStore(facts)
 		faulty := present[api.StoreDamaged] || present[api.StoreShortOfSpace] || present[api.StoreStalled]
 		switch {
-		case !present[got.State], Faulty(got) != faulty:
+		case !present[got.State], Faulty(got) != faulty, present[api.StoreStalled] && got.State != api.StoreStalled:
 			t.Errorf("%+v has the state %q", facts, got.State)
 		case got.Full != facts.Full, got.Blocked != (facts.Wait > time.Second):
 			t.Errorf("%+v hides a fault of %+v", got, facts)
@@ -54,6 +54,27 @@ func TestConditionOfOlderEngine(t *testing.T) {
 		s.Integrity = &api.Integrity{Damage: []api.Damage{{Path: file}}}
 		if got := ConditionOf(s); got.State != api.StoreDamaged || got.Disk != disk {
 			t.Errorf("%s is damaged: got %+v, want the disk %s", file, got, disk)
+		}
+	}
+}
+
+func TestFailoverBlocksAStopOnlyWhileTheDiskIsBehind(t *testing.T) {
+	for name, tc := range map[string]struct {
+		facts  StoreFacts
+		blocks bool
+	}{
+		"it keeps up":              {StoreFacts{KeepsUp: true}, false},
+		"it is also nearly full":   {StoreFacts{KeepsUp: true, Full: true}, false},
+		"a pause may be a hang":    {StoreFacts{KeepsUp: true, Call: lateCall}, true},
+		"it has a backlog":         {StoreFacts{Full: true}, true},
+		"it has no space to write": {StoreFacts{WriteError: "no space", NoSpace: true}, true},
+	} {
+		tc.facts.OnSide = true
+		log := api.Failover{Active: api.Secondary, KeepsUp: tc.facts.KeepsUp, HungNS: int64(tc.facts.Call)}
+		finding := dataDisk(&api.Store{Failover: log, Condition: JudgeStore(tc.facts)}, time.Now())[0]
+		finding.Node = "a"
+		if got := finding.BlocksStop("a"); got != tc.blocks {
+			t.Errorf("%s: blocks a stop: %t, want %t", name, got, tc.blocks)
 		}
 	}
 }

@@ -28,7 +28,7 @@ type Timing struct {
 	SnapshotInterval   time.Duration // 2 min
 	SnapshotThreshold  uint64        // 8192 entries
 	TrailingLogs       uint64        // 4096 entries
-	// HandOverAfter is how long a leader keeps leading while its store is slow, damaged or on its side disk: 5 s.
+	// HandOverAfter is how long a leader keeps leading while its store is slow or on its side disk: 5 s.
 	HandOverAfter time.Duration
 	// ReplaceAfter is how long a voter must be unresponsive before an empty store on its node may replace it: 1 min. If the
 	// new server has the voter's address, the wait is at most two heartbeat timeouts.

@@ -51,6 +51,7 @@ const (
 	Requested                       // an operator, leader placement, a demotion, a rejoin or a shutdown requests a transfer
 	ShortOfSpace                    // the leader has to refuse new data
 	BadLinks                        // a majority cannot write through the leader
+	Damaged                         // the leader may be unable to read what a follower needs
 	BadDisk                         // the store is not working, but the leader still commits
 )
 
@@ -97,6 +98,8 @@ type Follower struct {
 	Storing, Stored time.Duration
 	// Tried means that a recent leadership transfer to it failed.
 	Tried bool
+	// Reported is the grade in its last periodic report, which may be out of date. A Check takes precedence.
+	Reported Fitness
 	// Check is its latest disk check, or nil.
 	Check *Check
 	// Unanswered is how long its checks have kept failing, from the first failure to the latest.
@@ -162,7 +165,7 @@ func (h *Health) Decide() Verdict {
 
 func (s Symptom) decide(followers []Follower) Verdict {
 	switch s.Trouble {
-	case Requested, ShortOfSpace, BadLinks:
+	case Requested, ShortOfSpace, BadLinks, Damaged:
 		return s.bestAvailable(followers)
 	default:
 		return s.healthier(followers)

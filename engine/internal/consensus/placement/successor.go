@@ -40,20 +40,31 @@ func FitnessOf(c api.Condition) Fitness {
 	return Fit
 }
 
+// Grade returns the fitness in a report of any version.
+func (r *Report) Grade() Fitness {
+	if r.Unfit != "" && r.Fitness == Fit { // an older version is unfit, possibly because its disk is full
+		return Full
+	}
+	return r.Fitness
+}
+
 func (f Follower) fitness() Fitness {
 	switch c := f.Check; {
+	case c == nil && f.Reported >= Leaving: // only a check rules a follower out
+		return Leaving
 	case c == nil:
 		return unproven
 	case c.Disk != nil && !c.Disk.Written && !c.Disk.Skipped:
 		return Unable
-	case c.Report == nil || c.Report.Unfit == "":
+	case c.Report == nil:
 		return Fit
-	case c.Report.Fitness == Fit: // an older version is unfit, possibly because its disk is full
-		return Full
 	default:
-		return c.Report.Fitness
+		return c.Report.Grade()
 	}
 }
+
+// tested reports whether a follower has tested its disks, which versions before 0.3.0 cannot do.
+func (f Follower) tested() bool { return f.Check != nil && f.Check.Disk != nil }
 
 // rank orders successors, the best first. It is the only ranking, whatever the reason for the transfer.
 func (s Symptom) rank(a, b Follower) int {
@@ -61,7 +72,9 @@ func (s Symptom) rank(a, b Follower) int {
 	quality := cmp.Or(
 		cmp.Compare(a.fitness(), b.fitness()),
 		prefer(a.Connected, b.Connected),
+		prefer(a.tested(), b.tested()),
 		prefer(a.Unanswered == 0, b.Unanswered == 0),
+		cmp.Compare(a.Reported, b.Reported),
 	)
 	rest := cmp.Or(cmp.Compare(a.Check.Took(), b.Check.Took()), cmp.Compare(a.ID, b.ID))
 	if !s.Trouble.Forced() { // the successor receives the rest of the log before its election
@@ -109,7 +122,7 @@ func (s Symptom) bestAvailable(followers []Follower) Verdict {
 		return v
 	}
 	best := slices.MinFunc(successors, s.rank)
-	if waiting && (best.fitness() != Fit || best.Tried) {
+	if waiting && (best.fitness() != Fit || !best.tested() || best.Tried) {
 		return v
 	}
 	return Verdict{Trouble: s.Trouble, To: best.ID, Why: s.describe() + ", and " + evidence(best)}
@@ -129,6 +142,8 @@ func (s Symptom) accepts(f Follower) bool {
 	switch s.Trouble {
 	case ShortOfSpace:
 		return f.fitness() < Full
+	case Damaged:
+		return f.fitness() < AtRisk
 	case BadLinks: // the same fault may keep the checks from arriving
 		return f.Connected && f.fitness() < Leaving
 	default:

@@ -19,6 +19,7 @@ var reasons = map[string]Symptom{
 	"requested":      {Trouble: Requested, For: 3 * time.Second, Commit: 10},
 	"short of space": {Trouble: ShortOfSpace, For: 3 * time.Second, Commit: 10},
 	"bad links":      {Trouble: BadLinks, For: 3 * time.Second, Limit: time.Second, Commit: 10},
+	"damaged":        {Trouble: Damaged, For: 3 * time.Second, Limit: time.Second, Commit: 10},
 	"bad disk":       {Trouble: BadDisk, For: 6 * time.Second, Limit: 5 * time.Second},
 }
 
@@ -122,7 +123,9 @@ func TestBestAvailable(t *testing.T) {
 		distant   = func(f *Follower) { f.Complete = false }
 		cutOff    = func(f *Follower) { f.Connected = false }
 		tried     = func(f *Follower) { f.Tried = true }
+		oldest    = func(f *Follower) { f.Check = &Check{} }
 	)
+	reported := func(fitness Fitness) change { return func(f *Follower) { f.Check, f.Reported = nil, fitness } }
 	after := func(s Symptom, count int, age time.Duration) Symptom {
 		s.Backoff = Backoff{Count: count, Age: age}
 		return s
@@ -138,6 +141,12 @@ func TestBestAvailable(t *testing.T) {
 		"or are late":                             {late, unchecked, graded(AtRisk), "c"},
 		"slow disks beat a stopping server":       {late, graded(Leaving), unchecked, "c"},
 		"a follower may lack the newest entries":  {late, lagging, distant, "c"},
+		"on slow disks, reports decide":           {late, reported(Full), unchecked, "c"},
+		"also between demoted servers":            {late, reported(Leaving), reported(Full), "c"},
+		"an untested server waits for checks":     {early, oldest, unchecked, ""},
+		"and loses to a tested one":               {early, oldest, healthy, "c"},
+		"a damaged leader still votes":            {reasons["damaged"], dead, graded(Impaired), "c"},
+		"all are damaged":                         {reasons["damaged"], graded(AtRisk), graded(AtRisk), ""},
 		"the next follower is tried":              {late, tried, healthy, "c"},
 		"an operator may name an unfit server":    {named, healthy, graded(AtRisk), "c"},
 		"but not a dead one":                      {named, healthy, dead, ""},

@@ -23,8 +23,13 @@ const (
 	failureGap = time.Second
 )
 
-// A Checker has another server test its disks. With ifFit, a server that is unfit to lead skips the write.
-type Checker func(ctx context.Context, s raft.Server, ifFit bool) (placement.Check, error)
+// A Checker finds out how well other servers could lead.
+type Checker interface {
+	// Check has a server test its disks. With ifFit, a server that is unfit to lead skips the write.
+	Check(ctx context.Context, s raft.Server, ifFit bool) (placement.Check, error)
+	// Reported returns the grade that a server last reported, or placement.Fit. It must not block.
+	Reported(id raft.ServerID) placement.Fitness
+}
 
 // UseChecker sets how the watchdog checks other servers. It must be called before Start.
 func (r *Replica) UseChecker(c Checker) { r.checker = c }
@@ -63,6 +68,7 @@ func (w *watchdog) followers(now time.Time, voters []raft.Server) []placement.Fo
 			Connected: w.r.opts.Endpoint.Link(string(s.ID)).Connected,
 			Last:      ack.Last,
 			Complete:  ack.Last >= commit,
+			Reported:  w.r.checker.Reported(s.ID),
 			Tried:     slices.Contains(w.tried, s.ID),
 		}
 		f.Storing, f.Stored = w.r.trans.StoreTimes(s.ID, w.term)
@@ -88,7 +94,7 @@ func (w *watchdog) check(now time.Time, s raft.Server, ifFit bool) {
 	}
 	failedSince := c.failedSince
 	c.running = w.r.Spawn(func() {
-		result, err := w.r.checker(w.r.ctx, s, ifFit)
+		result, err := w.r.checker.Check(w.r.ctx, s, ifFit)
 		next := checked{id: s.ID, at: time.Now()}
 		if err == nil {
 			next.result = &result

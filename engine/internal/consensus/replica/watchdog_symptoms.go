@@ -16,6 +16,8 @@ const (
 	slowGap = 2 * time.Second
 	// badLinksLimit is how long the links may fail before the first transfer, which gives tunnels time to replace them.
 	badLinksLimit = time.Second
+	// damageLimit is how long a leader has to repair a file before it gives way.
+	damageLimit = 2 * time.Second
 	// checkTime is how long a follower with working disks takes at most to respond to a check, without the network.
 	checkTime = 250 * time.Millisecond
 )
@@ -74,6 +76,13 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 		links.Limit = badLinksLimit
 		links.Cause = "the network links between this server and a majority fail"
 		add(links)
+	}
+
+	damage, isDamaged := w.observe(now, placement.Damaged, store.State == api.StoreDamaged, slowGap)
+	if isDamaged {
+		damage.Limit = damageLimit
+		damage.Cause = store.Reason
+		add(damage)
 	}
 
 	disk, isBad := w.observe(now, placement.BadDisk, store.State != api.StoreWorking, slowGap)

@@ -162,6 +162,7 @@ func (l *Log) Facts() health.StoreFacts {
 		WaitLimit:  l.StallLimit(),
 		Call:       s.Hung,
 		WriteError: s.PrimaryErr,
+		NoSpace:    s.PrimaryFull,
 		OnSide:     s.Active == api.Secondary,
 		KeepsUp:    s.KeepsUp,
 	}

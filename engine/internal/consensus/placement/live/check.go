@@ -40,8 +40,16 @@ func (c *check) finish(got *response, err error) {
 	close(c.done)
 }
 
-// check implements replica.Checker.
-func (p *Placer) check(ctx context.Context, s raft.Server, ifFit bool) (placement.Check, error) {
+// Reported implements replica.Checker.
+func (p *Placer) Reported(id raft.ServerID) placement.Fitness {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := p.mu.reports[id]
+	return last.report.Grade()
+}
+
+// Check implements replica.Checker.
+func (p *Placer) Check(ctx context.Context, s raft.Server, ifFit bool) (placement.Check, error) {
 	p.mu.Lock()
 	checks := p.mu.checks[peerOf(s)]
 	p.mu.Unlock()

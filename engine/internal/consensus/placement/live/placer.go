@@ -75,7 +75,7 @@ func New(r *replica.Replica, o Options) *Placer {
 	p := &Placer{r: r, opts: o, started: time.Now(), metrics: newMetrics(r.Name())}
 	p.mu.policy, p.mu.unfitAt, p.mu.reports = o.Policy.WithDefaults(), p.started, map[raft.ServerID]received{}
 	p.mu.checks = map[peernet.Peer]chan *check{}
-	r.UseChecker(p.check)
+	r.UseChecker(p)
 	r.Use(feature.Hooks{Run: p.run, Lead: p.lead})
 	return p
 }
