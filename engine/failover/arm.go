@@ -189,7 +189,7 @@ func (l *Log) setAside(corrupt *vfs.CorruptError) bool {
 	if !strings.HasSuffix(name, journalSuffix) {
 		return false // the directory is unreadable
 	}
-	to := filepath.Join(dir, asideName(name))
+	to := filepath.Join(dir, asideName("corrupt", name))
 	if err := l.fs.Rename(corrupt.Path, to); err != nil {
 		l.cfg.Logger.Warn("cannot rename a corrupt journal file", "path", corrupt.Path, "error", err)
 		return false
@@ -199,8 +199,8 @@ func (l *Log) setAside(corrupt *vfs.CorruptError) bool {
 }
 
 // asideName returns the name under which a journal file is kept for inspection.
-func asideName(name string) string {
-	return "corrupt-" + time.Now().UTC().Format("20060102T150405Z") + "-" + strings.TrimSuffix(name, journalSuffix)
+func asideName(why, name string) string {
+	return why + "-" + time.Now().UTC().Format("20060102T150405Z") + "-" + strings.TrimSuffix(name, journalSuffix)
 }
 
 // disarmLocked stops using the side disk and records why. No epoch may be open.

@@ -108,7 +108,10 @@ func TestSnapshotReplacesBacklog(t *testing.T) {
 					m.until("the log to wait for a snapshot", awaitsSnapshot)
 					last, _ := m.log.LastIndex()
 					last = max(last, 600) + 1
-					m.append(last, 1, kilobyte(last))
+					err := errors.Join(m.log.StoreAhead([]*raft.Log{entry(last, 1, kilobyte(last))}), m.log.AwaitDurable(last, after(time.Second)))
+					if err != nil {
+						t.Fatal(err)
+					}
 					m.wantFilled(last)
 					if err := m.log.Scrub(t.Context(), unpaced); err != nil || m.log.Status().Memory > 2*longMemory {
 						t.Errorf("%v, %+v", err, m.log.Status())

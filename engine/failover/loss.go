@@ -129,7 +129,7 @@ func (o *opening) keepRemains(rec logRecord, id Identity) {
 		names, err := o.cfg.FS.List(dir)
 		for _, name := range names {
 			if strings.HasSuffix(name, journalSuffix) {
-				err = errors.Join(err, o.cfg.FS.Rename(filepath.Join(dir, name), filepath.Join(dir, asideName(name))))
+				err = errors.Join(err, o.cfg.FS.Rename(filepath.Join(dir, name), filepath.Join(dir, asideName("abandoned", name))))
 			}
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +35,24 @@ func JournalSuffix(at time.Time) string { return journalInfix + Stamp(at) }
 
 const journalInfix = ".corrupt-"
 
+var (
+	// replacedRE matches the files of a partition that a rejoin replaces. Others, such as the snapshots of an earlier lineage,
+	// may exist nowhere else.
+	replacedRE = regexp.MustCompile(`^(fence|failover\.(json|lock)|raft\.db|` +
+		`wal/([0-9a-f-]+\.wal|wal-meta\.db|durable-end|spare(\.tmp)?)|` +
+		`snapshots/[0-9-]+(\.tmp)?/(state\.bin|meta\.json|meta\.crc))$`)
+	// journalRE matches the files of a journal.
+	journalRE = regexp.MustCompile(`^(LOCK|\w+\.jnl(\.new)?)$`)
+	// corruptJournalRE matches a journal file without needed records, which package failover has renamed.
+	corruptJournalRE = regexp.MustCompile(`^corrupt-(\d{8}T\d{6}Z)-\d+$`)
+)
+
+// quarantined reports whether the data of the partition in dir may differ from that of the other servers.
+func quarantined(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, "diverged.json"))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 func isStamp(s string) bool {
 	_, err := time.Parse(stampLayout, s)
 	return err == nil
@@ -52,7 +71,7 @@ func KeptInStore(store, partition string) (kept []KeptFile) {
 			switch {
 			case !inAside:
 				kept = append(kept, f)
-			case name != RecordFile && name != "lineage.json": // they describe the other files, also those on the side disk
+			case replacedRE.MatchString(name) && !quarantined(aside):
 				kept = append(kept, f.setAside(aside, name))
 			}
 		}
@@ -70,13 +89,16 @@ func KeptOnSide(side, store, partition string) (kept []KeptFile) {
 		}
 		aside := filepath.Join(store, EvidenceDir, stamp+"-"+partition, partition)
 		for _, f := range filesBelow(filepath.Join(side, dir.Name()), stamp) {
-			kept = append(kept, f.setAside(aside, filepath.Base(f.Path)))
+			name := filepath.Base(f.Path)
+			if (journalRE.MatchString(name) || corruptJournalRE.MatchString(name)) && !quarantined(aside) {
+				kept = append(kept, f.setAside(aside, name))
+			}
 		}
 	}
 	for _, f := range filesBelow(filepath.Join(side, partition), "") {
-		stamp, ok := strings.CutPrefix(filepath.Base(f.Path), "corrupt-") // renamed by package failover
-		if ok {
-			f.Stamp = stamp
+		match := corruptJournalRE.FindStringSubmatch(filepath.Base(f.Path))
+		if match != nil {
+			f.Stamp = match[1]
 			kept = append(kept, f)
 		}
 	}
@@ -102,8 +124,18 @@ func filesBelow(dir, stamp string) (files []KeptFile) {
 	return files
 }
 
-// BytesBelow returns the size of the files below dir.
-func BytesBelow(dir string) int64 { return Bytes(filesBelow(dir, "")) }
+// ReplacedBytes returns how much of the partition in dir could be deleted after a rejoin.
+func ReplacedBytes(dir string) (bytes int64) {
+	if quarantined(dir) {
+		return 0
+	}
+	for _, f := range filesBelow(dir, "") {
+		if replacedRE.MatchString(strings.TrimPrefix(f.Path, dir+"/")) {
+			bytes += f.Bytes
+		}
+	}
+	return bytes
+}
 
 // Bytes returns the total size of files.
 func Bytes(files []KeptFile) (bytes int64) {

@@ -50,17 +50,26 @@ func TestOnlyEvidenceIsListed(t *testing.T) {
 	root := t.TempDir()
 	stamp := Stamp(time.Now())
 	incident := "store/corrupt/" + stamp + "-default/"
+	const diverged = "store/corrupt/20260101T000000.000Z-default/default/"
 	want := map[string]string{
-		incident + "fence":                         "damaged",
-		incident + "default/wal/1.wal":             "cause",
-		incident + "default/wal/11.wal":            "intact",
-		incident + "default/lineage.json":          "",
-		"store/corrupt/notes-default/file":         "",
-		"store/raft/default/wal/1.wal":             "",
-		"side/default/1.jnl":                       "",
-		"side/default/corrupt-20260101T000000Z-2":  "damaged",
-		"side/default.corrupt-" + stamp + "/1.jnl": "intact",
-		"side/default.corrupt-copy/1.jnl":          "",
+		diverged + "diverged.json":                              "",
+		diverged + "raft.db":                                    "",
+		incident + "default/snapshots/1-2-3/state.bin":          "intact",
+		incident + "default/snapshots.unused-1/1-2-3/state.bin": "",
+		incident + "default/wal/1.wal.dropped-8":                "",
+		"side/default/abandoned-20260101T000000Z-2":             "",
+		"side/default/corrupt-notes":                            "",
+		"side/default.corrupt-" + stamp + "/abandoned-1":        "",
+		incident + "fence":                                      "damaged",
+		incident + "default/wal/1.wal":                          "cause",
+		incident + "default/wal/11.wal":                         "intact",
+		incident + "default/lineage.json":                       "",
+		"store/corrupt/notes-default/file":                      "",
+		"store/raft/default/wal/1.wal":                          "",
+		"side/default/1.jnl":                                    "",
+		"side/default/corrupt-20260101T000000Z-2":               "damaged",
+		"side/default.corrupt-" + stamp + "/1.jnl":              "intact",
+		"side/default.corrupt-copy/1.jnl":                       "",
 	}
 	got := map[string]string{}
 	for name := range want {

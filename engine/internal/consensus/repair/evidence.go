@@ -5,14 +5,12 @@ package repair
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // keepEvidence tries to protect corrupt files from a repair, and from regular compactions. A file that cannot be read or
@@ -120,12 +118,9 @@ func (p *Repairer) copyOf(aside string) damage.Copy {
 }
 
 // continues reports whether a lineage has all committed entries of the partition that was set aside in a directory. A
-// recovery since then may have lost some.
+// recovery since then may have lost some, and a record that is lost or unreadable proves nothing.
 func continues(current lineage.ID, aside string) bool {
 	record, err := lineage.Load(aside)
-	if errors.Is(err, vfs.ErrCorrupt) || (err == nil && record.ID.IsZero()) { // the record's loss may have caused the rejoin
-		return len(current.Recoveries) == 0
-	}
 	return err == nil && current.Compare(record.ID) == lineage.Same
 }
 

@@ -45,7 +45,10 @@ func (s rejoinSpace) expired() []damage.KeptFile {
 
 // check returns damage.ErrNoSpace if the rejoin does not fit even in place of the partition's data and the evidence.
 func (s rejoinSpace) check() error {
-	spare := s.spare() + damage.Bytes(s.expired()) + damage.BytesBelow(s.dir)
+	spare := s.spare() + damage.Bytes(s.expired())
+	if s.lineage != nil && continues(s.lineage.ID, s.dir) {
+		spare += damage.ReplacedBytes(s.dir)
+	}
 	if spare < 0 {
 		return fmt.Errorf("%w for the repair, which needs %d MB more. Enlarge the disk of %s, or delete other files from it",
 			damage.ErrNoSpace, (-spare)>>20+1, s.store)

@@ -14,8 +14,8 @@
 package space
 
 const (
-	// maxSegment is the most that a log allocates for its next segment.
-	maxSegment = 64 << 20
+	// nextSegment is kept free for the log. If a larger segment does not fit, the log creates a short one.
+	nextSegment = 64 << 20
 	// minSegment is the smallest segment that a log supports.
 	minSegment = 1 << 20
 	// minLog is how much the log may grow even if the state is smaller. Letting it grow as large as the state costs one
@@ -87,14 +87,14 @@ func Plan(u Usage) Budget {
 
 	// Overwrites lengthen the log, but not the next snapshot.
 	nextSnapshot := min(u.Snapshot+u.Since, max(u.Snapshot, u.Data))
-	b.Need = nextSnapshot + maxSegment
+	b.Need = nextSnapshot + nextSegment
 	if u.WasFull {
 		b.Need += b.Need / 8 // hysteresis, so that the decision does not flap with every write
 	}
 	b.Spare = u.Free + u.Evidence - b.Need
 	b.Full = b.Spare < 0
 	b.Backlog = max((u.Free-b.Need)/logOverhead, minBacklog)
-	b.Segment = min(max(u.Total/logShare, minSegment), maxSegment)
+	b.Segment = max(u.Total/logShare, minSegment)
 
 	// Evidence and the log give way early, so that the space is free by the time it is needed.
 	b.Evidence = u.Free - 2*b.Need

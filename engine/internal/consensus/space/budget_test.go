@@ -77,6 +77,7 @@ func TestPriorities(t *testing.T) {
 		b, without := Plan(u), Plan(clean)
 		for rule, holds := range map[string]bool{
 			"evidence costs neither data nor log":     b.Full == without.Full && b.Keep == without.Keep,
+			"a large disk allows any segment size":    u.Total < 16*gb || b.Segment >= gb,
 			"a full disk keeps no evidence":           !b.Full || -b.Evidence >= u.Evidence,
 			"evidence leaves space for a snapshot":    u.Free-b.Evidence >= b.Need,
 			"a backlog leaves space for a snapshot":   b.Backlog == minBacklog || u.Free-logOverhead*b.Backlog >= b.Need,

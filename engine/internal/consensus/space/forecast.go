@@ -53,6 +53,6 @@ func (f *Forecast) Sample(now time.Time, u Usage) time.Duration {
 		return 0
 	}
 	// The disk is full when both bounds have reached its end.
-	seconds := max(float64(f.log.bytes-maxSegment)/f.log.rate, float64(f.data.bytes-maxSegment)/f.data.rate)
+	seconds := max(float64(f.log.bytes-nextSegment)/f.log.rate, float64(f.data.bytes-nextSegment)/f.data.rate)
 	return max(time.Duration(min(seconds, maxTimeLeft.Seconds())*float64(time.Second)), time.Nanosecond)
 }
