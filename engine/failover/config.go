@@ -59,7 +59,7 @@ type Config struct {
 	//   - The primary has stalled (ErrHung) or failed (ErrFailing) for MaxSync, and Outlast does not prevent it.
 	//   - The backlog exceeds Room, and the side disk has accepted no write for MaxSync (ErrFailing).
 	//   - A raft configuration could not be stored. Fatal is called before StoreLogs returns.
-	//   - A corrupt file (vfs.ErrCorrupt) prevents writes to the primary.
+	//   - A corrupt file (vfs.ErrCorrupt) prevents writes to the primary, unless Outlast keeps the log running.
 	Fatal func(error)
 	// Outlast, if set, decides whether the log continues on a working side disk after MaxSync. It is called without locks,
 	// once per second for as long as the primary stalls or fails, and may block until ctx is done. Fatal is called as soon as

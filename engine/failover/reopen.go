@@ -53,15 +53,28 @@ func (l *Log) reopen(keep uint64) bool {
 	return false
 }
 
-// stopIfCorrupt stops the applier and calls Fatal if err reports a corrupt file, which no retry repairs.
+// stopIfCorrupt stops the applier and calls Fatal if err reports a corrupt file, which no retry repairs. It waits
+// for as long as Outlast keeps the log on the side disk.
 func (l *Log) stopIfCorrupt(err error) bool {
 	expired := l.gaveUp.Load() && errors.Is(err, vfs.ErrUnreadable) // the log must be able to close for the repair
 	if !permanent(err) && !expired {
 		return false
 	}
+	for l.outlastsCorruption() {
+		if !l.pause() {
+			break
+		}
+	}
 	l.corruption = err
 	close(l.broken) // the watcher calls Fatal
 	return true
+}
+
+// outlastsCorruption reports whether the log may continue without its primary. It cannot without its journal.
+func (l *Log) outlastsCorruption() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.gaveUp.Load() && !l.mu.closed && !l.mu.call.readsJournal && l.mayOutlastLocked(l.clock.now())
 }
 
 func (l *Log) reopenOnce(keep uint64) error {

@@ -237,6 +237,9 @@ const outlastEvery = time.Second
 // beyondMaxSyncLocked returns the error for Fatal if the primary has stalled or failed for longer than MaxSync.
 func (l *Log) beyondMaxSyncLocked(now time.Time) error {
 	c := &l.mu.call
+	if permanent(c.err) { // it will still fail at MaxSync
+		return c.err
+	}
 	busy := c.age(now)
 	if busy <= l.mu.maxSync {
 		return nil
