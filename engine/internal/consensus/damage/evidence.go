@@ -49,6 +49,25 @@ func EvidenceOf(store, partition string, at time.Time) Evidence {
 	return Evidence(filepath.Join(store, EvidenceDir, Stamp(at)+"-"+partition))
 }
 
+// sideDir marks an incident on the side disk. As a directory, it remains when the files are deleted.
+const sideDir = "side-disk"
+
+// Record creates the directory, and notes which disk has the damaged file at path.
+func (e Evidence) Record(path string) error {
+	store := filepath.Dir(filepath.Dir(string(e)))
+	name, err := filepath.Rel(store, path)
+	if err == nil && filepath.IsLocal(name) {
+		return vfs.OS{}.MkdirAll(string(e))
+	}
+	return vfs.OS{}.MkdirAll(filepath.Join(string(e), sideDir))
+}
+
+// OnSide reports whether Record has noted the side disk.
+func (e Evidence) OnSide() bool {
+	_, err := os.Stat(filepath.Join(string(e), sideDir))
+	return err == nil
+}
+
 // ListEvidence returns the directories of evidence in a store, the oldest first.
 func ListEvidence(store string) (dirs []string) {
 	entries, _ := os.ReadDir(filepath.Join(store, EvidenceDir)) // it usually does not exist

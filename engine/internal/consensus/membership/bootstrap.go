@@ -9,13 +9,17 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -64,6 +68,19 @@ func (m *Manager) stateOfLog() (quorum.State, error) {
 		return quorum.Promised, nil
 	}
 	return quorum.Blank, nil
+}
+
+// recordLoss makes the status name a disk from which the log has vanished. The lineage that is left tells that from a store that
+// was replaced or set aside.
+func (m *Manager) recordLoss() {
+	log := m.r.Log()
+	_, err := os.Stat(filepath.Join(log.Dir, lineage.FileName))
+	if err != nil || len(damage.ListEvidence(log.StorePath)) > 0 { // repeated starts must not add up to damage.MaxEvidence
+		return
+	}
+	if err := damage.EvidenceOf(log.StorePath, log.Partition, time.Now()).Record(log.Dir); err != nil {
+		m.r.Logger().Warn("could not record the loss of the log", "error", err)
+	}
 }
 
 // optional converts a stable store's error for a missing key into the zero value. Raft also recognizes it by its text.

@@ -107,6 +107,9 @@ func (m *Manager) Start() error {
 	if err != nil {
 		return err
 	}
+	if state == quorum.Lost {
+		m.recordLoss()
+	}
 	if m.opts.Joins && state == quorum.Blank {
 		state = quorum.Lost // in this state it waits for a server that has a log
 	}

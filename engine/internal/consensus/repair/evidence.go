@@ -21,7 +21,8 @@ func (p *Repairer) keepEvidence(findings []damage.Finding) error {
 		if f.Kept || damage.KindOf(f.Err.Path, log.Dir) == damage.Snapshot { // a snapshot stays until it is retired
 			continue
 		}
-		err := damage.EvidenceOf(log.StorePath, log.Partition, f.FoundAt).Keep(f.Err.Path, log.Budget().Evidence)
+		evidence := damage.EvidenceOf(log.StorePath, log.Partition, f.FoundAt)
+		err := errors.Join(evidence.Record(f.Err.Path), evidence.Keep(f.Err.Path, log.Budget().Evidence))
 		if err != nil {
 			p.log.Warn("could not keep a corrupt file as evidence", "file", f.Err.Path, "error", err)
 		}

@@ -70,6 +70,9 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 		return fmt.Errorf("setting the data aside: %w. Check the disk; the next start continues the repair", err)
 	}
 	room.free(o.Logger)
+	if err := damage.EvidenceOf(l.StorePath, l.Partition, now).Record(cause.Path); err != nil {
+		o.Logger.Warn("could not record which disk had the corrupt file", "file", cause.Path, "error", err)
+	}
 	stats := newStats(l.Partition)
 	stats.found.Add(1) // a start that fails has no registry of findings
 	stats.repairs.Add(1)

@@ -58,6 +58,7 @@ type Repairer struct {
 	mu struct {
 		sync.Mutex               // never held during I/O
 		status     api.Integrity // without Damage
+		sources    []string      // the disks on which the evidence was found
 		next       string        // what an operator can do about the repair's state
 	}
 }
@@ -75,6 +76,7 @@ func New(r *replica.Replica, o Options) *Repairer {
 func (p *Repairer) run(ctx context.Context) {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
+	p.listEvidence() // the start may have added some
 	scrubs := schedule{started: time.Now()}
 	retry, retryAt, listedAt := checkInterval, time.Time{}, time.Now()
 	for {

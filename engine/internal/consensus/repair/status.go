@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -88,9 +89,33 @@ func (p *Repairer) setState(state api.RepairState, obstacle error, next string) 
 
 func (p *Repairer) listEvidence() {
 	dirs := damage.ListEvidence(p.r.Log().StorePath)
+	var sources []string
+	for _, dir := range dirs {
+		sources = append(sources, p.sourceOf(damage.Evidence(dir)))
+	}
+	slices.Sort(sources)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.status.Evidence = dirs
+	p.mu.sources = slices.Compact(sources)
+}
+
+// sourceOf describes the disk that had the damage. The evidence itself is always on the data disk.
+func (p *Repairer) sourceOf(e damage.Evidence) string {
+	log := p.r.Log()
+	if !e.OnSide() {
+		return "the disk of " + log.StorePath
+	}
+	if sides := log.Status().Sides; len(sides) > 0 {
+		return "the side disk " + sides[0].Path
+	}
+	return "a former side disk"
+}
+
+func (p *Repairer) sources() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.sources
 }
 
 // Status returns the store's part of /_status/stores. It reads memory only.
@@ -126,9 +151,13 @@ func (p *Repairer) Problems() (found []api.Problem) {
 		other.Kind = string(health.Other) // FileCorrupt would mean that this server cannot be relied on
 		found = append(found, other)
 	}
-	if len(s.Evidence) > 0 && len(s.Damage) == 0 {
+	if len(s.Evidence) == 0 || len(s.Damage) > 0 {
+		return found
+	}
+	for _, disk := range p.sources() {
 		found = append(found, api.Problem{
-			Kind: string(health.CorruptionKept), What: fmt.Sprintf("this server has repaired corrupt files of partition %s", p.r.Name()),
+			Kind: string(health.CorruptionKept),
+			What: fmt.Sprintf("this server has repaired corrupt files of partition %s on %s", p.r.Name(), disk),
 			Why:  "they are kept in " + filepath.Dir(s.Evidence[0]) + " while the disk has space",
 			Next: "Check the disk for errors, and then delete that directory",
 		})
