@@ -63,7 +63,7 @@ func Cells() []Cell {
 	all = cross(all, []Role{Leader, Follower}, func(c *Cell, r Role) { c.Role = r })
 	all = cross(all, []string{WAL, BoltDB}, func(c *Cell, b string) { c.Backend = b })
 	all = cross(all, []string{options.SideDisk, options.AmongStores}, func(c *Cell, m string) { c.Mode = m })
-	return slices.DeleteFunc(all, func(c Cell) bool { return !c.meaningful() })
+	return slices.DeleteFunc(all, func(c Cell) bool { return !c.meaningful() || c.redundant() })
 }
 
 func cross[T any](cells []Cell, values []T, set func(*Cell, T)) (crossed []Cell) {
@@ -93,6 +93,15 @@ func (c Cell) meaningful() bool {
 		return !idle
 	}
 	return true
+}
+
+// redundant halves the cells of the files that no backend reads. Each still has every pair of a role, a backend and a mode.
+func (c Cell) redundant() bool {
+	if !c.Fault.Damages() || c.File.Backend != "" || c.File.Entries {
+		return false
+	}
+	even := (c.Role == Leader) == (c.Mode == options.SideDisk)
+	return even != (c.Backend == WAL)
 }
 
 // Cover returns few cells that have every value, every fault in every situation, and every pair of a value with a role, a

@@ -113,19 +113,19 @@ var (
 	database      = File{Name: "database", Disk: Data, Backend: BoltDB, Entries: true, glob: "raft/default/raft.db", marker: logMarker}
 	journal       = File{Name: "journal", Disk: Side, Entries: true, glob: "side/*/default/*.jnl", marker: journalMarker}
 	identity      = File{Name: "identity", Disk: Data, glob: "holdfast-store.json"}
+	fence         = File{Name: "fence", Disk: Data, glob: "raft/default/fence"}
+	checksum      = File{Name: "snapshot-checksum", Disk: Data, glob: "raft/default/snapshots/*/meta.crc"}
 )
 
 // Files lists the kinds of file that every server has. Run fails if it finds another.
 var Files = []File{
-	closedSegment, lastSegment, database, journal, identity,
+	closedSegment, lastSegment, database, journal, identity, fence, checksum,
 	{Name: "segment-list", Disk: Data, Backend: WAL, glob: "raft/default/wal/wal-meta.db", marker: "BaseIndex"},
 	{Name: "durable-end", Disk: Data, Backend: WAL, Disposable: true, glob: "raft/default/wal/durable-end"},
 	{Name: "spare-segment", Disk: Data, Backend: WAL, Disposable: true, glob: "raft/default/wal/spare*"},
 	{Name: "snapshot", Disk: Data, glob: "raft/default/snapshots/*/state.bin"},
 	{Name: "snapshot-metadata", Disk: Data, glob: "raft/default/snapshots/*/meta.json"},
-	{Name: "snapshot-checksum", Disk: Data, glob: "raft/default/snapshots/*/meta.crc"},
 	{Name: "lineage", Disk: Data, glob: "raft/default/lineage.json"},
-	{Name: "fence", Disk: Data, glob: "raft/default/fence"},
 	{Name: "failover-record", Disk: Data, glob: "raft/default/failover.json"},
 	{Name: "probe", Disk: Side, Disposable: true, glob: "side/.probe"},
 	{Name: "journal-inventory", Disk: Side, Disposable: true, glob: "side/*/default/inventory.jnl.new"},

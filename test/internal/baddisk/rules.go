@@ -42,7 +42,7 @@ func (r *run) judgeKeys(recovered bool, servers ...Server) {
 
 // judgeOutage applies rule 2: writes resume in time if a majority has a working disk.
 func (r *run) judgeOutage(o outage) {
-	if o.lasted > r.limits.Outage && !r.lacksMajority() {
+	if o.lasted > r.limits.Outage {
 		r.t.Errorf("rule 2: no write to %s for %v from %s: %v", o.partition, o.lasted, o.began.Format("04:05.000"), o.err)
 	}
 }
@@ -51,7 +51,7 @@ func (r *run) judgeOutage(o outage) {
 // end that ask the user to check the disk of a healthy server.
 func (r *run) judgeNaming() {
 	var want []string
-	if !r.unnoticeable() {
+	if !r.leavesNoTrace() {
 		want = append(want, r.victim.Dirs[r.Disk])
 	}
 	if r.PeerDamaged {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -69,11 +70,13 @@ type run struct {
 	victim, peer, witness Server
 	writes                *writes
 	status                *status
+	undo                  map[File]func() error // puts a damaged file back
 }
 
 // Run takes a cluster through a cell, and fails the test for each rule that is broken.
 func Run(t testing.TB, cell Cell, cluster Cluster, limits Limits) {
 	r := &run{Cell: cell, t: t, cluster: cluster, limits: limits, rnd: rand.New(rand.NewPCG(cell.seed(), 0))}
+	r.undo = map[File]func() error{}
 	r.status = newStatus(cluster)
 	r.castServers()
 	r.writes = newWrites(cluster, r.witness.Name, cell.Partitions())
@@ -93,9 +96,14 @@ func Run(t testing.TB, cell Cell, cluster Cluster, limits Limits) {
 		r.watch(outageLimit + time.Second)
 		endFailover()
 	}
-	r.watch(r.faultTime())
 	r.judgeNaming()
+	r.watch(r.faultTime())
 	endFault()
+	if r.needsOperator() {
+		r.cluster.Stop(r.victim.Name)
+		r.must(r.undo[r.File]())
+		r.start(r.victim)
+	}
 	r.start(r.peer)
 
 	recovered := r.judgeRecovery()
@@ -221,13 +229,15 @@ func (r *run) beginDiskFault() (end func()) {
 	return r.impair(r.Disk, r.Fault)
 }
 
-// faultTime is how long the fault goes on at least, after the situation has played out.
+// faultTime is how long the fault goes on after it has been noticed. An outage must not end merely because the fault does.
 func (r *run) faultTime() time.Duration {
 	switch {
-	case r.Fault.Damages():
-		return 0
 	case r.Fault.Blocks() && r.Disk == Data && !r.PowerCut && !r.Failover:
 		return beyondMaxSync
+	case r.Fault.Damages() && (!r.PeerDown || r.PeerBehind || r.PowerCut) && !r.needsOperator(): // all are up, and damage does not end
+		return 0
+	case r.PowerCut:
+		return voterWait + outageLimit + time.Second
 	}
 	return 2 * outageLimit
 }
@@ -255,6 +265,7 @@ func (r *run) damage(s Server, file File, f Fault) {
 	r.cluster.Damage(s.Name, f, func() {
 		path, content, err := file.find(s.Dirs[file.Disk])
 		r.must(err)
+		r.undo[file] = func() error { return os.WriteFile(path, content, 0o600) }
 		for _, h := range file.harms(r.rnd, f, content) {
 			r.note("%s: %v", path, h)
 			r.must(h.ApplyTo(path))
@@ -267,7 +278,10 @@ func (r *run) cutPower(endFailover func()) {
 	if !r.Fault.Damages() {
 		r.watch(outageLimit + time.Second)
 	}
-	r.judgeOutage(r.writes.stop())
+	longest := r.writes.stop()
+	if !r.lacksMajority() {
+		r.judgeOutage(longest)
+	}
 	r.note("the power is cut")
 	r.cluster.CutPower()
 	endFailover()
