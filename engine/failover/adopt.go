@@ -124,7 +124,7 @@ func (l *Log) readBacklog(runs []run, sum uint32) ([]*op, error) {
 			o := new(*ops[0]) // a copy, which does not keep the file's other records in memory
 			n := 1
 			if o.kind == opAppend {
-				n, _ = mergeable(ops, maxExtent, func(*op) bool { return true })
+				n = mergeable(ops, maxExtent, func(*op) bool { return true })
 				o = spilledOp(ops[:n], r.epoch)
 			}
 			o.adoptedFrom = r.epoch

@@ -160,7 +160,7 @@ func (l *Log) batchLocked() []*op {
 	}
 	head, led, n := l.mu.queue[0], &l.mu.led, 1
 	if head.kind == opAppend {
-		n, _ = mergeable(l.mu.queue, maxOp, func(o *op) bool {
+		n = mergeable(l.mu.queue, maxOp, func(o *op) bool {
 			return !led.open || !led.closing || o.seq <= led.closeAt || head.seq > led.closeAt
 		})
 	}

@@ -119,7 +119,7 @@ func TestOverlayModel(t *testing.T) {
 				if ops[0].logs == nil {
 					rt.Skip()
 				}
-				n, _ := mergeable(ops, 0, func(o *op) bool { return o.logs != nil })
+				n := mergeable(ops, 0, func(o *op) bool { return o.logs != nil })
 				spilled := &op{seq: ops[n-1].seq, kind: opAppend, spilled: &extent{from: ops[0].seq, first: ops[0].firstIndex(), last: ops[n-1].lastIndex()}}
 				parts := slices.Clone(queue[at : at+n])
 				for _, p := range parts {

@@ -101,7 +101,7 @@ func (p *replay) run(r *run, sum uint32) error {
 			}
 		}
 		if head.kind == opAppend {
-			n, _ = mergeable(ops, maxOp, func(*op) bool { return true })
+			n = mergeable(ops, maxOp, func(*op) bool { return true })
 		}
 		if err := p.apply(ops[:n]); err != nil {
 			return fmt.Errorf("replaying operation %d onto %s: %w", head.seq, l.cfg.Dir, err)

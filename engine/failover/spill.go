@@ -49,7 +49,7 @@ func (l *Log) spillLocked() {
 			l.mu.pinned = from
 			continue
 		}
-		n, _ := mergeable(durable, int(min(maxExtent, budget/4)), func(o *op) bool { return o.file == head.file })
+		n := mergeable(durable, int(min(maxExtent, budget/4)), func(o *op) bool { return o.file == head.file })
 		if n == len(durable) {
 			return // the extent can still grow, and many small ones would not bound the memory
 		}
@@ -76,18 +76,19 @@ func spilledOp(ops []*op, epoch uint64) *op {
 	return o
 }
 
-// mergeable returns how many operations at the start of ops can be merged into one append, and their size in bytes. ops[0]
+// mergeable returns how many operations at the start of ops can be merged into one append. ops[0]
 // must be an append, and always counts. Each further operation must continue the previous one, keep the size within limit,
 // and satisfy accept.
-func mergeable(ops []*op, limit int, accept func(*op) bool) (n, size int) {
-	for n, size = 1, ops[0].size; n < len(ops); n++ {
+func mergeable(ops []*op, limit int, accept func(*op) bool) (n int) {
+	size := ops[0].size
+	for n = 1; n < len(ops); n++ {
 		o := ops[n]
 		if o.kind != opAppend || o.firstIndex() != ops[n-1].lastIndex()+1 || size+o.size > limit || !accept(o) {
 			break
 		}
 		size += o.size
 	}
-	return n, size
+	return n
 }
 
 // readSpilled reads the entries of a spilled operation, and verifies their checksums and their place in the chain.
