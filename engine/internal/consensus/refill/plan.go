@@ -113,10 +113,17 @@ func (p *planner) learn() {
 // committed and that leader was entitled to replace them.
 func (p *planner) identifyTail() {
 	identified := p.History.shared(p.History)
-	if identified < p.last && !p.journalShortens && (identified <= p.base() || p.History[p.term] == identified) {
+	switch {
+	case identified >= p.last || p.journalShortens:
+		return
+	case p.History[p.term] == identified:
 		p.History.add(p.term, p.last)
-		p.learn()
+	case identified <= p.base() && p.journalFirst == 0:
+		// The leader has what the snapshot covers, but the entries there may be those that the snapshot was about to replace.
+		p.Runs = nil
+		p.History = history{p.term: p.last}
 	}
+	p.learn()
 }
 
 // accepts reports whether the server can start from a peer's snapshot: its log ends before it, or provably continues it.

@@ -21,6 +21,7 @@ type model struct {
 	snapshot, first uint64
 	damaged         []uint64
 	snapshotDamaged bool
+	installed       []uint64 // the history of a snapshot that was about to replace the log, or nil
 }
 
 func (m *model) FirstIndex() (uint64, error)    { return m.first, nil }
@@ -42,6 +43,9 @@ func (m *model) GetLog(index uint64, e *raft.Log) error {
 func (m *model) Newest() (index, term uint64) {
 	if m.snapshot == 0 {
 		return 0, 0
+	}
+	if m.installed != nil {
+		return m.snapshot, m.installed[m.snapshot-1]
 	}
 	return m.snapshot, m.terms[m.snapshot-1]
 }
@@ -149,6 +153,31 @@ func TestPlanIsSafe(t *testing.T) {
 		fromLeader := !own.has(before.last) && commonPrefix(got, leaders[term]) == len(own.terms)
 		if !slices.Equal(got, own.terms) && !fromLeader {
 			t.Fatalf("seed %d: %+v became %v", seed, own, got)
+		}
+	}
+}
+
+// TestPlanNeverJoinsTwoLogs repairs servers that were killed between installing a snapshot and dropping their log. Raft
+// replaces stale entries only if no entry of the leader follows them.
+func TestPlanNeverJoinsTwoLogs(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(10000) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		leaders, committed := randomLeaders(random)
+		term := len(leaders) - 1
+		own := randomServer(random, leaders[1+random.IntN(term)], nil)
+		own.installed = committed[term]
+		own.snapshot = uint64(random.IntN(len(own.installed) + 1))
+		peer := randomServer(random, leaders[term], committed[term])
+		p, err := makePlan(own.remains(t, uint64(term)), []*inventory{new(peer.remains(t, 0).inventory)})
+		if err != nil || len(p.pieces) == 0 {
+			continue
+		}
+		history := leaders[p.pieces[len(p.pieces)-1].Term]
+		for _, c := range p.pieces {
+			if history[c.Last-1] != c.Term {
+				t.Fatalf("seed %d: %+v became %+v", seed, own, p.pieces)
+			}
 		}
 	}
 }
