@@ -19,8 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 )
 
-// A corrupt store permanently prevents its engine from starting, although the other servers have everything that it
-// acknowledged. Only an operator may discard it, by setting Spec.ReplaceStore to its ID. The replacement gets a new ID,
+// A corrupt store that its engine cannot repair prevents it from starting. If the others have a leader, they have all of
+// its data. Only an operator may discard it, by setting Spec.ReplaceStore to its ID. The replacement gets a new ID,
 // so the setting takes effect only once. The old directory is renamed, not deleted.
 
 // damageBound is the timeout for reading a store's logs.
@@ -43,7 +43,8 @@ func (a *Agent) damaged(spec *agentapi.Spec, stores storesRecord) []agentapi.Pro
 			continue
 		}
 		all = append(all, agentapi.Problem{At: time.Now(), What: "the store " + st.Path + " is damaged", Why: why,
-			Next: fmt.Sprintf("The other servers have its data: set nodes.%s.replace_store = %q and apply to rename the store and rejoin the cluster.", spec.Node, st.ID)})
+			Next: fmt.Sprintf("If the other servers have a leader, set nodes.%s.replace_store = %q and apply to rename the store "+
+				"and rejoin the cluster. Otherwise keep it, because it may have the last copy of some writes, and start them.", spec.Node, st.ID)})
 	}
 	return all
 }
