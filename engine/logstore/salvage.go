@@ -32,10 +32,10 @@ type Salvage interface {
 	// CurrentTerm returns raft's stored term.
 	CurrentTerm() uint64
 
-	// Rewrite atomically and durably replaces all entries with consecutive batches, in new files. It raises the stored
-	// term to term, and keeps the vote and all other stable values. It holds one batch in memory, and changes nothing if
+	// Rewrite atomically and durably replaces all entries with consecutive batches, in new files. It keeps the
+	// term, the vote and all other stable values. It holds one batch in memory, and changes nothing if
 	// batches yields an error. After any other result, it must not be called again.
-	Rewrite(term uint64, batches iter.Seq2[[]*raft.Log, error]) error
+	Rewrite(batches iter.Seq2[[]*raft.Log, error]) error
 
 	io.Closer
 }

@@ -151,7 +151,7 @@ func TestRewriteStopsAnywhere(t *testing.T) {
 				}
 				return nil
 			})
-			done = salvage.Rewrite(9, salvageBatches) == nil
+			done = salvage.Rewrite(salvageBatches) == nil
 			restore()
 			requireNoError(t, salvage.Close())
 
@@ -159,7 +159,7 @@ func TestRewriteStopsAnywhere(t *testing.T) {
 			requireNoError(t, err)
 			said, err := readVotes(s)
 			requireNoError(t, err)
-			if said.candidate != "b" || said.term < 7 || (done && said.term != 9) {
+			if said.candidate != "b" || said.term != 7 {
 				t.Errorf("%s, step %d: the votes are %+v", backend, step, said)
 			}
 			for index := range uint64(salvageEntries) {

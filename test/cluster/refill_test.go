@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -401,5 +402,38 @@ func TestRefillKeepsTheJournal(t *testing.T) {
 		c.harmEntry(bad, 1, flipBit)
 		c.startTogether(bad, away)
 		c.wantMarked(4, bad, away) // the later values were only in the journal
+	})
+}
+
+// TestRefillOnASlowFullDisk copies local entries for longer than a supplier waits for a request, and fits only in place of
+// earlier evidence.
+func TestRefillOnASlowFullDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
+	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		opts, free := small(Options{})
+		c := New(t, opts)
+		c.putMarked(0, 20)
+		c.killTogether()
+		c.Start("b")
+		c.harmEntry("a", 18, flipBit)
+		store := c.Config("a").Stores[0].Path
+		kept := filepath.Join(store, "corrupt", "19990101T000000.000Z-default", "raft.db")
+		if err := errors.Join(os.MkdirAll(filepath.Dir(kept), 0o700), os.WriteFile(kept, make([]byte, 8<<20), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		ample := free.Swap(1 << 20)
+		segments, _ := filepath.Glob(filepath.Join(store, activeSegment.glob))
+		defer iohook.Install(segments[0], func(iohook.Call) error {
+			if _, err := os.Stat(kept); err != nil && free.Load() != ample {
+				time.Sleep(2 * time.Second)
+			}
+			return nil
+		})()
+		c.Start("a")
+		free.Store(ample)
+		c.wantMarked(20, "a")
 	})
 }

@@ -74,7 +74,7 @@ func (s *Salvage) CurrentTerm() uint64 {
 }
 
 // Rewrite implements logstore.Salvage.
-func (s *Salvage) Rewrite(term uint64, batches iter.Seq2[[]*raft.Log, error]) (err error) {
+func (s *Salvage) Rewrite(batches iter.Seq2[[]*raft.Log, error]) (err error) {
 	disk := vfs.OS{}
 	dir := filepath.Dir(s.reader.path)
 	temp := filepath.Join(dir, rewriteDir)
@@ -89,7 +89,7 @@ func (s *Salvage) Rewrite(term uint64, batches iter.Seq2[[]*raft.Log, error]) (e
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.fill(next, term, batches), next.Close()); err != nil {
+	if err := errors.Join(s.fill(next, batches), next.Close()); err != nil {
 		return err
 	}
 	if err := disk.Rename(filepath.Join(temp, FileName), s.reader.path); err != nil {
@@ -98,7 +98,7 @@ func (s *Salvage) Rewrite(term uint64, batches iter.Seq2[[]*raft.Log, error]) (e
 	return disk.SyncDir(dir)
 }
 
-func (s *Salvage) fill(next *Store, term uint64, batches iter.Seq2[[]*raft.Log, error]) error {
+func (s *Salvage) fill(next *Store, batches iter.Seq2[[]*raft.Log, error]) error {
 	for batch, err := range batches {
 		if err != nil {
 			return err
@@ -107,7 +107,7 @@ func (s *Salvage) fill(next *Store, term uint64, batches iter.Seq2[[]*raft.Log, 
 			return err
 		}
 	}
-	return next.SetAll(s.stable, map[string]uint64{keyTerm: max(term, s.CurrentTerm())})
+	return next.SetAll(s.stable, nil)
 }
 
 // Close implements io.Closer.

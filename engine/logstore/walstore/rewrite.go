@@ -5,7 +5,6 @@ package walstore
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"hash/crc32"
 	"iter"
@@ -32,12 +31,9 @@ import (
 const rewrittenSuffix = ".rewritten"
 
 // Rewrite implements logstore.Salvage.
-func (s *Salvage) Rewrite(term uint64, batches iter.Seq2[[]*raft.Log, error]) error {
+func (s *Salvage) Rewrite(batches iter.Seq2[[]*raft.Log, error]) error {
 	w := rewriter{Salvage: s, next: types.PersistentState{NextSegmentID: s.state.NextSegmentID}}
 	err := w.writeAll(batches)
-	if err == nil && term > s.term {
-		err = s.meta.SetStable([]byte(keyTerm), binary.LittleEndian.AppendUint64(nil, term))
-	}
 	if err != nil {
 		return errors.Join(err, w.closeFile(), settleRewrite(s.fs, s.dir, s.state))
 	}

@@ -63,6 +63,21 @@ func (s *Snapshots) Import(meta raft.SnapshotMeta, write func(io.Writer) error) 
 	return sink.Close()
 }
 
+// RaiseTerm raises the stored term to that of the newest snapshot, which is later if it was imported. Raft does the same
+// when it receives a snapshot. Call it after the journal is replayed, and before raft starts.
+func RaiseTerm(stable raft.StableStore, snaps raft.SnapshotStore) error {
+	list, err := snaps.List() // newest first
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	key := []byte("CurrentTerm")
+	term, err := stable.GetUint64(key)
+	if err != nil || term >= list[0].Term {
+		return nil //nolint:nilerr // raft reads the term next, and tells a missing one from an error
+	}
+	return stable.SetUint64(key, list[0].Term)
+}
+
 // peerEncoder is the one method of a transport that raft's snapshot store calls.
 type peerEncoder struct{ raft.Transport }
 

@@ -32,6 +32,8 @@ type Options struct {
 	Endpoint *peernet.Endpoint
 	// Progress is called whenever a disk or a peer has completed a step. It must not block.
 	Progress func()
+	// MakeRoom returns an error unless the data disk has space for more bytes.
+	MakeRoom func(bytes int64) error
 	Logger   hclog.Logger
 }
 

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/hashicorp/raft"
 
@@ -70,15 +69,14 @@ func (p *peer) entries(want run, visit func(*raft.Log) error) error {
 	})
 }
 
-// snapshot writes the state of a snapshot to w. The supplier sends its last part only if the whole state is intact.
-func (p *peer) snapshot(meta raft.SnapshotMeta, w io.Writer) error {
+// snapshot passes the state of a snapshot to visit. The supplier sends its last part only if the whole state is intact.
+func (p *peer) snapshot(meta raft.SnapshotMeta, visit func([]byte) error) error {
 	left := meta.Size
 	return p.call(request{Snapshot: meta.ID}, func(r response) (bool, error) {
 		left -= int64(len(r.State))
 		if left < 0 {
 			return false, fmt.Errorf("node %s sent more than the %d bytes of snapshot %s", p.name, meta.Size, meta.ID)
 		}
-		_, err := w.Write(r.State)
-		return left == 0, err
+		return left == 0, visit(r.State)
 	})
 }

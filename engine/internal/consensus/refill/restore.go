@@ -11,6 +11,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/boltstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -73,7 +75,7 @@ func (p *Partition) Restore(ctx context.Context, cause *vfs.CorruptError, autoRe
 	if !inLog && len(r.result.Sources) == 0 && !p.imported { // the repair would change nothing, at every start
 		return Result{}, errOtherFile
 	}
-	if err := r.checkSpace(); err != nil {
+	if err := p.opts.MakeRoom(r.need()); err != nil {
 		return Result{}, err
 	}
 	err := r.execute()
@@ -89,9 +91,10 @@ func (p *Partition) contains(name, path string) bool {
 // A restore is one attempt.
 type restore struct {
 	*Partition
-	peers  []*peer
-	plan   *plan
-	result Result
+	peers     []*peer
+	plan      *plan
+	result    Result
+	keptAlive time.Time
 }
 
 // prepare collects the inventories of the other servers, and plans the repair.
@@ -158,47 +161,89 @@ func (r *restore) collect(ctx context.Context, own remains) (inventories []*inve
 	return inventories, failures
 }
 
-func (r *restore) checkSpace() error {
-	need := int64(emptyLogBytes)
-	for _, c := range r.plan.pieces {
-		need += 2 * c.Bytes // the pages of a B+tree may be half empty
+// rewrites reports whether the log must be replaced, which it need not if only a snapshot is missing.
+func (r *restore) rewrites() bool {
+	return len(r.damaged) > 0 || slices.ContainsFunc(r.plan.pieces, func(c piece) bool { return c.source != local })
+}
+
+// need returns how many bytes the repair writes.
+func (r *restore) need() (bytes int64) {
+	if r.rewrites() {
+		for _, c := range r.plan.pieces {
+			bytes += c.Bytes
+		}
+		if backend, _, _ := logstore.Detect(r.place.Dir); backend == logstore.BoltDB { // Open has reported an error
+			bytes *= 2 // the pages of a B+tree may be half empty
+		}
+		bytes += emptyLogBytes
 	}
 	if r.plan.snapshot != nil {
-		need += r.plan.snapshot.Size
+		bytes += r.plan.snapshot.Size
 	}
-	disk := r.place.QuerySize()
-	if disk.Total > 0 && disk.Free < need {
-		return fmt.Errorf("%w: %d MB are free, and a repaired copy needs %d", damage.ErrNoSpace, disk.Free>>20, need>>20)
+	return bytes
+}
+
+// keepAlive tells the suppliers that are waiting for their turn that the repair makes progress with another source.
+func (r *restore) keepAlive(source int) {
+	if time.Since(r.keptAlive) < idleTimeout/10 {
+		return
 	}
-	return nil
+	r.keptAlive = time.Now()
+	r.opts.Progress()
+	for i, peer := range r.peers {
+		if i != source && r.plan.uses(i) {
+			_ = peer.send(request{KeepAlive: true}) // its next request reports a broken connection
+		}
+	}
 }
 
 // execute adds the snapshot before it replaces the log, which may omit what that snapshot covers.
 func (r *restore) execute() error {
 	r.result.Evidence = damage.EvidenceOf(r.place.StorePath, r.place.Partition, time.Now())
-	if meta := r.plan.snapshot; meta != nil {
-		err := r.snapshots.Import(*meta, func(w io.Writer) error { return r.peers[r.plan.snapshotSource].snapshot(*meta, w) })
-		if err != nil {
+	if r.plan.snapshot != nil {
+		if err := r.fetchSnapshot(*r.plan.snapshot, r.plan.snapshotSource); err != nil {
 			return fmt.Errorf("fetching a snapshot: %w", err)
 		}
-		r.imported = true
-		r.result.Snapshot = meta.Index
-		r.result.Bytes += meta.Size
 	}
-	_, term := r.snapshots.Newest()
+	if r.rewrites() {
+		if err := r.rewriteLog(); err != nil {
+			return err
+		}
+	}
+	created := vfs.OS{}.MkdirAll(string(r.result.Evidence)) // it records the repair, even of a snapshot that has vanished
+	if err := errors.Join(created, r.snapshots.Retire(r.result.Evidence.Move)); err != nil {
+		r.opts.Logger.Warn("could not move a corrupt snapshot: the running server retries", "error", err)
+	}
+	return nil
+}
+
+func (r *restore) fetchSnapshot(meta raft.SnapshotMeta, source int) error {
+	err := r.snapshots.Import(meta, func(w io.Writer) error {
+		return r.peers[source].snapshot(meta, func(part []byte) error {
+			r.keepAlive(source)
+			_, err := w.Write(part)
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
+	r.imported = true
+	r.result.Snapshot = meta.Index
+	r.result.Bytes += meta.Size
+	return nil
+}
+
+func (r *restore) rewriteLog() error {
 	var unavailable error
-	err := r.log.primary.Rewrite(term, r.batches(&unavailable))
+	err := r.log.primary.Rewrite(r.batches(&unavailable))
 	if unavailable != nil {
 		return fmt.Errorf("copying the log: %w", unavailable)
 	}
 	if err != nil {
 		r.unfit = fmt.Errorf("writing the repaired log: %w", err) // the files may no longer be those that were surveyed
-		return r.unfit
 	}
-	if err := r.snapshots.Retire(r.result.Evidence.Move); err != nil {
-		r.opts.Logger.Warn("could not move a corrupt snapshot: the running server retries", "error", err)
-	}
-	return nil
+	return r.unfit
 }
 
 // batches yields the repaired log, and then keeps the evidence, so that a failed transfer leaves none. It also stores the
@@ -212,7 +257,6 @@ func (r *restore) batches(failed *error) iter.Seq2[[]*raft.Log, error] {
 				if !yield(batch, nil) {
 					return errStopped
 				}
-				r.opts.Progress()
 				batch = nil
 				size = 0
 			}
@@ -235,16 +279,19 @@ func (r *restore) batches(failed *error) iter.Seq2[[]*raft.Log, error] {
 }
 
 func (r *restore) eachEntry(visit func(*raft.Log) error) (err error) {
-	fetched := func(e *raft.Log) error {
-		r.result.Entries++
-		r.result.Bytes += int64(len(e.Data))
-		return visit(e)
-	}
 	for _, c := range r.plan.pieces {
+		count := func(e *raft.Log) error {
+			r.keepAlive(c.source)
+			if c.source != local {
+				r.result.Entries++
+				r.result.Bytes += int64(len(e.Data))
+			}
+			return visit(e)
+		}
 		if c.source == local {
-			err = readRun(r.log, c.run, visit)
+			err = readRun(r.log, c.run, count)
 		} else {
-			err = r.peers[c.source].entries(c.run, fetched)
+			err = r.peers[c.source].entries(c.run, count)
 		}
 		if err != nil {
 			return err

@@ -68,6 +68,8 @@ func (s Supplier) respond(l link, req request) error {
 	switch {
 	case err != nil:
 		return err
+	case req.KeepAlive:
+		return nil
 	case req.Inventory != nil:
 		return s.sendInventory(l, *req.Inventory, policy)
 	case req.Entries != nil:

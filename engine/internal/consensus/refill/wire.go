@@ -22,12 +22,14 @@ import (
 //	inventory   empty ones, which show that the log is still being read; then one with the inventory
 //	entries     one per entry
 //	snapshot    one per part of the state
+//	keep_alive  none
 //
 // A response with an error ends the connection. Versions that do not know the kind reject it (peernet.ErrRejected).
 type request struct {
 	Inventory *uint64 `json:"inventory,omitempty"` // the first index of interest
 	Entries   *run    `json:"entries,omitempty"`
 	Snapshot  string  `json:"snapshot,omitempty"` // its ID
+	KeepAlive bool    `json:"keep_alive,omitempty"`
 }
 
 type response struct {
@@ -40,7 +42,7 @@ type response struct {
 const (
 	// responseTimeout is how long a supplier may be silent.
 	responseTimeout = 5 * time.Second
-	// idleTimeout is how long a supplier waits for the receiver, which may be busy with its disk or with another supplier.
+	// idleTimeout is how long a supplier waits for a receiver that makes no progress.
 	idleTimeout = 30 * time.Second
 )
 

@@ -103,6 +103,7 @@ func (a *attempts) supply(ctx context.Context, i int) error {
 		p, err = refill.Open(refill.Options{
 			Stores: a.Stores, Store: i, Servers: a.Servers, Endpoint: a.Mux.Endpoint(name),
 			Progress: a.Clock.Progress, Logger: a.Logger.With("partition", name),
+			MakeRoom: a.makeRoom,
 		})
 		return err
 	})
@@ -111,6 +112,22 @@ func (a *attempts) supply(ctx context.Context, i int) error {
 	}
 	a.open[i] = p
 	p.Supply(ctx, a.spawn)
+	return nil
+}
+
+// makeRoom deletes as much evidence as a refill needs. Without a leader, data that was set aside stays.
+func (a *attempts) makeRoom(bytes int64) error {
+	log := a.Stores.ClosedLog(a.store)
+	disk := log.QuerySize()
+	spare := disk.Free - bytes
+	if disk.Total == 0 || spare >= 0 {
+		return nil
+	}
+	expired, _ := damage.Expire(damage.KeptInStore(log.StorePath, log.Partition), spare, func(string) damage.Copy { return damage.Unproven })
+	if spare+damage.Bytes(expired) < 0 {
+		return fmt.Errorf("%w: %d MB are free, and a repaired copy needs %d", damage.ErrNoSpace, disk.Free>>20, bytes>>20+1)
+	}
+	deleteEvidence(expired, a.Logger)
 	return nil
 }
 

@@ -50,6 +50,9 @@ func (r *Replica) Start(id string, peers Peers) error {
 	if err := raftlog.DropIfOutdated(o.Log, r.snapshots); err != nil {
 		return err
 	}
+	if err := raftlog.RaiseTerm(o.Log, r.snapshots); err != nil {
+		return err
+	}
 	self := peernet.Peer{ID: id, Addr: o.Address}
 	ahead := raftnet.NewAheadLog(o.Log.Log, raft.ServerID(id), r.running.Load)
 	r.trans = raftnet.New(raftnet.Options{
