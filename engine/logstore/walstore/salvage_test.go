@@ -34,7 +34,7 @@ func TestSalvageIgnoresBatchesInData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, data := range [][]byte{slices.Repeat(append(forged, 'x'), frameHeaderLen), []byte("real"), []byte("real")} {
+	for i, data := range [][]byte{slices.Repeat(append(forged, 'x'), frameHeaderLen), []byte("real"), []byte("real"), []byte("last")} {
 		err = errors.Join(err, s.StoreLog(&raft.Log{Index: uint64(i + 1), Term: 1, Data: data}))
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
@@ -58,10 +58,11 @@ func TestSalvageIgnoresBatchesInData(t *testing.T) {
 	if salvage.GetLog(2, &e) == nil && string(e.Data) != "real" {
 		t.Errorf("entry 2 is %q", e.Data)
 	}
-	if _, last, exact := salvage.Bounds(); exact && last != 3 {
-		t.Errorf("the log ends at %d", last)
+	if _, last, exact := salvage.Bounds(); !exact || last != 4 {
+		t.Errorf("the log ends at %d, exactly: %v", last, exact)
 	}
-	if err := salvage.Close(); err != nil {
+	// The forged batch makes the search pass over entry 3, which therefore has to be fetched too.
+	if err := errors.Join(salvage.GetLog(4, &e), salvage.Close()); err != nil {
 		t.Error(err)
 	}
 }
