@@ -97,7 +97,8 @@ func optional[T any](v T, err error) (T, error) {
 func (m *Manager) bootstrap(ctx context.Context) error {
 	st := m.r.Log()
 	if *m.logState.Load() == quorum.Lost && len(m.others.all()) == 0 {
-		return fmt.Errorf("%w: the store's identity records that it was bootstrapped here. No other server has its entries: restore the log, or start with an empty store",
+		return fmt.Errorf("%w: the store's identity records that it was bootstrapped here. No other server has its entries: "+
+			"restore the log, or keep this store and restore a snapshot into a new cluster",
 			ErrLogLost)
 	}
 	for delay := minRetry; ; {
