@@ -50,7 +50,7 @@ type fenceFile struct {
 	counter   uint64
 	newest    fence // the value in the newer slot
 	effective fence // the value in effect: both slots have at least this
-	unnamed   bool  // a replacement failed, so it is unknown which file has the name after a crash
+	unusable  bool  // the file must be replaced: a slot is unreadable, or an earlier replacement failed
 	// writes is odd from the start of a write until one succeeds. A slot may be incomplete meanwhile.
 	writes atomic.Uint64
 }
@@ -69,16 +69,22 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 	if err != nil {
 		return nil, fence{}, err
 	}
-	b := make([]byte, 2*fenceSlot)
-	if err := readExactly(f, b, 0); err != nil {
-		return nil, fence{}, errors.Join(inFile(path, err), f.Close())
-	}
 	ff := &fenceFile{fs: fsys, path: path, file: f, sum: sum}
 	var at fence
 	var errs []error
 	found := false
 	for slot := range 2 {
-		counter, v, err := decodeFence(b[slot*fenceSlot:], sum)
+		b := make([]byte, fenceSlot)
+		err := readExactly(f, b, int64(slot)*fenceSlot)
+		if unreadable, ok := errors.AsType[*vfs.CorruptError](err); ok {
+			errs = append(errs, unreadable.Err)
+			ff.unusable = true // writing a part of the block would have to read it
+			continue
+		}
+		if err != nil {
+			return nil, fence{}, errors.Join(inFile(path, err), f.Close())
+		}
+		counter, v, err := decodeFence(b, sum)
 		if err != nil && !errors.Is(err, ErrDamaged) {
 			// A newer version wrote this slot. The other slot may be older than acknowledged operations, so it cannot
 			// be used.
@@ -95,6 +101,7 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 	if !found {
 		return nil, fence{}, errors.Join(inFile(path, damaged("no slot of the fence can be read: %w; %w", errs[0], errs[1])), f.Close())
 	}
+	ff.newest = at
 	return ff, at, nil
 }
 
@@ -135,7 +142,7 @@ func (f *fenceFile) writeBoth(v fence) error {
 // hold the old value, the new one or neither. The next write therefore goes to the same slot, which protects the intact
 // one.
 func (f *fenceFile) write(v fence) error {
-	if f.unnamed {
+	if f.unusable {
 		if err := f.replace(); err != nil {
 			return err
 		}
@@ -170,11 +177,11 @@ func (f *fenceFile) replace() error {
 		copy(b[counter%2*fenceSlot:], encodeFence(counter, f.newest, f.sum))
 	}
 	_ = f.Close() // every write to it was synced
-	f.unnamed = true
+	f.unusable = true
 	if err := vfs.WriteFileAtomic(f.fs, f.path, b); err != nil {
 		return fmt.Errorf("replacing the fence %s: %w", f.path, err)
 	}
-	f.counter, f.unnamed = f.counter+2, false
+	f.counter, f.unusable = f.counter+2, false
 	return nil
 }
 

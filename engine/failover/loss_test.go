@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
@@ -31,6 +32,12 @@ func (m *machine) damage(path string, change func([]byte) []byte) {
 	if err := m.mem.Damage(path, change); err != nil {
 		m.t.Fatal(err)
 	}
+}
+
+// withWALStore replaces the machine's plain raft-wal by the store that classifies read errors.
+func withWALStore(c *Config) {
+	fsys := c.FS
+	c.Open = func() (Store, error) { return walstore.OpenOn(fsys, walDir, 256<<10, vfstest.NewMetaStore(fsys)) }
 }
 
 var journalHarms = map[string]func(m *machine, path string){
@@ -132,13 +139,13 @@ func TestAcceptJournalLoss(t *testing.T) {
 func TestPrimaryFailsReadsForAWhile(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
-		fault := m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Read | vfstest.Write, Under: dataDir}, Err: syscall.EIO})
+		fault := m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Read | vfstest.Write, Name: "*.wal"}, Err: syscall.EIO})
 		m.append(2, 1, "b")
 		time.Sleep(5 * time.Second)
 		fault.Remove()
 		m.until("the failback", healthy)
 		m.wantLog("1:a", "2:b")
-	})
+	}, withWALStore)
 }
 
 func FuzzInventory(f *testing.F) {
@@ -148,4 +155,26 @@ func FuzzInventory(f *testing.F) {
 			t.Errorf("accepted %+v", inv)
 		}
 	})
+}
+
+// A bad sector in one slot of the fence, or in the wal's durable-end, does not prevent a start.
+func TestDispensableSectorIsUnreadable(t *testing.T) {
+	for _, tc := range []struct {
+		file string
+		skip int
+	}{{fenceName, 0}, {fenceName, 1}, {"durable-end", 0}} {
+		inBubble(t, func(t *testing.T, m *machine) {
+			m.stallAndCut(3)
+			fault := m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Read, Name: tc.file}, Err: syscall.EIO, Skip: tc.skip, Times: 1})
+			m.start()
+			if fault.Hits() == 0 {
+				t.Errorf("%+v: no read failed", tc)
+			}
+			m.append(4, 1, "b")
+			m.restart(vfstest.LoseAll())
+			if last, _ := m.log.LastIndex(); last != 4 {
+				t.Errorf("%+v: the log ends at %d", tc, last)
+			}
+		}, withWALStore)
+	}
 }

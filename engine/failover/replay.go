@@ -145,7 +145,7 @@ func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
 		}
 		entries = entries[1:]
 	}
-	return entries, nil
+	return entries, nil //nolint:nilerr // an entry that is not found is written again
 }
 
 // nextEpochRange returns the first epoch number of a process that starts after epoch. Each process has its own range of 2^32

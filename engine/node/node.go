@@ -83,7 +83,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	next := make([]repair.Method, len(cfg.Stores)) // each method is used once per store
 	for {
-		n, err := startOnce(ctx, cfg)
+		n, err := repair.Confirmed(ctx, func() (*Node, error) { return startOnce(ctx, cfg) })
 		corrupt, ok := errors.AsType[*corruptPartition](err)
 		if !ok || next[corrupt.store] > repair.Rejoin { // the disk has also corrupted the new files
 			return n, err

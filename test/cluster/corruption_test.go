@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -762,4 +763,24 @@ func failReads(t *testing.T, path string, offsets []int64) {
 		}
 		return nil
 	}))
+}
+
+// A sole server cannot rejoin, so its start succeeds only if it repeats the read.
+func TestOneFailedReadAtAStart(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1})
+		c.Stop("a")
+		var failed atomic.Bool
+		t.Cleanup(iohook.Install(c.Config("a").Stores[0].Path, func(call iohook.Call) error {
+			if call.Op == iohook.Read && filepath.Base(call.Path) == "lineage.json" && !failed.Swap(true) {
+				return syscall.EIO
+			}
+			return nil
+		}))
+		c.Start("a")
+		if !failed.Load() {
+			t.Error("no read failed")
+		}
+	})
 }

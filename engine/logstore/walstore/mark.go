@@ -7,10 +7,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -26,7 +26,7 @@ import (
 // A mark is written after the sync that it reports. The mark itself is synced only when the tail or its length changes, so
 // after a power failure its index may lag, but its length does not. The synced part of a segment only grows, and so does
 // its file until it is sealed. An old mark therefore remains true, even if a release that ignores the file has used the
-// log since. An invalid mark is ignored.
+// log since. An invalid or unreadable mark is ignored.
 const (
 	markName   = "durable-end"
 	markHeader = "HFWALEND\x01\x00\x00\x00"
@@ -60,18 +60,12 @@ func (m *mark) encode() []byte {
 
 // readMark returns nil if dir has no valid mark.
 func readMark(fsys vfs.FS, dir string) (m *mark, err error) {
-	file, err := fsys.Open(filepath.Join(dir, markName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return m, nil
-	}
-	if err != nil {
+	content, err := vfs.ReadAll(fsys.Open, filepath.Join(dir, markName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrUnreadable) {
 		return nil, err
 	}
-	defer file.Close() //nolint:errcheck // read only
 	b := make([]byte, markLen)
-	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
+	copy(b, content)
 	field := func(i int) uint64 { return binary.LittleEndian.Uint64(b[len(markHeader)+8*i:]) }
 	found := mark{segment: field(0), last: field(1), length: int64(field(2))} //nolint:gosec // verified below
 	if string(found.encode()) == string(b) {
@@ -182,7 +176,11 @@ func (k *marker) flush() error {
 	if !dirty {
 		return nil
 	}
-	if err := k.write(m, unsynced); err != nil {
+	err := k.write(m, unsynced)
+	if errors.Is(err, syscall.EIO) { // a part of an unreadable block cannot be overwritten
+		err = vfs.WriteFileAtomic(k.fs, k.path, m.encode())
+	}
+	if err != nil {
 		return err
 	}
 	k.mu.Lock()

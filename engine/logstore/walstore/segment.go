@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -69,6 +70,9 @@ func (r *segmentReader) surveyed() (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.unreadable != nil {
+		s.expires = time.Now().Add(resurveyAfter)
+	}
 	r.survey.Store(s)
 	return s, nil
 }
@@ -80,7 +84,7 @@ func (r *segmentReader) GetLog(index uint64) (*types.PooledBuffer, error) {
 		return nil, err
 	}
 	if err := s.require(r.path, index, index); err != nil {
-		if s.unreadable != nil && !r.info.SealTime.IsZero() {
+		if !s.expires.IsZero() && time.Now().After(s.expires) {
 			r.survey.CompareAndSwap(s, nil) // the failure may be temporary
 		}
 		return nil, err

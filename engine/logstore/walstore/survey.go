@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft-wal/types"
 
@@ -52,6 +53,8 @@ type survey struct {
 	foreign bool
 	// unreadable is set if the disk failed to read a block. A later survey may find more entries.
 	unreadable error
+	// expires is when a survey with unreadable blocks may be repeated. It is zero for any other.
+	expires time.Time
 }
 
 // A gap is a damaged part of a segment. next is the index of the first entry after it.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -16,6 +17,8 @@ const (
 	blockLen = 4096
 	// maxBadBlocks limits the failed reads in one segment, because a disk may take seconds for each.
 	maxBadBlocks = 8
+	// resurveyAfter is how long a reader remembers unreadable blocks before it tries them again.
+	resurveyAfter = 30 * time.Second
 	// badByte replaces unreadable bytes. It is not a frame type, and unlike zero it does not look like unused space.
 	badByte = 0xa5
 )

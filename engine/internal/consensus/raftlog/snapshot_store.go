@@ -342,11 +342,15 @@ func (s *snapshotSink) Cancel() error {
 func (s *Snapshots) Scrub(pace func(bytes int) error) (found error) {
 	for _, one := range s.list() {
 		err := one.corrupt
-		if err == nil {
+		again := errors.Is(err, vfs.ErrUnreadable) && one.meta != nil && !one.bypassed // the disk may have recovered
+		if err == nil || again {
 			_, _, err = readMeta(vfs.OSUncached, s.path(one.id), one.snapshotName)
 		}
 		if err == nil {
 			err = verifyState(vfs.OSUncached, s.path(one.id), one.meta, pace)
+		}
+		if err == nil && again {
+			s.update(one.id, func(one *snapshot) { one.corrupt = nil })
 		}
 		if s.markCorrupt(one.id, err) {
 			found = errors.Join(found, err)

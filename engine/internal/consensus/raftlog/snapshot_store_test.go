@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 var twoServers = raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "10.0.0.1:8300"}, {ID: "b", Address: "10.0.0.2:8300", Suffrage: raft.Nonvoter}}}
@@ -257,4 +259,17 @@ func FuzzParseMeta(f *testing.F) {
 			t.Errorf("%q was accepted for %s", data, id)
 		}
 	})
+}
+
+func TestSnapshotBecomesReadableAgain(t *testing.T) {
+	dir := t.TempDir()
+	s := openSnapshots(dir, new([]error))
+	heal := iohook.Install(writeSnapshot(t, s, dir, 10), func(iohook.Call) error { return syscall.EIO })
+	if err := s.Scrub(unpaced); !errors.Is(err, vfs.ErrUnreadable) || len(s.Intact()) != 0 {
+		t.Errorf("while reads fail: %v, intact: %v", err, s.Intact())
+	}
+	heal()
+	if err := s.Scrub(unpaced); err != nil || len(s.Intact()) != 1 {
+		t.Errorf("afterwards: %v, intact: %v", err, s.Intact())
+	}
 }

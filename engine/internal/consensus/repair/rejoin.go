@@ -40,7 +40,8 @@ type Offline struct {
 func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	l := o.Log
 	server := membership.Rejoiner{Node: l.Identity.Node, ID: cmp.Or(l.Identity.ServerID, l.Identity.Node), Servers: o.Servers, Endpoint: o.Endpoint}
-	if record, err := lineage.LoadExisting(l.Dir, l.Identity); err == nil {
+	load := func() (lineage.Record, error) { return lineage.LoadExisting(l.Dir, l.Identity) }
+	if record, err := Confirmed(ctx, load); err == nil {
 		server.Lineage = &record
 	} else if !errors.Is(err, vfs.ErrCorrupt) { // without the record, a leader of another lineage could permit the rejoin
 		return err

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 const (
@@ -153,7 +154,9 @@ func (p *Repairer) fromMemory(ctx context.Context, kinds []damage.Kind, findings
 			replaced = append(replaced, kind)
 		}
 	}
-	if len(replaced) == 0 {
+	// A file that could not be replaced, as without a leader, may have become readable again.
+	unreadable := slices.ContainsFunc(findings, func(f damage.Finding) bool { return errors.Is(f.Err, vfs.ErrUnreadable) })
+	if len(replaced) == 0 && !unreadable {
 		return err
 	}
 	if failed := p.scrub(ctx, verifyRate); failed != nil {
