@@ -14,10 +14,10 @@
 // scheduled backups, a preferred locality for the leader, and frequent or default raft snapshots and scrubs. It also
 // selects a sequence of phases of five kinds.
 //
-// Random faults overlap freely, and last from 30 ms to a minute (kinds_test.go, lasting_test.go):
+// Random faults overlap freely, and last from 30 ms to a minute (kinds_test.go, disk_kinds_test.go, lasting_test.go):
 //
-//	disks     writes hang before or after they take effect; reads hang; writes and syncs fail; the disk is full;
-//	          flushes take 50 ms to 1 s, constantly or in turns, on one disk or all
+//	disks     those of test/internal/baddisk, except ignored flushes, on either disk or both; writes hang before or after
+//	          they take effect; reads hang; flushes take 50 ms to 1 s, constantly or in turns, on one server or all
 //	network   cut between two nodes or the leader and a follower, in one direction, or around a node; packets above
 //	          1,500 bytes are lost; inbound or outbound connections are blocked; delay; low bandwidth; resets
 //	process   a server or client node is killed, stopped or paused, or leaves; all are paused; leadership is transferred
@@ -27,8 +27,8 @@
 // A lasting fault (lasting_test.go) is one case of slow disks, hanging data disks or partial packet loss for 60 to 90 s,
 // which is longer than storage.max_sync_duration. In half of these phases, the leader is also killed, paused or cut off.
 //
-// Damage (damage_test.go): in up to three files of any kind on one server, running or stopped, a bit is flipped, a block
-// is zeroed or the file is truncated. Another server may be away meanwhile, and the damaged one may become the leader.
+// Damage (damage_test.go): up to three files of any kind on one server, running or stopped, get one of baddisk.FileFaults
+// in one of baddisk.Situations. The damaged server may become the leader.
 //
 // Membership changes (membership_test.go): while a minority is unavailable, servers are added, are removed or leave.
 // Then only a bare majority of the voters is available, including those that missed the changes.
@@ -48,7 +48,8 @@
 //	operator  leadership is transferred; one server changes its log backend or raft_multiplier
 //	client    for a few seconds, hundreds of large blocking queries, unread responses, unfinished requests and silent
 //	          connections to one node; servers have limits.memory = 512MiB (engines_overload_test.go)
-//	disks     as root: file systems are frozen and filled; with FUSE, devices hang or flush slowly (test/internal/faultdisk)
+//	disks     the same list (engines_disks_test.go). As root, file systems are frozen and filled; with FUSE, devices hang or
+//	          flush slowly (test/internal/faultdisk). Errors are injected inside the process
 //	network   as root: hops of up to 60 ms, random and size-dependent packet loss, a blocked server port, and cuts, also
 //	          around a paused leader (test/internal/netns)
 //
@@ -58,12 +59,13 @@
 // an error that names a damaged file.
 //
 // If the clone has the latest release, every other cluster starts on it. During the faults of the first history the
-// nodes are upgraded, one server is rolled back and forward, and the format level is raised. To avoid that release's
-// known bugs, this history has no leaves or unequal multipliers, and clients use only upgraded nodes.
+// nodes are upgraded, one server is rolled back and forward, and the format level is raised if there is a newer one.
 //
 // After each history, every node must accept writes, and all servers must vote, use their configured backend and have
 // the same state hash. All backups must be intact, and one must be from this history. No process may panic, or exit
 // without a fault. Neither a pause nor a slow disk excuses an exit.
+//
+// TestDiskSample takes such clusters through cells of the sweep over one bad disk, and applies its four rules.
 //
 // # What must hold
 //

@@ -29,7 +29,7 @@ func (e *engine) point(d baddisk.Disk) string {
 func (es *engines) supports(f baddisk.Fault) bool {
 	switch {
 	case f == baddisk.WriteError, f == baddisk.ReadOnly:
-		return es.released == ""
+		return es.released == "" // a release does not call hookDisk
 	case f.Delays(), f == baddisk.IgnoredFlushes:
 		return len(es.devices) > 0
 	}

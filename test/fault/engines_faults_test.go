@@ -49,18 +49,14 @@ func (es *engines) kinds(ctx context.Context) []kind {
 	add("client node stopped", 2, func(rnd *rand.Rand, _, _ *engine) func() {
 		return es.down(pick(rnd, syscall.SIGKILL, syscall.SIGTERM), es.client())
 	})
-	// The released version can fail to elect a leader after a leave, and serves stale reads if the multipliers are unequal.
-	// A careless client can exhaust its memory.
-	if es.released == "" {
-		add("all processes paused", 1, one(func(*engine) func() { return onEach(es.all, (*engine).pause) }))
-		add("careless client", 3, background((*engine).overload))
-		add("careless client at the client node", 1, background(func(_ *engine, ctx context.Context, rnd *rand.Rand) { es.client().overload(ctx, rnd) }))
-		add("leave", 3, one(func(e *engine) func() { return es.down(syscall.SIGINT, e) }))
-		add("raft_multiplier changed", 3, func(rnd *rand.Rand, e, _ *engine) func() {
-			e.reconfigure(func(o *engineOptions) { o.multiplier = pick(rnd, 1, 2, 5, 10) })
-			return es.down(syscall.SIGTERM, e)
-		})
-	}
+	add("all processes paused", 1, one(func(*engine) func() { return onEach(es.all, (*engine).pause) }))
+	add("careless client", 3, background((*engine).overload))
+	add("careless client at the client node", 1, background(func(_ *engine, ctx context.Context, rnd *rand.Rand) { es.client().overload(ctx, rnd) }))
+	add("leave", 3, one(func(e *engine) func() { return es.down(syscall.SIGINT, e) }))
+	add("raft_multiplier changed", 3, func(rnd *rand.Rand, e, _ *engine) func() {
+		e.reconfigure(func(o *engineOptions) { o.multiplier = pick(rnd, 1, 2, 5, 10) })
+		return es.down(syscall.SIGTERM, e)
+	})
 	for _, k := range diskKinds() {
 		if k.everywhere || !es.supports(k.fault) { // singleFaults has those of all servers
 			continue
@@ -267,7 +263,6 @@ func (es *engines) upgrade(ctx context.Context) {
 	for _, e := range slices.Concat(es.servers()[2:], []*engine{es.all[1], es.client()}) {
 		pause()
 		e.install("")
-		e.upgraded.Store(true)
 	}
 	es.raiseLevel()
 	es.load.Load().LevelRaised()

@@ -81,9 +81,7 @@ func (e *engine) writeConfig(o engineOptions) error {
 		if o.boltdb {
 			f.RaftLogStore.Backend = "boltdb"
 		}
-		if o.binary == "" {
-			f.Limits.Memory = "512MiB" // so that a careless client reaches the limits
-		}
+		f.Limits.Memory = "512MiB" // so that a careless client reaches the limits
 		f.RaftSnapshotThreshold, f.RaftSnapshotInterval, f.RaftTrailingLogs = snapshotThreshold, "5s", 300
 		if e.in.cell != nil {
 			f.RaftLogStore.WAL.SegmentSizeMB = 1
@@ -181,6 +179,16 @@ func (es *engines) set(name, value string) {
 	es.await(name+" is "+value, processConvergeTime, func(ctx context.Context) error {
 		return es.all[0].api.SetSettings(ctx, map[string]*string{name: &value})
 	})
+}
+
+// hasOldLevel reports whether an upgrade will raise the format level. Not every release adds one.
+func (es *engines) hasOldLevel() (old bool) {
+	es.awaitPartitions("the format level is known", processWriteTime, func(ctx context.Context, partition string) error {
+		level, err := es.all[0].api.Level(ctx, partition)
+		old = old || (err == nil && level.Level < kv.LatestLevel())
+		return err
+	})
+	return old
 }
 
 // raiseLevel raises the format level to the latest, and has the servers compare their state often.

@@ -151,7 +151,7 @@ func newEngines(t *testing.T, released string) *engines {
 		t.Fatal(err)
 	}
 	es := &engines{
-		journal: newJournal(), dir: place.Path, released: released, lenient: released != "",
+		journal: newJournal(), dir: place.Path, released: released,
 		partitions: []string{"default"}, devices: map[string]*faultdisk.Disk{},
 	}
 	t.Cleanup(func() {
@@ -176,7 +176,6 @@ func (es *engines) start(t *testing.T, seed uint64, servers int) {
 	es.setUp()
 	if es.released != "" {
 		es.all[0].install("")
-		es.all[0].upgraded.Store(true)
 	}
 	es.report(t, seed)
 }
@@ -215,8 +214,8 @@ func (es *engines) runHistory(seed uint64) {
 	es.awaitWrites(name)
 	load := workload.Start(workload.Config{
 		Seed: seed, Prefix: name + "/", Began: es.began, Duration: realTime, Nodes: es.endpoints, Partitions: es.partitions, Token: managementToken,
-		OldLevel: es.released != "", LenientTokens: es.lenient,
-		Think: realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
+		OldLevel: es.hasOldLevel(),
+		Think:    realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
 	})
 	es.load.Store(load)
 	if onlyPhase == "" || onlyPhase == "random" || es.released != "" {

@@ -36,7 +36,6 @@ type engines struct {
 	dir        string
 	all        []*engine     // the servers, then the client node
 	released   string        // the binary that the cluster has yet to be upgraded from, or empty
-	lenient    bool          // a release bootstrapped it, so it has the defaults of an existing cluster
 	cell       *baddisk.Cell // nil except in TestDiskSample
 	tls        *tls.Config
 	thawer     *stall.Thawer              // nil without root
@@ -56,7 +55,6 @@ type engine struct {
 	config     string      // its configuration file
 	log        string      // its log file
 	namespace  *netns.Host // nil without root
-	upgraded   atomic.Bool // it will not run the release again
 
 	api, anonymous *api.Client
 
@@ -107,7 +105,6 @@ func (es *engines) prepare(rnd *rand.Rand, servers int) (err error) {
 		if es.cell != nil {
 			e.mu.options.boltdb = es.cell.Backend == baddisk.BoltDB
 		}
-		e.upgraded.Store(es.released == "")
 		es.all = append(es.all, e)
 	}
 	if err := errors.Join(os.Mkdir(es.backupDir(), 0o700), es.issueCertificates()); err != nil {
@@ -183,17 +180,14 @@ func (es *engines) named(name string) *engine {
 	panic("no engine " + name)
 }
 
-// endpoints returns the nodes that the workload uses. It omits nodes that run the release, which are known to return
-// wrong results after a restart.
+// endpoints returns the nodes that the workload uses.
 func (es *engines) endpoints() (nodes []workload.Node) {
 	for _, e := range es.all {
-		if e.upgraded.Load() {
-			n := workload.Node{Name: e.name, Client: e == es.client(), API: e.endpoint()}
-			if n.Client {
-				n.DNS = dnsAddress(e.dnsHost())
-			}
-			nodes = append(nodes, n)
+		n := workload.Node{Name: e.name, Client: e == es.client(), API: e.endpoint()}
+		if n.Client {
+			n.DNS = dnsAddress(e.dnsHost())
 		}
+		nodes = append(nodes, n)
 	}
 	return nodes
 }
@@ -376,8 +370,7 @@ func (e *engine) addDiskFaults(by int) {
 	e.mu.well = time.Now()
 }
 
-// pause suspends the process, and any process that starts before end is called. Only the released binary is allowed to
-// mistake the pause for a disk stall.
+// pause suspends the process, and any process that starts before end is called.
 func (e *engine) pause() (end func()) {
 	change := func(by int, when int, s syscall.Signal) {
 		e.mu.Lock()
@@ -389,10 +382,6 @@ func (e *engine) pause() (end func()) {
 		}
 	}
 	resumed := e.in.load.Load().Paused(e.name)
-	if !e.upgraded.Load() {
-		e.addDiskFaults(1)
-		resumed = both(resumed, func() { e.addDiskFaults(-1) })
-	}
 	change(1, 1, syscall.SIGSTOP)
 	return func() {
 		change(-1, 0, syscall.SIGCONT)

@@ -27,8 +27,6 @@ type Config struct {
 	// OldLevel means that the format level is not the newest until LevelRaised is called. An older release may lead
 	// until then, so the workload does not restore snapshots, check lock delays or fill the tombstone table.
 	OldLevel bool
-	// LenientTokens means that only the node that receives a registration checks its token, as in an upgraded cluster.
-	LenientTokens bool
 
 	Think time.Duration // mean pause between the requests of the busiest clients
 	Slack time.Duration // added to every liveness bound

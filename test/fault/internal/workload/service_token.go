@@ -39,7 +39,7 @@ func (w *serviceTokens) run() {
 			continue
 		}
 		w.tokens = append(w.tokens, t)
-		if e.cfg.LenientTokens || e.oneIn(3) {
+		if e.oneIn(3) {
 			to := e.anyNode()
 			s := w.newService(to)
 			s.register = w.register(to, t, s.id, w.allowed).outcome
