@@ -41,9 +41,11 @@ testsweeps: $(BIN)/testreport ## the long form of the tests of clusters, the sta
 	@$(UNIT) $(SWEEPS) ./engine/internal/consensus/replica | $(REPORT)
 	@$(UNIT) ./test/cluster -run '^TestAllDataDisksStall$$' -stall 1h | $(REPORT)
 
-.PHONY: testbaddisk
+.PHONY: testbaddisk testbaddisk-processes
 testbaddisk: $(BIN)/testreport ## every disk fault in every place and situation, judged by four rules; CELLS=truncated/journal selects cells
-	@HOLDFAST_SWEEP=all GOGC=400 $(UNIT) -timeout 90m ./test/cluster -run '^TestDiskSweep$$/$(CELLS)' | $(REPORT)
+	@HOLDFAST_SWEEP=all GOGC=400 $(UNIT) -count=1 -timeout 90m ./test/cluster -run '^TestDiskSweep$$/$(CELLS)' | $(REPORT)
+testbaddisk-processes: deps $(BIN)/testreport ## as root: one random cell for each fault, or CELLS, with real processes and file systems
+	@HOLDFAST_SWEEP=$(if $(CELLS),all,sample) HOLDFAST_FAULT_LOGS=$(BIN) $(TEST) -count=1 -timeout 90m ./test/fault -run '^TestDiskSample$$/$(CELLS)' | $(REPORT)
 
 .PHONY: check
 check: ## quick check: the short engine and agent tests that need neither root nor Terraform
