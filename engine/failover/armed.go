@@ -158,7 +158,7 @@ func (l *Log) Settled(index uint64) bool {
 }
 
 // Armed returns the side directories that may hold operations which the log in dir lacks. The list is empty after a
-// clean stop, and if the log never used failover. Armed changes nothing. It is meant for tools that inspect a stopped
+// stop that has drained the journal, and if the log never used failover. Armed changes nothing. It is for tools that inspect a stopped
 // log, and returns vfs.ErrLocked while the log is open.
 func Armed(dir string) ([]string, error) {
 	if err := checkUnlocked(filepath.Join(dir, lockName)); err != nil {

@@ -97,6 +97,9 @@ func (l *Log) releaseAll() error {
 		errs = append(errs, l.disarm(led))
 	} else {
 		errs = append(errs, l.corruption)
+		if led.open {
+			l.cfg.Logger.Warn("the side disk has the only copy of some writes: the next start needs it", "dir", l.cfg.Dir, "side", l.side.Dir())
+		}
 	}
 	l.primaryM.Lock()
 	if l.primary != nil {

@@ -168,6 +168,20 @@ func DropIfOutdated(logs raft.LogStore, snaps raft.SnapshotStore) error {
 	return logs.DeleteRange(first, last)
 }
 
+// DropCovered removes the entries that the newest snapshot covers, except the last one of the log. They may reappear
+// after a crash, and raft compacts again only once it has applied a new entry.
+func DropCovered(logs raft.LogStore, snaps raft.SnapshotStore) error {
+	list, err := snaps.List() // newest first
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	last, err := logs.LastIndex()
+	if err != nil || last == 0 {
+		return err
+	}
+	return logs.DeleteRange(0, min(list[0].Index, last-1))
+}
+
 // LastConfiguration returns the server's newest raft configuration, committed or not.
 func LastConfiguration(logs raft.LogStore, snaps raft.SnapshotStore) (c raft.Configuration, err error) {
 	from := uint64(1)

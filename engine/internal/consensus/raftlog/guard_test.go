@@ -110,3 +110,14 @@ func TestEntryToApplyIsAwaited(t *testing.T) {
 		})
 	}
 }
+
+func TestDropCovered(t *testing.T) {
+	for snapshot, want := range map[uint64]uint64{4: 5, 5: 6, 6: 7, 7: 7} {
+		logs, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		_, err := snaps.Create(raft.SnapshotVersionMax, snapshot, 1, raft.Configuration{}, 0, nil)
+		err = errors.Join(err, logs.StoreLogs([]*raft.Log{{Index: 5}, {Index: 6}, {Index: 7}}), DropCovered(logs, snaps))
+		if first, _ := logs.FirstIndex(); err != nil || first != want {
+			t.Errorf("with a snapshot at %d, the log starts at %d, want %d: %v", snapshot, first, want, err)
+		}
+	}
+}

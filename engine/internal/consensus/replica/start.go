@@ -53,6 +53,11 @@ func (r *Replica) Start(id string, peers Peers) error {
 	if err := raftlog.RaiseTerm(o.Log, r.snapshots); err != nil {
 		return err
 	}
+	if int64(o.Log.Status().Bytes) > o.Log.Budget().Backlog { // an adopted backlog may be waiting for a snapshot that already exists
+		if err := raftlog.DropCovered(o.Log, r.snapshots); err != nil {
+			return err
+		}
+	}
 	self := peernet.Peer{ID: id, Addr: o.Address}
 	ahead := raftnet.NewAheadLog(o.Log.Log, raft.ServerID(id), r.running.Load)
 	r.trans = raftnet.New(raftnet.Options{

@@ -23,7 +23,8 @@ const (
 	minLog = 256 << 20
 	// logShare limits the log's growth to 1/logShare of the disk, regardless of the state's size.
 	logShare = 16
-	// logOverhead is how many bytes a log may need per byte of its entries. The pages of boltdb may be half empty.
+	// logOverhead is how many bytes a log may need per byte of its entries. The pages of boltdb may be half empty, and
+	// entries that are not applied yet may enlarge the next snapshot.
 	logOverhead = 2
 	// minBacklog is the backlog that a data disk always takes, out of the space for the next segment. No snapshot covers
 	// the newest entries, so a log could otherwise never fail back to a nearly full disk.
@@ -93,7 +94,11 @@ func Plan(u Usage) Budget {
 	}
 	b.Spare = u.Free + u.Evidence - b.Need
 	b.Full = b.Spare < 0
-	b.Backlog = max((u.Free-b.Need)/logOverhead, minBacklog)
+	reserved := b.Need
+	if u.Free+u.Evidence < nextSnapshot+minBacklog {
+		reserved = nextSegment // a backlog must not wait for a snapshot that cannot be written
+	}
+	b.Backlog = max((u.Free-reserved)/logOverhead, minBacklog)
 	b.Segment = max(u.Total/logShare, minSegment)
 
 	// Evidence and the log give way early, so that the space is free by the time it is needed.

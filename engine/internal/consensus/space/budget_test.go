@@ -39,6 +39,19 @@ func TestLimitOfTheLog(t *testing.T) {
 	}
 }
 
+func TestBacklog(t *testing.T) {
+	for name, c := range map[string]struct{ free, want int64 }{
+		"ample space":               {3*gb + 64*mb, gb},
+		"the snapshot barely fits":  {gb + 32*mb, 8 * mb},
+		"the snapshot does not fit": {864 * mb, 400 * mb},
+		"nothing fits":              {0, 8 * mb},
+	} {
+		if got := Plan(Usage{Size: Size{10 * gb, c.free}, Snapshot: gb}).Backlog; got != c.want {
+			t.Errorf("%s: %d MB are copied, want %d", name, got/mb, c.want/mb)
+		}
+	}
+}
+
 func TestSideDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		usage    Usage
@@ -80,7 +93,8 @@ func TestPriorities(t *testing.T) {
 			"a large disk allows any segment size":    u.Total < 16*gb || b.Segment >= gb,
 			"a full disk keeps no evidence":           !b.Full || -b.Evidence >= u.Evidence,
 			"evidence leaves space for a snapshot":    u.Free-b.Evidence >= b.Need,
-			"a backlog leaves space for a snapshot":   b.Backlog == minBacklog || u.Free-logOverhead*b.Backlog >= b.Need,
+			"a backlog leaves space for a snapshot":   b.Backlog == minBacklog || b.Full || u.Free-logOverhead*b.Backlog >= b.Need,
+			"a backlog leaves space for a segment":    b.Backlog == minBacklog || u.Free-logOverhead*b.Backlog >= nextSegment,
 			"a short side disk gives up its evidence": !b.Side.Short || b.Side.Evidence < 0,
 		} {
 			if !holds {

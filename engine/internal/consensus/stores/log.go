@@ -172,7 +172,7 @@ func (l *Log) Facts() health.StoreFacts {
 	return facts
 }
 
-// convert closes the log, which empties its journal on the side disk, and moves it to the configured backend. A log that
+// convert closes the log, which empties its journal if that fits, and moves it to the configured backend. A log that
 // cannot be converted stays in use, and the node's status reports why: availability matters more than the backend.
 func (set *Set) convert(ctx context.Context, w logstore.Watchdog, l *Log, log *failover.Log, opts logstore.Options) error {
 	if err := log.Close(ctx); err != nil {
