@@ -6,7 +6,6 @@ package raftnet
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -167,6 +166,10 @@ func (t *Transport) admit() {
 			t.Observe(rpc)
 			if rpc.Reader != nil && t.hangUp != nil {
 				rpc.Reader = snapshotReader{rpc.Reader, t.hangUp}
+			}
+			if t.isOutdatedSnapshot(rpc) {
+				t.wg.Go(func() { t.rejectSnapshot(rpc) })
+				continue
 			}
 			switch req := rpc.Command.(type) {
 			case *raft.TimeoutNowRequest:
@@ -358,12 +361,6 @@ func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 		return err
 	}
 	return t.requestPreVote(id, addr, args, resp)
-}
-
-// InstallSnapshot implements raft.Transport.
-func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	t.pauseIfClosed()
-	return t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data)
 }
 
 // TimeoutNow implements raft.Transport.

@@ -283,6 +283,19 @@ func TestDefectSnapshotKeepsEndOfRemovedLog(t *testing.T) {
 	})
 }
 
+// A follower should reject a snapshot that lacks entries which it has applied.
+func TestDefectOlderSnapshotRemovesCommittedEntries(t *testing.T) {
+	run(t, func(t *testing.T, s *server) {
+		req := entries(2, 8)
+		req.LeaderCommitIndex = 9
+		s.mustAccept(req)
+		s.mustAccept(snapshot(2, 5))
+		if s.AppliedIndex() != 5 || s.disk.GetLog(9, new(raft.Log)) == nil {
+			t.Errorf("b has kept its entries, and applied %d", s.AppliedIndex())
+		}
+	})
+}
+
 // A start should remove a monotonic log that ends before the snapshot, instead of appending to it with a gap.
 func TestDefectStartKeepsOutdatedLog(t *testing.T) {
 	run(t, func(t *testing.T, s *server) {

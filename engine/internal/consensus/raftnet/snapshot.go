@@ -1,0 +1,39 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package raftnet
+
+import (
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// A follower that cannot read an applied entry, or has compacted it, rejects an append that follows it. The leader then goes
+// back until it sends its snapshot, however old that is. Raft installs any snapshot and removes the log, including entries that
+// were committed with this server's acknowledgement. So the follower rejects a snapshot that is older than its state, and
+// the leader takes a new one.
+
+// isOutdatedSnapshot reports whether a request would install a snapshot that lacks applied entries.
+func (t *Transport) isOutdatedSnapshot(rpc raft.RPC) bool {
+	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)
+	return ok && t.raft != nil && req.LastLogIndex < t.raft.Applied()
+}
+
+func (t *Transport) rejectSnapshot(rpc raft.RPC) {
+	_, err := io.Copy(io.Discard, rpc.Reader) // the leader reads the response only after it has sent everything
+	term, _ := t.following()
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: term}, err)
+}
+
+// InstallSnapshot implements raft.Transport. If the follower rejects the snapshot, it takes a new one for raft's next attempt.
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	t.pauseIfClosed()
+	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data)
+	if err != nil || resp.Success || resp.Term > args.Term || t.raft.Applied() <= args.LastLogIndex {
+		return err
+	}
+	return t.await(t.raft.Load().Snapshot())
+}
