@@ -19,7 +19,8 @@ import (
 //
 //  1. The server abstains until a majority has responded. What they remember of it then counts as if it were in its log.
 //  2. For one grace period, it also abstains until every voter has reported the end of its log.
-//  3. For another grace period, it supports only a log that is as long as the longest one reported.
+//  3. For two more, it supports only a log that is as long as the longest one reported. That log's server may spend the
+//     first of them in its own step 2.
 //
 // The periods are limited, because any majority must be able to elect a leader. Steps 2 and 3 are skipped as soon as the
 // server has caught up with a leader, or has the response of one that has committed an entry and holds its lease. Every
@@ -113,7 +114,7 @@ func (c *rollCall) decide(now time.Time, own logReport, caughtUp bool) floorDeci
 		}
 		c.opened = now
 	}
-	if own.last.Before(longest.last) && c.acked.Before(longest.last) && now.Sub(c.opened) < c.grace {
+	if own.last.Before(longest.last) && c.acked.Before(longest.last) && now.Sub(c.opened) < 2*c.grace {
 		return floorDecision{open: true, floor: longest.last, absent: absent}
 	}
 	return floorDecision{open: true, floor: c.acked, final: true, absent: absent}

@@ -35,11 +35,11 @@ func TestRollCall(t *testing.T) {
 		responses []greeting
 		overheard uint64 // the end of c's log, from its own hello
 		caughtUp  bool
-		want      string // the floor after 0, 4, 5, 9 and 10 s, until it is final
+		want      string // the floor after 0, 4, 5, 14 and 15 s, until it is final
 	}{
 		"alone":                 {want: "- - - - -"},
 		"all are equal":         {responses: []greeting{has("b", 10), has("c", 10)}, want: "0"},
-		"one is longer":         {responses: []greeting{has("b", 10), has("c", 20)}, want: "20 20 0"},
+		"one is longer":         {responses: []greeting{has("b", 10), has("c", 20)}, want: "20 20 20 0"},
 		"a non-voter is longer": {responses: []greeting{has("b", 10), has("c", 10), has("d", 20)}, want: "0"},
 		"one is absent":         {responses: []greeting{has("b", 10)}, want: "- - 0"},
 		"one reports no log":    {responses: []greeting{has("b", 10), has("c", 0, rejects)}, want: "- - 0"},
@@ -58,7 +58,7 @@ func TestRollCall(t *testing.T) {
 		}
 		call.overhear(&hello{Node: "c", Lineage: has("c", tc.overheard).Lineage})
 		var floors []string
-		for _, seconds := range []int{0, 4, 5, 9, 10} {
+		for _, seconds := range []int{0, 4, 5, 14, 15} {
 			now := start.Add(time.Duration(seconds) * time.Second)
 			d := call.decide(now, logReport{lineage.Position{Term: 1, Index: 10}, voters}, tc.caughtUp)
 			if !d.open {
