@@ -161,6 +161,12 @@ func (l *Log) reopenJournal(old *journal, mounts uint64) time.Duration {
 	if corrupt, ok := errors.AsType[*vfs.CorruptError](err); ok && l.setAside(corrupt) {
 		return 0
 	}
+	// The log may have been replaced while this disk was not mounted.
+	foreign, ok := errors.AsType[*foreignError](err)
+	if ok && foreign.ofPredecessor() && abandonFile(l.fs, foreign.path) == nil {
+		l.cfg.Logger.Warn("renamed a journal file of the log that this one has replaced", "path", foreign.path)
+		return 0
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {

@@ -71,6 +71,25 @@ type journalHeader struct {
 // ErrForeignJournal is returned for a journal of another log, which is never replayed, reused or removed.
 var ErrForeignJournal = errors.New("the journal belongs to another log")
 
+// A foreignError is ErrForeignJournal for one file.
+type foreignError struct {
+	path      string
+	got, want Identity
+}
+
+func (e *foreignError) Error() string {
+	return fmt.Sprintf("%s: %v: it is %+v, this log is %+v", e.path, ErrForeignJournal, e.got, e.want)
+}
+
+func (e *foreignError) Unwrap() error { return ErrForeignJournal }
+
+// ofPredecessor reports whether the file belongs to an earlier log of the same store and partition.
+func (e *foreignError) ofPredecessor() bool {
+	got := e.got
+	got.Log = e.want.Log
+	return got == e.want
+}
+
 // ErrDamaged is returned when durable records can no longer be read. Starting without them could lose acknowledged
 // writes and votes. The error is also a vfs.CorruptError.
 var ErrDamaged = errors.New("the side journal is corrupt")
@@ -224,7 +243,7 @@ func openJournalFiles(fsys vfs.FS, dir string, id Identity, progress func()) (fi
 			return fail(inFile(path, err))
 		}
 		if got.Identity != id {
-			return fail(fmt.Errorf("%s: %w: it is %+v, this log is %+v", path, ErrForeignJournal, got.Identity, id))
+			return fail(&foreignError{path: path, got: got.Identity, want: id})
 		}
 		if journal != "" && got.Journal != "" && got.Journal != journal {
 			return fail(inFile(path, damaged("the directory contains files of two journals")))

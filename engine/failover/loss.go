@@ -4,6 +4,7 @@
 package failover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -72,7 +73,7 @@ func (o *opening) applyConsent(rec *logRecord, id Identity, file *fenceFile, fen
 		return fenced, err
 	}
 	o.setStep("examining the side journals of %s", cfg.Dir)
-	cause := o.verifyRemains(*rec, id, fenced)
+	cause := o.trimRemains(*rec, id, fenced)
 	if cause == nil {
 		cfg.Logger.Warn("an operator accepted the loss of journal records: replaying those that remain", "dir", cfg.Dir)
 		return fenced, removeDurably(cfg.FS, cfg.Dir, consentName)
@@ -81,12 +82,12 @@ func (o *opening) applyConsent(rec *logRecord, id Identity, file *fenceFile, fen
 		return fenced, cause
 	}
 	cfg.Logger.Warn("an operator accepted the loss of the side journal: starting from the data disk alone", "dir", cfg.Dir, "sides", rec.Armed)
+	if errors.Is(cause, vfs.ErrCorrupt) {
+		o.keepRemains(*rec, id) // before the fence makes them look unneeded
+	}
 	fenced.seq += lostOperations // if the journal reappears, the fence has passed all its records
 	if err := file.writeBoth(fenced); err != nil {
 		return fenced, err
-	}
-	if errors.Is(cause, vfs.ErrCorrupt) {
-		o.keepRemains(*rec, id)
 	}
 	*rec = logRecord{Log: rec.Log}
 	if err := writeRecord(cfg.FS, cfg.Dir, *rec); err != nil {
@@ -95,12 +96,73 @@ func (o *opening) applyConsent(rec *logRecord, id Identity, file *fenceFile, fen
 	return fenced, removeDurably(cfg.FS, cfg.Dir, consentName)
 }
 
-// verifyRemains forgets which files the armed journals should have, and returns nil if the existing ones can be replayed.
-func (o *opening) verifyRemains(rec logRecord, id Identity, fenced fence) error {
+// trimRemains abandons the corrupt files of the armed journals and those after a gap. It returns nil if the rest can be
+// replayed.
+func (o *opening) trimRemains(rec logRecord, id Identity, fenced fence) error {
+	for failed := ""; ; {
+		runs, err := o.readRemains(rec, id)
+		corrupt, ok := errors.AsType[*vfs.CorruptError](err)
+		var unusable []string
+		switch {
+		case err == nil:
+			unusable = filesAfterGap(runs, logSum(rec.Log), fenced)
+			if len(unusable) == 0 {
+				return nil
+			}
+		case !ok || !strings.HasSuffix(corrupt.Path, journalSuffix):
+			return err
+		case errors.Is(err, vfs.ErrUnreadable) && corrupt.Path != failed:
+			failed = corrupt.Path // one failed read proves too little
+		default:
+			unusable = []string{corrupt.Path}
+		}
+		for _, path := range unusable {
+			o.cfg.Logger.Warn("abandoning a journal file that cannot be replayed", "path", path)
+			if err := abandonFile(o.cfg.FS, path); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// filesAfterGap returns the newest files, as few as possible, without which the runs form a chain.
+func filesAfterGap(runs []run, sum uint32, fenced fence) (paths []string) {
+	slices.SortFunc(runs, func(a, b run) int {
+		x, y := a.newestTrace(), b.newestTrace()
+		return cmp.Or(cmp.Compare(y.epoch, x.epoch), cmp.Compare(y.seq, x.seq), cmp.Compare(b.first, a.first))
+	})
+	for i := range runs {
+		if _, err := chain(runs[i:], sum, fenced); err == nil {
+			break
+		}
+		paths = append(paths, runs[i].file.path)
+	}
+	return paths
+}
+
+// newestTrace returns the newest operation that a run's file contains or reports as durable.
+func (r *run) newestTrace() fence {
+	newest := fence{epoch: r.epoch, seq: r.last}
+	for epoch, durable := range r.durable {
+		if epoch > newest.epoch || (epoch == newest.epoch && durable > newest.seq) {
+			newest = fence{epoch: epoch, seq: durable}
+		}
+	}
+	return newest
+}
+
+// abandonFile renames a journal file that may have the only copy of some writes, so that nothing overwrites or deletes it.
+func abandonFile(fsys vfs.FS, path string) error {
+	dir, name := filepath.Split(path)
+	return fsys.Rename(path, filepath.Join(dir, asideName("abandoned", name)))
+}
+
+// readRemains forgets which files the armed journals should have, and returns the runs of the existing ones.
+func (o *opening) readRemains(rec logRecord, id Identity) ([]run, error) {
 	for _, side := range rec.Armed {
 		dir := sideDir(side, id.Store, id.Partition)
 		if err := removeDurably(o.cfg.FS, dir, inventoryName); err != nil {
-			return fmt.Errorf("%w. Repair the side disk, or unmount it to start without it", err)
+			return nil, fmt.Errorf("%w. Repair the side disk, or unmount it to start without it", err)
 		}
 	}
 	trial := &opening{cfg: o.cfg}
@@ -109,17 +171,11 @@ func (o *opening) verifyRemains(rec logRecord, id Identity, fenced fence) error 
 	for _, c := range trial.closers {
 		err = errors.Join(err, c.Close())
 	}
-	if err != nil {
-		return err
-	}
 	var runs []run
 	for _, j := range journals {
 		runs = append(runs, j.runs...)
 	}
-	if _, err := chain(runs, logSum(rec.Log), fenced); err != nil {
-		return inFile(journals[0].journal.dir, err)
-	}
-	return nil
+	return runs, err
 }
 
 // keepRemains renames the files of abandoned journals, so that they are not overwritten. A failure must not prevent the start.
@@ -129,7 +185,7 @@ func (o *opening) keepRemains(rec logRecord, id Identity) {
 		names, err := o.cfg.FS.List(dir)
 		for _, name := range names {
 			if strings.HasSuffix(name, journalSuffix) {
-				err = errors.Join(err, o.cfg.FS.Rename(filepath.Join(dir, name), filepath.Join(dir, asideName("abandoned", name))))
+				err = errors.Join(err, abandonFile(o.cfg.FS, filepath.Join(dir, name)))
 			}
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -96,21 +96,31 @@ func TestDamagedJournalIsRenewed(t *testing.T) {
 
 // Consent gives up only what cannot be replayed, and only once.
 func TestAcceptJournalLoss(t *testing.T) {
+	deleted := journalHarms["deleted"]
+	emptied := func(m *machine, path string) { m.damage(path, func([]byte) []byte { return nil }) }
+	flipped := func(m *machine, path string) { flipBit(m.t, m.mem, path, 2*journalStart) }
 	for name, tc := range map[string]struct {
-		deleted []int
-		last    uint64
+		files []int
+		harm  func(m *machine, path string)
+		last  uint64
 	}{
-		"intact":         {nil, 7},
-		"an unused file": {[]int{4}, 7},
-		"the last file":  {[]int{2}, 4},
-		"the first file": {[]int{1}, 1},
-		"all files":      {[]int{1, 2, 3, 4}, 1},
+		"intact":                    {nil, nil, 7},
+		"an unused file is deleted": {[]int{4}, deleted, 7},
+		"an unused file is empty":   {[]int{4}, emptied, 7},
+		"an unused file is corrupt": {[]int{4}, journalHarms["version"], 7},
+		"one read fails":            {[]int{1}, journalHarms["unreadable"], 7},
+		"the last file is deleted":  {[]int{2}, deleted, 4},
+		"the last file has a gap":   {[]int{2}, flipped, 4},
+		"the first file is deleted": {[]int{1}, deleted, 1},
+		"the first file has a gap":  {[]int{1}, flipped, 1},
+		"all files are deleted":     {[]int{1, 2, 3, 4}, deleted, 1},
+		"all files are empty":       {[]int{1, 2, 3, 4}, emptied, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, m *machine) {
 				m.stallAndCut(7)
-				for _, num := range tc.deleted {
-					removeFile(t, m.mem, journalPath(journalDir, num))
+				for _, num := range tc.files {
+					tc.harm(m, journalPath(journalDir, num))
 				}
 				if err := vfs.WriteFileAtomic(m.mem, filepath.Join(dataDir, consentName), nil); err != nil {
 					t.Fatal(err)
@@ -177,4 +187,22 @@ func TestDispensableSectorIsUnreadable(t *testing.T) {
 			}
 		}, withWALStore)
 	}
+}
+
+// The journal of a replaced log is kept and not replayed, and does not keep the new log from failing over.
+func TestJournalOfAPredecessor(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.stallAndCut(3)
+		if err := errors.Join(m.mem.RenameDir(dataDir, "/data/old"), m.mem.MkdirAll(walDir)); err != nil {
+			t.Fatal(err)
+		}
+		m.start()
+		m.until("the side disk to be armed", healthy)
+		m.append(1, 2, "new")
+		m.wantLog("1:new")
+		names, _ := m.mem.List(journalDir)
+		if strings.Count(strings.Join(names, " "), "abandoned-") != preparedFiles {
+			t.Errorf("the old files were not kept: %v", names)
+		}
+	})
 }
