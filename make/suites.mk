@@ -72,7 +72,7 @@ testdiscovery: build $(BIN)/testreport ## the workloads of make bench-discovery 
 	@cd test/bench && $(TEST) -count=1 -timeout 15m ./discovery | $(REPORT)
 
 .PHONY: compat
-# Oldest first: 0.1.0, 0.1.1 and 0.2.0.
+# Oldest first: 0.1.0, 0.1.1, 0.2.0 and 0.3.0.
 RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f
 compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
 	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done

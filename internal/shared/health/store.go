@@ -29,6 +29,8 @@ type StoreFacts struct {
 	NoSpace bool
 	// OnSide means that the log has failed over. KeepsUp means that the data disk has nearly all entries nevertheless.
 	OnSide, KeepsUp bool
+	// AwaitsSnapshot means that the data disk lags only because the backlog does not fit on it.
+	AwaitsSnapshot bool
 	// Full means that the data disk has no space for new data.
 	Full bool
 	// DamagedFile is the path of a file that cannot be read or decoded.
@@ -71,6 +73,8 @@ func (f StoreFacts) state() (state api.StoreState, reason string) {
 		return api.StoreStalled, "its disks are stalled"
 	case f.Call >= api.Hanging:
 		return api.StoreStalled, "its data disk hangs"
+	case f.AwaitsSnapshot && f.Full:
+		return api.StoreShortOfSpace, "its data disk has no space for the backlog of the log"
 	case f.OnSide && !f.KeepsUp:
 		return api.StoreStalled, "its data disk has not caught up with the log"
 	case f.Full:

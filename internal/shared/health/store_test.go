@@ -78,3 +78,14 @@ func TestFailoverBlocksAStopOnlyWhileTheDiskIsBehind(t *testing.T) {
 		}
 	}
 }
+
+func TestLackOfSpaceExplainsAStall(t *testing.T) {
+	for _, facts := range []StoreFacts{
+		{OnSide: true, WriteError: "no space left on device", NoSpace: true, Call: time.Minute},
+		{OnSide: true, AwaitsSnapshot: true, Full: true},
+	} {
+		if got := JudgeStore(facts); got.State != api.StoreShortOfSpace {
+			t.Errorf("%+v has the state %q", facts, got.State)
+		}
+	}
+}

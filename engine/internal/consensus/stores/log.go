@@ -157,14 +157,15 @@ func (l *Log) SideDir() string {
 func (l *Log) Facts() health.StoreFacts {
 	s := l.Status()
 	facts := health.StoreFacts{
-		Path:       l.StorePath,
-		Wait:       s.Stalled,
-		WaitLimit:  l.StallLimit(),
-		Call:       s.Hung,
-		WriteError: s.PrimaryErr,
-		NoSpace:    s.PrimaryFull,
-		OnSide:     s.Active == api.Secondary,
-		KeepsUp:    s.KeepsUp,
+		Path:           l.StorePath,
+		Wait:           s.Stalled,
+		WaitLimit:      l.StallLimit(),
+		Call:           s.Hung,
+		WriteError:     s.PrimaryErr,
+		NoSpace:        s.PrimaryFull,
+		OnSide:         s.Active == api.Secondary,
+		KeepsUp:        s.KeepsUp,
+		AwaitsSnapshot: s.AwaitsSnapshot,
 	}
 	if l.side != nil {
 		facts.SidePath = l.side.path
