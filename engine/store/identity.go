@@ -169,7 +169,8 @@ func noIdentity(dir string) error {
 		return fmt.Errorf("%s: %w", dir, ErrNoIdentity)
 	}
 	locked := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == LockName })
-	if locked && slices.Contains(names, "raft") {
+	lineages, _ := fs.Glob(os.DirFS(dir), "raft/*/lineage.json") // the pattern is valid
+	if len(lineages) > 0 || (locked && slices.Contains(names, "raft")) {
 		return fmt.Errorf("%s: %w: it is missing, but an engine has kept a log here", filepath.Join(dir, FileName), ErrCorrupt)
 	}
 	shown := names[:min(len(names), 3)]

@@ -218,3 +218,15 @@ func TestReleased(t *testing.T) {
 		t.Errorf("%+v, %v", id, err)
 	}
 }
+
+// The error for a foreign directory would advise emptying it.
+func TestLogWithoutIdentityOrLockIsCorrupt(t *testing.T) {
+	dir := t.TempDir()
+	partition := filepath.Join(dir, "raft", "default")
+	if err := errors.Join(os.MkdirAll(partition, 0o700), os.WriteFile(filepath.Join(partition, "lineage.json"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Read(dir); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("got %v, want %v", err, ErrCorrupt)
+	}
+}
