@@ -104,15 +104,16 @@ func (a *logSizes) trailing(last uint64, keep int64) uint64 {
 
 // A Compactor limits the size of a partition's log.
 type Compactor struct {
-	dir    string
-	disk   Disk
-	data   func() int64
-	logger hclog.Logger
-	log    logSizes
-	full   atomic.Pointer[api.Problem] // why new data is refused, or nil
-	busy   atomic.Bool                 // a snapshot is in progress
-	purge  atomic.Bool                 // Purge is in progress
-	next   time.Time                   // the earliest next snapshot on a full disk
+	dir     string
+	disk    Disk
+	data    func() int64
+	logger  hclog.Logger
+	log     logSizes
+	full    atomic.Pointer[api.Problem] // why new data is refused, or nil
+	busy    atomic.Bool                 // a snapshot is in progress
+	written atomic.Int64                // the bytes of the snapshot that is being persisted
+	purge   atomic.Bool                 // Purge is in progress
+	next    time.Time                   // the earliest next snapshot on a full disk
 }
 
 // NewCompactor returns the compactor of the log in dir. data returns the size of the state in memory.
@@ -182,7 +183,7 @@ func (c *Compactor) retain(entries uint64) func(*raft.ReloadableConfig) {
 // check adjusts the length of the log, and reports whether the caller must take a snapshot.
 func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now time.Time) bool {
 	was := c.full.Load()
-	u := space.Usage{Data: c.data(), WasFull: was != nil}
+	u := space.Usage{Data: c.data(), Written: c.written.Load(), WasFull: was != nil}
 	c.log.Lock()
 	u.Snapshot = c.log.state
 	u.Since = c.log.total - c.log.snapshot

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -18,7 +19,7 @@ import (
 
 // Snapshot returns a snapshot of the state machine. Once it is persisted, the log up to here counts as compacted.
 func (c *Compactor) Snapshot(m *kv.StateMachine) raft.FSMSnapshot {
-	return &fsmSnapshot{s: m.Snapshot(), dir: c.dir, log: &c.log, upTo: c.log.bytes()}
+	return &fsmSnapshot{s: m.Snapshot(), dir: c.dir, log: &c.log, written: &c.written, upTo: c.log.bytes()}
 }
 
 // Restore replaces the state machine's state with a snapshot.
@@ -32,17 +33,19 @@ func (c *Compactor) Restore(m *kv.StateMachine, r io.Reader) error {
 }
 
 type fsmSnapshot struct {
-	s    *kv.Snapshot
-	dir  string // of the partition
-	log  *logSizes
-	upTo int64 // bytes of the log that the snapshot covers
+	s       *kv.Snapshot
+	dir     string // of the partition
+	log     *logSizes
+	written *atomic.Int64
+	upTo    int64 // bytes of the log that the snapshot covers
 }
 
 // Persist implements raft.FSMSnapshot.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	to := paced(sink, s.dir)
 	defer to.done()
-	size, err := s.s.WriteTo(to)
+	defer s.written.Store(0)
+	size, err := s.s.WriteTo(countingWriter{to, s.written})
 	if err != nil {
 		_ = sink.Cancel() // the write's error is returned
 		return fmt.Errorf("writing snapshot %s: %w", sink.ID(), err)
@@ -66,6 +69,18 @@ type countingReader struct {
 func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.n += int64(n)
+	return n, err
+}
+
+// countingWriter counts the bytes that are written.
+type countingWriter struct {
+	io.Writer
+	n *atomic.Int64
+}
+
+func (c countingWriter) Write(b []byte) (int, error) {
+	n, err := c.Writer.Write(b)
+	c.n.Add(int64(n))
 	return n, err
 }
 

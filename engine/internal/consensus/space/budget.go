@@ -46,6 +46,7 @@ type Usage struct {
 	Since    int64 // the log after that snapshot, on either disk
 	Data     int64 // the state in memory
 	Evidence int64 // evidence that may be deleted
+	Written  int64 // the part of the next snapshot that is already on the disk
 
 	WasFull        bool // Full of the previous budget
 	AwaitsSnapshot bool // the log's backlog exceeds Backlog, and stays on the side disk
@@ -85,6 +86,7 @@ func Plan(u Usage) Budget {
 	} else {
 		u.Size = unknown
 	}
+	u.Free += u.Written // a snapshot in progress uses the space that is reserved for it
 
 	// Overwrites lengthen the log, but not the next snapshot.
 	nextSnapshot := min(u.Snapshot+u.Since, max(u.Snapshot, u.Data))

@@ -88,12 +88,18 @@ func TestPriorities(t *testing.T) {
 		clean.Free += u.Evidence
 		clean.Evidence = 0
 		b, without := Plan(u), Plan(clean)
+		writing := u
+		writing.Written = min(u.Free, u.Snapshot)
+		writing.Free -= writing.Written
+		during := Plan(writing)
+		mayNotFit := u.Free+u.Evidence < u.Snapshot+u.Since+minBacklog
 		for rule, holds := range map[string]bool{
 			"evidence costs neither data nor log":     b.Full == without.Full && b.Keep == without.Keep,
 			"a large disk allows any segment size":    u.Total < 16*gb || b.Segment >= gb,
 			"a full disk keeps no evidence":           !b.Full || -b.Evidence >= u.Evidence,
 			"evidence leaves space for a snapshot":    u.Free-b.Evidence >= b.Need,
-			"a backlog leaves space for a snapshot":   b.Backlog == minBacklog || b.Full || u.Free-logOverhead*b.Backlog >= b.Need,
+			"a backlog leaves space for a snapshot":   b.Backlog == minBacklog || (b.Full && mayNotFit) || u.Free-logOverhead*b.Backlog >= b.Need,
+			"a snapshot in progress keeps its space":  during.Backlog == b.Backlog && during.Full == b.Full,
 			"a backlog leaves space for a segment":    b.Backlog == minBacklog || u.Free-logOverhead*b.Backlog >= nextSegment,
 			"a short side disk gives up its evidence": !b.Side.Short || b.Side.Evidence < 0,
 		} {
