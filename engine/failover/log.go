@@ -81,8 +81,9 @@ type Log struct {
 	backoff      time.Duration
 	release      func() error // releases the log's lock
 
-	corruption error           // why the applier has stopped; set before broken is closed
-	broken     chan struct{}   // closed by the applier
+	corruption error           // why the applier has stopped; set before corrupt is closed
+	corrupt    chan struct{}   // closed by the applier when it gives up the primary
+	broken     chan struct{}   // closed by the applier afterwards, once the log cannot continue without the primary
 	rewrites   chan chan error // RewriteMetadata → applier; depth 1; never closed
 
 	setting  chan struct{} // depth 1: full while a stable value is being written

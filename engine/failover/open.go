@@ -168,7 +168,7 @@ func newLog(cfg *Config, id Identity, primary Store, f *fenceFile, lock io.Close
 	l := &Log{
 		cfg: *cfg, fs: cfg.FS, id: id, side: cfg.Side, primary: primary, fence: f, release: lock.Close, piece: cfg.CompactionPiece,
 		setting: make(chan struct{}, 1), wake: make(chan struct{}, 1), watching: make(chan struct{}, 1),
-		overdue: make(chan struct{}, 1), broken: make(chan struct{}), rewrites: make(chan chan error, 1),
+		overdue: make(chan struct{}, 1), corrupt: make(chan struct{}), broken: make(chan struct{}), rewrites: make(chan chan error, 1),
 		settled: make(chan struct{}), stop: make(chan struct{}), drained: make(chan struct{}),
 	}
 	l.shutdown.done = make(chan struct{})

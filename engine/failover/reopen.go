@@ -28,7 +28,7 @@ func (l *Log) acquirePrimary() (Store, error) {
 		l.primaryM.RUnlock()
 		select {
 		case <-back:
-		case <-l.broken:
+		case <-l.corrupt:
 			return nil, l.corruption
 		case <-l.stop:
 			return nil, ErrClosed
@@ -60,12 +60,13 @@ func (l *Log) stopIfCorrupt(err error) bool {
 	if !permanent(err) && !expired {
 		return false
 	}
+	l.corruption = err
+	close(l.corrupt) // nothing reopens the primary, so readers must not wait for that
 	for l.outlastsCorruption() {
 		if !l.pause() {
 			break
 		}
 	}
-	l.corruption = err
 	close(l.broken) // the watcher calls Fatal
 	return true
 }

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -125,6 +127,40 @@ func TestCorruptPrimaryIsNotReopened(t *testing.T) {
 			opened++
 			s, err := open()
 			return corruptStore{s, vfs.Corrupt(path, "checksum mismatch")}, err
+		}
+	})
+}
+
+// Nothing reopens a corrupt primary while the log continues on its side disk, so a read must fail instead of waiting.
+func TestReadFailsWhileCorruptionIsOutlasted(t *testing.T) {
+	const path = walDir + "/segment"
+	var corrupt atomic.Bool
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.append(1, 1, "a")
+		m.until("a healthy log", healthy)
+		corrupt.Store(true)
+		m.faults.Add(vfstest.Fault{Match: onData, Err: syscall.EIO, Times: 1})
+		m.append(2, 1, "b")
+		m.until("the log to outlast its primary", func(s Status) bool { return s.Outlasting })
+		read := make(chan error, 1) // buffered: the test may have failed
+		go func() { read <- m.log.GetLog(1, new(raft.Log)) }()
+		select {
+		case err := <-read:
+			wantCorrupt(t, err, path)
+		case <-time.After(time.Minute):
+			t.Error("the read is still waiting")
+		}
+		corrupt.Store(false)
+		m.restart(vfstest.LoseAll())
+		m.wantLog("1:a", "2:b")
+	}, func(c *Config) {
+		open := c.Open
+		c.Outlast = func(context.Context) bool { return true }
+		c.Open = func() (Store, error) {
+			if corrupt.Load() {
+				return nil, vfs.Corrupt(path, "checksum mismatch")
+			}
+			return open()
 		}
 	})
 }

@@ -237,7 +237,7 @@ const outlastEvery = time.Second
 // beyondMaxSyncLocked returns the error for Fatal if the primary has stalled or failed for longer than MaxSync.
 func (l *Log) beyondMaxSyncLocked(now time.Time) error {
 	c := &l.mu.call
-	if permanent(c.err) { // it will still fail at MaxSync
+	if permanent(c.err) && !c.chore { // it will still fail at MaxSync; a compaction is abandoned instead
 		return c.err
 	}
 	busy := c.age(now)
