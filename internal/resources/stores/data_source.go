@@ -103,16 +103,18 @@ type lastSwitch struct {
 }
 
 type side struct {
-	Path         string `tfsdk:"path"`
-	Device       string `tfsdk:"device"`
-	Healthy      bool   `tfsdk:"healthy"`
-	Armed        bool   `tfsdk:"armed"`
-	FreeBytes    int64  `tfsdk:"free_bytes"`
-	JournalBytes int64  `tfsdk:"journal_bytes"`
-	BudgetBytes  int64  `tfsdk:"budget_bytes"`
-	TimeLeftNS   int64  `tfsdk:"time_left_ns"`
-	Alarm        bool   `tfsdk:"alarm"`
-	Error        string `tfsdk:"error"`
+	Path          string `tfsdk:"path"`
+	Device        string `tfsdk:"device"`
+	Healthy       bool   `tfsdk:"healthy"`
+	Armed         bool   `tfsdk:"armed"`
+	FreeBytes     int64  `tfsdk:"free_bytes"`
+	JournalBytes  int64  `tfsdk:"journal_bytes"`
+	BudgetBytes   int64  `tfsdk:"budget_bytes"`
+	TimeLeftNS    int64  `tfsdk:"time_left_ns"`
+	DataDiskFirst bool   `tfsdk:"data_disk_first"`
+	ShortOfSpace  bool   `tfsdk:"short_of_space"`
+	Alarm         bool   `tfsdk:"alarm"`
+	Error         string `tfsdk:"error"`
 }
 
 // Metadata implements datasource.DataSource.
@@ -205,6 +207,7 @@ func describeFailover(f api.Failover) failover {
 		d.Sides = append(d.Sides, side{
 			Path: s.Path, Device: s.Device, Healthy: s.Healthy, Armed: s.Armed, FreeBytes: s.FreeBytes,
 			JournalBytes: s.JournalBytes, BudgetBytes: s.BudgetBytes, TimeLeftNS: s.TimeLeftNS, Alarm: s.Alarm, Error: s.Error,
+			DataDiskFirst: s.DataDiskFirst, ShortOfSpace: s.ShortOfSpace,
 		})
 	}
 	return d
