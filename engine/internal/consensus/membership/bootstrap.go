@@ -75,7 +75,8 @@ func (m *Manager) stateOfLog() (quorum.State, error) {
 func (m *Manager) recordLoss() {
 	log := m.r.Log()
 	_, err := os.Stat(filepath.Join(log.Dir, lineage.FileName))
-	if err != nil || len(damage.ListEvidence(log.StorePath)) > 0 { // repeated starts must not add up to damage.MaxEvidence
+	named := slices.ContainsFunc(damage.ListEvidence(log.StorePath), func(dir string) bool { return !damage.Evidence(dir).OnSide() })
+	if err != nil || named { // repeated starts must not add up to damage.MaxEvidence
 		return
 	}
 	if err := damage.EvidenceOf(log.StorePath, log.Partition, time.Now()).Record(log.Dir); err != nil {
