@@ -59,7 +59,7 @@ func memoryDir(t *testing.T) string {
 	if err != nil || stat.Bavail*uint64(stat.Bsize) < needed {
 		return t.TempDir()
 	}
-	dir, err := os.MkdirTemp("/dev/shm", "holdfast-sweep-")
+	dir, err := os.MkdirTemp("/dev/shm", "holdfast-sweep-") //nolint:usetesting // t.TempDir cannot choose the file system
 	if err != nil {
 		return t.TempDir()
 	}

@@ -33,7 +33,7 @@ type Cell struct {
 }
 
 func (c Cell) values() []string {
-	return []string{string(c.Fault), cmp.Or(c.File.Name, string(c.Disk)+"-disk"), c.Situation.Name, string(c.Role), c.Backend, c.Mode}
+	return []string{string(c.Fault), cmp.Or(c.File.Name, string(c.Disk)+"-disk"), c.Name, string(c.Role), c.Backend, c.Mode}
 }
 
 // String returns FAULT/PLACE/SITUATION/ROLE/BACKEND/MODE, so that -run can select by each part.
@@ -136,7 +136,7 @@ type pair [2]string
 func (c Cell) pairs() []pair {
 	const firstBinary = 3 // the role
 	values := c.values()
-	all := []pair{{string(c.Fault), c.Situation.Name}}
+	all := []pair{{string(c.Fault), c.Name}}
 	for i := firstBinary; i < len(values); i++ {
 		for _, earlier := range values[:i] {
 			all = append(all, pair{earlier, values[i]})

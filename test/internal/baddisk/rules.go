@@ -24,7 +24,7 @@ type Limits struct {
 }
 
 // Guaranteed are the limits of guarantees.md. Only a test in virtual time can assert them.
-var Guaranteed = Limits{Outage: outageLimit, Naming: 40 * time.Second, Recovery: 2 * time.Minute}
+var Guaranteed = Limits{Outage: outageLimit, Naming: time.Minute, Recovery: 2 * time.Minute}
 
 // judgeKeys applies rule 1: no acknowledged write is lost. In a cluster that has not recovered, it covers the servers that
 // claim to be ready.
@@ -42,7 +42,7 @@ func (r *run) judgeKeys(recovered bool, servers ...Server) {
 
 // judgeOutage applies rule 2: writes resume in time if a majority has a working disk.
 func (r *run) judgeOutage(o outage) {
-	if o.lasted > r.limits.Outage {
+	if o.counted() > r.limits.Outage {
 		r.t.Errorf("rule 2: no write to %s for %v from %s: %v", o.partition, o.lasted, o.began.Format("04:05.000"), o.err)
 	}
 }

@@ -83,7 +83,7 @@ func Run(t testing.TB, cell Cell, cluster Cluster, limits Limits) {
 	defer r.writes.stop()
 	r.fillFiles()
 
-	r.writes.start()
+	r.writes.start(0)
 	endFailover := r.beginFailover()
 	endFault := r.beginDiskFault()
 	if r.PowerCut {
@@ -291,16 +291,19 @@ func (r *run) cutPower(endFailover func()) {
 	r.watch(lateReturn)
 	r.note("the witness starts")
 	r.start(r.witness)
-	r.limits.Outage += voterWait
-	r.writes.start()
+	r.writes.start(voterWait)
 }
 
 const pollInterval = 500 * time.Millisecond
 
 // watch reads the status for some time.
 func (r *run) watch(d time.Duration) {
+	interval := pollInterval
+	if r.Fault == Pauses && r.status.stalled != "" { // a side disk is reported only while its pause holds up a write
+		interval = PauseTime / 10
+	}
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		time.Sleep(pollInterval)
+		time.Sleep(interval)
 		r.status.read(r.note)
 	}
 }

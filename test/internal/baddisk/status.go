@@ -48,7 +48,10 @@ func (s *status) read(note func(format string, args ...any)) {
 		}
 		disk := s.blamed(f)
 		aboutStall := f.Kind == health.FailedOver || f.Kind == health.DiskHung || f.Kind == health.SideUnhealthy
-		if disk != "" && (disk != s.stalled || !aboutStall) {
+		if disk == "" || (disk == s.stalled && aboutStall) {
+			continue
+		}
+		if earlier, ok := s.named[disk]; !ok || earlier.Transient {
 			s.named[disk] = f
 		}
 	}
@@ -62,14 +65,12 @@ func (s *status) blamed(f health.Finding) string {
 		}
 		return subjects[0]
 	}
-	// The detail is a chain of errors, which may name the log before it names the cause.
-	blamed := ""
-	for _, disk := range s.mentioned(f.Detail) {
-		if !s.faulty[blamed] || blamed == s.stalled {
-			blamed = disk
-		}
+	// The detail starts with a chain of errors, whose cause comes last. Advice may follow.
+	chain, _, _ := strings.Cut(strings.ReplaceAll(f.Detail, "; ", ". "), ". ")
+	if subjects := s.mentioned(chain); len(subjects) > 0 {
+		return subjects[len(subjects)-1]
 	}
-	return blamed
+	return ""
 }
 
 // mentioned returns the disks in the order of their appearance in text.

@@ -38,7 +38,10 @@ type outage struct {
 	began     time.Time
 	lasted    time.Duration
 	err       error // the first
+	excused   time.Duration
 }
+
+func (o outage) counted() time.Duration { return o.lasted - o.excused }
 
 func newWrites(c Cluster, through string, partitions []string) *writes {
 	return &writes{cluster: c, through: through, partitions: partitions, cancel: func() {}}
@@ -55,14 +58,16 @@ func (w *writes) put(ctx context.Context, partition, value string) error {
 	return nil
 }
 
-// start writes to every partition until stop is called.
-func (w *writes) start() {
+// start writes to every partition until stop is called. The first write to each may take longer by grace.
+func (w *writes) start(grace time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	w.cancel = cancel
 	for _, partition := range w.partitions {
 		w.writers.Go(func() {
-			for ctx.Err() == nil {
-				w.record(w.putUntilAcknowledged(ctx, partition))
+			for excused := grace; ctx.Err() == nil; excused = 0 {
+				o := w.putUntilAcknowledged(ctx, partition)
+				o.excused = excused
+				w.record(o)
 				time.Sleep(writeInterval)
 			}
 		})
@@ -88,7 +93,7 @@ func (w *writes) putUntilAcknowledged(ctx context.Context, partition string) out
 func (w *writes) record(o outage) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if o.lasted > w.mu.longest.lasted {
+	if o.counted() > w.mu.longest.counted() {
 		w.mu.longest = o
 	}
 }
