@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -215,5 +216,26 @@ func TestStallOvertakesRequestedTransfers(t *testing.T) {
 			t.Errorf("%s was replaced after %v", leader, took)
 		}
 		requests.Wait()
+	})
+}
+
+// Renaming the store has the effect of a lazy unmount. The test fails without storeIsGone.
+func TestRepairDoesNotRecreateAStore(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		c.set(kv.SettingScrubInterval, "1s")
+		name := c.Follower("default")
+		path := c.Config(name).Stores[0].Path
+		time.Sleep(3 * time.Second) // in virtual time, until the settings are cached in the store
+		if err := os.Rename(path, path+".unmounted"); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitStoreState(name, api.StoreDamaged)
+		time.Sleep(10 * time.Second) // for several attempts to repair
+		if err := os.Rename(path+".unmounted", path); err != nil {
+			t.Fatalf("the store cannot return to its place: %v", err)
+		}
+		c.awaitStoreState(name, api.StoreWorking)
 	})
 }
