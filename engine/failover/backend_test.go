@@ -282,6 +282,8 @@ func TestBackendCompaction(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			// A compaction that overtakes the primary would replace its whole log instead.
+			wait.Within(t, time.Minute, "the primary to have all entries", func() bool { return r.Status().Pending == 0 })
 			r.piece.Store(0)
 			if err := r.DeleteRange(1, n-100); err != nil {
 				t.Fatal(err)
