@@ -77,7 +77,8 @@ func TestTransfersAvoidABadFollower(t *testing.T) {
 					leader := c.Leader("default")
 					bad, healthy := c.others(leader)[0], c.others(leader)[1:]
 					for _, name := range healthy {
-						c.Data(name).Slow(10 * time.Millisecond)
+						c.Data(name).Slow(35 * time.Millisecond)
+						c.Side(name).Slow(35 * time.Millisecond)
 					}
 					term := c.term()
 					begin(c, fill, bad)
@@ -86,7 +87,7 @@ func TestTransfersAvoidABadFollower(t *testing.T) {
 					c.Put(healthy[0], "new", "v")
 					took := time.Since(start)
 					next := c.partition(healthy[0])
-					if next.Leader == bad || next.Leader == leader || next.Term != term+1 || took > 200*time.Millisecond {
+					if next.Leader == bad || next.Leader == leader || next.Term != term+1 || took > 500*time.Millisecond { // less than an election after silence
 						t.Errorf("%s is bad, and %s leads after %d terms; a write took %v", bad, next.Leader, next.Term-term, took)
 					}
 				})
