@@ -50,6 +50,7 @@ func (l *Log) runApplier() {
 			return
 		case done := <-l.rewrites:
 			done <- l.rewriteMetadata()
+			continue // the log may be broken as well
 		default:
 		}
 		switch l.step() {
