@@ -220,11 +220,11 @@ func TestStallOvertakesRequestedTransfers(t *testing.T) {
 	})
 }
 
-// Renaming the store has the effect of a lazy unmount. The test fails without storeIsGone.
+// Renaming the store has the effect of a lazy unmount. The test fails without damage.CheckStore.
 func TestRepairDoesNotRecreateAStore(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{})
+		c := New(t, Options{Configure: snapshotEvery(1000)})
 		c.set(kv.SettingScrubInterval, "1s")
 		name := c.Follower("default")
 		path := c.Config(name).Stores[0].Path
@@ -233,7 +233,10 @@ func TestRepairDoesNotRecreateAStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.awaitStoreState(name, api.StoreDamaged)
-		time.Sleep(10 * time.Second) // for several attempts to repair
+		for range 30 {
+			c.Put(name, "k", "v")
+		}
+		time.Sleep(10 * time.Second) // for several attempts to take a snapshot and to repair
 		if err := os.Rename(path+".unmounted", path); err != nil {
 			t.Fatalf("the store cannot return to its place: %v", err)
 		}

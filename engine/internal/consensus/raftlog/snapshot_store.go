@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
@@ -297,6 +298,9 @@ func (r *snapshotReader) Close() error {
 // Create implements raft.SnapshotStore.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if err := iohook.Before(iohook.Call{Op: iohook.Create, Path: s.dir}); err != nil {
+		return nil, err
+	}
+	if err := damage.CheckStore(filepath.Dir(s.dir)); err != nil { // raft creates all missing directories
 		return nil, err
 	}
 	sink, err := s.writer.Create(version, index, term, c, configurationIndex, trans)

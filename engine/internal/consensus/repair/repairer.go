@@ -8,9 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -115,21 +112,11 @@ func (p *Repairer) run(ctx context.Context) {
 // diskHealthy reports whether the data disk can take the additional work of a scrub or a repair.
 func (p *Repairer) diskHealthy() bool { return p.r.Condition().State != api.StoreStalled }
 
-var errStoreGone = errors.New("the whole store is missing")
-
-// storeIsGone reports whether a store has neither its identity nor the partition's directory. It was then unmounted or
-// deleted, and a repair would create a second store with its identity, possibly on the disk below the mount point.
-func storeIsGone(storePath, partitionDir string) bool {
-	_, identityErr := os.Stat(filepath.Join(storePath, store.FileName))
-	_, partitionErr := os.Stat(partitionDir)
-	return errors.Is(identityErr, fs.ErrNotExist) && errors.Is(partitionErr, fs.ErrNotExist)
-}
-
 // step takes the next step of the repair, and reports whether it made progress.
 func (p *Repairer) step(ctx context.Context) bool {
 	log, findings := p.r.Log(), p.opts.Findings.All()
-	if storeIsGone(log.StorePath, log.Dir) {
-		p.setState(api.RepairWaiting, errStoreGone, "Mount its disk again. The server keeps serving from memory, so save a snapshot before you stop it")
+	if err := damage.CheckStore(log.Dir); err != nil {
+		p.setState(api.RepairWaiting, err, "Mount its disk again. The server keeps serving from memory, so save a snapshot before you stop it")
 		return false
 	}
 	if err := damage.CheckRecurring(log.StorePath); err != nil {
