@@ -7,7 +7,7 @@
 #   tests       software that only tests need: OpenSSH's server, systemd's tools, rpm, GnuPG and Patroni
 #   race        the C compiler that the race detector needs
 #   vm          only the tools that build and run test VMs (90 MB)
-#   containers  systemd-nspawn and mmdebstrap, for the machines of the emulated cloud; starts no service
+#   containers  systemd-nspawn, nft and mmdebstrap, for the machines of the emulated cloud; starts no service
 #   balancer    HAProxy
 #   resolvers   HAProxy and Unbound
 #   docs        the tools that the commands in the guides use
@@ -37,6 +37,7 @@ elif [ "${1:-}" = containers ]; then
   need nsenter util-linux
   need ssh-keygen openssh-client
   need ip iproute2
+  need nft nftables
   need mmdebstrap mmdebstrap
 elif [ "${1:-}" = resolvers ]; then
   need haproxy haproxy

@@ -66,9 +66,10 @@ type machines interface {
 
 // kind configures an emulated project, which is strict by default.
 type kind struct {
-	permissive bool
-	config     emulator.Config
-	open       func(context.Context, *world.World) (machines, error) // if nil, instances are only API records
+	permissive  bool
+	filtersHost bool // Terraform and the test need firewall rules too
+	config      emulator.Config
+	open        func(context.Context, *world.World) (machines, error) // if nil, instances are only API records
 }
 
 var (
@@ -175,6 +176,7 @@ func (c *cloud) emulate(k kind) string {
 			c.t.Fatal(err)
 		}
 		config.Machines = c.machines
+		config.Enforce = (&world.Firewall{FiltersHost: k.filtersHost}).Enforce
 	}
 	if c.server, err = emulator.New(config); err != nil {
 		c.t.Fatal(err)

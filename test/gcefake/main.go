@@ -142,6 +142,7 @@ func run(ctx context.Context, args []string, out, messages io.Writer) error {
 			}
 		}()
 		c.Machines = machines
+		c.Enforce = new(world.Firewall).Enforce
 	}
 	server, err := emulator.New(c)
 	if err != nil {

@@ -42,7 +42,7 @@ func Prepare(ctx context.Context) error {
 
 // Tree is like Prepare, but also returns the directory with the image's files. The caller must not modify them.
 func Tree(ctx context.Context) (string, error) {
-	if err := vm.Need("systemd-nspawn", "nsenter", "ip"); err != nil {
+	if err := vm.Need("systemd-nspawn", "nsenter", "ip", "nft"); err != nil {
 		return "", err
 	}
 	return tree(ctx)

@@ -56,6 +56,9 @@ type Config struct {
 
 	// OnCall, if set, is called after each call has been handled.
 	OnCall func(Call)
+	// Enforce, if set, is called before each operation is DONE, with the network that results from it. It must not call
+	// the server. An error is reported by the operation, whose change remains.
+	Enforce func(Network) error
 
 	Machines Machines            // default: None
 	Document *discovery.Document // default: discovery.Shared

@@ -148,8 +148,8 @@ func checkPorts(field, protocol string, ports []string) error {
 	return nil
 }
 
-// patchFirewall updates the fields that are present in the body.
-func patchFirewall(s *Server, r *request) (answer, error) {
+// changeFirewall serves patch, which sets the fields that are present in the body, and update, which also resets the others.
+func changeFirewall(s *Server, r *request) (answer, error) {
 	self := s.ref(r)
 	patch := &computepb.Firewall{}
 	if err := r.decode(patch); err != nil {
@@ -182,12 +182,16 @@ func patchFirewall(s *Server, r *request) (answer, error) {
 	if !ok {
 		return nil, fmt.Errorf("a copy of %T has another type", f)
 	}
+	if r.method.Verb() == "update" {
+		next = &computepb.Firewall{Kind: f.Kind, Id: f.Id, SelfLink: f.SelfLink, CreationTimestamp: f.CreationTimestamp,
+			Network: f.Network, Direction: f.Direction}
+	}
 	overwrite(next, patch)
 	if err := checkFirewall(next); err != nil {
 		return nil, err
 	}
 	fillFirewall(next)
-	return s.beginLocked(r, work{verb: "patch", target: self, id: f.GetId(), commit: func() { s.mu.firewalls.put("global", next) }}), nil
+	return s.beginLocked(r, work{verb: r.method.Verb(), target: self, id: f.GetId(), commit: func() { s.mu.firewalls.put("global", next) }}), nil
 }
 
 // overwrite copies the populated fields of patch to m. Lists are replaced, not merged.

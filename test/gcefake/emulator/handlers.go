@@ -30,7 +30,7 @@ func init() {
 		"compute.subnetworks.insert": insertSubnetwork, "compute.subnetworks.get": getSubnetwork, "compute.subnetworks.list": listSubnetworks,
 		"compute.subnetworks.aggregatedList": aggregatedSubnetworks, "compute.subnetworks.delete": deleteSubnetwork,
 		"compute.firewalls.insert": insertFirewall, "compute.firewalls.get": getFirewall, "compute.firewalls.list": listFirewalls,
-		"compute.firewalls.patch": patchFirewall, "compute.firewalls.delete": deleteFirewall,
+		"compute.firewalls.patch": changeFirewall, "compute.firewalls.update": changeFirewall, "compute.firewalls.delete": deleteFirewall,
 
 		"compute.addresses.insert": insertAddress, "compute.addresses.get": getAddress, "compute.addresses.list": listAddresses,
 		"compute.addresses.aggregatedList": aggregatedAddresses, "compute.addresses.delete": deleteAddress,

@@ -67,7 +67,7 @@ func furtherPermissions(r *request) []string {
 		return []string{"subnetworks.use"}
 	case "firewalls.insert", "firewalls.delete":
 		return []string{"networks.updatePolicy"}
-	case "firewalls.patch":
+	case "firewalls.patch", "firewalls.update":
 		return []string{"firewalls.get", "networks.updatePolicy"}
 	case "disks.update":
 		return []string{"disks.get"}

@@ -90,14 +90,7 @@ func (s *Server) finish(op *operation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
-		fail := &OperationError{Code: "INTERNAL_ERROR", Message: err.Error(), HTTPStatus: 500, HTTPMessage: "INTERNAL"}
-		if injected, ok := errors.AsType[*OperationError](err); ok {
-			fail = injected
-		}
-		op.msg.Error = &computepb.Error{Errors: []*computepb.Errors{{Code: &fail.Code, Message: &fail.Message, ErrorDetails: fail.Details}}}
-		if fail.HTTPStatus != 0 {
-			op.msg.HttpErrorStatusCode, op.msg.HttpErrorMessage = &fail.HTTPStatus, &fail.HTTPMessage
-		}
+		op.report(err)
 		if op.work.undo != nil {
 			op.work.undo()
 		}
@@ -111,7 +104,24 @@ func (s *Server) finish(op *operation) {
 			delete(s.mu.busy, path)
 		}
 	}
+	if s.config.Enforce != nil {
+		if err := s.config.Enforce(s.snapshotLocked()); err != nil {
+			op.report(err)
+		}
+	}
 	close(op.done)
+}
+
+// report records that the operation has failed.
+func (op *operation) report(err error) {
+	fail := &OperationError{Code: "INTERNAL_ERROR", Message: err.Error(), HTTPStatus: 500, HTTPMessage: "INTERNAL"}
+	if injected, ok := errors.AsType[*OperationError](err); ok {
+		fail = injected
+	}
+	op.msg.Error = &computepb.Error{Errors: []*computepb.Errors{{Code: &fail.Code, Message: &fail.Message, ErrorDetails: fail.Details}}}
+	if fail.HTTPStatus != 0 {
+		op.msg.HttpErrorStatusCode, op.msg.HttpErrorMessage = &fail.HTTPStatus, &fail.HTTPMessage
+	}
 }
 
 // later calls f after d, unless the server has been closed by then. Close waits for a running f.

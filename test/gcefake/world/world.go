@@ -43,6 +43,8 @@ const (
 	External = "/15"
 	// MetadataAddress is the address of the metadata server.
 	MetadataAddress = "169.254.169.254:80"
+	// externalGateway is the world's own address among the external ones.
+	externalGateway = "198.18.0.1"
 )
 
 // ErrMissing is returned if the host lacks a prerequisite, such as root privileges.
@@ -151,7 +153,7 @@ func (w *World) network() error {
 		"link set lo up",
 		"link add " + Bridge + " address 42:00:00:00:00:01 type bridge", // otherwise it changes with the ports, and machines keep the old one
 		"addr add " + metadata.Gateway + Internal + " dev " + Bridge,
-		"addr add 198.18.0.1" + External + " dev " + Bridge,
+		"addr add " + externalGateway + External + " dev " + Bridge,
 		"addr add 169.254.169.254/32 dev " + Bridge,
 		"link set " + Bridge + " up",
 	} {
