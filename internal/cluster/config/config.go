@@ -39,6 +39,7 @@ type Cluster struct {
 	DeletionProtection bool                  `tfsdk:"deletion_protection"`
 	Binary             string                `tfsdk:"binary"`
 	Rollout            *Rollout              `tfsdk:"rollout"`
+	RebootTrigger      string                `tfsdk:"reboot_trigger"`
 	RestoreFrom        string                `tfsdk:"restore_from"`
 	RestoreIdentity    string                `tfsdk:"restore_identity"`
 	RestoreKeepACLs    bool                  `tfsdk:"restore_keep_acls"`
@@ -75,6 +76,9 @@ type (
 		RaftLogStore   *LogStore `tfsdk:"raft_logstore"`
 		ReplaceStore   *string   `tfsdk:"replace_store"`
 		Locality       *string   `tfsdk:"locality"`
+
+		RebootTrigger   *string `tfsdk:"reboot_trigger"`
+		RecreateTrigger *string `tfsdk:"recreate_trigger"`
 	}
 	// Device selects the block device for one disk of a node.
 	Device struct {
@@ -176,6 +180,8 @@ type (
 		Scopes           []string          `tfsdk:"scopes"`
 		Labels           map[string]string `tfsdk:"labels"`
 		Tags             []string          `tfsdk:"tags"`
+		Metadata         map[string]string `tfsdk:"metadata"`
+		ResourceTags     map[string]string `tfsdk:"resource_manager_tags"`
 		External         bool              `tfsdk:"external_addresses"`
 		User             string            `tfsdk:"user"`
 		OSLogin          *bool             `tfsdk:"os_login"`

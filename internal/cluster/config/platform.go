@@ -35,12 +35,19 @@ var where = map[kind]string{onLocal: "on this machine", onSSH: "on machines over
 var platformsOf = map[string][]kind{
 	"Document.provision": {onSSH, onGCE}, "Document.provision_secrets": {onSSH, onGCE},
 	"Document.addresses": {onSSH, onGCE}, "Document.verify_incoming": {onSSH, onGCE}, "Node.cluster_address": {onSSH, onGCE}, "Node.host_keys": {onSSH, onGCE},
+	"Document.reboot_trigger": {onSSH, onGCE}, "Node.reboot_trigger": {onSSH, onGCE},
 
 	"Node.address": {onSSH}, "Node.port": {onSSH}, "Node.user": {onSSH}, "Node.stores": {onSSH}, "Node.side_disk": {onSSH},
 	"Node.instance_id": {onSSH}, "Disk.match": {onSSH}, "Disk.wipe": {onSSH}, "Disk.allow_ephemeral": {onSSH},
 
 	"Node.zone": {onGCE}, "Node.subnetwork": {onGCE}, "Node.machine_type": {onGCE}, "Node.image": {onGCE}, "Node.data_disk_type": {onGCE},
-	"Disk.type": {onGCE}, "Disk.iops": {onGCE}, "Disk.throughput": {onGCE},
+	"Disk.type": {onGCE}, "Disk.iops": {onGCE}, "Disk.throughput": {onGCE}, "Node.recreate_trigger": {onGCE},
+}
+
+// insteadOverSSH tells how to get the effect of an attribute that does not apply to existing machines.
+var insteadOverSSH = map[string]string{
+	"Node.recreate_trigger": "Remove it: Holdfast did not create this machine. Replace the machine with the tool that did, for example with " +
+		"terraform apply -replace, keep its data disks, and set the node's instance_id to the ID of the new machine.",
 }
 
 // serverOnly maps each server-only node attribute to the reason why a client cannot have it.
@@ -70,8 +77,12 @@ func (v *validator) choosePlatform() {
 // checkPlatformOf refuses an attribute that is set but applies to another platform.
 func (v *validator) checkPlatformOf(at, key string) {
 	if of := platformsOf[key]; of != nil && v.platform != "" && !slices.Contains(of, v.platform) {
+		next := "Remove it, or use " + strings.Join(of, " or ") + "."
+		if v.platform == onSSH {
+			next = cmp.Or(insteadOverSSH[key], next)
+		}
 		v.refuse(at, "This attribute applies to another platform", fmt.Sprintf("%s is set, but the cluster is %s: %s", at, where[v.platform], v.platform),
-			"Remove it, or use "+strings.Join(of, " or ")+".")
+			next)
 	}
 }
 
@@ -180,6 +191,13 @@ func (v *validator) checkDisks(name string) {
 func (v *validator) checkCloud(names []string) {
 	if p := CloudName("cluster name")(v.Name); p != nil && v.Name != "" {
 		v.refuse("name", p.What, fmt.Sprintf("name = %q: it is the prefix of machine and disk names, and %s", v.Name, p.Why), "Use another one.")
+	}
+	if err := machines.CheckMetadata(v.GCE.Metadata); err != nil {
+		v.refuse("gce.metadata", "Invalid metadata", "gce.metadata: "+err.Error(), "Change or remove the entry.")
+	}
+	if err := machines.CheckResourceTags(v.GCE.ResourceTags); err != nil && v.known("gce.resource_manager_tags") {
+		v.refuse("gce.resource_manager_tags", "Invalid resource manager tags", "gce.resource_manager_tags: "+err.Error(),
+			`Use the id of google_tags_tag_key and google_tags_tag_value: { "tagKeys/123" = "tagValues/456" }.`)
 	}
 	for i, zone := range v.GCE.Zones {
 		if zone != "" && slices.ContainsFunc(v.GCE.Zones[:i], func(other string) bool { return machines.Zone(other) == machines.Zone(zone) }) {

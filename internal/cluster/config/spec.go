@@ -57,8 +57,9 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 		d.Stores = append(d.Stores, spec.Store{SizeGB: s.Disk.SizeGB, FileSystem: s.FileSystem, Attrs: s.Attrs})
 	}
 	for name, n := range c.Nodes {
+		reboot := platform.Triggers{Cluster: platform.TriggerOf(c.RebootTrigger), Node: platform.TriggerOf(deref(n.RebootTrigger))}
 		if n.Client() {
-			d.Nodes[name] = spec.Node{Client: true}
+			d.Nodes[name] = spec.Node{Client: true, Reboot: reboot}
 			continue
 		}
 		node := spec.Node{Voter: n.Voter, LogStore: n.RaftLogStore.Over(c.RaftLogStore), ReplaceStore: deref(n.ReplaceStore), Locality: deref(n.Locality)}
@@ -66,6 +67,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 			node.Stores = append(node.Stores, s.Disk.device(n.store(i)))
 		}
 		node.SideDisk = c.SideDisk.device(n.SideDisk)
+		node.Reboot = reboot
 		d.Nodes[name] = node
 	}
 	for _, s := range c.Provision {
@@ -212,6 +214,8 @@ func (o GCE) Machines(nodes map[string]Node, stores []Store, side Disk) *machine
 		DNS:            machines.Sources{Ranges: o.DNSRanges, Tags: o.DNSTags},
 		Datacenters:    machines.Sources{Ranges: o.DatacenterRanges, Tags: o.DatacenterTags},
 		InstanceGroups: o.InstanceGroups,
+		Metadata:       o.Metadata,
+		ResourceTags:   o.ResourceTags,
 	}
 	m.NoOSLogin, m.BlockProjectKeys = o.OSLogin != nil && !*o.OSLogin, o.BlockProjectKeys
 	m.UnmanagedFirewall = o.ManageFirewall != nil && !*o.ManageFirewall
@@ -220,7 +224,7 @@ func (o GCE) Machines(nodes map[string]Node, stores []Store, side Disk) *machine
 	}
 	for name, n := range nodes {
 		m.Nodes[name] = machines.Node{Zone: deref(n.Zone), Subnetwork: deref(n.Subnetwork), MachineType: deref(n.MachineType), Image: deref(n.Image),
-			DataDisk: deref(n.DataDiskType), HostKeys: n.fingerprints(),
+			DataDisk: deref(n.DataDiskType), HostKeys: n.fingerprints(), RecreateTrigger: deref(n.RecreateTrigger),
 			Address: spec.Normal(deref(n.ClusterAddress))}
 	}
 	return new(m.Canonical(o.Project))

@@ -49,6 +49,8 @@ type Node struct {
 	Known bool
 	// ReplacesStore is set if the operator has declared the node's store lost. See MayBeBlank.
 	ReplacesStore bool
+	// Reboot requests a reboot of an existing machine. A new machine records it as served.
+	Reboot Triggers
 }
 
 // MayBeBlank reports whether the operator accepts that a known node rejoins without its data.

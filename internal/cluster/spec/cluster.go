@@ -77,7 +77,7 @@ type Cluster struct {
 
 // Node is the desired state of one node.
 type Node struct {
-	// Client marks a client node, which has no data and no vote. Its other fields are empty.
+	// Client marks a client node, which has no data and no vote. Its other fields are empty, except for Reboot.
 	Client   bool
 	Voter    bool
 	LogStore agentapi.RaftLogStore
@@ -88,6 +88,8 @@ type Node struct {
 	ReplaceStore string
 	// Locality is the declared location of a server.
 	Locality string
+	// Reboot holds the triggers whose change reboots the machine.
+	Reboot platform.Triggers
 }
 
 // Store is a data disk that every node has.
@@ -194,7 +196,8 @@ func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Clu
 	c.Ports.DNS = 0 // DNS listens on loopback, and its port may change
 	for _, name := range d.Names() {
 		n := d.Nodes[name]
-		c.Nodes = append(c.Nodes, platform.Node{Name: name, Client: n.Client, Voter: n.Voter, Stores: n.Stores, SideDisk: n.SideDisk, Known: known[name] && !n.Client})
+		c.Nodes = append(c.Nodes, platform.Node{Name: name, Client: n.Client, Voter: n.Voter, Stores: n.Stores, SideDisk: n.SideDisk,
+			Known: known[name] && !n.Client, Reboot: n.Reboot})
 	}
 	for _, s := range d.Stores {
 		c.Stores = append(c.Stores, platform.Disk{SizeBytes: s.SizeGB * GiB, FileSystem: s.FileSystem})

@@ -53,6 +53,7 @@ type Cluster struct {
 	DeletionProtection types.Bool     `tfsdk:"deletion_protection"`
 	Binary             types.String   `tfsdk:"binary"`
 	Rollout            types.Object   `tfsdk:"rollout"`
+	RebootTrigger      types.String   `tfsdk:"reboot_trigger"`
 	RestoreFrom        types.String   `tfsdk:"restore_from"`
 	RestoreIdentity    types.String   `tfsdk:"restore_identity"` // write-only
 	RestoreKeepACLs    types.Bool     `tfsdk:"restore_keep_acls"`
@@ -102,7 +103,9 @@ func (m *Cluster) Desired(ctx context.Context, diags *diag.Diagnostics) (d spec.
 	c := config.Cluster{Name: m.Name.ValueString(), Binary: m.Binary.ValueString(),
 		DeletionProtection: m.DeletionProtection.IsUnknown() || m.DeletionProtection.ValueBool()}
 	c.RestoreFrom, c.RestoreKeepACLs = m.RestoreFrom.ValueString(), m.RestoreKeepACLs.ValueBool()
+	c.RebootTrigger = m.RebootTrigger.ValueString()
 	known := !m.RestoreFrom.IsUnknown() && !m.RestoreKeepACLs.IsUnknown() && !m.Name.IsUnknown() && !m.Name.IsNull() && !m.Settings.IsUnknown() && !m.Binary.IsUnknown()
+	known = known && !m.RebootTrigger.IsUnknown()
 	part := func(ok bool) { known = known && ok }
 
 	c.Options, ok = m.options(ctx, diags)

@@ -134,6 +134,11 @@ func Schema(ctx context.Context) schema.Schema {
 				Optional:            true,
 				MarkdownDescription: "Ignore the ACL tokens, policies and roles in `restore_from`, so that the source cluster's tokens do not work in this one. By default they are restored. In both cases, only `settings` enables ACLs.",
 			},
+			"reboot_trigger": schema.StringAttribute{
+				Optional: true,
+				MarkdownDescription: "With `ssh` or `gce`: an arbitrary string, such as a date. A new value reboots every existing machine once, one at a time, " +
+					"after the apply's provisioning steps. Removing it reboots nothing. With `gce`, the machine is stopped and started, which erases local SSDs.",
+			},
 			"rollout": schema.SingleNestedAttribute{
 				Optional:            true,
 				MarkdownDescription: "How a new version is rolled out.",
@@ -172,6 +177,10 @@ func nodeAttributes() map[string]schema.Attribute {
 			Optional: true,
 			MarkdownDescription: "Location of the server, such as `region=us-east4,zone=us-east4-a`. If all voters have one, the status warns when the loss of one location would stop the cluster. " +
 				"A change restarts the engine. With `gce`, it defaults to the zone; a running engine adopts that default at its next restart, and is not restarted for it.",
+		},
+		"reboot_trigger": schema.StringAttribute{
+			Optional:            true,
+			MarkdownDescription: "Like the cluster's `reboot_trigger`, for this node only. A new value of either reboots the machine.",
 		},
 		"replace_store": schema.StringAttribute{
 			Optional: true,

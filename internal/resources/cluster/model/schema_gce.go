@@ -48,8 +48,14 @@ func gceAttribute() schema.Attribute {
 			"scopes": schema.ListAttribute{ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Scopes of the tokens of `service_account`, as URLs or gcloud's aliases. Default: `cloud-platform` only, which leaves permissions to IAM. A change stops " +
 					"the machines, one at a time."},
-			"labels": schema.MapAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Additional labels of machines and disks. The cluster's own labels start with `holdfast-`."},
+			"labels": schema.MapAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Additional labels of machines and disks. The cluster's own labels start with `holdfast-`. Labels of other tools are left alone."},
 			"tags":   schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Additional network tags of the machines."},
+			"metadata": schema.MapAttribute{ElementType: types.StringType, Optional: true,
+				MarkdownDescription: "Additional metadata of the machines, which is updated in place. Entries of other tools are left alone. The keys that " +
+					"control logins and guest attributes, and those that start with `holdfast-`, are refused."},
+			"resource_manager_tags": schema.MapAttribute{ElementType: types.StringType, Optional: true,
+				MarkdownDescription: "Up to 25 resource manager tags that the machines are created with: `{ \"tagKeys/123\" = \"tagValues/456\" }`. " +
+					"A change replaces the machines, one at a time, and keeps their data disks."},
 			"external_addresses": boolAttribute(false, "Assign each machine an external address for Terraform to connect to. Otherwise Terraform must reach the internal "+
 				"addresses: from within the network, through a VPN, or through the provider's `ssh.proxy_command` or `ssh.jump`. It cannot be changed while the "+
 				"machines exist."),
@@ -87,6 +93,9 @@ func cloudNodeAttributes() map[string]schema.Attribute {
 			"replicates the data from the others. Fewer than half of the voters may use local SSDs. A change replaces the machine, " +
 			"and is limited to one node per apply."},
 		"image": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: image or image family. Default: `gce.image`."},
+		"recreate_trigger": schema.StringAttribute{Optional: true,
+			MarkdownDescription: "With `gce`: an arbitrary string. A new value replaces the node's machine and boot disk once, with the newest image of " +
+				"its family. Persistent data disks, the side disk and the internal address are kept. Removing it replaces nothing."},
 	}
 }
 

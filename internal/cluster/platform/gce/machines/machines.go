@@ -35,6 +35,9 @@ type Cluster struct {
 	Scopes         []string
 	Labels         map[string]string // additional labels for instances and disks
 	Tags           []string          // additional network tags for instances
+	Metadata       map[string]string // additional metadata for instances
+	// ResourceTags are the resource manager tags that instances are created with.
+	ResourceTags map[string]string
 	// External gives every machine an external address, which is then used for SSH.
 	External bool
 	// DeletionProtection protects the instances from deletion, and makes Destroy fail.
@@ -88,6 +91,8 @@ type Node struct {
 	Address string
 	// HostKeys, if set, replace the host keys that are pinned to the node's existing machine.
 	HostKeys []string
+	// RecreateTrigger, if not empty, replaces a machine that was not created with this value.
+	RecreateTrigger string
 }
 
 // LocalSSD is the type of a disk that is part of its machine: it is blank after a stop, and deleted with the machine.
