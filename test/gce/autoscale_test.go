@@ -202,6 +202,7 @@ func (c *cloud) bootMachine(node, image, script string) {
 		Disks:             []*computepb.AttachedDisk{{Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{SourceImage: &image}}},
 		NetworkInterfaces: []*computepb.NetworkInterface{{Network: new("global/networks/default")}},
 		ServiceAccounts:   []*computepb.ServiceAccount{{Email: new(account), Scopes: []string{"https://www.googleapis.com/auth/compute.readonly"}}},
+		Tags:              &computepb.Tags{Items: []string{"holdfast-" + c.name}},
 		Metadata: &computepb.Metadata{Items: []*computepb.Items{
 			{Key: new("startup-script"), Value: &script},
 			{Key: new("ssh-keys"), Value: new("ops:" + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(c.signer.PublicKey()))))},
