@@ -154,3 +154,6 @@ func checkRoleChanges(old, want spec.Cluster) []problem.Error {
 	}
 	return all
 }
+
+// KeepsQuorum reports whether a cluster with that many voters accepts writes while some of them are down.
+func KeepsQuorum(voters, down int) bool { return 2*(voters-down) > voters }
