@@ -8,6 +8,7 @@ package provider
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"os"
 	"sync/atomic"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/clientcert"
@@ -44,15 +46,26 @@ type holdfast struct {
 	ssh func(a Access, machines map[string]spec.Machine) (platform.Platform, error)
 	// gce returns the platform of a Compute Engine cluster.
 	gce func(a Access, api gce.API, project, cluster string) (*gce.Platform, error)
+	// network is zero, except in simulations.
+	network Network
 
 	readOnly atomic.Bool // set by Configure
 }
 
 // New returns the provider's constructor.
 func New(version string) func() provider.Provider {
-	return func() provider.Provider {
-		return &holdfast{version: version, local: onThisMachine, ssh: overSSH, gce: onGCE}
-	}
+	return func() provider.Provider { return NewIn(version, Network{}) }
+}
+
+// Network is how the provider reaches machines and Compute Engine. The zero value is the real network.
+type Network struct {
+	SSH sshhost.Dialer
+	GCE http.RoundTripper
+}
+
+// NewIn returns a provider that uses the given network.
+func NewIn(version string, network Network) provider.Provider {
+	return &holdfast{version: version, local: onThisMachine, ssh: overSSH, gce: onGCE, network: network}
 }
 
 func onThisMachine(directory string) (platform.Platform, error) {
@@ -112,6 +125,8 @@ func (p *holdfast) Configure(ctx context.Context, req provider.ConfigureRequest,
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	a.Dial = p.network.SSH
+	api.Transport = p.network.GCE
 	e := &env.Env{
 		Binary:        m.Binary.ValueString(),
 		BinaryUnknown: m.Binary.IsUnknown(),

@@ -34,6 +34,7 @@ type Access struct {
 	Record     bool
 	Jump       []sshhost.Endpoint
 	Proxy      sshhost.ProxyCommand
+	Dial       sshhost.Dialer
 	// BootTimeout is how long to retry a machine that does not respond. AttemptTimeout limits one login attempt. Zero
 	// selects sshhost's default.
 	BootTimeout, AttemptTimeout time.Duration

@@ -62,6 +62,8 @@ type Access struct {
 	Jump []sshhost.Endpoint
 	// Proxy, if set, connects to the first jump host, or else to each machine.
 	Proxy sshhost.ProxyCommand
+	// Dial is as in sshhost.Config.
+	Dial sshhost.Dialer
 	// BootTimeout and AttemptTimeout are as in sshhost.Config. Zero selects the default.
 	BootTimeout, AttemptTimeout time.Duration
 	// ReadOnly logs in as an observer instead of each node's user. The platform can then only observe; see observer.go.
@@ -150,6 +152,7 @@ func (a Access) hostConfig(n Node) sshhost.Config {
 		Endpoint:       sshhost.Endpoint{User: n.User, Address: n.Address, Port: n.Port, Key: a.Key, HostKey: key, Instance: n.Instance},
 		Jump:           a.Jump,
 		Proxy:          a.Proxy,
+		Dial:           a.Dial,
 		AttemptTimeout: a.AttemptTimeout,
 		BootTimeout:    a.BootTimeout,
 		Bridge:         func(socket string) []string { return []string{binaryPath, "agent", "connect", socket} },

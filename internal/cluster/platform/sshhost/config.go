@@ -26,6 +26,8 @@ type Config struct {
 	Jump []Endpoint
 	// Proxy, if set, connects to the first of Jump, or else to the machine.
 	Proxy ProxyCommand
+	// Dial, if set, replaces the network of the operating system.
+	Dial Dialer
 
 	// AttemptTimeout limits one attempt to connect and log in, including all jump hosts. The default is 15 s, or 30 s
 	// with a Proxy.
@@ -56,6 +58,9 @@ type Config struct {
 	// concurrently.
 	Progress func(string)
 }
+
+// Dialer is like net.Dialer.DialContext.
+type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Endpoint is an SSH server, the user on it, and the keys of both.
 type Endpoint struct {

@@ -219,6 +219,8 @@ func (h *Host) reach(ctx context.Context, chain []*ssh.Client, e Endpoint) (*wat
 			}
 			return startProxy(argv, h.redact)
 		}
+	case h.cfg.Dial != nil:
+		dial = h.cfg.Dial
 	}
 	raw, err := dial(ctx, "tcp", e.target())
 	if err != nil {

@@ -34,6 +34,9 @@ var defaultScopes = []string{model.DefaultScope, "https://www.googleapis.com/aut
 // authenticate returns the HTTP client for all APIs. It requests no token yet. ctx must outlive the client.
 func (c *Client) authenticate(ctx context.Context) (*http.Client, error) {
 	api := c.api
+	if api.Transport != nil {
+		return &http.Client{Transport: api.Transport}, nil
+	}
 	if len(api.Scopes) == 0 {
 		api.Scopes = defaultScopes
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -77,6 +78,8 @@ type API struct {
 	RequestReason string
 	// Endpoint overrides the endpoints of all APIs. Without configured credentials, requests to it are unauthenticated.
 	Endpoint string
+	// Transport, if set, carries all requests, without credentials.
+	Transport http.RoundTripper
 	// RetryFor is how long a call is retried after temporary errors. The default is 3 minutes.
 	RetryFor time.Duration
 	// SkipPermissionCheck starts changes without testing whether the credentials can complete them.
