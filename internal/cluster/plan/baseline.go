@@ -87,6 +87,9 @@ func (b Baseline) Next(id string, d spec.Cluster, seen Observation) Baseline {
 		if last, known := b.Machines[name]; known && (!exists || len(m.Stores) < len(last.Stores)) {
 			m, exists = last, true
 		}
+		if n, asked := seen.Nodes[name]; !asked || !n.Reachable() {
+			m.Rebooted = m.Rebooted.Over(b.Machines[name].Rebooted)
+		}
 		if exists {
 			next.Machines[name] = m
 		}

@@ -20,9 +20,11 @@ const (
 	StageSpecs
 	StageReady
 	StageRestart
+	StageReboot
 	StageLevel
 	StageRestore
 	StageSettings
+	StageNarrow
 	// Stages is the number of stages.
 	Stages
 )
@@ -48,6 +50,8 @@ const (
 	KindWait         Kind = "wait"
 	KindRestart      Kind = "restart"
 	KindConvert      Kind = "convert"
+	KindReboot       Kind = "reboot"
+	KindNarrow       Kind = "narrow" // firewall rules and network tags drop what only the old configuration needed
 	KindRaiseLevel   Kind = "raise-level"
 	KindSetting      Kind = "setting"
 	KindRestore      Kind = "restore"
@@ -71,6 +75,8 @@ var stages = map[Kind]Stage{
 	KindWait:         StageReady,
 	KindRestart:      StageRestart,
 	KindConvert:      StageRestart,
+	KindReboot:       StageReboot,
+	KindNarrow:       StageNarrow,
 	KindRaiseLevel:   StageLevel,
 	KindSetting:      StageSettings,
 	KindRestore:      StageRestore,

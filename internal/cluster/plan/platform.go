@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -42,7 +43,8 @@ func platformOperations(l spec.Location, node string, steps []platform.Step) Ope
 			}
 			down = len(ops)
 		}
-		ops = append(ops, Operation{Kind: KindPlatform, Node: node, Text: PlatformPrefix(l) + s.Text, Effect: effect, Conditional: s.Conditional, Irreversible: s.Irreversible})
+		ops = append(ops, Operation{Kind: cmp.Or(lateKinds[s.Impact], KindPlatform), Node: node, Text: PlatformPrefix(l) + s.Text, Effect: effect,
+			Conditional: s.Conditional, Irreversible: s.Irreversible})
 	}
 	return ops
 }
@@ -58,11 +60,21 @@ func PlatformOperations(l spec.Location, pending platform.Pending) Operations {
 
 var effects = map[platform.Impact]Effect{
 	platform.Starts: EffectStart, platform.Creates: EffectCreate, platform.Stops: EffectStop, platform.Replaces: EffectReplace,
+	platform.Reboots: EffectStop,
 }
+
+// lateKinds has the kinds of the steps that do not belong to StageMachines.
+var lateKinds = map[platform.Impact]Kind{platform.Reboots: KindReboot, platform.Narrows: KindNarrow}
 
 // StopOperation returns the operation that stops or replaces a machine.
 func StopOperation(stop platform.Stop) Operation {
 	o := Operation{Kind: KindPlatform, Node: stop.Node, Text: CloudPrefix + strings.Join(stop.Changes, "; "), Effect: EffectStop}
+	if slices.Contains(stop.Changes, platform.RebootStep) {
+		return reboots(stop.Node)
+	}
+	if stop.Reboots {
+		o.Kind = KindReboot
+	}
 	if stop.Replaces {
 		o.Effect = EffectReplace
 	}
@@ -86,7 +98,8 @@ func Reconfigured(old, want spec.Cluster) []string {
 		names = append(names, "")
 	}
 	for _, name := range want.Names() {
-		if was, stays := old.Cloud.Nodes[name]; stays && (all || !reflect.DeepEqual(was, want.Cloud.Nodes[name])) {
+		triggered := old.Nodes[name].Reboot != want.Nodes[name].Reboot
+		if was, stays := old.Cloud.Nodes[name]; stays && (all || triggered || !reflect.DeepEqual(was, want.Cloud.Nodes[name])) {
 			names = append(names, name)
 		}
 	}

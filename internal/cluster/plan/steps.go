@@ -33,6 +33,7 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 			return ok && (slices.Contains(joining, peer) || slices.Contains(leaving, peer))
 		})
 		ops = append(ops, b.nodeOperations(old, want, name, changes)...)
+		ops = append(ops, b.rebootOperations(old, want, name)...)
 	}
 	for _, name := range joining {
 		ops = append(ops, Creates(want, name), Joins(want, name))

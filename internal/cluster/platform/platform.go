@@ -30,6 +30,9 @@ type Cluster struct {
 	Binary string
 	// Ownership, if not nil, is recorded with the first resource that is created. An existing record is kept.
 	Ownership *Ownership
+	// RetiredLabels are the label keys that only the previous configuration has. They matter for the resources of releases
+	// up to 0.3, which do not record which of their labels were configured.
+	RetiredLabels []string
 }
 
 // Node is a machine that the platform creates or connects to.
@@ -90,6 +93,10 @@ type Machine struct {
 	Address  string
 	Stores   []Directory
 	SideDisk Directory
+	// Rebooted holds the reboot triggers that an existing machine has served. Observe sets it on a platform that is not a
+	// Planner, or sets RebootedUnknown if the credentials cannot read it.
+	Rebooted        Triggers `json:",omitzero"`
+	RebootedUnknown bool     `json:",omitzero"`
 }
 
 // Directory is the location of a store or of the side disk on a machine.
@@ -203,6 +210,15 @@ type Cleaner interface {
 	Clean(ctx context.Context, c Cluster, progress func(string)) error
 }
 
+// Narrower is a Platform with resources that all machines share, such as firewall rules. Its other methods only widen
+// them, so that they serve both the old and the new configuration.
+type Narrower interface {
+	Platform
+	// Narrow removes what c does not need, except what a machine that is still unchanged needs to stay connected.
+	// Ensure or Stops must have been called before.
+	Narrow(ctx context.Context, c Cluster, progress func(string)) error
+}
+
 // Stop describes the changes that require stopping one node's machine.
 type Stop struct {
 	Node string
@@ -211,6 +227,8 @@ type Stop struct {
 	Changes []string
 	// Replaces is set if the machine is deleted and created again.
 	Replaces bool
+	// Reboots is set if the only reason is a reboot trigger.
+	Reboots bool
 }
 
 // Pending lists the steps that Ensure would take, by node and in order. Cluster-wide steps are under the key "". It is
@@ -261,11 +279,13 @@ type Step struct {
 // Impact is what a step means for the node's machine. It is empty if the machine keeps running.
 type Impact string
 
-// The impacts of steps. All steps of one Stop have the same impact, Stops or Replaces.
+// The impacts of steps. All steps of one Stop have the same impact: Stops, Replaces or Reboots.
 const (
 	Waits    Impact = "waits" // a resource is in transition, so the steps that follow are not known yet
 	Starts   Impact = "starts"
 	Creates  Impact = "creates"
 	Stops    Impact = "stops"
 	Replaces Impact = "replaces"
+	Reboots  Impact = "reboots"
+	Narrows  Impact = "narrows" // the machine keeps running, and the step is left to Narrower.Narrow
 )

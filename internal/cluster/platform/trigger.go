@@ -48,3 +48,6 @@ func ParseTriggers(text string) Triggers {
 	cluster, node, _ := strings.Cut(text, "/")
 	return Triggers{Cluster: Trigger(cluster), Node: Trigger(node)}
 }
+
+// RebootStep describes the reboot of a machine that Holdfast did not create.
+const RebootStep = "reboot its machine (reboot_trigger has changed)"

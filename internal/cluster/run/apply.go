@@ -63,6 +63,7 @@ type Apply struct {
 	Notices  []problem.Error
 	Step     func(format string, args ...any)
 	reported reportedOps
+	reboots  reboots
 	// rebuilds is set by Rebuild.
 	rebuilds bool
 	// unopened is the cluster's ownership record while that record guarantees that the cluster is closed to clients.

@@ -22,9 +22,11 @@ var executors = [plan.Stages]func(*Apply, context.Context) error{
 	plan.StageSpecs:        (*Apply).specs,
 	plan.StageReady:        (*Apply).ready,
 	plan.StageRestart:      (*Apply).restart,
+	plan.StageReboot:       (*Apply).reboot,
 	plan.StageLevel:        (*Apply).raiseLevel,
 	plan.StageRestore:      (*Apply).restore,       // requires the raised level
 	plan.StageSettings:     (*Apply).applySettings, // opens a new cluster to clients
+	plan.StageNarrow:       (*Apply).narrow,
 }
 
 // converge executes the plan.

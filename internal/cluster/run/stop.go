@@ -55,6 +55,10 @@ func (w *Apply) stops(p platform.Stopper, asked platform.Cluster, tell func(stri
 				return nil, plan.Stale(op)
 			}
 		}
+		left = w.reboots.without(left)
+		if len(left) == 0 {
+			return nil, nil //nolint:nilnil // no step is left
+		}
 		stop := left[0]
 		s := &step.Step{
 			Text: plan.StopOperation(stop).String(),

@@ -73,6 +73,22 @@ type Cluster struct {
 	RestoreKeepACLs bool
 	// Cloud, if set, describes the machines on Compute Engine.
 	Cloud *machines.Cluster
+	// RetiredLabels is set by After. See platform.Cluster.
+	RetiredLabels []string `json:"-"`
+}
+
+// After returns d as the successor of the configuration old.
+func (d Cluster) After(old Cluster) Cluster {
+	if d.Cloud == nil || old.Cloud == nil {
+		return d
+	}
+	d.RetiredLabels = nil
+	for _, key := range slices.Sorted(maps.Keys(old.Cloud.Labels)) {
+		if _, kept := d.Cloud.Labels[key]; !kept {
+			d.RetiredLabels = append(d.RetiredLabels, key)
+		}
+	}
+	return d
 }
 
 // Node is the desired state of one node.
@@ -190,7 +206,7 @@ func (d Cluster) WithZones(zones map[string]string) Cluster {
 // data.
 func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Cluster {
 	c := platform.Cluster{
-		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary,
+		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary, RetiredLabels: d.RetiredLabels,
 		SideDisk: platform.Disk{SizeBytes: d.SideDiskGB * GiB, FileSystem: Ext4},
 	}
 	c.Ports.DNS = 0 // DNS listens on loopback, and its port may change

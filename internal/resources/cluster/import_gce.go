@@ -69,7 +69,7 @@ func cloudOf(project string, m gce.Machines) config.GCE {
 		ServiceAccount: nonDefault(m.ServiceAccount, ""), Scopes: m.Scopes, Labels: m.Labels, Tags: m.Tags, External: m.External,
 		User: cmp.Or(m.User, config.User), OSLogin: nonDefault(m.OSLogin, false), SSHRanges: m.SSHRanges, ByServiceAccount: m.ByServiceAccount,
 		ClientRanges: m.Clients.Ranges, ClientTags: m.Clients.Tags, DNSRanges: m.DNS.Ranges, DNSTags: m.DNS.Tags,
-		DatacenterRanges: m.Datacenters.Ranges, DatacenterTags: m.Datacenters.Tags,
+		DatacenterRanges: m.Datacenters.Ranges, DatacenterTags: m.Datacenters.Tags, Metadata: m.Metadata, ResourceTags: m.ResourceTags,
 	}
 	o.BlockProjectKeys, o.KMSKey = m.BlockProjectKeys, nonDefault(m.KMSKey, "")
 	o.ManageFirewall = nonDefault(!m.UnmanagedFirewall, true)

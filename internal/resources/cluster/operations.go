@@ -26,7 +26,7 @@ type change struct {
 }
 
 func newChange(id string, old, want spec.Cluster, now map[string]effectiveNode) change {
-	return change{plan.Update{ID: id, Old: old, Want: want, Known: knownOf(now), Created: createdNodes(want, now), Tolerate: tolerance(old, want)}, now}
+	return change{plan.Update{ID: id, Old: old, Want: want.After(old), Known: knownOf(now), Created: createdNodes(want, now), Tolerate: tolerance(old, want)}, now}
 }
 
 // cloud returns the steps that the platform would perform for configuration d, which is c.Old or c.Want.

@@ -57,6 +57,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		}
 	}
 	if oldKnown {
+		w.Want = w.Want.After(old)
 		w.Leaving = r.leaving(old, w.Want.Location, w.Plan, &resp.Diagnostics)
 	}
 	rec, _ := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
@@ -105,6 +106,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		// not work.
 		m.TLS, m.SecretsVersion, m.SSH, m.Location = was.TLS, was.SecretsVersion, was.SSH, was.Location
 		m.CACertificate = was.CACertificate
+		m.RebootTrigger = was.RebootTrigger
 		observeCA(after, &m, w.Platform, old, v.seen.Nodes)
 		m.Nodes = withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics)
 		m.Stores, m.SideDisk, m.Binary, m.Settings, m.Endpoints = was.Stores, was.SideDisk, was.Binary, was.Settings, was.Endpoints

@@ -182,6 +182,12 @@ func (k *container) power(ctx context.Context, m emulator.Machine, argv []string
 	return nil
 }
 
+// WantsReboot reports whether a container that has exited did so for a reboot.
+func (k *container) WantsReboot() bool {
+	const rebootStatus = 133 // of systemd-nspawn with --keep-unit
+	return k.cmd.ProcessState.ExitCode() == rebootStatus
+}
+
 // shutDown requests a clean shutdown and waits for as long as Compute Engine does.
 func (k *container) shutDown(ctx context.Context) {
 	const patience = 90 * time.Second

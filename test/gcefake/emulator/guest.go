@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
@@ -103,6 +104,21 @@ func (g *guest) PoweredOff() {
 	i, ok := s.mu.instances.find(g.instance)
 	if ok && i.GetId() == g.id && i.GetStatus() == "RUNNING" && s.mu.busy[g.instance.path()] == nil {
 		s.terminatedLocked(i)
+	}
+}
+
+// Rebooting implements Guest. The reset is an operation, so that it excludes other changes to the instance.
+func (g *guest) Rebooting() {
+	s := g.server
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i, ok := s.mu.instances.find(g.instance)
+	switch {
+	case !ok || i.GetId() != g.id || i.GetStatus() != "RUNNING":
+	case s.mu.busy[g.instance.path()] != nil:
+		s.later(time.Second, g.Rebooting)
+	default:
+		s.beginLocked(&request{}, work{verb: "reset", target: g.instance, id: g.id, act: s.machineAction(i, s.config.Machines.Reset)})
 	}
 }
 

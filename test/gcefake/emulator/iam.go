@@ -45,7 +45,7 @@ func (s *Server) authorizeLocked(r *request) error {
 	if !s.grantsLocked(r.params["project"], permission) {
 		return forbidden(permission, r.path)
 	}
-	for _, p := range furtherPermissions(r) {
+	for _, p := range s.furtherPermissionsLocked(r) {
 		if s.config.Permissions != nil && !slices.Contains(s.config.Permissions, "compute."+p) {
 			return forbidden("compute."+p, r.path)
 		}
@@ -53,9 +53,9 @@ func (s *Server) authorizeLocked(r *request) error {
 	return nil
 }
 
-// furtherPermissions returns what a request needs besides the permission of its method. It is deliberately independent
+// furtherPermissionsLocked returns what a request needs besides the permission of its method. It is deliberately independent
 // of the provider's list.
-func furtherPermissions(r *request) []string {
+func (s *Server) furtherPermissionsLocked(r *request) []string {
 	var all []string
 	need := func(set bool, permissions ...string) {
 		if set {
@@ -91,6 +91,7 @@ func furtherPermissions(r *request) []string {
 		need(len(i.GetMetadata().GetItems()) > 0, "instances.setMetadata")
 		need(len(i.GetTags().GetItems()) > 0, "instances.setTags")
 		need(len(i.GetServiceAccounts()) > 0, "instances.setServiceAccount")
+		need(len(i.GetParams().GetResourceManagerTags()) > 0, "instances.createTagBinding")
 		need(i.GetDeletionProtection(), "instances.setDeletionProtection")
 		for _, d := range i.GetDisks() {
 			params := d.GetInitializeParams()
@@ -100,6 +101,9 @@ func furtherPermissions(r *request) []string {
 		}
 		for _, nic := range i.GetNetworkInterfaces() {
 			need(true, "subnetworks.use")
+			for _, reserved := range s.mu.addresses.in("") {
+				need(reserved.GetAddress() == nic.GetNetworkIP(), "addresses.useInternal")
+			}
 			need(len(nic.GetAccessConfigs()) > 0, "subnetworks.useExternalIp")
 		}
 	}

@@ -62,6 +62,7 @@ func insertInstance(s *Server, r *request) (answer, error) {
 	}
 	s.failIfLateLocked(r, i.GetServiceAccounts())
 
+	i.Params = nil // input only
 	s.completeInstanceLocked(i, self, kind)
 	s.mu.instances.put(self.scope, i)
 	s.mu.guests[i.GetId()] = &guest{server: s, instance: self, id: i.GetId()}

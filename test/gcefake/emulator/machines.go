@@ -107,6 +107,8 @@ type Guest interface {
 	SetAttribute(namespace, key, value string) bool
 	// PoweredOff reports that the guest has shut itself down.
 	PoweredOff()
+	// Rebooting reports that the guest has shut down for a reboot. The server then calls Machines.Reset.
+	Rebooting()
 }
 
 // None is a Machines that does nothing, so that instances are only records.

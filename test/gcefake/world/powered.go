@@ -23,6 +23,9 @@ type Powered[M comparable] struct {
 	all map[uint64]M // by the instance's ID
 }
 
+// rebooter is a machine whose process also exits when its guest reboots.
+type rebooter interface{ WantsReboot() bool }
+
 // Add registers a running machine. If off is closed before the machine is taken, the guest has shut itself down, which
 // is reported to m.Guest.
 func (p *Powered[M]) Add(m emulator.Machine, machine M, off <-chan struct{}) {
@@ -37,7 +40,11 @@ func (p *Powered[M]) Add(m emulator.Machine, machine M, off <-chan struct{}) {
 		p.mu.Lock()
 		itself := p.all[m.ID] == machine
 		p.mu.Unlock()
-		if itself {
+		r, mayReboot := any(machine).(rebooter)
+		switch {
+		case itself && mayReboot && r.WantsReboot():
+			m.Guest.Rebooting()
+		case itself:
 			m.Guest.PoweredOff()
 		}
 	}()

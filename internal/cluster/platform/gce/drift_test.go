@@ -55,7 +55,7 @@ func TestDriftIsRepaired(t *testing.T) {
 	}
 	repaired(c.open(func(c *Config) { c.Scopes, c.BootSizeGB = []string{model.DefaultScope + ".read-only"}, 20 }),
 		"change firewall rule holdfast-orders-nodes (protocols: udp → tcp; source tags: web → holdfast-orders)",
-		"delete firewall rule holdfast-orders-ssh (source tags: bastion → (none))",
+		"change firewall rule holdfast-orders-ssh (source tags: bastion → (none))",
 		"node a: set scheduling orders-a (automatic restart: false → true)",
 		"node a: set auto-delete orders-a (boot disk: false → true)",
 		"node a: grow disk orders-a (10 → 20 GB)",

@@ -33,7 +33,7 @@ func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have model.O
 	run := func() {
 		err = p.plan(ctx, c, func(todo model.Plan) model.Plan {
 			left = todo.Serial
-			return model.Plan{Parallel: todo.Parallel}
+			return model.Plan{Parallel: todo.RulesFirst()}
 		}, &have)
 	}
 	if run(); errors.Is(err, model.ErrPartlyDestroyed) {
@@ -59,6 +59,9 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(mod
 	var before *model.Observed // state before the first change, for a rollback
 	*have, err = p.converge(ctx, c.ID, func(have model.Observed) (model.Plan, error) {
 		all, err := model.PlanFor(want, have)
+		if len(all.Narrow) > 0 {
+			p.wide.Store(true)
+		}
 		todo := choose(all)
 		if before == nil && err == nil && !todo.Empty() {
 			if err := cmp.Or(p.permitted(ctx, all.Actions()), p.proxyWorks(ctx, c, have.Of(c.ID), all.Actions())); err != nil {

@@ -248,6 +248,7 @@ func TestEvidenceSweep(t *testing.T) {
 					}
 					now := d.labels()
 					for r, labels := range now { // a restored ownership label starts with a new revision, so ignore the revision
+						delete(labels, "cost-center") // the other tool's label stays
 						if h := model.ParseOwnership(labels[model.LabelOwnership]); h != nil && h.OwnerID == testOwnerID && h.Protected {
 							labels[model.LabelOwnership] = intact[r][model.LabelOwnership]
 						}
@@ -261,7 +262,8 @@ func TestEvidenceSweep(t *testing.T) {
 				for _, key := range sortedKeys(intact[r]) {
 					what := r + " without " + key
 					only := key == model.LabelOwnership && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the ownership label
-					try(what, true, func() { d.relabel(func(l map[string]string) { delete(l, key) }, r) }, repaired(what, !only))
+					record := key == "holdfast-labels-1"                                                       // restored, but not drift: earlier releases did not write it
+					try(what, true, func() { d.relabel(func(l map[string]string) { delete(l, key) }, r) }, repaired(what, !only && !record))
 				}
 				try(r+" relabelled", false, func() { d.relabel(replaceLabels, r) }, repaired(r+" relabelled", true))
 				try(r+" unlisted", false, func() { d.Unlist(r) }, repaired(r+" unlisted", false))

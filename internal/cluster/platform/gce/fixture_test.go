@@ -36,9 +36,24 @@ import (
 type guests struct {
 	emulator.None
 	silent sync.Map // names of the instances that publish no key; "*" for all
+
+	mu    sync.Mutex
+	boots []string // node names; guarded by mu
+}
+
+// takeBoots returns the sorted nodes of all boots since the last call.
+func (g *guests) takeBoots() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	all := slices.Sorted(slices.Values(g.boots))
+	g.boots = nil
+	return strings.Join(all, " ")
 }
 
 func (g *guests) Start(_ context.Context, m emulator.Machine) error {
+	g.mu.Lock()
+	g.boots = append(g.boots, m.Labels[model.LabelNode])
+	g.mu.Unlock()
 	fmt.Fprintf(m.Guest.Serial(1), "%s login: \r\n", m.Name)
 	_, silent := g.silent.Load(m.Name)
 	if _, all := g.silent.Load("*"); !silent && !all {
@@ -232,7 +247,11 @@ func ensureAll(ctx context.Context, p *Platform, cl platform.Cluster, may func(p
 			return nil, err
 		}
 		if len(left) == 0 {
-			return p.Ensure(ctx, cl, nil)
+			machines, err := p.Ensure(ctx, cl, nil)
+			if err != nil {
+				return machines, err
+			}
+			return machines, p.Narrow(ctx, cl, nil)
 		}
 		if may != nil {
 			if err := may(left[0]); err != nil {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -35,6 +36,7 @@ type Platform struct {
 type site struct {
 	client    *compute.Client
 	published *hostkeys.Reader
+	wide      atomic.Bool // an observation has shown work for Narrow
 
 	lookupMu   sync.Mutex // held during a machine lookup, so that concurrent callers share its result
 	lastLookup time.Time  // time of the last lookup; guarded by lookupMu
@@ -52,10 +54,11 @@ type site struct {
 }
 
 var (
-	_ platform.Planner = (*Platform)(nil)
-	_ platform.Stopper = (*Platform)(nil)
-	_ platform.Cleaner = (*Platform)(nil)
-	_ platform.Placer  = (*Platform)(nil)
+	_ platform.Planner  = (*Platform)(nil)
+	_ platform.Stopper  = (*Platform)(nil)
+	_ platform.Cleaner  = (*Platform)(nil)
+	_ platform.Narrower = (*Platform)(nil)
+	_ platform.Placer   = (*Platform)(nil)
 )
 
 // New returns a platform for cfg. It makes no API call.
@@ -190,7 +193,7 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 	}
 	var all []platform.Stop
 	for _, t := range left {
-		s := platform.Stop{Node: t.Node, Changes: t.Lines(), Replaces: t.Replaces()}
+		s := platform.Stop{Node: t.Node, Changes: t.Lines(), Replaces: t.Replaces(), Reboots: t.Reboots}
 		if i := slices.IndexFunc(have.Instances, func(i model.Instance) bool { return i.Node() == t.Node }); i >= 0 {
 			s.Address = have.Instances[i].Address
 		}
@@ -239,6 +242,25 @@ func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(
 		}
 		return free
 	}, new(model.Observed))
+}
+
+// Narrow implements platform.Narrower.
+func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func(string)) error {
+	if !p.wide.Load() {
+		return nil
+	}
+	defer p.progress.to(progress)()
+	p, err := p.located(ctx, c)
+	if err != nil {
+		return err
+	}
+	network, err := p.network(ctx, c)
+	if err != nil {
+		return compute.WithAdvice("the network is not known", err)
+	}
+	want := p.cfg.Want(c, network)
+	_, err = p.converge(ctx, c.ID, func(have model.Observed) (model.Plan, error) { return model.Narrowing(want, have), nil })
+	return err
 }
 
 // finishDestroy completes any interrupted destroy of a cluster with this name.
@@ -305,6 +327,7 @@ func (p *Platform) onGCE(c platform.Cluster) platform.Cluster {
 	c.Ownership = nil // ownership is recorded in the disk labels
 	nodes := slices.Clone(c.Nodes)
 	for i := range nodes {
+		nodes[i].Reboot = platform.Triggers{} // recorded in the metadata
 		nodes[i].Stores = nil
 		for s := range c.Stores {
 			d := device(model.DataRole(s))

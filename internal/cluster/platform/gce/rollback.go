@@ -28,6 +28,8 @@ func (p *Platform) rollBack(ctx context.Context, want model.Wanted, before model
 		was := before.Instances[slices.IndexFunc(before.Instances, func(i model.Instance) bool { return i.Node() == n.Name })]
 		n.Instance.MachineType, n.Instance.Account, n.Instance.Image = was.MachineType, was.Account, cmp.Or(was.Image, n.Instance.Image)
 		n.Instance.Scopes = was.Scopes
+		n.Instance.ResourceTags = was.ResourceTags
+		n.Instance.Tags = was.Tags
 		if i := slices.IndexFunc(before.Disks, func(d model.Disk) bool { return d.Node() == n.Name && d.Role() == model.BootRole }); i >= 0 {
 			n.Instance.BootType, n.Instance.BootGB = before.Disks[i].Kind.Type, before.Disks[i].SizeGB
 		}

@@ -36,6 +36,9 @@ func (n *node) ensure(ctx context.Context, c platform.Cluster, asked platform.No
 	want := recordFor(c, asked, rec)
 	switch {
 	case rec == nil:
+		if err := n.skipReboot(ctx, asked.Reboot); err != nil {
+			return platform.Machine{}, err
+		}
 		if err := n.claim(ctx, want); err != nil {
 			return platform.Machine{}, err
 		}

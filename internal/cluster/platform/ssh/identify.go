@@ -37,7 +37,8 @@ type found struct {
 	// machine and boot are the machine ID and boot ID. Only the pair is unique: clones may share the first, and
 	// containers on one host share the second.
 	machine, boot string
-	record        *record // nil if the machine has no record
+	record        *record           // nil if the machine has no record
+	rebooted      platform.Triggers // the reboot triggers that it has served
 	// spec is the node named in the agent's spec, or nil if the agent has no spec. It identifies a machine whose record
 	// was lost. A spec is never written before the record.
 	spec *claim
@@ -97,6 +98,7 @@ func parseLook(address string, out []byte) (found, error) {
 		return found{}, fmt.Errorf("%w: inspecting %s returned incomplete output", sshhost.ErrAnswer, stateDir)
 	}
 	f := found{address: address, machine: a["machine"], boot: a["boot"], pki: a["pki"] == "yes", binary: a["binary"] == "yes", unit: a["unit"] == "yes", addresses: parseAddresses(a["addresses"]), disks: parseDisks(a["disks"])}
+	f.rebooted = parseRebootRecord(a["rebooted"]).served(f.boot)
 	if f.unread = strings.TrimSpace(a["unread"]); f.unread == "" && len(f.disks) < len(strings.Fields(a["disks"])) {
 		f.unread = "a disk with a corrupt " + store.FileName
 	}

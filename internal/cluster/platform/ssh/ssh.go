@@ -122,7 +122,10 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 	for name, a := range all {
 		switch {
 		case a.record != nil:
-			machines[name] = a.record.machine(p.nodes[name].address)
+			m := a.record.machine(p.nodes[name].address)
+			m.Rebooted = a.rebooted
+			m.RebootedUnknown = p.nodes[name].readOnly
+			machines[name] = m
 		case a.err != nil, a.claim() != nil:
 			machines[name] = platform.Machine{Name: name, Address: p.nodes[name].address}
 		}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/api/iterator"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -191,18 +192,17 @@ func diskOf(d *computepb.Disk) model.Disk {
 func instanceOf(i *computepb.Instance) model.Instance {
 	out := model.Instance{
 		Name: i.GetName(), Zone: model.LastSegment(i.GetZone()), MachineType: model.LastSegment(i.GetMachineType()), Labels: i.GetLabels(),
-		Tags: slices.Sorted(slices.Values(i.GetTags().GetItems())), Metadata: map[string]string{}, OtherMetadata: map[string]string{},
+		Tags:      slices.Sorted(slices.Values(i.GetTags().GetItems())),
 		Protected: i.GetDeletionProtection(), ID: i.GetId(), Status: i.GetStatus(), Origin: model.OriginOf(i.GetDescription()),
 		LabelFingerprint: i.GetLabelFingerprint(), TagFingerprint: i.GetTags().GetFingerprint(), MetadataFingerprint: i.GetMetadata().GetFingerprint(),
 	}
+	items := map[string]string{}
 	for _, item := range i.GetMetadata().GetItems() {
-		switch item.GetKey() {
-		case model.MetaKeys, model.MetaAttributes, model.MetaOSLogin, model.MetaBlockKeys, model.MetaImage:
-			out.Metadata[item.GetKey()] = item.GetValue()
-		default:
-			out.OtherMetadata[item.GetKey()] = item.GetValue()
-		}
+		items[item.GetKey()] = item.GetValue()
 	}
+	out.Metadata, out.OtherMetadata = model.SplitMetadata(items)
+	out.Recreated = platform.Trigger(out.Origin.Recreated)
+	out.ResourceTags = model.ParseTags(out.Origin.ResourceTags)
 	// Earlier releases recorded the image as it was spelled in the configuration.
 	out.Image = machines.Image(cmp.Or(out.Metadata[model.MetaImage], out.Origin.Image), model.ProjectOf(i.GetSelfLink()))
 	if out.Metadata[model.MetaImage] != "" {
@@ -234,7 +234,9 @@ func firewallOf(f *computepb.Firewall) model.Firewall {
 	out := model.Firewall{
 		Name: f.GetName(), Network: model.PathOf(f.GetNetwork(), ""), Description: f.GetDescription(), Disabled: f.GetDisabled(),
 		Direction: f.GetDirection(), Ranges: slices.Sorted(slices.Values(f.GetSourceRanges())),
-		SourceTags: slices.Sorted(slices.Values(f.GetSourceTags())), SourceAccounts: f.GetSourceServiceAccounts(), TargetTags: f.GetTargetTags(), TargetAccounts: f.GetTargetServiceAccounts(),
+		SourceTags: slices.Sorted(slices.Values(f.GetSourceTags())), TargetTags: f.GetTargetTags(),
+		SourceAccounts: slices.Sorted(slices.Values(f.GetSourceServiceAccounts())),
+		TargetAccounts: slices.Sorted(slices.Values(f.GetTargetServiceAccounts())),
 	}
 	for _, a := range f.GetAllowed() {
 		out.Protocols, out.Ports = append(out.Protocols, a.GetIPProtocol()), append(out.Ports, a.GetPorts()...)

@@ -56,6 +56,8 @@ func (c *Client) diskRow(d model.Disk) *computepb.Disk {
 func (c *Client) instanceRow(cfg model.Config, i model.Instance) *computepb.Instance {
 	from := i.Origin
 	from.Image = i.Image
+	from.Recreated = string(i.Recreated)
+	from.ResourceTags = model.TagsText(i.ResourceTags)
 	row := &computepb.Instance{
 		Name: &i.Name, MachineType: new(c.zonal(i.Zone, "machineTypes", i.MachineType)), Labels: i.Labels, Tags: &computepb.Tags{Items: i.Tags},
 		Metadata: metadata(i, ""), DeletionProtection: &i.Protected, CanIpForward: new(false), Description: from.Description(),
@@ -63,6 +65,9 @@ func (c *Client) instanceRow(cfg model.Config, i model.Instance) *computepb.Inst
 		// with a short pause if the machine type supports it.
 		Scheduling:             &computepb.Scheduling{AutomaticRestart: new(true)},
 		ShieldedInstanceConfig: &computepb.ShieldedInstanceConfig{EnableSecureBoot: new(true), EnableVtpm: new(true), EnableIntegrityMonitoring: new(true)},
+	}
+	if len(i.ResourceTags) > 0 {
+		row.Params = &computepb.InstanceParams{ResourceManagerTags: i.ResourceTags}
 	}
 	if i.Local() { // by default, Google spends up to an hour recovering data that the other servers have
 		row.Scheduling.LocalSsdRecoveryTimeout = &computepb.Duration{Seconds: new(int64(0))}
@@ -109,10 +114,8 @@ func (c *Client) attached(zone string, a model.Attachment) *computepb.AttachedDi
 
 // metadata merges the instance's managed metadata with the keys that others have set.
 func metadata(i model.Instance, fingerprint string) *computepb.Metadata {
-	all := maps.Clone(i.Metadata)
-	for k, v := range i.OtherMetadata {
-		all[k] = v
-	}
+	all := model.With(i.OtherMetadata)
+	maps.Copy(all, i.Metadata)
 	m := &computepb.Metadata{}
 	if fingerprint != "" {
 		m.Fingerprint = &fingerprint

@@ -149,6 +149,11 @@ func (c *Client) changeFirewall(ctx context.Context, a model.Action) error {
 		}))
 	}
 	row := firewallRow(f)
+	if a.Overwrites {
+		return c.Mutate(ctx, "firewalls.update", f.Name, func(ctx context.Context, id *string) (*computeapi.Operation, error) {
+			return c.firewalls.Update(ctx, &computepb.UpdateFirewallRequest{Project: project, Firewall: f.Name, RequestId: id, FirewallResource: row})
+		})
+	}
 	if a.Do == model.ChangeFirewall {
 		return c.Mutate(ctx, "firewalls.patch", f.Name, func(ctx context.Context, id *string) (*computeapi.Operation, error) {
 			return c.firewalls.Patch(ctx, &computepb.PatchFirewallRequest{Project: project, Firewall: f.Name, RequestId: id, FirewallResource: row})

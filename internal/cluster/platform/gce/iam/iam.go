@@ -31,6 +31,7 @@ var methods = map[string][]string{
 	"firewalls.insert": {"firewalls.create", "networks.updatePolicy"},
 	"firewalls.list":   {"firewalls.list"},
 	"firewalls.patch":  {"firewalls.update", "networks.updatePolicy"},
+	"firewalls.update": {"firewalls.update", "networks.updatePolicy"},
 
 	"images.delete":        {"images.delete"},
 	"images.get":           {"images.get"},
@@ -53,7 +54,8 @@ var methods = map[string][]string{
 	"instances.getGuestAttributes":  {"instances.getGuestAttributes"},
 	"instances.getSerialPortOutput": {"instances.getSerialPortOutput"},
 	"instances.insert": {"instances.create", "instances.setLabels", "instances.setMetadata", "instances.setTags", "instances.setServiceAccount",
-		"disks.create", "disks.setLabels", "disks.use", "images.useReadOnly", "subnetworks.use", "subnetworks.useExternalIp"},
+		"disks.create", "disks.setLabels", "disks.use", "images.useReadOnly", "subnetworks.use", "subnetworks.useExternalIp",
+		"addresses.useInternal", "instances.createTagBinding"},
 	"instances.resume":                {"instances.resume"},
 	"instances.setDeletionProtection": {"instances.setDeletionProtection"},
 	"instances.setDiskAutoDelete":     {"instances.setDiskAutoDelete", "disks.update"},
@@ -87,8 +89,10 @@ type Permission string
 
 // These permissions of instances.insert are needed only if the instance has what they name.
 const (
-	SetServiceAccount Permission = "compute.instances.setServiceAccount"
-	UseExternalIP     Permission = "compute.subnetworks.useExternalIp"
+	SetServiceAccount  Permission = "compute.instances.setServiceAccount"
+	UseExternalIP      Permission = "compute.subnetworks.useExternalIp"
+	UseReservedAddress Permission = "compute.addresses.useInternal"
+	BindTags           Permission = "compute.instances.createTagBinding"
 )
 
 // ActAs is needed on the service account that an instance is given.

@@ -11,7 +11,7 @@ import (
 
 // Actions returns all actions of a plan.
 func (p Plan) Actions() (all []Action) {
-	for _, t := range slices.Concat(p.Parallel, p.Serial, p.Late) {
+	for _, t := range slices.Concat(p.Parallel, p.Serial, p.Late, p.Narrow) {
 		all = append(all, slices.Concat(t.Stages...)...)
 	}
 	return all
@@ -65,6 +65,7 @@ type Action struct {
 	Attachment Attachment // for AttachDisk, DetachDisk, KeepDisk and TieDisk
 	Quiet      bool       // hidden in plans
 	Grows      bool       // for TuneDisk: also changes the size
+	Overwrites bool       // for ChangeFirewall: replaces the whole rule, because a patch cannot empty a list
 	Firewall   Firewall
 	Address    Address
 	Evidence   Evidence // for DeleteInstance and DeleteDisk
@@ -91,6 +92,8 @@ func (a Action) Line(node string) string {
 type Task struct {
 	Node   string // "" for the firewall
 	Stages [][]Action
+	// Reboots marks a serial task whose only reason is a reboot trigger.
+	Reboots bool
 }
 
 // Then appends a stage, unless it has no actions.
@@ -119,6 +122,8 @@ type Plan struct {
 	Serial []Task
 	// Late tasks are run only by Clean, once all nodes are healthy.
 	Late []Task
+	// Narrow tasks are what Narrowing returns once all other tasks are done.
+	Narrow []Task
 }
 
 // Empty reports whether the plan has no parallel or serial tasks.
@@ -145,6 +150,12 @@ func (p Plan) Pending() platform.Pending {
 			if steps := t.steps(i == 1); len(steps) > 0 {
 				out[t.Node] = append(out[t.Node], steps...)
 			}
+		}
+	}
+	for _, t := range p.Narrow {
+		for _, step := range t.steps(false) {
+			step.Impact = platform.Narrows
+			out[t.Node] = append(out[t.Node], step)
 		}
 	}
 	return out
@@ -177,6 +188,8 @@ func (t Task) steps(serial bool) []platform.Step {
 		switch {
 		case serial && t.Replaces():
 			s.Impact = platform.Replaces
+		case t.Reboots:
+			s.Impact = platform.Reboots
 		case serial:
 			s.Impact = platform.Stops
 		}

@@ -44,7 +44,7 @@ func abridged(s string) string {
 	return string(r[:keep]) + "…" + string(r[len(r)-keep:])
 }
 
-// differing lists the entries in which labels or metadata differ, except for Google's own labels.
+// differing lists the entries in which labels differ, except for the record of declared keys.
 func differing(want, have map[string]string) string {
 	value := func(m map[string]string, key string) string {
 		if v, ok := m[key]; ok {
@@ -56,7 +56,7 @@ func differing(want, have map[string]string) string {
 	slices.Sort(keys)
 	var d differences
 	for _, key := range slices.Compact(keys) {
-		if !IsGoogleLabel(key) {
+		if !strings.HasPrefix(key, labelDeclared) {
 			d.compare(key, value(have, key), value(want, key))
 		}
 	}
@@ -77,6 +77,7 @@ func fixedDrift(want, have Instance) string {
 	d.compare("vTPM", !have.NoVTPM, !want.NoVTPM)
 	d.compare("integrity monitoring", !have.NoIntegrityChecks, !want.NoIntegrityChecks)
 	d.compare("preemptible", have.preemptible(), want.preemptible()) // it cannot restart automatically
+	d.compare("resource manager tags", TagsText(have.ResourceTags), TagsText(want.ResourceTags))
 	if want.BootType != "" && have.BootType != "" {
 		d.compare("boot disk type", have.BootType, want.BootType)
 	}
@@ -100,9 +101,9 @@ func planBootDisk(want Instance, have Disk) []Action {
 		next.SizeGB = want.BootGB
 		return []Action{{Do: GrowDisk, Name: have.Name, Why: fmt.Sprintf("%d → %d GB", have.SizeGB, want.BootGB), Disk: next}}
 	}
-	if labels := With(want.Labels, LabelDisk, BootRole); !SameLabels(labels, have.actual()) {
-		next.Labels = WithGoogleLabels(labels, have.Labels)
-		return []Action{{Do: LabelDisks, Name: have.Name, Why: differing(labels, have.actual()), Disk: next}}
+	next.Labels = withForeignLabels(With(want.Labels, LabelDisk, BootRole), have.actual(), want.RetiredLabels)
+	if !maps.Equal(next.Labels, have.actual()) {
+		return []Action{relabeling(Action{Do: LabelDisks, Name: have.Name, Disk: next}, next.Labels, have.actual())}
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ package model
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,8 +39,9 @@ func Reconstruct(cfg Config, id string, have Observed) Found {
 		if !slices.Equal(i.Scopes, []string{DefaultScope}) {
 			cfg.Scopes = i.Scopes
 		}
-		cfg.Labels = maps.Clone(i.Labels)
-		maps.DeleteFunc(cfg.Labels, func(k, _ string) bool { return strings.HasPrefix(k, "holdfast-") || IsGoogleLabel(k) })
+		cfg.Labels = have.declaredLabels(i)
+		cfg.Metadata = i.declaredMetadata()
+		cfg.ResourceTags = i.ResourceTags
 		cfg.Tags = slices.DeleteFunc(slices.Clone(i.Tags), func(t string) bool { return t == NetworkTag(cfg.Cluster) })
 		cfg.UnmanagedFirewall = i.Labels[LabelFirewall] == NoFirewall
 		cfg.OSLogin = strings.EqualFold(i.Metadata[MetaOSLogin], "TRUE")

@@ -26,20 +26,26 @@ type Firewall struct {
 	Protocols, Ports           []string // allowed; each protocol has an equal share of the ports
 	Denied                     []string // protocols
 	Disabled                   bool
+
+	// The remaining fields are set only for a wanted rule.
+	ClusterTag   string // the network tag of all machines
+	BetweenNodes bool   // its sources are its targets
 }
 
 // FirewallRules returns the firewall rules for traffic between nodes, for SSH, and for other sources.
 func (c Config) FirewallRules(id string, ports agentapi.Ports, network string) []Firewall {
 	rule := func(name, what string) Firewall {
 		f := Firewall{Name: NetworkTag(c.Cluster) + name, Network: network, Description: OwnerLine(id) + "\n" + what, Direction: "INGRESS", Protocols: []string{"tcp"}}
+		f.ClusterTag = NetworkTag(c.Cluster)
 		if c.ByServiceAccount {
 			f.TargetAccounts = []string{c.ServiceAccount}
 		} else {
-			f.TargetTags = []string{NetworkTag(c.Cluster)}
+			f.TargetTags = []string{f.ClusterTag}
 		}
 		return f
 	}
 	nodes := rule("-nodes", "The nodes of the cluster "+c.Cluster+" reach each other.")
+	nodes.BetweenNodes = true
 	nodes.SourceTags, nodes.SourceAccounts = nodes.TargetTags, nodes.TargetAccounts
 	for _, p := range []int{ports.Server, ports.HTTPS} {
 		if p != 0 {
@@ -69,7 +75,7 @@ func (c Config) RuleNames() []string {
 	return names
 }
 
-// planFirewall plans the changes to the firewall rules. A rule that cannot be patched is deleted and recreated.
+// planFirewall plans the changes to the firewall rules. A rule changes atomically, unless its network or direction differs.
 func planFirewall(want, have []Firewall) Task {
 	var t Task
 	var gone, made []Action
@@ -79,10 +85,11 @@ func planFirewall(want, have []Firewall) Task {
 			made = append(made, Action{Do: CreateFirewall, Name: w.Name, Firewall: w})
 			continue
 		}
-		switch why, patches := firewallDrift(w, have[n]); {
+		why, empties := firewallDrift(w, have[n])
+		switch {
 		case why == "":
-		case patches:
-			made = append(made, Action{Do: ChangeFirewall, Name: w.Name, Why: why, Firewall: w})
+		case w.Network == have[n].Network && w.Direction == have[n].Direction:
+			made = append(made, Action{Do: ChangeFirewall, Name: w.Name, Why: why, Firewall: w, Overwrites: empties})
 		default:
 			gone = append(gone, Action{Do: DeleteFirewall, Name: w.Name, Why: why, Firewall: have[n]})
 			made = append(made, Action{Do: CreateFirewall, Name: w.Name, Firewall: w})
@@ -98,13 +105,11 @@ func planFirewall(want, have []Firewall) Task {
 	return t
 }
 
-// firewallDrift lists what differs in a rule, and reports whether a patch corrects that. A patch cannot change the network or
-// the direction, and cannot empty a list.
-func firewallDrift(want, have Firewall) (why string, patches bool) {
+// firewallDrift lists what differs in a rule, and reports whether one of its lists must be emptied.
+func firewallDrift(want, have Firewall) (why string, empties bool) {
 	var d differences
 	d.compare("network", have.Network, want.Network)
 	d.compare("direction", have.Direction, want.Direction)
-	patches = len(d) == 0
 	for _, list := range []struct {
 		attribute  string
 		have, want []string
@@ -115,12 +120,12 @@ func firewallDrift(want, have Firewall) (why string, patches bool) {
 		{"target tags", have.TargetTags, want.TargetTags}, {"target service accounts", have.TargetAccounts, want.TargetAccounts},
 	} {
 		if d.compare(list.attribute, list.have, list.want) && len(list.want) == 0 {
-			patches = false
+			empties = true
 		}
 	}
 	d.compare("disabled", have.Disabled, want.Disabled)
 	d.compare("description", have.Description, want.Description)
-	return d.String(), patches
+	return d.String(), empties
 }
 
 // healthCheckRanges are the sources of the health checks of Google's internal passthrough load balancers.

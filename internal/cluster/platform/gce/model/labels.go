@@ -46,6 +46,8 @@ const (
 	// MetaImage is the configured image, which may be a family. The boot disk records only the resolved image, and a
 	// newer image in the family must not replace the machine.
 	MetaImage = "holdfast-image"
+	// MetaRebooted holds the reboot triggers that the machine has served. It is written only while the machine is not running.
+	MetaRebooted = "holdfast-rebooted"
 )
 
 // With returns a copy of labels or metadata, plus the given pairs of key and value. It skips empty values.

@@ -3,7 +3,11 @@
 
 package model
 
-import "strings"
+import (
+	"maps"
+	"slices"
+	"strings"
+)
 
 // Origin records for which node an instance or a disk was created. It is kept in the description, which survives the tools
 // that replace labels and metadata. It is zero for the resources of releases up to 0.2.
@@ -13,16 +17,21 @@ import "strings"
 //	holdfast-node: a
 //	zone: us-east4-a
 //	image: PATH                  of instances
+//	recreate-trigger: DIGEST     of instances
+//	resource-manager-tags: K=V … of instances; the API does not return them
 //	project-ssh-keys: blocked    unless the cluster is older than that default
 type Origin struct {
 	ID, Cluster, Node, Zone string
 	Image                   string
+	Recreated, ResourceTags string
 	BlocksKeys              bool
 }
 
 const (
 	lineName       = LabelName + ": "
 	lineImage      = "image: "
+	lineRecreated  = "recreate-trigger: "
+	lineTags       = "resource-manager-tags: "
 	lineBlocksKeys = "project-ssh-keys: blocked"
 )
 
@@ -34,6 +43,12 @@ func (o Origin) Description() *string {
 	lines := []string{OwnerLine(o.ID), lineName + o.Cluster, LineNode + o.Node, LineZone + o.Zone}
 	if o.Image != "" {
 		lines = append(lines, lineImage+o.Image)
+	}
+	if o.Recreated != "" {
+		lines = append(lines, lineRecreated+o.Recreated)
+	}
+	if o.ResourceTags != "" {
+		lines = append(lines, lineTags+o.ResourceTags)
 	}
 	if o.BlocksKeys {
 		lines = append(lines, lineBlocksKeys)
@@ -47,7 +62,8 @@ func OriginOf(description string) Origin {
 	if o.ID == "" {
 		return o
 	}
-	fields := map[string]*string{lineName: &o.Cluster, LineNode: &o.Node, LineZone: &o.Zone, lineImage: &o.Image}
+	fields := map[string]*string{lineName: &o.Cluster, LineNode: &o.Node, LineZone: &o.Zone, lineImage: &o.Image,
+		lineRecreated: &o.Recreated, lineTags: &o.ResourceTags}
 	for line := range strings.SplitSeq(description, "\n") {
 		for prefix, field := range fields {
 			if value, ok := strings.CutPrefix(line, prefix); ok {
@@ -57,4 +73,23 @@ func OriginOf(description string) Origin {
 		o.BlocksKeys = o.BlocksKeys || line == lineBlocksKeys
 	}
 	return o
+}
+
+// TagsText formats resource manager tags for Origin.ResourceTags.
+func TagsText(tags map[string]string) string {
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		pairs = append(pairs, key+"="+tags[key])
+	}
+	return strings.Join(pairs, " ")
+}
+
+// ParseTags is the inverse of TagsText. It returns nil for the empty string.
+func ParseTags(text string) map[string]string {
+	var tags map[string]string
+	for pair := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(pair, "=")
+		tags = With(tags, key, value)
+	}
+	return tags
 }

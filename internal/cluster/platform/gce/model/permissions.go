@@ -53,6 +53,10 @@ func (c Config) Grants(actions []Action) map[string][]iam.Permission {
 			switch {
 			case p.Scope() == iam.Image, p == iam.UseExternalIP && !a.Instance.Public, p == iam.SetServiceAccount && a.Do == CreateInstance && a.Instance.Account == "":
 				continue
+			case p == iam.BindTags && len(a.Instance.ResourceTags) == 0:
+				continue
+			case p == iam.UseReservedAddress && (!deletes || !a.Instance.Reserved):
+				continue // Google may not require it for a literal address, so it blocks only the deletion of a machine
 			case p.Scope() == iam.NetworkProject:
 				on = "projects/" + ProjectOf(a.Firewall.Network)
 			case p.Scope() == iam.Subnetwork:

@@ -45,9 +45,11 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 	if err := all.Join(conflictSummary); err != nil {
 		return p, err
 	}
-	if t := planFirewall(want.Firewalls, have.Firewalls); len(t.Stages) > 0 {
-		p.Parallel = append(p.Parallel, t)
+	widen, narrow := planRules(want.Firewalls, have)
+	if len(widen.Stages) > 0 {
+		p.Parallel = append(p.Parallel, widen)
 	}
+	p.Narrow = narrowingTasks(narrow, want, have)
 	kept := whyNotRecreate(want, have)
 	for _, n := range want.Nodes {
 		if have.hides(n.Name, n.Instance.Zone, n.Known) {
@@ -112,6 +114,7 @@ func planNode(want WantedNode, have Observed, kept string) (t, serial, late Task
 	next := want.Instance
 	next.Disks = want.attachmentsWithKeys(disks)
 	next.Address = cmp.Or(address, addressReserved(want, have.Reserved))
+	next.Reserved = slices.ContainsFunc(have.AllReserved, func(a Address) bool { return a.IP == next.Address })
 	if machine == nil {
 		t.Then(Action{Do: CreateInstance, Name: next.Name, Instance: next})
 		return t, serial, late, nil
@@ -196,6 +199,7 @@ func planDisks(want WantedNode, machine *Instance, disks map[string]Disk, addres
 		if w.Labels = With(w.Labels, LabelOwnership, d.Labels[LabelOwnership]); d.Labels[LabelOwnership] == "" {
 			delete(w.Labels, LabelOwnership) // an existing disk keeps its ownership label as it is
 		}
+		w.Labels = withForeignLabels(w.Labels, d.actual(), want.Instance.RetiredLabels)
 		w.Fingerprint = d.Fingerprint
 		grows := w.SizeGB > d.SizeGB
 		why, more := tuned(w.Kind, d.Kind), fmt.Sprintf("%d → %d GB", d.SizeGB, w.SizeGB)
@@ -208,9 +212,8 @@ func planDisks(want WantedNode, machine *Instance, disks map[string]Disk, addres
 			out = append(out, Action{Do: GrowDisk, Name: w.Name, Why: more, Disk: w})
 		case why != "":
 			out = append(out, Action{Do: TuneDisk, Name: w.Name, Why: why, Disk: w})
-		case !SameLabels(w.Labels, d.actual()):
-			w.Labels = WithGoogleLabels(w.Labels, d.Labels)
-			out = append(out, Action{Do: LabelDisks, Name: w.Name, Why: differing(w.Labels, d.actual()), Disk: w})
+		case !maps.Equal(w.Labels, d.actual()):
+			out = append(out, relabeling(Action{Do: LabelDisks, Name: w.Name, Disk: w}, w.Labels, d.actual()))
 		}
 	}
 	if d, ok := disks[BootRole]; ok && machine == nil && d.User == "" {
@@ -253,6 +256,8 @@ func replaced(want, have Instance) string {
 		return "image " + have.Image + " → " + want.Image
 	case want.MachineType != have.MachineType && !canChangeType(have, want.MachineType):
 		return "machine type " + have.MachineType + " → " + want.MachineType
+	case want.Recreated.Due(have.Recreated):
+		return "recreate_trigger has changed"
 	}
 	return fixedDrift(want, have)
 }
@@ -263,10 +268,14 @@ func planInstance(t, serial *Task, want, have Instance) {
 	if has := have.Metadata[MetaKeys]; has != "" && want.Metadata[MetaKeys] == "" { // see login.go
 		want.Metadata = With(want.Metadata, MetaKeys, has)
 	}
+	want.Labels = withForeignLabels(want.Labels, have.actual(), want.RetiredLabels)
+	want.Tags = union(have.Tags, want.Tags) // see widen.go
+	want.Recreated = cmp.Or(want.Recreated, have.Recreated)
+	want.Metadata = withRebooted(want.Metadata, want.rebooted().Over(have.rebooted()))
 	at := func(do Verb, why string) Action {
 		i := want
 		i.LabelFingerprint, i.TagFingerprint, i.MetadataFingerprint, i.OtherMetadata, i.ID = have.LabelFingerprint, have.TagFingerprint, have.MetadataFingerprint, have.OtherMetadata, have.ID
-		i.Labels, i.Scheduling = WithGoogleLabels(want.Labels, have.Labels), have.Scheduling
+		i.Scheduling = have.Scheduling
 		return Action{Do: do, Name: have.Name, Why: why, Instance: i}
 	}
 	if have.suspended() { // a suspended machine accepts no other change
@@ -321,32 +330,23 @@ func planInstance(t, serial *Task, want, have Instance) {
 	if have.NoRestart {
 		t.Then(at(SetRestart, "automatic restart: false → true"))
 	}
-	if !SameLabels(want.Labels, have.actual()) {
-		t.Then(at(SetLabels, differing(want.Labels, have.actual())))
+	if !maps.Equal(want.Labels, have.actual()) {
+		t.Then(relabeling(at(SetLabels, ""), want.Labels, have.actual()))
 	}
 	if !slices.Equal(want.Tags, have.Tags) {
 		t.Then(at(SetTags, strings.Join(have.Tags, ", ")+" → "+strings.Join(want.Tags, ", ")))
 	}
-	if !maps.Equal(want.Metadata, have.Metadata) {
-		t.Then(at(SetMetadata, differing(want.Metadata, have.Metadata)))
+	metadata := want.Metadata
+	if !have.Stopped() { // only a boot serves a trigger
+		metadata = withRebooted(metadata, have.rebooted())
+	}
+	if !maps.Equal(metadata, have.Metadata) {
+		a := at(SetMetadata, metadataDrift(metadata, have.Metadata))
+		a.Instance.Metadata = metadata
+		t.Then(a)
 	}
 	if want.Protected != have.Protected {
 		t.Then(at(map[bool]Verb{true: Protect, false: Unprotect}[want.Protected], ""))
 	}
-	account := accountDrift(want, have)
-	change := want.MachineType != have.MachineType || account != ""
-	on := t
-	if change && !have.Stopped() {
-		on = serial
-		on.Then(at(StopInstance, ""))
-	}
-	if want.MachineType != have.MachineType {
-		on.Then(at(SetType, have.MachineType+" → "+want.MachineType))
-	}
-	if account != "" {
-		on.Then(at(SetAccount, account))
-	}
-	if change || have.Stopped() {
-		on.Then(at(StartInstance, ""))
-	}
+	planPower(t, serial, want, have, at)
 }

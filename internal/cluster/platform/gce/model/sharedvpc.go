@@ -91,6 +91,6 @@ func (o Observed) FirewallLabel(cluster string) (label string, certain bool) {
 
 // Describe describes a rule for a network administrator.
 func (f Firewall) Describe() string {
-	return fmt.Sprintf("%s %s from %s to %s", strings.Join(f.Protocols, "/"), strings.Join(f.Ports[:len(f.Ports)/len(f.Protocols)], ", "),
+	return fmt.Sprintf("%s %s from %s to %s", strings.Join(f.Protocols, "/"), strings.Join(f.portsPerProtocol(), ", "),
 		strings.Join(slices.Concat(f.Ranges, f.SourceTags, f.SourceAccounts), ", "), strings.Join(slices.Concat(f.TargetTags, f.TargetAccounts), ", "))
 }

@@ -75,6 +75,11 @@ type Instance struct {
 	BootKey     machines.Key // set only if desired
 	BootGB      int64        // if desired, 0 unless configured
 
+	ResourceTags  map[string]string
+	Recreated     platform.Trigger // the recreate trigger that it was created with
+	RetiredLabels []string         // set only if desired; see platform.Cluster
+	Reserved      bool             // set only if desired: Address is reserved
+
 	// The remaining fields are set only for an observed instance.
 	StoredLabels                                          map[string]string // its real labels, if Identify has completed them
 	Scheduling                                            scheduling
@@ -212,6 +217,7 @@ func (c Config) Want(p platform.Cluster, network string) Wanted {
 	w := Wanted{ID: p.ID, Firewalls: c.managed(c.FirewallRules(p.ID, p.Ports, network))}
 	for _, n := range p.Nodes {
 		node := c.node(p, n.Name, network)
+		node.Instance.Metadata = With(node.Instance.Metadata, MetaRebooted, n.Reboot.String())
 		node.Known, node.Client = n.Known, n.Client
 		if !n.Client {
 			node.Group = c.GroupsByZone()[node.Instance.Zone]
@@ -233,7 +239,7 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 	if client {
 		p.Stores = nil
 	}
-	labels := With(c.Labels, LabelCluster, p.ID, LabelName, c.Cluster, LabelNode, name, LabelStores, fmt.Sprint(len(p.Stores)), LabelFirewall, c.FirewallLabel())
+	labels := With(declareLabels(c.Labels), LabelCluster, p.ID, LabelName, c.Cluster, LabelNode, name, LabelStores, fmt.Sprint(len(p.Stores)), LabelFirewall, c.FirewallLabel())
 	out := WantedNode{Name: name, ChoosesKeys: c.BlockProjectKeys != nil}
 	from := Origin{ID: p.ID, Cluster: c.Cluster, Node: name, Zone: n.Zone, BlocksKeys: true}
 	add := func(role string, kind DiskKind, size int64) {
@@ -256,7 +262,9 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 		Tags: slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(c.Tags), NetworkTag(c.Cluster))))), Protected: c.DeletionProtection,
 		Metadata: map[string]string{MetaAttributes: "TRUE", MetaOSLogin: MetadataFlag(c.OSLogin), MetaBlockKeys: MetadataFlag(c.BlockProjectKeys == nil || *c.BlockProjectKeys), MetaImage: n.Image},
 		Address:  n.Address, Subnetwork: c.SubnetworkPath(n), Public: c.External, SSDs: ask, BootType: c.BootDisk, BootGB: c.BootSizeGB, BootKey: c.DiskKey(),
+		ResourceTags: c.ResourceTags, Recreated: platform.TriggerOf(n.RecreateTrigger), RetiredLabels: p.RetiredLabels,
 	}
+	maps.Copy(i.Metadata, declareMetadata(c.Metadata))
 	if i.Account != "" {
 		i.Scopes = slices.Compact(slices.Sorted(slices.Values(c.Scopes)))
 	}

@@ -83,10 +83,10 @@ func planText(p model.Plan) string {
 	for _, t := range p.Serial {
 		write(t)
 	}
-	if len(p.Late) > 0 {
+	if len(p.Late)+len(p.Narrow) > 0 {
 		fmt.Fprintln(&b, "at last:")
 	}
-	for _, t := range p.Late {
+	for _, t := range slices.Concat(p.Late, p.Narrow) {
 		write(t)
 	}
 	if b.Len() == 0 {

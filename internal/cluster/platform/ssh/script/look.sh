@@ -10,6 +10,10 @@ if [ -e "$DIR/node.json" ]; then
   all=$(base64 -w 0 < "$DIR/node.json") || exit 1
   say record "$all"
 fi
+if [ -e "$DIR/rebooted" ]; then
+  all=$(head -n 1 "$DIR/rebooted") || exit 1
+  say rebooted "$all"
+fi
 if [ -e "$DIR/spec.json" ]; then
   all=$(base64 -w 0 < "$DIR/spec.json") || exit 1
   say spec "$all"

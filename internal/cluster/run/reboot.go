@@ -1,0 +1,40 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+)
+
+// reboots holds back the stops that only reboot a machine, until the provisioning steps have installed their updates.
+type reboots struct{ held, released bool }
+
+// without returns the stops that are not held back.
+func (r *reboots) without(stops []platform.Stop) []platform.Stop {
+	if r.released {
+		return stops
+	}
+	others := slices.DeleteFunc(slices.Clone(stops), func(s platform.Stop) bool { return s.Reboots })
+	r.held = r.held || len(others) < len(stops)
+	return others
+}
+
+// reboot reboots machines like any other stop: one at a time, while the others serve.
+func (w *Apply) reboot(ctx context.Context) error {
+	if !w.reboots.held && len(w.Plan.Of(plan.KindReboot)) == 0 {
+		return nil
+	}
+	w.reboots.released = true
+	if _, err := w.machines(ctx); err != nil {
+		return err
+	}
+	if err := w.awaitAllIdle(ctx); err != nil {
+		return err
+	}
+	return w.waitReady(ctx)
+}
