@@ -69,7 +69,7 @@ func TestImportedKey(t *testing.T) {
 }
 
 // make plans and applies the creation of a resource.
-func (v *values) make(name string, kind tftypes.Type, config tftypes.Value) {
+func (v *values) make(name string, kind tftypes.Type, config tftypes.Value) *tfprotov6.ApplyResourceChangeResponse {
 	v.t.Helper()
 	none := tftypes.NewValue(kind, nil)
 	resp, err := v.server.PlanResourceChange(v.t.Context(), &tfprotov6.PlanResourceChangeRequest{TypeName: name, Config: dynamic(v.t, kind, config),
@@ -82,6 +82,7 @@ func (v *values) make(name string, kind tftypes.Type, config tftypes.Value) {
 	if err != nil || len(done.Diagnostics) > 0 {
 		v.t.Fatal(err, show(done.Diagnostics))
 	}
+	return done
 }
 
 // imported returns the state after an import and the refresh that follows it.
@@ -103,9 +104,19 @@ func (v *values) imported(name string, kind tftypes.Type, id string) (state tfty
 	return state, read.Private
 }
 
-// plan returns the planned state for a configuration. Like Terraform, it proposes the prior value for computed
-// attributes that the configuration omits.
+// plan returns the planned state for a configuration.
 func (v *values) plan(name string, kind tftypes.Type, state, config tftypes.Value, private []byte) (planned tftypes.Value, replaces []*tftypes.AttributePath) {
+	v.t.Helper()
+	resp := v.propose(name, kind, state, config, private)
+	planned, err := resp.PlannedState.Unmarshal(kind)
+	if err != nil || len(resp.Diagnostics) > 0 {
+		v.t.Fatal(err, show(resp.Diagnostics))
+	}
+	return planned, resp.RequiresReplace
+}
+
+// propose requests a plan. Like Terraform, it proposes the prior value for computed attributes that the configuration omits.
+func (v *values) propose(name string, kind tftypes.Type, state, config tftypes.Value, private []byte) *tfprotov6.PlanResourceChangeResponse {
 	v.t.Helper()
 	proposed := config
 	for _, a := range v.schemas[name].Block.Attributes {
@@ -115,13 +126,10 @@ func (v *values) plan(name string, kind tftypes.Type, state, config tftypes.Valu
 	}
 	resp, err := v.server.PlanResourceChange(v.t.Context(), &tfprotov6.PlanResourceChangeRequest{TypeName: name, Config: dynamic(v.t, kind, config),
 		PriorState: dynamic(v.t, kind, state), ProposedNewState: dynamic(v.t, kind, proposed), PriorPrivate: private})
-	if err != nil || len(resp.Diagnostics) > 0 {
-		v.t.Fatal(err, show(resp.Diagnostics))
-	}
-	if planned, err = resp.PlannedState.Unmarshal(kind); err != nil {
+	if err != nil {
 		v.t.Fatal(err)
 	}
-	return planned, resp.RequiresReplace
+	return resp
 }
 
 // generated returns the configuration that Terraform generates for a state: all configurable attributes except

@@ -98,19 +98,7 @@ func (v *validator) refuse(at, what, why, next string) {
 // known reports whether the values at all of the paths are fully known. In a path, * matches every key or index. A path
 // that ends in # requires only that the value's presence and keys are known, not its elements.
 func (v *validator) known(paths ...string) bool {
-	overlaps := func(path, unknown string) bool {
-		for path != "" && unknown != "" {
-			var a, b string
-			a, path, _ = strings.Cut(path, ".")
-			if b, unknown, _ = strings.Cut(unknown, "."); a != b && a != "*" {
-				return false
-			}
-		}
-		return true
-	}
-	return !slices.ContainsFunc(paths, func(path string) bool {
-		return slices.ContainsFunc(v.Unknown, func(unknown string) bool { return overlaps(path, unknown) })
-	})
+	return !spec.Unknown(v.Unknown).Any(paths...)
 }
 
 // dependencies maps a top-level attribute to the paths that package spec reads when it validates that attribute. An

@@ -146,16 +146,10 @@ func ReplacementNotice(d spec.Cluster, names []string) *problem.Error {
 	if names = servers(d, slices.Clone(names)); len(names) == 0 {
 		return nil
 	}
-	left := d.Voters()
-	for _, name := range names {
-		if d.Nodes[name].Voter {
-			left--
-		}
-	}
 	p := problem.Error{Field: "nodes", What: "Holdfast cannot serialize the replacement of machines",
 		Why:  strings.Join(names, ", ") + ": the machines' own provider replaces them without a health check, and Holdfast then sets the nodes up again from their disks. ",
 		Next: "The data disks and side disks must be kept and attached to the new machines."}
-	if 2*left > d.Voters() {
+	if servesWithout(d, names) {
 		p.Why += "The other voters keep serving if they are healthy."
 	} else {
 		p.Why += "If they are all replaced, the cluster is unavailable until then."

@@ -14,6 +14,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
+// specPrefix starts the text of an operation that changes an attribute of a spec.
+const specPrefix = "spec: "
+
 // For returns the operations that change an existing cluster from configuration old to want. b is relative to old. Restarts
 // are listed by name, but an apply restarts the node that leads at that time last.
 func For(id string, old, want spec.Cluster, b Baseline) Operations {
@@ -78,7 +81,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		add(Replaces(name))
 	}
 	for _, line := range Changes(changes) {
-		add(Operation{Kind: KindSpec, Text: "spec: " + line})
+		add(Operation{Kind: KindSpec, Text: specPrefix + line})
 	}
 	if n.Responds {
 		ops = append(ops, n.Pending...)

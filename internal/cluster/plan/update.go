@@ -25,6 +25,8 @@ import (
 type Update struct {
 	ID        string
 	Old, Want spec.Cluster
+	// Unknown lists the attributes that are not known until the apply. Want has previous values or placeholders for them.
+	Unknown spec.Unknown
 	// Known is the last observed state of the nodes, and Created is true for those that have been created.
 	Known   map[string]Known
 	Created map[string]bool
@@ -32,6 +34,8 @@ type Update struct {
 	// operations are computed from it instead of the new observation, because Terraform plans again during the apply and
 	// requires the same result. The observation's warnings are omitted, because the refresh has shown them.
 	Recorded *Baseline
+	// Ready lists the nodes that served at that refresh.
+	Ready []string
 	// BlankMachines is set by a caller without a state. It has the only value of replace_store that accepts the blank
 	// machine of a server, by node.
 	BlankMachines map[string]string
@@ -101,7 +105,7 @@ func Compute(u Update, seen Observation) Result {
 	}
 	old, want := u.Old.WithZones(seen.Zones), u.Want.WithZones(seen.Zones)
 	if p := CheckZones(old, want); p != nil {
-		if !seen.ZonesDeferred {
+		if !seen.ZonesDeferred && !u.Unknown.Any(platformAttributes...) {
 			r.Errors = append(r.Errors, *p)
 			return r
 		}
@@ -111,6 +115,7 @@ func Compute(u Update, seen Observation) Result {
 	base := u.baseline(seen)
 	r.Operations, r.Specs = u.Operations(seen), base.Specs(u.ID, u.Old, u.Want)
 	r.Warnings = append(r.Warnings, Notices(old, want, u.Known, r.Specs)...)
+	r.Warnings = append(r.Warnings, present(u.unknownNotice(r.Operations), ReplacementNotice(old, u.replacedFirst()))...)
 	if seen.Nodes != nil {
 		r.Warnings = slices.Concat(r.Warnings, RepairNotice(old, want, seen.Nodes), SlowSideDisks(want, seen.Nodes))
 	}
@@ -136,10 +141,12 @@ func (u Update) Refusals(seen Observation) (f Findings) {
 	if repairs := Repairs(u.Want, seen.Nodes); len(repairs) > 0 {
 		f.Errors = append(f.Errors, present(MayRepair(u.Want, repairs, AfterFailback(Nodes(u.Want, seen.Nodes))))...)
 	}
-	if seen.MachinesErr != nil && u.Want.Location.String() != u.Old.Location.String() { // otherwise the refresh reported it
+	f.Errors = Certain(append(f.Errors, present(mayMove(u.Old, u.Want, seen.Nodes))...), u.Unknown)
+	otherMachines := u.Observable().Location.String() != u.Old.Location.String() // otherwise the refresh reported their error
+	if seen.MachinesErr != nil && otherMachines && !u.MachinesUnknown() {
 		f.Errors = append(f.Errors, problem.From("The machines cannot be used for the cluster", seen.MachinesErr, "Nothing was changed."))
 	}
-	f.Errors = append(f.Errors, present(mayMove(u.Old, u.Want, seen.Nodes), u.checkForeignMachines(seen.Machines))...)
+	f.Errors = append(f.Errors, present(u.checkDeletedFirst(), u.checkForeignMachines(seen.Machines))...)
 	return f
 }
 
@@ -162,10 +169,15 @@ func (u Update) checkForeignMachines(machines map[string]platform.Machine) *prob
 func (u Update) mustHaveDisks() map[string]Known {
 	known, replaced := maps.Clone(u.Known), Replaced(u.Old, u.Want)
 	maps.DeleteFunc(known, func(name string, _ Known) bool {
-		lost := u.Want.Nodes[name].ReplaceStore
-		return slices.Contains(replaced, name) || lost != "" && lost != u.Old.Nodes[name].ReplaceStore
+		return slices.Contains(replaced, name) || u.declaredLost(name) || u.machineUnknown(name) || u.unknownOf(name, "replace_store")
 	})
 	return known
+}
+
+// declaredLost reports whether a node's replace_store has a new value.
+func (u Update) declaredLost(name string) bool {
+	lost := u.Want.Nodes[name].ReplaceStore
+	return lost != "" && lost != u.Old.Nodes[name].ReplaceStore
 }
 
 // CheckPlatform returns the problems of the platform's steps for the new configuration.
@@ -185,7 +197,10 @@ func (u Update) CheckPlatform(seen Observation) (f Findings) {
 				p.Next = strings.TrimSpace(p.Next + " " + DestroyHint)
 			}
 		}
-		f.add(u.Tolerate >= ToleratePlatform, p)
+		if u.mayLift(err) {
+			p.What = "This change may be refused, depending on unknown values"
+		}
+		f.add(u.Tolerate >= ToleratePlatform || u.mayLift(err), p)
 	}
 	return f
 }
@@ -236,6 +251,9 @@ func (u Update) NeedsNodes() bool {
 // NeedsDryRun reports whether the plan depends on what the agents would do with their new specs. For unchanged specs, the
 // refresh has already recorded that. The agents of a local cluster manage no disks, so they need to check only the backups.
 func (u Update) NeedsDryRun() bool {
+	if len(u.Unknown) > 0 { // an agent judges a spec as a whole, and could reject a placeholder
+		return false
+	}
 	if !u.Want.Location.Remote() {
 		return !u.Replanning && !reflect.DeepEqual(u.Old.Backup, u.Want.Backup)
 	}

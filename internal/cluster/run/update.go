@@ -37,9 +37,15 @@ type Target struct {
 // and nodes in seen. ObserveUpdate changes nothing in the cluster, and stops as soon as the update is certain to be
 // refused.
 func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Observation) plan.Observation {
+	want := u.Observable()
 	refused := func() bool { return len(u.Refusals(seen).Errors) > 0 }
 	if t.Location != nil && seen.Nodes == nil && u.NeedsNodes() {
-		seen.Nodes = observe.Agents(ctx, t.Location, u.Want.Names())
+		seen.Nodes = observe.Agents(ctx, t.Location, want.Names())
+		for _, name := range u.Want.Names() {
+			if _, asked := seen.Nodes[name]; !asked {
+				seen.Nodes[name] = observe.Node{Name: name, Err: errors.New("its machine is not known until the apply")}
+			}
+		}
 	}
 	if t.Location != nil && seen.Machines == nil && !refused() {
 		seen.Machines, seen.MachinesErr = existingMachines(ctx, t.Location, u.ID)
@@ -51,7 +57,7 @@ func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Obser
 		return seen
 	}
 
-	request := u.Want.Platform(u.ID, t.Binary, u.Created)
+	request := want.Platform(u.ID, t.Binary, u.Created)
 	if t.Platform != nil {
 		ObservePlatform(ctx, t.Platform, request, &seen)
 	} else {
@@ -82,7 +88,7 @@ func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Obser
 		maps.DeleteFunc(seen.Rejected, func(name string, _ error) bool { return plan.LearnsByUpgrade(agents[name], u.Want, seen.Binary) })
 	}
 	if t.Platform != nil && len(u.Operations(seen).Of(plan.KindUpgrade)) > 0 {
-		seen.BinaryRefused = CheckBinary(ctx, t.Platform, u.ID, u.Want, t.Binary)
+		seen.BinaryRefused = CheckBinary(ctx, t.Platform, u.ID, want, t.Binary)
 	}
 	return seen
 }

@@ -5,8 +5,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
@@ -45,44 +43,6 @@ func planComputed(ctx context.Context, m, was *model.Cluster, want spec.Cluster,
 	}
 	m.Effective = plannedEffective(ctx, want.Names(), known, &ds)
 	return ds
-}
-
-// planPartly sets the computed attributes while a part of the configuration is unknown. Terraform plans again when that part is
-// known, and requires the same values. So a value is kept only if nothing that it depends on can change.
-func planPartly(ctx context.Context, m, was *model.Cluster, ds *diag.Diagnostics) {
-	planInstances(m, was)
-	m.Effective, m.Endpoints = types.MapUnknown(model.EffectiveType.ElemType), types.MapUnknown(types.StringType)
-	m.ReadyNodes, m.Pending = types.ListUnknown(types.StringType), was.Pending
-	if len(was.Pending.Elements()) > 0 || was.Pending.IsNull() {
-		m.Pending = types.ListUnknown(types.StringType)
-	}
-	old, ok := was.Desired(ctx, ds)
-	if !ok || m.Nodes.IsUnknown() {
-		return
-	}
-	names := slices.Sorted(maps.Keys(m.Nodes.Elements()))
-	// Ports and TLS cannot change while the cluster exists.
-	m.Endpoints = plannedEndpoints(was, names, func(name string) bool { return sameOfNode(m, was, name, "address", "cluster_address") })
-
-	known := map[string]effectiveNode{}
-	if m.RaftLogStore.Equal(was.RaftLogStore) && m.WALFailover.Equal(was.WALFailover) && m.Stores.Equal(was.Stores) && m.SideDisk.Equal(was.SideDisk) {
-		for name, n := range effectiveOf(ctx, was, ds) {
-			converged := n.created(old.Nodes[name].Client) && reflect.DeepEqual(n, planned(old, name, n, nil))
-			if converged && sameOfNode(m, was, name, "server", "raft_logstore") {
-				n.AgentVersion = types.StringUnknown() // the unknown part may be the binary or the image
-				known[name] = n
-			}
-		}
-	}
-	m.Effective = plannedEffective(ctx, names, known, ds)
-}
-
-// sameOfNode reports whether both models have the node, with the same known values of the given attributes.
-func sameOfNode(m, was *model.Cluster, node string, attributes ...string) bool {
-	before, existed := was.Nodes.Elements()[node].(types.Object)
-	after, exists := m.Nodes.Elements()[node].(types.Object)
-	return existed && exists && !after.IsUnknown() &&
-		!slices.ContainsFunc(attributes, func(name string) bool { return !before.Attributes()[name].Equal(after.Attributes()[name]) })
 }
 
 // plannedEndpoints keeps the endpoint of each node that stays at its address. The others are unknown.

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
-// TestPlanPartly checks which nodes stay known while one value of the configuration is unknown.
-func TestPlanPartly(t *testing.T) {
+// TestHideUncertain checks which nodes stay known while one value of the configuration is unknown.
+func TestHideUncertain(t *testing.T) {
 	const config = `{` + attributes + `, ` + overSSH + `, "nodes": {"a": {"voter": true, "address": "10.0.0.1"}, "b": {"voter": true, "address": "10.0.0.2"}}}`
 	root := tftypes.NewAttributePath()
 	for name, tc := range map[string]struct {
@@ -36,7 +36,8 @@ func TestPlanPartly(t *testing.T) {
 		"all nodes": {unknown: root.WithAttributeName("nodes")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			was, m := modelOf(t, config, nil), modelOf(t, config, tc.unknown)
+			was := modelOf(t, config, nil)
+			m := modelOf(t, config, tc.unknown)
 			nodes := map[string]effectiveNode{}
 			for _, name := range []string{"a", "b"} {
 				n := effectiveNode{Agent: agentRunning, AgentVersion: types.StringValue("1"), WALFailover: effectiveMode{Sides: []string{}},
@@ -51,7 +52,11 @@ func TestPlanPartly(t *testing.T) {
 			was.Effective, ds = effectiveValue(t.Context(), nodes)
 			was.Endpoints = types.MapValueMust(types.StringType, map[string]attr.Value{"a": types.StringValue("url a"), "b": types.StringValue("url b")})
 
-			if planPartly(t.Context(), &m, &was, &ds); ds.HasError() {
+			old := configured(t, config)
+			want, unknown := model.Assume(t.Context(), planOf(t, config, tc.unknown), tfsdk.State(planOf(t, config, nil)), old, &ds)
+			ds.Append(planComputed(t.Context(), &m, &was, want, nodes, nil, nil)...)
+			hideUncertain(t.Context(), &m, &was, unknown, &ds)
+			if ds.HasError() {
 				t.Fatal(ds)
 			}
 			if got := knownKeys(m.Endpoints); !slices.Equal(got, tc.endpoints) {
@@ -67,6 +72,15 @@ func TestPlanPartly(t *testing.T) {
 // modelOf decodes a configuration, with the value at the given path unknown.
 func modelOf(t *testing.T, config string, unknown *tftypes.AttributePath) model.Cluster {
 	t.Helper()
+	var m model.Cluster
+	if ds := planOf(t, config, unknown).Get(t.Context(), &m); ds.HasError() {
+		t.Fatal(ds)
+	}
+	return m
+}
+
+func planOf(t *testing.T, config string, unknown *tftypes.AttributePath) tfsdk.Plan {
+	t.Helper()
 	s := model.Schema(t.Context())
 	v, err := (&tfprotov6.DynamicValue{JSON: []byte(config)}).Unmarshal(s.Type().TerraformType(t.Context()))
 	if err != nil {
@@ -81,11 +95,7 @@ func modelOf(t *testing.T, config string, unknown *tftypes.AttributePath) model.
 	if err != nil {
 		t.Fatal(err)
 	}
-	var m model.Cluster
-	if ds := (&tfsdk.Plan{Raw: v, Schema: s}).Get(t.Context(), &m); ds.HasError() {
-		t.Fatal(ds)
-	}
-	return m
+	return tfsdk.Plan{Raw: v, Schema: s}
 }
 
 func knownKeys(m types.Map) []string {

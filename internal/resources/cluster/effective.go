@@ -219,13 +219,7 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 	if slices.ContainsFunc(now.Pending, func(line string) bool {
 		return strings.HasPrefix(line, agentapi.PartDisks+":") || strings.HasPrefix(line, plan.LocalPrefix)
 	}) {
-		p.Stores = nil
-		for _, s := range now.Stores {
-			p.Stores = append(p.Stores, s.withUnknownDisk())
-		}
-		if p.SideDisk != nil {
-			p.SideDisk = new(p.SideDisk.withUnknownDisk())
-		}
+		p = p.withUnknownDisks()
 	}
 	p.SpecDifferences, p.RestartRequired, p.Pending = []string{}, []string{}, []string{}
 	return p

@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
@@ -70,18 +69,6 @@ func succeed(old, want spec.Cluster) bool {
 		}
 	}
 	return len(old.Location.Machines) == len(want.Location.Machines)
-}
-
-// warnOfReplacements warns about the nodes whose instance IDs or addresses are unknown until the apply.
-func warnOfReplacements(m *model.Cluster, old spec.Cluster, ds *diag.Diagnostics) {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(old.Location.Machines)), func(name string) bool {
-		node, stays := m.Nodes.Elements()[name].(types.Object)
-		unknown := func(attribute string) bool { return node.Attributes()[attribute].IsUnknown() }
-		return !m.Nodes.IsUnknown() && (!stays || node.IsNull() || !node.IsUnknown() && !unknown("instance_id") && !unknown("address"))
-	})
-	if p := plan.ReplacementNotice(old, names); p != nil {
-		ds.Append(diags.Warning(*p))
-	}
 }
 
 // checkFormerMachines returns an error if a server that gets another machine still runs on its former one.

@@ -73,14 +73,11 @@ func lossOf(loss *platform.Loss, err error, exists, sameID bool) *totalLoss {
 }
 
 // planRebuild plans a cluster that has lost all of its data.
-func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was *model.Cluster, loss totalLoss, resp *resource.ModifyPlanResponse) {
+func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c change, m, was *model.Cluster, loss totalLoss, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
-	old, _ := was.Desired(ctx, ds)
-	want, known := m.Desired(ctx, ds)
-	m.Location = types.StringUnknown()
-	if where, ok := m.DesiredLocation(ctx, ds); ok {
-		m.Location = types.StringValue(where.String())
-	}
+	old := c.Old
+	want := c.Want
+	m.Location = plannedLocation(ctx, m, ds)
 	if m.RestoreFrom.IsNull() || loss.Doubt != "" {
 		// This is only a warning, because Terraform plans before it destroys, and an error would block the destroy. An apply
 		// still fails: the difference in ready_nodes makes it call rebuild, which returns the error.
@@ -96,10 +93,8 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(model.EffectiveType.ElemType)
 	m.CACertificate = types.StringUnknown()
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
-	if known && !ds.HasError() {
-		for _, p := range plan.Refusals(old, want, nil) {
-			ds.Append(diags.Error(p))
-		}
+	report(plan.Findings{Errors: plan.Certain(plan.Refusals(old, want, nil), c.Unknown)}, ds)
+	if len(c.Unknown) == 0 && !ds.HasError() {
 		if restoring := want; model.WithRestoreIdentity(ctx, config, &restoring, ds) {
 			if p := run.CheckSnapshot(restoring); p != nil && tolerance(old, want) == plan.TolerateAll {
 				ds.Append(diags.Warning(*p))

@@ -58,7 +58,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	rec, recorded := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
 	refreshed := r.env.Refreshed(m.ID.ValueString())
 	// During an apply, Terraform prints the warnings of its second plan after the work is done.
-	replanning := rec.Refreshed && !refreshed
+	replanning := rec.Refreshed && !refreshed && req.Config.Raw.IsFullyKnown()
 	if replanning {
 		defer func() { resp.Diagnostics = resp.Diagnostics.Errors() }()
 	}
@@ -66,48 +66,34 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		planUnconfigured(ctx, &m, &was, resp)
 		return
 	}
-	old, ok := was.Desired(ctx, &resp.Diagnostics)
-	want, known := m.Desired(ctx, &resp.Diagnostics)
+	old, _ := was.Desired(ctx, &resp.Diagnostics) // a state has no unknown values
+	want, unknown := model.Assume(ctx, req.Plan, req.State, old, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	if ok && known {
-		r.reexamine(ctx, m.ID.ValueString(), old, want, rec.Baseline, &mine)
+	c := newChange(m.ID.ValueString(), old, want, effectiveOf(ctx, &was, &resp.Diagnostics))
+	c.Unknown = unknown
+	resp.Diagnostics.Append(was.ReadyNodes.ElementsAs(ctx, &c.Ready, false)...)
+	if !c.MachinesUnknown() {
+		r.reexamine(ctx, c.ID, old, c.Observable(), rec.Baseline, &mine)
 	}
-	if mine.Loss.complete() || mine.Loss != nil && (!known || !onlyUnprotects(old, want)) {
-		r.planRebuild(ctx, req.Config, &m, &was, *mine.Loss, resp)
+	unprotects := len(unknown) == 0 && onlyUnprotects(old, want)
+	if mine.Loss.complete() || (mine.Loss != nil && !unprotects) {
+		r.planRebuild(ctx, req.Config, c, &m, &was, *mine.Loss, resp)
 		return
 	}
-	if !ok || !known {
-		var pending plan.Operations
-		if ok && recorded {
-			pending = plan.For(m.ID.ValueString(), old, old, rec.Baseline)
-		}
-		resp.Diagnostics.Append(diags.Warning(unknownSteps(ctx, &m, pending)))
-		warnOfReplacements(&m, old, &resp.Diagnostics)
-		planPartly(ctx, &m, &was, &resp.Diagnostics)
-		planCA(ctx, &m, &was, old, req.Private, &resp.Diagnostics)
-		m.PlannedOperations = types.ListUnknown(types.StringType)
-		m.Location = types.StringUnknown()
-		if where, ok := m.DesiredLocation(ctx, &resp.Diagnostics); ok {
-			m.Location = types.StringValue(where.String())
-		}
-		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
-		return
-	}
-	if onlyUnprotects(old, want) && skipsFullApply(ctx, &was, want, &resp.Diagnostics) {
+	if unprotects && skipsFullApply(ctx, &was, want, &resp.Diagnostics) {
 		mine.OnlyUnprotects = true
 		keepComputed(&m, &was)
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 		return
 	}
 
-	c := newChange(m.ID.ValueString(), old, want, effectiveOf(ctx, &was, &resp.Diagnostics))
 	c.Replanning, c.Setup, c.SecretsChanged = replanning, mine.Restore, !was.SecretsVersion.Equal(m.SecretsVersion)
 	if r.env.ReadOnly { // no destroy can follow
 		c.Tolerate = plan.TolerateNothing
 	}
-	if mine.RefreshError != nil {
+	if mine.RefreshError != nil && !c.MachinesUnknown() {
 		c.Obstacles = append(c.Obstacles, *mine.RefreshError)
 	}
 	switch {
@@ -123,16 +109,18 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	r.planUpdate(ctx, c, &m, &was, req, resp)
 }
 
-// planUpdate plans a change whose configuration is fully known, and converts the result to attributes and diagnostics.
+// planUpdate plans a change, and converts the result to attributes and diagnostics.
 func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Cluster, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
 	binary, err := r.env.FindBinary(c.Want.Binary)
-	if err != nil && !errors.Is(err, env.ErrUnknown) {
+	if c.BinaryUnknown() {
+		binary = ""
+	} else if err != nil && !errors.Is(err, env.ErrUnknown) {
 		c.Obstacles = append(c.Obstacles, problem.From("The holdfast binary is missing", err, ""))
 	}
 	var t run.Target // the location of a refused change is not opened, unless the refusal depends on the nodes
 	if c.NeedsNodes() || len(c.Refusals(plan.Observation{}).Errors) == 0 {
-		t = r.target(c.ID, c.Want)
+		t = r.target(c.ID, c.Observable())
 	}
 	t.Binary, t.ReadOnly = binary, r.env.ReadOnly
 	var given types.Map
@@ -163,6 +151,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 		}
 		planCA(ctx, m, was, c.Old, req.Private, ds)
 		m.PlannedOperations = listOf(ctx, result.Operations.Lines(), ds)
+		hideUncertain(ctx, m, was, c.Unknown, ds)
 		if result.Unplaced {
 			m.PlannedOperations = types.ListUnknown(types.StringType)
 		}
@@ -171,6 +160,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 	}
 	switch {
 	case c.Replanning, seen.Platform == nil: // no warning is shown, or the project does not respond
+	case c.Unknown.Any("gce", "nodes", "backup"): // the notices would be about placeholders
 	case changes && !r.env.ReadOnly: // these concern the credentials and the network of an apply
 		warn(r.cloudNotices(ctx, c.Want, c.ID, c.Created), ds)
 	default:

@@ -6,7 +6,6 @@ package cluster
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
@@ -15,7 +14,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -107,24 +105,6 @@ func withUpgrades(nodes map[string]effectiveNode, ops plan.Operations) map[strin
 		all[name] = n
 	}
 	return all
-}
-
-// unknownSteps returns the warning for a plan whose configuration is partly unknown. pending is what an apply does in any case.
-func unknownSteps(ctx context.Context, m *model.Cluster, pending plan.Operations) problem.Error {
-	p := problem.Error{What: "Engines may restart", Why: "A part of the configuration is unknown until the apply, and so are its steps. Depending on that part, the apply restarts every engine",
-		Next: "To review the exact steps, apply what the cluster depends on first, with -target."}
-	if !model.FullyKnown(ctx, m.GCE) || !m.GCE.IsNull() && !model.FullyKnown(ctx, m.Nodes) {
-		p.Field, p.What = "gce", "All machines may be replaced"
-		p.Why += ", and stops or replaces every machine (a new image replaces it). Data disks and addresses are kept"
-	}
-	p.Why += ". Nodes are changed one at a time, each only while the others serve."
-	if m.Nodes.IsUnknown() {
-		p.Why += " Servers that are missing from nodes are removed, and their disks are deleted."
-	}
-	if len(pending) > 0 {
-		p.Why += " These steps are necessary already:\n  " + strings.Join(pending.Lines(), "\n  ")
-	}
-	return p
 }
 
 func listOf(ctx context.Context, lines []string, ds *diag.Diagnostics) types.List {

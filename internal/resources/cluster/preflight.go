@@ -29,6 +29,10 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if resp.Diagnostics.HasError() || r.env == nil {
 		return
 	}
+	old, replaces := loadOwnership(ctx, req.Private, &resp.Diagnostics)
+	if old.Protected {
+		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
+	}
 	want, known := m.Desired(ctx, &resp.Diagnostics)
 	if !known || resp.Diagnostics.HasError() {
 		return
@@ -50,11 +54,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		resp.Diagnostics.Append(diags.Error(problem.From("The holdfast binary is missing", err, "")))
 		return
 	}
-	old, replaces := loadOwnership(ctx, req.Private, &resp.Diagnostics)
 	if replaces { // the old cluster occupies the location, and is destroyed first
-		if old.Protected {
-			resp.Diagnostics.Append(diags.Error(plan.Protected(want.Name)))
-		}
 		return
 	}
 	p, err := r.open(want)

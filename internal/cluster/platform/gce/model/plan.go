@@ -11,16 +11,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // These errors explain why existing resources cannot be changed into the desired ones.
 var (
 	ErrDiskLost        = errors.New("the node's disk no longer exists")
-	errShrink          = errors.New("a disk cannot shrink")
-	errKind            = errors.New("the type of a disk cannot be changed")
-	errMoved           = errors.New("a machine and its disks cannot be moved")
-	errPublic          = errors.New("an external address cannot be added to or removed from a machine")
+	errShrink          = platform.ImmutableError("a disk cannot shrink")
+	errKind            = platform.ImmutableError("the type of a disk cannot be changed")
+	errMoved           = platform.ImmutableError("a machine and its disks cannot be moved")
+	errPublic          = platform.ImmutableError("an external address cannot be added to or removed from a machine")
 	errForeign         = errors.New("the disk is attached to a machine that is not the node's")
 	errTwice           = errors.New("two resources have the same identifying labels")
 	ErrOtherCluster    = errors.New("it belongs to another cluster")

@@ -1,0 +1,78 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+)
+
+// hideUncertain marks as unknown the planned values that depend on unknown attributes. Terraform plans again when those are
+// known, and requires every known value of the first plan, including the length of a list. The second plan may also find
+// nothing to do and keep the state, so a value stays known only if it equals the state's.
+func hideUncertain(ctx context.Context, m, was *model.Cluster, unknown spec.Unknown, ds *diag.Diagnostics) {
+	if len(unknown) == 0 {
+		return
+	}
+	m.Location = plannedLocation(ctx, m, ds)
+	m.PlannedOperations = types.ListUnknown(types.StringType)
+	m.ReadyNodes = types.ListUnknown(types.StringType)
+	if len(was.Pending.Elements()) > 0 || !m.Pending.Equal(was.Pending) {
+		m.Pending = types.ListUnknown(types.StringType)
+	}
+	if m.Nodes.IsUnknown() {
+		m.Endpoints = types.MapUnknown(types.StringType)
+		m.Effective = types.MapUnknown(model.EffectiveType.ElemType)
+		return
+	}
+	names := slices.Sorted(maps.Keys(m.Nodes.Elements()))
+	m.Endpoints = plannedEndpoints(m, names, func(name string) bool { // ports and TLS cannot change
+		return !unknown.Any("nodes."+name+".address", "nodes."+name+".cluster_address")
+	})
+
+	before := effectiveOf(ctx, was, ds)
+	certain := map[string]effectiveNode{}
+	for name, n := range effectiveOf(ctx, m, ds) {
+		n = n.onUnknownMachine()
+		unchanged := n.Agent == agentRunning && reflect.DeepEqual(n, before[name].onUnknownMachine())
+		if unchanged && !unknown.Any("raft_logstore", "wal_failover", "nodes."+name+".raft_logstore") {
+			certain[name] = n
+		}
+	}
+	m.Effective = plannedEffective(ctx, names, certain, ds)
+}
+
+// plannedLocation returns the attribute location, which is unknown if a part of it is.
+func plannedLocation(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) types.String {
+	if where, ok := m.DesiredLocation(ctx, ds); ok {
+		return types.StringValue(where.String())
+	}
+	return types.StringUnknown()
+}
+
+// onUnknownMachine returns n without the values that its machine determines rather than the configuration.
+func (n effectiveNode) onUnknownMachine() effectiveNode {
+	n.AgentVersion = types.StringUnknown()
+	return n.withUnknownDisks()
+}
+
+// withUnknownDisks returns n with unknown devices and sizes.
+func (n effectiveNode) withUnknownDisks() effectiveNode {
+	n.Stores = slices.Clone(n.Stores)
+	for i, s := range n.Stores {
+		n.Stores[i] = s.withUnknownDisk()
+	}
+	if n.SideDisk != nil {
+		n.SideDisk = new(n.SideDisk.withUnknownDisk())
+	}
+	return n
+}
