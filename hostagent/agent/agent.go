@@ -115,6 +115,7 @@ type Agent struct {
 		next, now *convergence   // requested, and in progress
 		spec      *agentapi.Spec // replaced, never mutated
 		gossipKey string         // the gossip key that belongs to spec
+		dnsToken  string         // the DNS token that belongs to spec
 		stores    storesRecord
 		hash      string         // hash of the current configuration
 		written   *agentapi.Spec // the spec in engine.json, which the next engine starts with
@@ -254,6 +255,7 @@ func (a *Agent) load() error {
 	a.speed.Load()
 	if rec.Spec != nil {
 		a.mu.gossipKey = rec.GossipKey
+		a.mu.dnsToken = rec.DNSToken
 		c, err := a.engineConfig(rec.Spec, a.mu.stores).Config()
 		if err != nil {
 			return &agentapi.Error{What: "the agent cannot use its stored spec", Why: fmt.Sprintf("%s: %v", filepath.Join(dir, nodedir.SpecFile), err),

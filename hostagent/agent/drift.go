@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -155,6 +156,9 @@ func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
 	}
 	d := a.currentDrift(ctx, spec)
 	add("reload the configuration", d.reload)
+	if !a.hasDeclaredTokens(spec) {
+		ops = append(ops, agentapi.Operation{Part: agentapi.PartEngine, Text: "restore " + filepath.Join(a.engineDir(), agenttokens.File)})
+	}
 
 	path := filepath.Join(a.engineDir(), nodedir.EngineFile)
 	file, _, err := config.Read([]string{path}, nil)
@@ -165,6 +169,7 @@ func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
 	if err != nil {
 		return ops
 	}
+	delete(want, agenttokens.VersionAttribute) // it is in a file of its own
 	add("restore "+path, slices.DeleteFunc(valueChanges(file.Values(), want, spec), func(c agentapi.Change) bool {
 		return strings.HasPrefix(c.Attribute, "log_sinks.") || slices.Contains(d.restart, c) || slices.Contains(d.reload, c)
 	}))

@@ -114,7 +114,7 @@ func TestGossipKey(t *testing.T) {
 		{version: "2", dryRun: true},
 		{version: ""},
 	} {
-		got, err := gossipKey(version("1"), old, version(tc.version), agentapi.Secrets{agentapi.GossipKeySecret: tc.sent}, tc.dryRun)
+		got, err := gossipKey.resolve(version("1"), old, version(tc.version), agentapi.Secrets{agentapi.GossipKeySecret: tc.sent}, tc.dryRun)
 		if got != tc.want || (err != nil) != tc.refused {
 			t.Errorf("%+v: %q, %v", tc, got, err)
 		}

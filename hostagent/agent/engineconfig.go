@@ -4,7 +4,6 @@
 package agent
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 )
 
 // engineDir holds the files that the engine reads.
@@ -75,6 +75,9 @@ func (a *Agent) engineValues(spec *agentapi.Spec) (map[string]string, error) {
 		return nil, err
 	}
 	values := file.Values()
+	if spec.DNSTokenVersion != "" {
+		values[agenttokens.VersionAttribute] = spec.DNSTokenVersion
+	}
 	if file.LogConfigFile == "" {
 		return values, nil
 	}
@@ -87,24 +90,4 @@ func (a *Agent) engineValues(spec *agentapi.Spec) (map[string]string, error) {
 	}
 	maps.Copy(values, sinks.Values())
 	return values, nil
-}
-
-// gossipKey returns the gossip key for spec: the key in secrets, or else the stored key if spec has the same
-// gossip_key_version as the current spec. A dry run needs no key.
-func gossipKey(current *agentapi.Spec, stored string, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (string, error) {
-	if current == nil || current.GossipKeyVersion != spec.GossipKeyVersion {
-		stored = ""
-	}
-	key := cmp.Or(secrets[agentapi.GossipKeySecret], stored)
-	switch {
-	case spec.GossipKeyVersion == "", key == "" && dryRun:
-		return "", nil
-	case stored != "" && key != stored:
-		return "", &agentapi.Error{What: "the node spec is refused", Why: "gossip_key has changed, but gossip_key_version has not",
-			Next: "Restore the previous key, or change gossip_key_version to replace it.", Field: "gossip_key"}
-	}
-	if e := agentapi.CheckGossipKey(key, spec.GossipKeyVersion); e != nil {
-		return "", e
-	}
-	return key, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 )
 
 // PutSpec implements agentapi.Backend. If the convergence takes longer than convergenceWait, it continues in the background
@@ -58,6 +59,7 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (agentapi.SpecResult, error) {
 	a.mu.Lock()
 	current, stores, oldKey := a.mu.spec, a.mu.stores, a.mu.gossipKey
+	oldToken := a.mu.dnsToken
 	a.mu.Unlock()
 	if err := compatible(current, spec, stores); err != nil {
 		return agentapi.SpecResult{}, err
@@ -68,7 +70,11 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	if err := a.foreign(); err != nil {
 		return agentapi.SpecResult{}, err
 	}
-	key, err := gossipKey(current, oldKey, spec, secrets, dryRun)
+	token, err := dnsToken.resolve(current, oldToken, spec, secrets, dryRun)
+	if err != nil {
+		return agentapi.SpecResult{}, err
+	}
+	key, err := gossipKey.resolve(current, oldKey, spec, secrets, dryRun)
 	if err != nil {
 		return agentapi.SpecResult{}, err
 	}
@@ -102,8 +108,8 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 		res.Operations = append(res.Operations, a.pendingEngine(ctx)...)
 		return res, nil
 	}
-	if len(res.Changes) > 0 || relocated || key != oldKey {
-		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.SpecFile), nodedir.SpecRecord{Format: nodedir.Format, Spec: spec, GossipKey: key}); err != nil {
+	if len(res.Changes) > 0 || relocated || key != oldKey || token != oldToken {
+		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.SpecFile), nodedir.SpecRecord{Format: nodedir.Format, Spec: spec, GossipKey: key, DNSToken: token}); err != nil {
 			return agentapi.SpecResult{}, fmt.Errorf("save the spec: %w", err)
 		}
 		a.log.Info("new spec", "changes", attributes(res.Changes))
@@ -112,6 +118,7 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.spec, a.mu.gossipKey = spec, key
+	a.mu.dnsToken = token
 	a.mu.steps = provisioning{secrets: secrets, asked: true, status: a.mu.steps.status}
 	if len(res.Changes) > 0 {
 		a.mu.problems = nil // they belong to the previous spec
@@ -273,6 +280,9 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.ConfigsFile), configs); err != nil {
 			return err
 		}
+	}
+	if err := at.WriteJSON(agenttokens.File, a.declaredTokens(spec)); err != nil {
+		return err
 	}
 	if err := at.WriteJSON(nodedir.EngineFile, file); err != nil {
 		return err

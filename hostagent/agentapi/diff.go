@@ -67,7 +67,7 @@ func RestartRequired(running, inForce *Spec) []Change {
 // are not passed to the engine, or are irrelevant to a running engine, which has already drained all previous side
 // directories.
 func needsRestart(attr string) bool {
-	if attr == "wal_failover.prev_path" || slices.Contains(balancerRolloutOptions, attr) {
+	if attr == "wal_failover.prev_path" || attr == "dns_token_version" || slices.Contains(balancerRolloutOptions, attr) {
 		return false
 	}
 	if strings.HasPrefix(attr, "stores.") || strings.HasPrefix(attr, "side_disk.") {

@@ -58,6 +58,7 @@ type Options struct {
 	RetryInterval    string `json:"retry_interval,omitempty" tfsdk:"retry_interval" default:"30s" is:"duration" min:"1s" doc:"Maximum time between two attempts to join the gossip pool."`
 	ReconnectTimeout string `json:"reconnect_timeout,omitempty" tfsdk:"reconnect_timeout" default:"72h" is:"duration" min:"8h" doc:"How long a failed node remains in the gossip pool."`
 	GossipKeyVersion string `json:"gossip_key_version,omitempty" tfsdk:"gossip_key_version" on:"agent" doc:"Arbitrary string that identifies 'gossip_key'. Change it whenever the key changes. A change is refused while the cluster has client nodes."`
+	DNSTokenVersion  string `json:"dns_token_version,omitempty" tfsdk:"dns_token_version" on:"agent" doc:"Arbitrary string that identifies 'dns_token'. Change it whenever the token changes. Changes take effect without a restart."`
 
 	AutoEncrypt AutoEncrypt `json:"auto_encrypt,omitzero" tfsdk:"auto_encrypt" on:"servers" doc:"Certificates for client nodes that are not in 'nodes', such as those of an autoscaled group."`
 

@@ -21,6 +21,8 @@ type Access struct {
 	Tokens                   ACLTokens `json:"-"` // the hash of a configuration is public
 	// PersistTokens keeps the agent tokens that are set through the API across restarts.
 	PersistTokens bool `json:"-"`
+	// DeclaredDNSToken is the cluster's dns_token. It comes from the host agent, and not from a key.
+	DeclaredDNSToken string `json:"-"`
 	// KeyListPolicy makes listing keys require the list permission.
 	KeyListPolicy bool `json:",omitzero"`
 	// BlockedPaths are prefixes of paths of the HTTP API.

@@ -86,6 +86,9 @@ func (l *loader) load() (*config.Config, error) {
 			return nil, c.Invalid[i]
 		}
 	}
+	if err := addDeclaredTokens(c); err != nil {
+		return nil, err
+	}
 	c.Warnings = append(c.Warnings, said.IgnoredWarnings(c)...)
 	return c, nil
 }

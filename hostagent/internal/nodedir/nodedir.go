@@ -62,6 +62,8 @@ type SpecRecord struct {
 	Spec   *agentapi.Spec `json:"spec"`
 	// GossipKey is the key that Spec.GossipKeyVersion identifies.
 	GossipKey string `json:"gossip_key,omitempty"`
+	// DNSToken is the secret that Spec.DNSTokenVersion identifies.
+	DNSToken string `json:"dns_token,omitempty"`
 }
 
 // processRecord is agent-process.json.

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
 )
@@ -44,6 +45,7 @@ const claimFile = "node.json"
 var records = []string{
 	nodedir.LockFile, nodedir.ProcessFile, nodedir.ApplyFile, nodedir.StoresFile, nodedir.RatesFile, nodedir.ConfigsFile, nodedir.UnitFile,
 	nodedir.ProvisionDir, nodedir.EngineFile, nodedir.LogsFile, nodedir.LogsDir, nodedir.PKIDir, nodedir.CertsDir, agentapi.EngineTokenFile,
+	agenttokens.File,
 	"wanted.json", "engine-process.json", "engine.log", "engine.log.1", disk.LockName, nodedir.SocketName, nodedir.SpecFile,
 }
 
@@ -409,7 +411,8 @@ func removeEngineFiles(at nodedir.EngineFiles) error {
 	if err := removeNamed(at.Certs(), certs...); err != nil {
 		return err
 	}
-	return removeNamed(at.Dir, nodedir.EngineFile, nodedir.EngineFile+".new", agentapi.EngineTokenFile, agentapi.EngineTokenFile+".new")
+	return removeNamed(at.Dir, nodedir.EngineFile, nodedir.EngineFile+".new", agentapi.EngineTokenFile, agentapi.EngineTokenFile+".new",
+		agenttokens.File, agenttokens.File+".new")
 }
 
 // removeCACopy deletes the copy of the CA from a mounted data disk. Erasing a disk removes only its signature.

@@ -259,9 +259,11 @@ var tokenKinds = map[string]string{"recovery": "agent_recovery", "master": "agen
 var setAgentTokenCommand = command.Command{
 	Synopsis: "Set one of a node's own tokens",
 	Usage:    "[options] TYPE SECRET",
-	Help: `Sets a token of the node that the command connects to. It lasts until a restart or reload, unless
-acl.enable_token_persistence is set. SECRET is @FILE, - for standard input, or the secret itself,
-which other users can see in the process list. An empty secret unsets the token.
+	Help: `Sets a token of the node that the command connects to. It survives reloads. It also survives
+restarts if a host agent manages the node, or if acl.enable_token_persistence is set.
+
+SECRET is @FILE, - for standard input, or the secret itself, which other users can see in the
+process list. An empty secret unsets the token.
 
 TYPE is default, dns, recovery, config_file_service_registration or agent. A service in a
 configuration file without its own token uses the first of config_file_service_registration, default

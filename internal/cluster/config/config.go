@@ -38,6 +38,7 @@ type Cluster struct {
 	Provision          []steps.OnNode        `tfsdk:"provision"`
 	DeletionProtection bool                  `tfsdk:"deletion_protection"`
 	Binary             string                `tfsdk:"binary"`
+	BinaryVersion      string                `tfsdk:"binary_version"`
 	Rollout            *Rollout              `tfsdk:"rollout"`
 	RebootTrigger      string                `tfsdk:"reboot_trigger"`
 	RestoreFrom        string                `tfsdk:"restore_from"`
@@ -144,6 +145,8 @@ type (
 		RetainAge       *string  `tfsdk:"retain_age"`
 		CredentialsFile *string  `tfsdk:"credentials_file"`
 		Recipients      []string `tfsdk:"recipients"`
+		// AllowUnencrypted only silences a warning of Terraform's plan.
+		AllowUnencrypted *bool `tfsdk:"allow_unencrypted"`
 	}
 	// Log configures the engines' logging.
 	Log struct {

@@ -67,6 +67,8 @@ var rules = map[string]Rule{
 // optionalRules is like rules, for the attributes to which Source.ZeroIsUnset applies.
 var optionalRules = map[string]Rule{
 	"Document.http_hosts": NotEmpty, "Document.restore_from": NotEmpty,
+	"Document.binary_version": binaryVersion,
+
 	"Node.host_keys": NotEmpty, "Node.locality": NotEmpty, "Node.replace_store": NotEmpty,
 	"Backup.interval": NotEmpty, "Backup.recipients": NotEmpty, "Backup.retain_count": positive,
 	"RaftLogStore.backend": oneOf(agentapi.Backends...), "LogStore.backend": oneOf(agentapi.Backends...),
@@ -104,6 +106,9 @@ var (
 		n, err := agentapi.ParseSize(value)
 		return err == nil && n > 0
 	})
+	// Releases before 0.3.0 do not reliably report their version.
+	binaryVersion = matches("version", `^(0\.([3-9]|[1-9]\d+)|[1-9]\d*\.\d+)\.\d+(-[0-9A-Za-z.-]+)?$`, "not an exact version from 0.3.0 on",
+		"Write it as holdfast version prints it, such as 0.3.0. To keep an earlier version, set binary instead.")
 	hostKey = Is("host key", "ssh-keyscan -t ed25519 ADDRESS prints a known_hosts line; compare it with the key on the machine's console.", func(line string) error {
 		_, err := spec.HostKey(line)
 		return err

@@ -28,7 +28,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 		return spec.Cluster{}, err
 	}
 	d := spec.Cluster{
-		Name: c.Name, Location: where, Binary: c.Binary,
+		Name: c.Name, Location: where, Binary: c.Binary, BinaryVersion: c.BinaryVersion,
 		Ports:      agentapi.Ports{Server: int(c.Ports.Server), HTTP: int(c.Ports.HTTP), DNS: int(deref(c.Ports.DNS))},
 		Options:    c.Options,
 		HTTPHosts:  c.HTTPHosts,

@@ -29,6 +29,7 @@ type Document struct {
 	Cluster
 	Secrets      map[string]string           `tfsdk:"provision_secrets"`
 	GossipKey    string                      `tfsdk:"gossip_key"`
+	DNSToken     string                      `tfsdk:"dns_token"`
 	Certificates map[string]agentapi.KeyPair `tfsdk:"tls_certificates"`
 }
 
@@ -177,9 +178,12 @@ func (v *validator) checkValue(at, key, value, shown string) {
 	}
 }
 
-// checkSecrets checks the gossip key and the age identity. Its messages do not quote them.
+// checkSecrets checks the gossip key, the DNS token and the age identity. Its messages do not quote them.
 func (v *validator) checkSecrets() {
 	if e := agentapi.CheckGossipKey(v.GossipKey, v.GossipKeyVersion); e != nil && v.known("gossip_key", "gossip_key_version") {
+		v.refuse(e.Field, "Invalid value", e.Why, e.Next)
+	}
+	if e := agentapi.CheckDNSToken(v.DNSToken, v.DNSTokenVersion); e != nil && v.known("dns_token", "dns_token_version") {
 		v.refuse(e.Field, "Invalid value", e.Why, e.Next)
 	}
 	if err := backupcrypt.Identity(v.RestoreIdentity).Check(); err != nil && v.RestoreIdentity != "" {

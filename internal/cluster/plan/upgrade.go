@@ -160,6 +160,7 @@ func lackedBy(binary build.Support, want spec.Cluster) (lacks []string) {
 		{anyNode(func(n spec.Node) bool { // added in the same release as observer_keys
 			return slices.ContainsFunc(n.Stores, platform.Device.UsesCloudFields) || n.SideDisk.UsesCloudFields()
 		}), build.RevisionObservers, "link, ebs_volume_id, azure_lun or allow_ephemeral of a disk"},
+		{want.Options.DNSTokenVersion != "", build.RevisionTokens, "dns_token"},
 		{len(attributes) > 0, build.RevisionLineage, strings.Join(attributes, ", ")},
 	} {
 		if need.used && binary.Revision < need.since {

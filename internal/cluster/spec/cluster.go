@@ -63,6 +63,8 @@ type Cluster struct {
 	Provision   []agentapi.Step
 	// Protected is deletion_protection. It is true while that value is unknown.
 	Protected bool
+	// BinaryVersion, if not empty, is the version that the nodes must run.
+	BinaryVersion string
 	// KeepLevel prevents writing formats that the previous version cannot read.
 	KeepLevel bool
 	// RestoreFrom, if not empty, is the backup from which a new cluster is restored.

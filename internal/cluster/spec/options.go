@@ -56,12 +56,13 @@ func openHTTPS(d Cluster) *problem.Error {
 		Next: `Set acl.enabled = "true" and acl.default_policy = "deny" in settings, or omit verify_incoming.`}
 }
 
-// WithGossipKey returns the secrets of provisioning steps together with the gossip key, if there is one.
-func WithGossipKey(secrets agentapi.Secrets, key string) agentapi.Secrets {
-	if key == "" {
+// WithEngineSecrets returns the secrets of provisioning steps together with those of the engine that are set.
+func WithEngineSecrets(secrets agentapi.Secrets, gossipKey, dnsToken string) agentapi.Secrets {
+	all := agentapi.Secrets{agentapi.GossipKeySecret: gossipKey, agentapi.DNSTokenSecret: dnsToken}
+	maps.DeleteFunc(all, func(_, secret string) bool { return secret == "" })
+	if len(all) == 0 {
 		return secrets
 	}
-	all := agentapi.Secrets{agentapi.GossipKeySecret: key}
 	maps.Copy(all, secrets)
 	return all
 }

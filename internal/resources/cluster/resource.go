@@ -123,10 +123,11 @@ func (r *Resource) newApply(ctx context.Context, m *model.Cluster, config tfsdk.
 	}
 	var given types.Map
 	ds.Append(config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
-	var key types.String
+	var key, dnsToken types.String
+	ds.Append(config.GetAttribute(ctx, path.Root("dns_token"), &dnsToken)...)
 	ds.Append(config.GetAttribute(ctx, path.Root("gossip_key"), &key)...)
 	ds.Append(config.GetAttribute(ctx, path.Root("tls_certificates"), &w.Certificates)...)
-	secrets := spec.WithGossipKey(model.SecretsOf(ctx, given, ds), key.ValueString())
+	secrets := spec.WithEngineSecrets(model.SecretsOf(ctx, given, ds), key.ValueString(), dnsToken.ValueString())
 	if ds.HasError() {
 		return nil
 	}

@@ -27,7 +27,8 @@ const (
 	RevisionFirst     Revision = 1 // 0.1.0
 	RevisionClients   Revision = 2 // 0.1.1: client nodes, backups, local SSDs
 	RevisionLineage   Revision = 3 // 0.2.0: lineages, quarantines, engine options, client nodes without the CA key
-	RevisionObservers Revision = 4 // observer_keys
+	RevisionObservers Revision = 4 // 0.3.0: observer_keys
+	RevisionTokens    Revision = 5 // dns_token
 )
 
 const declarationPrefix = "holdfast-supports:"
@@ -35,7 +36,7 @@ const declarationPrefix = "holdfast-supports:"
 // declaration is found in the file of every binary that links Own. That works for any architecture, and does not depend
 // on linker flags. It is a variable because the compiler may turn a short constant into instructions. Later versions may
 // add fields before the semicolon.
-var declaration = declarationPrefix + " level=11 revision=4;"
+var declaration = declarationPrefix + " level=11 revision=5;"
 
 // Own returns what this program supports.
 func Own() Support {

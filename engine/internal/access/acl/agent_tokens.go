@@ -70,6 +70,7 @@ type agentTokens struct {
 	mu struct {
 		sync.Mutex
 		configured, set tokenSet
+		declaredDNS     string
 		dir             string // of TokensFile; empty without persistence
 	}
 }
@@ -77,6 +78,9 @@ type agentTokens struct {
 func (t *agentTokens) publishLocked() {
 	all := maps.Clone(t.mu.configured)
 	maps.Copy(all, t.mu.set)
+	if t.mu.declaredDNS != "" {
+		all[TokenDNS] = t.mu.declaredDNS
+	}
 	t.current.Store(&all)
 }
 
@@ -112,23 +116,32 @@ func (c *Config) LoadTokens(dir string) error {
 	return nil
 }
 
-// ReloadTokens applies the agent tokens of a reloaded configuration. As in Consul, tokens that were set through the API
-// remain only if they are persisted. It requires Start.
+// ReloadTokens applies the agent tokens of a reloaded configuration. A token that was set through the API remains, unless
+// it is not persisted and the configuration changes the token of that kind. It requires Start.
 func (c *Config) ReloadTokens(next *Config) {
 	t := c.tokens
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.configured = next.configured(); t.mu.dir == "" {
-		t.mu.set = nil
+	configured := next.configured()
+	if t.mu.dir == "" {
+		maps.DeleteFunc(t.mu.set, func(kind TokenKind, _ string) bool { return configured[kind] != t.mu.configured[kind] })
 	}
+	t.mu.configured = configured
+	t.mu.declaredDNS = next.DeclaredDNSToken
 	t.publishLocked()
 }
+
+// ErrDeclared is returned by SetToken for the DNS token if Config.DeclaredDNSToken is set.
+var ErrDeclared = errors.New("the cluster's configuration declares this token: change dns_token there, and apply")
 
 // SetToken replaces a token. If it cannot be persisted, nothing changes. It requires Start.
 func (c *Config) SetToken(kind TokenKind, secret string) error {
 	t := c.tokens
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if kind == TokenDNS && t.mu.declaredDNS != "" {
+		return ErrDeclared
+	}
 	set := tokenSet{}
 	maps.Copy(set, t.mu.set)
 	set[kind] = secret

@@ -4,6 +4,7 @@
 package acl
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -30,7 +31,7 @@ func TestAgentTokens(t *testing.T) {
 			t.Errorf("dns is %q, agent_recovery %q", dns, recovery)
 		}
 		c.ReloadTokens(&Config{DefaultToken: "configured", DNSToken: "new"})
-		if reloaded, restarted := c.Token(TokenDefault), start().Token(TokenDefault); reloaded != want || restarted != want || c.Token(TokenDNS) != "new" {
+		if reloaded, restarted := c.Token(TokenDefault), start().Token(TokenDefault); reloaded != "set" || restarted != want || c.Token(TokenDNS) != "new" {
 			t.Errorf("persistence %t: %q after a reload, %q after a restart", persist, reloaded, restarted)
 		}
 	}
@@ -46,5 +47,42 @@ func TestAgentTokensFile(t *testing.T) {
 		if err := c.LoadTokens(dir); want == "" && c.Token(TokenDNS) != "x" || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v", text, err)
 		}
+	}
+}
+
+func TestReloadReplacesOnlyChangedTokens(t *testing.T) {
+	edits := map[TokenKind]Config{
+		TokenDefault: {DefaultToken: "new"}, TokenAgent: {AgentToken: "new"}, TokenRecovery: {RecoveryToken: "new"},
+		TokenDNS: {DNSToken: "new"}, TokenRegistration: {RegistrationToken: "new"},
+	}
+	for edited, next := range edits {
+		for kind := range edits {
+			var c Config
+			c.Start()
+			if err := c.SetToken(kind, "set"); err != nil {
+				t.Fatal(err)
+			}
+			c.ReloadTokens(&next)
+			want := "set"
+			if kind == edited {
+				want = "new"
+			}
+			if got := c.Token(kind); got != want {
+				t.Errorf("after an edit of %s, %s is %q, want %q", edited, kind, got, want)
+			}
+		}
+	}
+}
+
+func TestDeclaredDNSTokenTakesPrecedence(t *testing.T) {
+	c := Config{PersistTokens: true}
+	c.Start()
+	if err := errors.Join(c.LoadTokens(t.TempDir()), c.SetToken(TokenDNS, "earlier")); err != nil {
+		t.Fatal(err)
+	}
+	c.ReloadTokens(&Config{DeclaredDNSToken: "declared"})
+	err := c.SetToken(TokenDNS, "later")
+	if got := c.Token(TokenDNS); got != "declared" || !errors.Is(err, ErrDeclared) {
+		t.Errorf("the token is %q, and setting it returned %v", got, err)
 	}
 }

@@ -24,6 +24,8 @@ type Config struct {
 	InitialManagementToken string
 	// DefaultToken is used for this node's HTTP requests without a token, and DNSToken for its DNS queries.
 	DefaultToken, DNSToken string
+	// DeclaredDNSToken is the DNS token of the whole cluster. It overrides every other, and cannot be replaced through the API.
+	DeclaredDNSToken string
 	// RecoveryToken may use this node's agent endpoints, even without a leader.
 	RecoveryToken string
 	// RegistrationToken registers the services of configuration files that have no token of their own.

@@ -7,6 +7,7 @@ package agenthttp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -99,7 +100,11 @@ func (e *Endpoints) Token(w http.ResponseWriter, r *http.Request, p *request.Par
 	if !acl.WellFormed(req.Token) {
 		return request.BadRequest("Invalid Token: %v", acl.ErrMalformed)
 	}
-	if err := e.guard.Restrictions.ACL.SetToken(kind, req.Token); err != nil {
+	err = e.guard.Restrictions.ACL.SetToken(kind, req.Token)
+	if errors.Is(err, acl.ErrDeclared) {
+		return request.Error(http.StatusConflict, err.Error())
+	}
+	if err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusOK)

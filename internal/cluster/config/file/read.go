@@ -37,7 +37,7 @@ const maxFile = 16 << 20
 // Cluster is the content of a configuration file.
 type Cluster struct {
 	Spec spec.Cluster
-	// Secrets holds the secrets of the provisioning steps, and the gossip key.
+	// Secrets holds the secrets of the provisioning steps, the gossip key and the DNS token.
 	Secrets agentapi.Secrets
 	// Certificates holds the certificates from an external CA, by node.
 	Certificates map[string]agentapi.KeyPair
@@ -122,7 +122,7 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 	if d.Binary != "" && !filepath.IsAbs(d.Binary) {
 		d.Binary = filepath.Join(dir, d.Binary)
 	}
-	c := &Cluster{Secrets: spec.WithGossipKey(d.Secrets, d.GossipKey), Certificates: d.Certificates}
+	c := &Cluster{Secrets: spec.WithEngineSecrets(d.Secrets, d.GossipKey, d.DNSToken), Certificates: d.Certificates}
 	if len(f.problems) == 0 {
 		f.check(&d, c)
 	}

@@ -48,10 +48,12 @@ type Cluster struct {
 	// ProvisionSecrets is write-only: it is null in plans and states.
 	ProvisionSecrets   types.Map      `tfsdk:"provision_secrets"`
 	GossipKey          types.String   `tfsdk:"gossip_key"`       // write-only
+	DNSToken           types.String   `tfsdk:"dns_token"`        // write-only
 	TLSCertificates    types.Map      `tfsdk:"tls_certificates"` // write-only
 	SecretsVersion     types.String   `tfsdk:"provision_secrets_version"`
 	DeletionProtection types.Bool     `tfsdk:"deletion_protection"`
 	Binary             types.String   `tfsdk:"binary"`
+	BinaryVersion      types.String   `tfsdk:"binary_version"`
 	Rollout            types.Object   `tfsdk:"rollout"`
 	RebootTrigger      types.String   `tfsdk:"reboot_trigger"`
 	RestoreFrom        types.String   `tfsdk:"restore_from"`
@@ -108,6 +110,8 @@ func (m *Cluster) Desired(ctx context.Context, diags *diag.Diagnostics) (d spec.
 	known = known && !m.RebootTrigger.IsUnknown()
 	part := func(ok bool) { known = known && ok }
 
+	c.BinaryVersion = m.BinaryVersion.ValueString()
+	part(!m.BinaryVersion.IsUnknown())
 	c.Options, ok = m.options(ctx, diags)
 	part(ok)
 	part(m.decodePlatform(ctx, &c, diags))

@@ -35,6 +35,7 @@ type optionValues struct {
 	RetryInterval         types.String `tfsdk:"retry_interval"`
 	ReconnectTimeout      types.String `tfsdk:"reconnect_timeout"`
 	GossipKeyVersion      types.String `tfsdk:"gossip_key_version"`
+	DNSTokenVersion       types.String `tfsdk:"dns_token_version"`
 	AutoEncrypt           types.Object `tfsdk:"auto_encrypt"`
 	EnableDebug           types.Bool   `tfsdk:"enable_debug"`
 	AgentTLSForChecks     types.Bool   `tfsdk:"enable_agent_tls_for_checks"`

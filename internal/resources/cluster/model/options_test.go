@@ -176,6 +176,7 @@ func TestOptionsReachTheEngine(t *testing.T) {
 		t.Fatal(unknown, err)
 	}
 	values := file.Values()
+	got.DNSTokenVersion = ""
 	got.LogSinks, got.ObserverKeys, got.GossipKeyVersion = nil, nil, "" // they are not in engine.json
 	got.LoadBalancer.DNSName, got.LoadBalancer.DrainTime, got.LoadBalancer.RejoinTime = "", "", ""
 	for attribute, value := range agentapi.Flatten(&got) {

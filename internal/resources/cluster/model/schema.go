@@ -107,6 +107,7 @@ func Schema(ctx context.Context) schema.Schema {
 				"rejoin_after_leave":      boolAttribute(true, "Rejoin the cluster at startup after leaving it."),
 			}),
 			"gossip_key":       gossipKeyAttribute(),
+			"dns_token":        dnsTokenAttribute(),
 			"tls":              tlsAttribute(),
 			"tls_certificates": tlsCertificatesAttribute(),
 			"provision":        provisionAttribute(),
@@ -121,6 +122,12 @@ func Schema(ctx context.Context) schema.Schema {
 					"provider's directory and `PATH`. If it differs from the installed binary, the plan shows an upgrade, which restarts the " +
 					"agents and then the engines one at a time. An engine that does not become healthy is rolled back, and the apply stops. " +
 					"With `local`, the binary is replaced by the next apply that changes something else.",
+			},
+			"binary_version": schema.StringAttribute{
+				Optional: true,
+				MarkdownDescription: "[Pins the version](../guides/operations.md#pin-the-version) that the nodes run, such as `0.3.0`, so that a new provider " +
+					"alone restarts nothing. New machines get a verified copy of the servers' binary. To upgrade, set it to the provider's version. " +
+					"By default, the cluster follows the provider.",
 			},
 			"restore_from": schema.StringAttribute{
 				Optional: true,

@@ -45,7 +45,11 @@ func backupAttribute() schema.Attribute {
 				Optional:            true,
 				MarkdownDescription: "Also keep backups younger than this, such as `720h` (30 days).",
 			},
-			"recipients": stringList("Encrypt backups to these [age](../guides/backup.md#encryption) public keys. Any one of their identities can restore them. By default backups are not encrypted."),
+			"recipients": stringList("Encrypt backups to these [age](../guides/backup.md#encryption) public keys. Any one of their identities can restore them. Without it, backups are not encrypted."),
+			"allow_unencrypted": schema.BoolAttribute{
+				Optional:            true,
+				MarkdownDescription: "Confirms that `recipients` is omitted on purpose. Otherwise every plan warns of unencrypted backups.",
+			},
 			"credentials_file": schema.StringAttribute{
 				Optional: true,
 				MarkdownDescription: "Path of a file on every node with the credentials for the destination. Default: the machine's service account, or the " +

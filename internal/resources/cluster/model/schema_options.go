@@ -72,3 +72,9 @@ func gossipKeyAttribute() schema.Attribute {
 		MarkdownDescription: "Key that encrypts gossip, from `holdfast keygen`. It is in no plan or state, and may be ephemeral. Requires `gossip_key_version`, " +
 			"and Terraform 1.11 or OpenTofu 1.11. With TLS, gossip is encrypted without it."}
 }
+
+func dnsTokenAttribute() schema.Attribute {
+	return schema.StringAttribute{Optional: true, Sensitive: true, WriteOnly: true,
+		MarkdownDescription: "Secret of the ACL token with which every node [answers DNS queries](../guides/services.md#a-token-for-dns), a UUID. " +
+			"It is in no plan or state, and may be ephemeral. Requires `dns_token_version`, and Terraform 1.11 or OpenTofu 1.11."}
+}
