@@ -16,7 +16,7 @@ builds:
     binary: "{{ .ProjectName }}_v{{ .Version }}"
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
-    ldflags: ["-s -w -X main.version={{ .Version }}"]
+    ldflags: ["-s -w -X main.version={{ .Version }} -X github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build.stamp=holdfast-version:{{ .Version }};"]
     mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
   - <<: *provider
     id: provider-linux-arm64

@@ -8,7 +8,7 @@ SHELL := /bin/bash
 GO      ?= go
 BIN     := $(CURDIR)/bin
 VERSION ?= $(shell sed -n 's/^const development = "\(.*\)"/\1/p' internal/shared/build/version.go)
-LDFLAGS := -s -w -X main.version=$(VERSION)
+LDFLAGS := -s -w -X main.version=$(VERSION) -X github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build.stamp=holdfast-version:$(VERSION);
 EXAMPLE := examples/local
 
 # Builds, tests and the linter use the same settings, and so share the build cache.

@@ -78,7 +78,7 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 		!slices.ContainsFunc(p.Warnings, func(w problem.Error) bool { return w.What == "This change upgrades or downgrades engines" }) {
 		t.Errorf("plan with another binary: %+v", p)
 	}
-	apply(read("deletion_protection = false"), "node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program),
+	apply(read("deletion_protection = false"), "node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program, ""),
 		"node b: restart engine (its new binary)", plan.RaisesLevel("default").String())
 
 	// Add and remove a client. The removal reaches it at the address that the servers know.

@@ -32,7 +32,7 @@ const (
 // Cluster is the desired state of a cluster, with the inputs needed to apply it.
 type Cluster struct {
 	Want spec.Cluster
-	// Binary is the path of the binary that the nodes run.
+	// Binary is the path of the binary that the nodes run, unless Want.BinaryVersion keeps the installed one.
 	Binary  string
 	Secrets agentapi.Secrets
 	// Certificates holds the certificates from an external CA, by node.

@@ -36,7 +36,8 @@ type Plan struct {
 	Errors   []problem.Error `json:"errors"`
 	Warnings []problem.Error `json:"warnings"`
 
-	seen *Observation
+	seen   *Observation
+	binary string // the path of the binary that the nodes shall run
 }
 
 func (p *Plan) refuse(all ...problem.Error) { p.Errors = append(p.Errors, all...) }
@@ -62,11 +63,16 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 	}
 	var err error
 	p.seen, err = c.Observe(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		for _, err := range run.Causes(err) {
 			p.refuse(unreachable(err))
 		}
+		return p
+	}
+	p.binary, err = c.binaries(p.seen).For(ctx, c.Want)
+	switch {
+	case err != nil:
+		p.refuse(problem.Of(err))
 	case p.seen.ID == "" || p.seen.Destroying:
 		c.planNew(ctx, p)
 	case !p.seen.Known:
@@ -85,6 +91,23 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 	return p
 }
 
+// binaries returns the places that the cluster's binary can come from.
+func (c *Cluster) binaries(s *Observation) run.Binaries {
+	b := run.Binaries{Local: c.Binary, Platform: s.at, Installed: plan.Installed{}}
+	if s.ID == "" || s.Destroying {
+		return b
+	}
+	servers := c.Want.Servers()
+	if s.Known {
+		servers = s.Current.Servers()
+	}
+	for _, name := range servers {
+		agent := s.Nodes[name].Status.Agent
+		b.Installed[name] = plan.Build{Sum: agent.SHA256, Version: agent.Version}
+	}
+	return b
+}
+
 // planNew plans the creation of the cluster.
 func (c *Cluster) planNew(ctx context.Context, p *Plan) {
 	p.Action = Create
@@ -92,7 +115,7 @@ func (c *Cluster) planNew(ctx context.Context, p *Plan) {
 		p.change("finish the interrupted destruction of cluster %s", p.seen.ID)
 	}
 	p.add(plan.ForNew(c.Want)...)
-	found := run.Preflight(ctx, p.seen.at, c.Want, c.Binary)
+	found := run.Preflight(ctx, p.seen.at, c.Want, p.binary)
 	p.refuse(found.Refused...)
 	p.warn(found.Notices...)
 }
@@ -114,10 +137,10 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	if u.Setup {
 		p.add(plan.Setup(c.Want)...)
 	}
-	if refused := run.CheckBinary(ctx, p.seen.at, p.seen.ID, c.Want, c.Binary); refused != nil {
+	if refused := run.CheckBinary(ctx, p.seen.at, p.seen.ID, c.Want, p.binary); refused != nil {
 		p.refuse(*refused)
 	}
-	if err := p.seen.at.Preflight(ctx, c.Want.Platform(p.seen.ID, c.Binary, nil)); err != nil {
+	if err := p.seen.at.Preflight(ctx, c.Want.Platform(p.seen.ID, p.binary, nil)); err != nil {
 		for _, err := range run.Causes(err) {
 			p.refuse(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
 		}
@@ -171,7 +194,7 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 		return
 	}
 	seen.LevelRaised = run.LevelRaised(ctx, s.at, s.Nodes, !s.unfinished())
-	seen = run.ObserveUpdate(ctx, run.Target{Location: s.at, Platform: s.at, Binary: c.Binary, Secrets: c.Secrets}, u, seen)
+	seen = run.ObserveUpdate(ctx, run.Target{Location: s.at, Platform: s.at, Binary: p.binary, Secrets: c.Secrets}, u, seen)
 	result := plan.Compute(u, seen)
 	p.add(result.Operations...)
 	p.report(result.Findings)

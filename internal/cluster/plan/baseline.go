@@ -26,6 +26,8 @@ type Baseline struct {
 	PlatformUnknown bool             `json:"platform_unknown,omitempty"`
 	// Binary is the SHA-256 sum of the configured binary, or empty if that is unknown.
 	Binary string `json:"binary,omitempty"`
+	// BinaryVersion is the version of that binary, or empty if it is not recognized.
+	BinaryVersion string `json:"binary_version,omitempty"`
 	// LevelRaised is set if every partition may write the newest formats that its servers know.
 	LevelRaised bool `json:"level_raised,omitempty"`
 }
@@ -73,6 +75,7 @@ type Observation struct {
 	ZonesDeferred bool
 	// Binary is the SHA-256 sum of the configured binary, and BinaryRefused is why it must not be installed.
 	Binary        string
+	BinaryVersion string
 	BinaryRefused *problem.Error
 	// LevelRaised is as in Baseline.
 	LevelRaised bool
@@ -81,7 +84,7 @@ type Observation struct {
 // Next returns the baseline for configuration d after an observation. Binary and LevelRaised stay as they are.
 func (b Baseline) Next(id string, d spec.Cluster, seen Observation) Baseline {
 	next := Baseline{Machines: map[string]platform.Machine{}, Nodes: map[string]NodeBaseline{},
-		Platform: seen.Platform, PlatformUnknown: seen.PlatformUnknown, Binary: b.Binary, LevelRaised: b.LevelRaised}
+		Platform: seen.Platform, PlatformUnknown: seen.PlatformUnknown, Binary: b.Binary, BinaryVersion: b.BinaryVersion, LevelRaised: b.LevelRaised}
 	for _, name := range d.Names() {
 		m, exists := seen.Machines[name]
 		if last, known := b.Machines[name]; known && (!exists || len(m.Stores) < len(last.Stores)) {

@@ -71,7 +71,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 	}
 	upgrade := ""
 	if n.Version != "" || n.Responds {
-		upgrade = Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: n.Version, SHA256: n.Binary}}, b.Binary)
+		upgrade = Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: n.Version, SHA256: n.Binary}}, b.Binary, b.BinaryVersion)
 	}
 	if upgrade != "" {
 		add(Operation{Kind: KindUpgrade, Text: upgrade})

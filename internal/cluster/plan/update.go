@@ -227,17 +227,20 @@ func (u Update) Operations(seen Observation) Operations {
 func (u Update) baseline(seen Observation) Baseline {
 	if u.Recorded == nil {
 		b := Baseline{LevelRaised: seen.LevelRaised}.Next(u.ID, u.Old, seen)
-		// A local cluster gets a new binary with its next change.
-		if u.Want.Location.Remote() || u.OwnershipChanged || len(For(u.ID, u.Old, u.Want, b)) > 0 {
+		// A local cluster gets a new binary with its next change, unless the configuration asks for it.
+		requested := u.Want.Binary != "" || u.Want.BinaryVersion != ""
+		if requested || u.Want.Location.Remote() || u.OwnershipChanged || len(For(u.ID, u.Old, u.Want, b)) > 0 {
 			b.Binary = seen.Binary
+			b.BinaryVersion = seen.BinaryVersion
 		}
 		return b
 	}
 	// The baseline was recorded for the old configuration. Replace its cloud steps and its binary if the new configuration
 	// changes them.
 	b := u.Recorded.Reconfigure(Reconfigured(u.Old, u.Want), seen.Platform)
-	if u.Want.Binary != u.Old.Binary || b.Binary == "" {
+	if u.Want.Binary != u.Old.Binary || u.Want.BinaryVersion != u.Old.BinaryVersion || b.Binary == "" {
 		b.Binary = seen.Binary
+		b.BinaryVersion = seen.BinaryVersion
 	}
 	return b
 }

@@ -23,13 +23,13 @@ import (
 // upgradePrefix is the prefix of the line that describes a pending change of a node's binary.
 const upgradePrefix = "program: "
 
-// Upgrade describes the pending upgrade of a node to the binary with the given SHA-256 sum. It returns the empty string
+// Upgrade describes the pending upgrade of a node to the binary with the given SHA-256 sum and version. It returns ""
 // if the agent already runs that binary or sum is empty. Agents of version 0.1.0 do not report their checksum.
-func Upgrade(st agentapi.Status, sum string) string {
+func Upgrade(st agentapi.Status, sum, version string) string {
 	if sum == "" || st.Agent.SHA256 == sum {
 		return ""
 	}
-	return fmt.Sprintf(upgradePrefix+"%s → another build (sha256 %.12s)", cmp.Or(st.Agent.Version, "unknown"), sum)
+	return fmt.Sprintf(upgradePrefix+"%s → %s (sha256 %.12s)", cmp.Or(st.Agent.Version, "unknown"), cmp.Or(version, "another build"), sum)
 }
 
 // IsUpgrade reports whether Upgrade produced the line.
@@ -48,6 +48,9 @@ func upgradeNotice(want spec.Cluster, upgrades Operations) *problem.Error {
 		next = "Because rollout.keep_level is set, the data stays readable by the previous version. To roll back, set binary to the previous version and apply."
 	} else {
 		steps += "\n    3. new formats are allowed: from then on the previous version cannot open the data"
+	}
+	if want.BinaryVersion == "" && want.Binary == "" {
+		next += " To keep the installed version, set binary_version to it."
 	}
 	return &problem.Error{Field: "binary", What: "This change upgrades or downgrades engines", Why: "The binary on " + strings.Join(upgrades.Nodes(), ", ") + " differs from the configured one:" + steps, Next: next}
 }
@@ -119,7 +122,7 @@ func CheckConfiguration(binary build.Support, want spec.Cluster) *problem.Error 
 // LearnsByUpgrade reports whether an agent lacks support for a part of want, and the apply installs the binary with the given
 // SHA-256 sum before it sends the spec. CheckBinary then decides whether want is supported.
 func LearnsByUpgrade(n observe.Node, want spec.Cluster, sum string) bool {
-	return n.Reachable() && Upgrade(n.Status, sum) != "" && len(lackedBy(SupportOf(n.Status.Agent), want)) > 0
+	return n.Reachable() && Upgrade(n.Status, sum, "") != "" && len(lackedBy(SupportOf(n.Status.Agent), want)) > 0
 }
 
 func tooOld(lacks []string, next string) *problem.Error {

@@ -24,7 +24,7 @@ func TestUpgrade(t *testing.T) {
 		{"one of 0.1.0", agentapi.Agent{Version: "0.1.0"}, sum, "program: 0.1.0 → another build (sha256 0123456789ab)"},
 		{"the wanted binary is unknown", agentapi.Agent{Version: "0.1.0"}, "", ""},
 	} {
-		got := Upgrade(agentapi.Status{Agent: tc.agent}, tc.sum)
+		got := Upgrade(agentapi.Status{Agent: tc.agent}, tc.sum, "")
 		if got != tc.want || IsUpgrade(got) != (tc.want != "") {
 			t.Errorf("%s: %q", tc.name, got)
 		}

@@ -266,6 +266,12 @@ type BinaryKeeper interface {
 	HasBinary(ctx context.Context, sum string) bool
 }
 
+// BinaryReader is a Communicator that can read the node's installed binary, even while its agent is not running.
+type BinaryReader interface {
+	// ReadBinary returns the content of the file, which the caller must verify.
+	ReadBinary(ctx context.Context) ([]byte, error)
+}
+
 // Step is one change that a platform would make.
 type Step struct {
 	Text   string `json:"text"`

@@ -102,7 +102,7 @@ func TestObserveCloud(t *testing.T) {
 		"refused":      {err: &problem.Cause{What: "disk d cannot be changed as requested", Err: gce.ErrTaken}, want: []string{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := observeCluster(t.Context(), &planning{pending: tc.pending, err: tc.err}, "id", "", spec.Cluster{Cloud: &gce.Machines{}}, nil)
+			v := observeCluster(t.Context(), &planning{pending: tc.pending, err: tc.err}, "id", spec.Cluster{Cloud: &gce.Machines{}}, nil)
 			if diff := cmp.Diff(tc.want, v.pending); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}

@@ -15,7 +15,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 const (
@@ -331,23 +330,14 @@ func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
 
 // upgraded returns n with a pending upgrade if the SHA-256 sum of the node's binary differs from the parameter program. An
 // unreachable node is returned unchanged.
-func (n effectiveNode) upgraded(now observe.Node, program string) effectiveNode {
+func (n effectiveNode) upgraded(now observe.Node, program plan.Build) effectiveNode {
 	if !now.Reachable() {
 		return n
 	}
 	n.Pending = slices.DeleteFunc(slices.Clone(n.Pending), plan.IsUpgrade)
-	if line := plan.Upgrade(now.Status, program); line != "" {
+	if line := plan.Upgrade(now.Status, program.Sum, program.Version); line != "" {
 		n.Pending = append([]string{line}, n.Pending...)
 	}
 	n.Pending = nonNil(n.Pending)
 	return n
-}
-
-// binarySum returns the SHA-256 sum of the binary that the nodes should run, or "" if it is unknown.
-func (r *Resource) binarySum(d spec.Cluster) string {
-	path, err := r.env.FindBinary(d.Binary)
-	if err != nil {
-		return "" // the plan reports a missing binary
-	}
-	return build.Sum(path)
 }

@@ -112,10 +112,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 // planUpdate plans a change, and converts the result to attributes and diagnostics.
 func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Cluster, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
-	binary, err := r.env.FindBinary(c.Want.Binary)
-	if c.BinaryUnknown() {
-		binary = ""
-	} else if err != nil && !errors.Is(err, env.ErrUnknown) {
+	binary, err := r.plannedBinary(ctx, c)
+	if err != nil && !errors.Is(err, env.ErrUnknown) {
 		c.Obstacles = append(c.Obstacles, problem.From("The holdfast binary is missing", err, ""))
 	}
 	var t run.Target // the location of a refused change is not opened, unless the refusal depends on the nodes

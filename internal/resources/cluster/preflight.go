@@ -46,7 +46,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if r.env.ReadOnly { // observers cannot inspect machines that have no agent
 		return
 	}
-	binary, err := r.env.FindBinary(want.Binary)
+	binary, err := r.binary(ctx, want, nil)
 	switch {
 	case errors.Is(err, env.ErrUnknown):
 		return

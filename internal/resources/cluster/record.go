@@ -63,14 +63,19 @@ func store[T any](ctx context.Context, in private, key string, v T, ds *diag.Dia
 // observe observes the cluster of configuration d, and returns its view and a new record. The parameter last is the previous
 // record, and known is the value of the "effective" attribute.
 func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effectiveNode, last record) (view, record) {
-	sum := r.binarySum(d)
-	shown := sum
-	if !d.Location.Remote() || last.Imported { // a local cluster gets a new binary with its next change
-		shown = ""
-	}
-	v := observeCluster(ctx, p, id, shown, d, known)
+	v := observeCluster(ctx, p, id, d, known)
 	next := record{Baseline: last.Next(id, d, v.seen), Imported: last.Imported}
-	next.Binary, next.LevelRaised = sum, run.LevelRaised(ctx, p, v.seen.Nodes, last.LevelRaised)
+	wanted := r.wantedBuild(d, next.Installed(d))
+	shown := wanted
+	if !d.Location.Remote() || last.Imported { // a local cluster gets a new binary with its next change
+		shown = plan.Build{}
+	}
+	for name, n := range v.effective {
+		v.effective[name] = n.upgraded(v.seen.Nodes[name], shown)
+	}
+	next.Binary = wanted.Sum
+	next.BinaryVersion = wanted.Version
+	next.LevelRaised = run.LevelRaised(ctx, p, v.seen.Nodes, last.LevelRaised)
 	return v, next
 }
 

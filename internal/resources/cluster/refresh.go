@@ -41,9 +41,8 @@ type view struct {
 	seen      plan.Observation
 }
 
-// observeCluster observes the cluster. last is the previous state of the nodes. program is the SHA-256 sum of the binary that
-// they should run, or "" if it is unknown.
-func observeCluster(ctx context.Context, p platform.Platform, id, program string, d spec.Cluster, last map[string]effectiveNode) view {
+// observeCluster observes the cluster. last is the previous state of the nodes.
+func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.Cluster, last map[string]effectiveNode) view {
 	v := view{effective: map[string]effectiveNode{}, pending: []string{}}
 	machines, err := p.Observe(ctx)
 	if err != nil {
@@ -62,7 +61,7 @@ func observeCluster(ctx context.Context, p platform.Platform, id, program string
 	v.health = nodes.Health()
 	v.ready = v.health.Ready
 	for _, name := range d.Names() {
-		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).withPlatformSteps(platformLines(d.Location, cloud[name])).upgraded(nodes[name], program)
+		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).withPlatformSteps(platformLines(d.Location, cloud[name]))
 	}
 	v.pending = platformLines(d.Location, cloud[""])
 	if v.seen.Unanswered != nil && err == nil { // the plan reports other errors

@@ -30,7 +30,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		r.unprotect(ctx, &m, mine, resp)
 		return
 	}
-	w := r.newApply(ctx, &m, req.Config, &resp.Diagnostics)
+	w := r.newApply(ctx, &m, req.Config, installedOf(ctx, &was, req.Private, &resp.Diagnostics), &resp.Diagnostics)
 	if w == nil {
 		return
 	}
@@ -109,6 +109,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		m.RebootTrigger = was.RebootTrigger
 		observeCA(after, &m, w.Platform, old, v.seen.Nodes)
 		m.Nodes = withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics)
+		m.BinaryVersion = was.BinaryVersion
 		m.Stores, m.SideDisk, m.Binary, m.Settings, m.Endpoints = was.Stores, was.SideDisk, was.Binary, was.Settings, was.Endpoints
 		resp.Diagnostics.Append(v.set(ctx, &m)...)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)

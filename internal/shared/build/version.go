@@ -24,7 +24,8 @@ func Version(linked string) string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		module = info.Main.Version
 	}
-	return choose(linked, module)
+	own, _ := stamped([]byte(stamp))
+	return choose(cmp.Or(linked, own), module)
 }
 
 func choose(linked, module string) string {

@@ -111,6 +111,19 @@ func (c communicator) DialContext(ctx context.Context, network, address string) 
 	return way.DialContext(ctx, network, address)
 }
 
+// ReadBinary implements platform.BinaryReader.
+func (c communicator) ReadBinary(ctx context.Context) ([]byte, error) {
+	way, err := c.resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	reader, ok := way.(platform.BinaryReader)
+	if !ok {
+		return nil, errNotReachable
+	}
+	return reader.ReadBinary(ctx)
+}
+
 // restoresAccess lists the actions that may be the remedy for a proxy command that cannot connect.
 var restoresAccess = []model.Verb{model.CreateFirewall, model.ChangeFirewall, model.SetTags, model.StartInstance, model.ResumeInstance, model.WaitInstance}
 

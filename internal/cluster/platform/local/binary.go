@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -113,4 +114,19 @@ func (l *Local) removeOldBinaries(keep string) error {
 func (l *Local) HasBinary(_ context.Context, sum string) bool {
 	copies, err := filepath.Glob(filepath.Join(globQuote(l.binDir()), binaryPrefix+"????????????"))
 	return err == nil && len(copies) == 1 && strings.HasPrefix(binaryPrefix+sum, filepath.Base(copies[0]))
+}
+
+// ReadBinary implements platform.BinaryReader. While an upgrade is incomplete, only the agent knows which copy is its own.
+func (c communicator) ReadBinary(ctx context.Context) ([]byte, error) {
+	copies, err := filepath.Glob(filepath.Join(globQuote(c.binDir), binaryPrefix+"????????????"))
+	if err == nil && len(copies) == 1 {
+		return os.ReadFile(copies[0])
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	st, err := c.agent.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return os.ReadFile(filepath.Join(c.binDir, fmt.Sprintf("%s%.12s", binaryPrefix, st.Agent.SHA256)))
 }

@@ -321,10 +321,13 @@ func (l *Local) Observe(context.Context) (map[string]platform.Machine, error) {
 
 // Node implements platform.Platform.
 func (l *Local) Node(name string) platform.Communicator {
-	return communicator{agentapi.NewClient(l.socket(name))}
+	return communicator{agentapi.NewClient(l.socket(name)), l.binDir()}
 }
 
-type communicator struct{ agent *agentapi.Client }
+type communicator struct {
+	agent  *agentapi.Client
+	binDir string
+}
 
 func (c communicator) Agent() *agentapi.Client { return c.agent }
 

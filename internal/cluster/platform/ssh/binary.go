@@ -4,12 +4,14 @@
 package ssh
 
 import (
+	"bytes"
 	"context"
 	_ "embed" // the script
 	"fmt"
 	"os"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	product "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
@@ -87,4 +89,22 @@ func (p *Platform) HasBinary(ctx context.Context, sum string) (has bool) {
 		}
 	}
 	return has
+}
+
+// Limits for reading a machine's binary.
+const (
+	maxBinarySize   = 256 << 20
+	downloadTimeout = 10 * time.Minute
+)
+
+// ReadBinary implements platform.BinaryReader.
+func (n *node) ReadBinary(ctx context.Context) ([]byte, error) {
+	if err := n.try(ctx); err != nil {
+		return nil, err
+	}
+	const marker = "holdfast: binary follows" // the login shell may print something first
+	result, err := n.host.Run(ctx, sshhost.Command{What: "reading " + binaryPath, Idempotent: true, Timeout: downloadTimeout,
+		OutputLimit: maxBinarySize, Env: map[string]string{"FILE": binaryPath, "MARKER": marker}, Script: `printf %s "$MARKER"; cat "$FILE"`})
+	_, content, _ := bytes.Cut(result.Stdout, []byte(marker))
+	return content, err
 }

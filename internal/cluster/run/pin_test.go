@@ -1,0 +1,103 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+)
+
+// binaryFiles is a platform whose nodes have only a binary.
+type binaryFiles struct {
+	platform.Platform
+
+	files map[string]string
+}
+
+func (p binaryFiles) Node(name string) platform.Communicator {
+	return binaryFile{content: p.files[name]}
+}
+
+type binaryFile struct {
+	platform.Communicator
+
+	content string
+}
+
+func (f binaryFile) ReadBinary(context.Context) ([]byte, error) {
+	if f.content == "" {
+		return nil, os.ErrNotExist
+	}
+	return []byte(f.content), nil
+}
+
+func TestPinnedBinary(t *testing.T) {
+	const (
+		old     = "holdfast-supports: level=11 revision=4;"
+		rebuilt = old + " another build"
+		next    = "holdfast-supports: level=11 revision=5; holdfast-version:0.4.0;"
+	)
+	type three = [3]string
+	all := three{old, old, old}
+	for name, tc := range map[string]struct {
+		pin, local         string
+		explicit, dnsToken bool
+		reported, files    three
+		want               string
+		err                error
+	}{
+		"no pin":                       {local: next, reported: all, want: next},
+		"a new provider":               {pin: "0.3.0", local: next, reported: all, files: all, want: old},
+		"another build of the version": {pin: "0.3.0", local: rebuilt, reported: all, files: all, want: old},
+		"an explicit build":            {pin: "0.3.0", local: rebuilt, explicit: true, reported: all, want: rebuilt},
+		"an explicit other version":    {pin: "0.3.0", local: next, explicit: true, reported: all, files: all, err: plan.ErrNoPinnedBinary},
+		"an upgrade":                   {pin: "0.4.0", local: next, reported: all, files: all, want: next},
+		"a version that no one has":    {pin: "0.3.1", local: next, reported: all, files: all, err: plan.ErrNoPinnedBinary},
+		"one intact file":              {pin: "0.3.0", local: next, reported: all, files: three{rebuilt, "", old}, want: old},
+		"no intact file":               {pin: "0.3.0", local: next, reported: all, files: three{rebuilt, rebuilt}, err: plan.ErrNoPinnedBinary},
+		"a minority":                   {pin: "0.3.0", local: next, reported: three{rebuilt, old, old}, files: three{rebuilt, old}, want: old},
+		"no majority":                  {pin: "0.3.0", local: next, files: three{rebuilt, old}, err: plan.ErrNoPinnedBinary},
+		"stopped agents":               {pin: "0.3.0", local: next, files: all, want: old},
+		"a newer attribute":            {pin: "0.3.0", local: old, dnsToken: true, err: plan.ErrBinaryTooOld},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			for _, variable := range []string{"XDG_CACHE_HOME", "HOME", "LocalAppData"} {
+				t.Setenv(variable, dir)
+			}
+			p := binaryFiles{files: map[string]string{}}
+			b := Binaries{Local: filepath.Join(dir, "local"), Installed: plan.Installed{}, Platform: p}
+			if err := writeExecutable(b.Local, []byte(tc.local)); err != nil {
+				t.Fatal(err)
+			}
+			for i, node := range []string{"a", "b", "c"} {
+				p.files[node] = tc.files[i]
+				b.Installed[node] = plan.Build{}
+				if content := []byte(tc.reported[i]); len(content) > 0 {
+					b.Installed[node] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content) + "-dev"}
+				}
+			}
+			want := spec.Cluster{BinaryVersion: tc.pin}
+			if tc.explicit {
+				want.Binary = b.Local
+			}
+			if tc.dnsToken {
+				want.Options.DNSTokenVersion = "1"
+			}
+			path, err := b.For(t.Context(), want)
+			got, _ := os.ReadFile(path)
+			if !errors.Is(err, tc.err) || (err == nil && string(got) != tc.want) {
+				t.Errorf("got %q, %v; want %q, %v", got, err, tc.want, tc.err)
+			}
+		})
+	}
+}

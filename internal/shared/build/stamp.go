@@ -1,0 +1,61 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package build
+
+import (
+	"bytes"
+	"debug/buildinfo"
+	"os"
+	"regexp"
+	"strings"
+)
+
+// stamp makes the version readable from a binary's file, which may be for another platform. Go's build information does
+// not help, because -trimpath omits the linker's flags from it. A release sets the stamp with -X.
+var stamp = "holdfast-version:" + development + ";"
+
+var stampRE = regexp.MustCompile(`holdfast-version:([0-9A-Za-z.+-]{1,64});`)
+
+// unstamped names the releases from before the stamp.
+var unstamped = map[Revision]string{RevisionFirst: "0.1.0", RevisionClients: "0.1.1", RevisionLineage: "0.2.0", RevisionObservers: "0.3.0"}
+
+// VersionOf returns the version of the binary at path without running it, or "" if it is not recognized.
+func VersionOf(path string) string {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return ""
+	}
+	return VersionIn(content)
+}
+
+// VersionIn is VersionOf for the content of a binary.
+func VersionIn(content []byte) string {
+	linked, found := stamped(content)
+	if !found {
+		support, _ := identify(content)
+		return unstamped[support.Revision]
+	}
+	info, err := buildinfo.Read(bytes.NewReader(content))
+	if err != nil {
+		return choose(linked, "")
+	}
+	return choose(linked, info.Main.Version)
+}
+
+// stamped returns the version in a stamp that the linker has set. found is also true for the default stamp.
+func stamped(content []byte) (linked string, found bool) {
+	for _, match := range stampRE.FindAllSubmatch(content, -1) {
+		found = true
+		if version := string(match[1]); version != development {
+			linked = version
+		}
+	}
+	return linked, found
+}
+
+// SameVersion reports whether two versions are known and equal. A release that is built from an untagged commit calls
+// itself VERSION-dev, so that suffix is ignored.
+func SameVersion(a, b string) bool {
+	return a != "" && strings.TrimSuffix(a, "-dev") == strings.TrimSuffix(b, "-dev")
+}
