@@ -132,10 +132,10 @@ func (p *holdfast) Configure(ctx context.Context, req provider.ConfigureRequest,
 		BinaryUnknown: m.Binary.IsUnknown(),
 		ReadOnly:      a.ReadOnly,
 		Local:         p.local,
-		SSH:           p.opener(a, unknown),
 		GCE:           p.cloudOpener(a, api, cmp.Or(unknown, unknownAPI)),
 		Progress:      &progress.Log{Path: os.Getenv("HOLDFAST_PROGRESS")},
 	}
+	e.SSH = p.opener(a, &e.HostKeys, unknown)
 	e.API, e.APIUnknown = apiConfig(ctx, m.API, &resp.Diagnostics)
 	resp.ResourceData, resp.DataSourceData, resp.EphemeralResourceData = e, e, e
 }

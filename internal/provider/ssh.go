@@ -32,6 +32,7 @@ type Access struct {
 	Key        sshhost.Key
 	KnownHosts []string
 	Record     bool
+	Ledger     *sshhost.Ledger
 	Jump       []sshhost.Endpoint
 	Proxy      sshhost.ProxyCommand
 	Dial       sshhost.Dialer
@@ -83,7 +84,8 @@ func sshAttribute() schema.Attribute {
 					"`~/.ssh/known_hosts` first."},
 			"record_host_keys": schema.BoolAttribute{Optional: true,
 				MarkdownDescription: "Add the host key of an unknown machine to the first known hosts file. **The host that responds to the first connection " +
-					"is trusted**, and its key is pinned. A machine that presents a different key is always rejected. Default `false`.",
+					"is trusted**, and its key is pinned there and in the state of its `holdfast_cluster`. A machine that presents a " +
+					"different key is rejected. Default `false`.",
 			},
 			"jump": schema.ListNestedAttribute{
 				Optional: true, MarkdownDescription: "Jump hosts to connect through, in order.",
@@ -161,7 +163,10 @@ func access(ctx context.Context, o types.Object, ds *diag.Diagnostics) (a Access
 }
 
 // opener returns env.Env.SSH for this configuration.
-func (p *holdfast) opener(a Access, unknown string) func(map[string]spec.Machine) (platform.Platform, error) {
+func (p *holdfast) opener(a Access, keys *sshhost.Ledger, unknown string) func(map[string]spec.Machine) (platform.Platform, error) {
+	if a.Record { // otherwise no key is trusted on first use, and the operator's files decide
+		a.Ledger = keys
+	}
 	return func(machines map[string]spec.Machine) (platform.Platform, error) {
 		if unknown != "" {
 			return nil, fmt.Errorf("%w: %s of the provider depends on a resource that does not exist yet", env.ErrUnknown, unknown)

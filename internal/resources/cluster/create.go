@@ -26,6 +26,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	if w == nil {
 		return
 	}
+	defer r.saveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	fallback := createTimeout
 	if w.Want.Location.Remote() {
 		fallback = createSSHTimeout

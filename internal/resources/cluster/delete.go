@@ -18,6 +18,7 @@ import (
 
 // Delete implements resource.Resource.
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
 	where, ok := m.DesiredLocation(ctx, &resp.Diagnostics)

@@ -25,6 +25,7 @@ import (
 // ModifyPlan implements resource.ResourceWithModifyPlan. It refuses unsupported changes, and plans the desired state of
 // each node so that Terraform shows how the observed state differs.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	if req.State.Raw.IsNull() { // a new cluster: all computed attributes are unknown
 		r.planNew(ctx, req, resp)
 		return

@@ -23,6 +23,7 @@ import (
 
 // read is one attempt of Read.
 func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
 	d, ok := m.Desired(ctx, &resp.Diagnostics)
@@ -31,6 +32,7 @@ func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *res
 	}
 	setIdentity(ctx, resp.Identity, d.Location, &resp.Diagnostics) // always set: Terraform reports a missing identity as a provider bug
 	r.beginRefresh(ctx, &m, d, resp.Private, &resp.Diagnostics)
+	defer r.saveHostKeys(ctx, d.Location, resp.Private, &resp.Diagnostics)
 	p, err := r.open(d)
 	var name, id string
 	if err == nil {

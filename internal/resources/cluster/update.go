@@ -22,6 +22,7 @@ import (
 
 // Update implements resource.Resource. If it fails, the state records the progress made.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m, was model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
@@ -34,6 +35,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	if w == nil {
 		return
 	}
+	defer r.saveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	m.Location = types.StringValue(w.Want.Location.String())
 	w.ID = m.ID.ValueString()
 	expect(w.Platform, w.ID)
@@ -125,6 +127,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		m.CACertificate = was.CACertificate
 		observeCA(after, &m, w.Platform, w.Want, v.seen.Nodes)
 	}
+	r.pruneHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	v.settings = nil // the apply has set the settings as planned
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)

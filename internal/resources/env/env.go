@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env/apiclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env/progress"
@@ -45,6 +46,8 @@ type Env struct {
 	APIUnknown string
 	Progress   *progress.Log
 	Adopted    Adoptions
+	// HostKeys has the keys that the states of clusters pin. They apply to the connections of all resources.
+	HostKeys sshhost.Ledger
 
 	mu struct {
 		sync.Mutex

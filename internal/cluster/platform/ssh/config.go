@@ -58,6 +58,8 @@ type Access struct {
 	KnownHosts []string // known_hosts files; "~/" is the home directory
 	// Record appends an unknown machine's key to the first file of KnownHosts.
 	Record bool
+	// Ledger, if not nil, keeps the machines' keys beyond that file.
+	Ledger *sshhost.Ledger
 	// Jump lists the jump hosts in connection order.
 	Jump []sshhost.Endpoint
 	// Proxy, if set, connects to the first jump host, or else to each machine.
@@ -145,8 +147,10 @@ func (c Config) host(n Node, attempts chan struct{}, progress func(string)) (*ss
 func (a Access) hostConfig(n Node) sshhost.Config {
 	key := sshhost.HostKey{Given: n.HostKeys, Again: n.MoreHostKeys}
 	if len(n.HostKeys) == 0 {
-		key = sshhost.HostKey{Files: a.KnownHosts, Record: a.Record, Alias: n.ForeignID}
+		key = sshhost.HostKey{Files: a.KnownHosts, Record: a.Record}
 	}
+	key.Alias = n.ForeignID
+	key.Ledger = a.Ledger
 	n.Instance.Name = cmp.Or(n.Instance.Name, n.ForeignID)
 	return sshhost.Config{
 		Endpoint:       sshhost.Endpoint{User: n.User, Address: n.Address, Port: n.Port, Key: a.Key, HostKey: key, Instance: n.Instance},

@@ -39,6 +39,7 @@ var certificates = []string{ssh.CertAlgoED25519v01, ssh.CertAlgoECDSA256v01, ssh
 type hostKeyCheck struct {
 	endpoint Endpoint
 	given    []pin
+	pinned   *pin // the key that the ledger requires, if any
 	// known holds the lines of the alias if it has keys or may get one, and otherwise equals byAddress.
 	known, byAddress hostfile.Host
 	damaged          []hostfile.Place
@@ -55,6 +56,10 @@ func newHostKeyCheck(e Endpoint) (*hostKeyCheck, error) {
 			return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 		}
 		c.given = append(c.given, p)
+	}
+	entry := e.HostKey.Ledger.get(c.ledgerName())
+	if entry.trust >= trustPinned && len(c.given) == 0 {
+		c.pinned = &entry.key
 	}
 	var files []string
 	for i, name := range e.HostKey.Files {
@@ -98,6 +103,9 @@ func (c *hostKeyCheck) algorithms() []string {
 }
 
 func (c *hostKeyCheck) expected() []pin {
+	if c.pinned != nil {
+		return []pin{*c.pinned}
+	}
 	pins := slices.Clone(c.given)
 	for _, l := range c.known.Keys() {
 		pins = append(pins, pinOf(l.Key))
@@ -126,24 +134,28 @@ func (c *hostKeyCheck) judge(key ssh.PublicKey) error {
 		key = certificate.Key
 	}
 	refusal := &HostKeyError{Address: c.endpoint.target(), Got: pinOf(key).String(), Source: c.source()}
-	switch verdict {
-	case hostfile.Known:
-		return nil
-	case hostfile.Revoked:
+	matches := func(p pin) bool { return p.matches(key) }
+	certified := verdict == hostfile.Known && !matches(pinOf(by.Key)) // the line has the authority's key
+	switch {
+	case verdict == hostfile.Revoked:
 		refusal.Want, refusal.Source = []string{"any other"}, fmt.Sprintf("revoked by %s:%d", by.File, by.Number)
 		return refusal
-	case hostfile.New, hostfile.Changed:
-	}
-	for _, p := range c.given {
-		if p.matches(key) {
-			return nil
-		}
+	case certified, slices.ContainsFunc(c.given, matches):
+		c.accept(key, trustVerified)
+		return nil
+	case c.pinned != nil && matches(*c.pinned) && verdict == hostfile.New && c.endpoint.HostKey.Record:
+		return c.record(key) // for later processes that do not load the ledger
+	case c.pinned != nil && matches(*c.pinned):
+		return nil
+	case c.pinned == nil && verdict == hostfile.Known:
+		c.accept(key, trustFile)
+		return nil
 	}
 	for _, p := range c.expected() {
 		refusal.Want = append(refusal.Want, p.String())
 	}
 	if len(refusal.Want) == 0 && c.endpoint.HostKey.Record {
-		return record(c.endpoint.HostKey.Files[0], cmp.Or(c.endpoint.HostKey.Alias, c.endpoint.target()), key)
+		return c.record(key)
 	}
 	if len(refusal.Want) == 0 {
 		for _, at := range c.damaged {
@@ -153,7 +165,26 @@ func (c *hostKeyCheck) judge(key ssh.PublicKey) error {
 	return refusal
 }
 
+func (c *hostKeyCheck) record(key ssh.PublicKey) error {
+	err := record(c.endpoint.HostKey.Files[0], cmp.Or(c.endpoint.HostKey.Alias, c.endpoint.target()), key)
+	if err == nil {
+		c.accept(key, trustFile)
+	}
+	return err
+}
+
+func (c *hostKeyCheck) accept(key ssh.PublicKey, why trust) {
+	c.endpoint.HostKey.Ledger.put(c.ledgerName(), ledgerEntry{pinOf(key), why})
+}
+
+func (c *hostKeyCheck) ledgerName() string {
+	return LedgerName(c.endpoint.HostKey.Alias, c.endpoint.Address, c.endpoint.Port)
+}
+
 func (c *hostKeyCheck) source() string {
+	if c.pinned != nil {
+		return ledgerSource
+	}
 	var from []string
 	switch {
 	case len(c.given) == 0:
