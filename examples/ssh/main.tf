@@ -90,7 +90,7 @@ resource "holdfast_cluster" "this" {
   # Optional: steps that run on every machine before its disks and engine are set up.
   provision = [{
     name = "motd"
-    file = { path = "/etc/motd", content = "A node of the Holdfast cluster ${var.name}.\n" }
+    file = { path = "/etc/motd", mode = "0644", content = "A node of the Holdfast cluster ${var.name}.\n" }
   }]
 
   deletion_protection = var.deletion_protection

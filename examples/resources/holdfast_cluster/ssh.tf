@@ -13,8 +13,9 @@ resource "holdfast_cluster" "orders" {
   wal_failover = { mode = "side-disk" }
 
   provision = [{
-    name  = "enrol"
-    shell = { inline = ["enrol-machine --token \"$TOKEN\""], secret_env = { TOKEN = "enrolment" } }
+    name   = "enrol"
+    except = [] # on every node
+    shell  = { user = "root", inline = ["enrol-machine --token \"$TOKEN\""], secret_env = { TOKEN = "enrolment" } }
   }]
   provision_secrets         = { enrolment = var.enrolment_token } # in no plan and no state
   provision_secrets_version = 1

@@ -15,11 +15,11 @@ resource "holdfast_image" "base" {
       name    = "packages"
       timeout = "10m"
       retries = 2
-      shell   = { inline = ["apt-get update -q", "apt-get install -y -q xfsprogs chrony"] }
+      shell   = { user = "root", inline = ["apt-get update -q", "apt-get install -y -q xfsprogs chrony"] }
     },
     {
       name = "sysctl"
-      file = { path = "/etc/sysctl.d/90-store.conf", content = "vm.swappiness = 1\n" }
+      file = { path = "/etc/sysctl.d/90-store.conf", mode = "0644", content = "vm.swappiness = 1\n" }
     },
   ]
 

@@ -19,12 +19,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // ModifyPlan implements resource.ResourceWithModifyPlan. It refuses unsupported changes, and plans the desired state of
 // each node so that Terraform shows how the observed state differs.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	resp.Diagnostics.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
 	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	if req.State.Raw.IsNull() { // a new cluster: all computed attributes are unknown
 		r.planNew(ctx, req, resp)

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -104,6 +105,7 @@ func (r *Resource) builder(m *model) (*gce.Builder, error) {
 // ModifyPlan implements resource.ResourceWithModifyPlan. It derives the image's name, and checks that the image can be
 // built.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	resp.Diagnostics.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
 	if req.Plan.Raw.IsNull() || r.env == nil {
 		return
 	}
