@@ -154,7 +154,7 @@ func (u Update) worstCase(path string) string {
 		return "may replace its machine or its store, whose data is then copied from the other servers"
 	case is("nodes.*.instance_id"):
 		return "may set the node up on a new machine"
-	case is("settings", "timeouts", "deletion_protection", "gce.labels", "gce.metadata"):
+	case is("settings", "dns_token_version", "timeouts", "deletion_protection", "gce.labels", "gce.metadata"):
 		return "restarts nothing"
 	case is("reboot_trigger", "nodes.*.reboot_trigger"):
 		return "may reboot " + whose + " machine"

@@ -31,12 +31,15 @@ func (r *Resource) binary(ctx context.Context, want spec.Cluster, installed plan
 		return "", err
 	}
 	from := run.Binaries{Local: local, Installed: installed}
+	if len(installed) == 0 {
+		return from.For(ctx, want)
+	}
 	p, openErr := r.env.Open(want.Location)
 	if openErr == nil {
 		from.Platform = p
 	}
 	path, err := from.For(ctx, want)
-	if len(installed) > 0 && errors.Is(err, plan.ErrNoPinnedBinary) && openErr != nil {
+	if errors.Is(err, plan.ErrNoPinnedBinary) && openErr != nil {
 		return "", openErr
 	}
 	return path, err
@@ -77,12 +80,12 @@ func installedOf(ctx context.Context, was *model.Cluster, state private, ds *dia
 	return rec.Installed(old)
 }
 
-// checkPin reports a pinned version that a rebuild could not install.
-func (r *Resource) checkPin(ctx context.Context, old, want spec.Cluster, installed plan.Installed, ds *diag.Diagnostics) {
+// checkPin reports a pinned version that a creation or a rebuild could not install.
+func (r *Resource) checkPin(ctx context.Context, want spec.Cluster, installed plan.Installed, t plan.Tolerance, ds *diag.Diagnostics) {
 	_, err := r.binary(ctx, want, installed)
 	switch {
 	case err == nil, want.BinaryVersion == "", errors.Is(err, env.ErrUnknown):
-	case tolerance(old, want) == plan.TolerateAll:
+	case t == plan.TolerateAll:
 		ds.Append(diags.Warning(problem.Of(err)))
 	default:
 		ds.Append(diags.Error(problem.Of(err)))

@@ -34,6 +34,10 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 	}
 	want, known := m.Desired(ctx, &resp.Diagnostics)
+	if !known && !m.Binary.IsUnknown() { // a replacement destroys the old cluster before the other values are known
+		pin := spec.Cluster{Binary: m.Binary.ValueString(), BinaryVersion: m.BinaryVersion.ValueString()}
+		r.checkPin(ctx, pin, nil, plan.TolerateNothing, &resp.Diagnostics)
+	}
 	if !known || resp.Diagnostics.HasError() {
 		return
 	}
