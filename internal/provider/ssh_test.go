@@ -89,7 +89,7 @@ func TestOverSSH(t *testing.T) {
 		t.Errorf("without a host key: %v", err)
 	}
 	h := &holdfast{ssh: func(Access, map[string]spec.Machine) (platform.Platform, error) { return nil, nil }}
-	if _, err := h.opener(Access{}, "ssh.private_key")(machines); !errors.Is(err, env.ErrUnknown) || !strings.Contains(err.Error(), "ssh.private_key") {
+	if _, err := h.opener(Access{}, nil, "ssh.private_key")(machines); !errors.Is(err, env.ErrUnknown) || !strings.Contains(err.Error(), "ssh.private_key") {
 		t.Errorf("with an unknown key: %v", err)
 	}
 }
