@@ -1,0 +1,159 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package edits
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Shape is where a cluster's machines come from.
+type Shape string
+
+// The shapes.
+const (
+	GCE Shape = "gce"
+	// SSH has machines that exist before the plan, and outlive their nodes.
+	SSH Shape = "ssh"
+	// Foreign is the shape of the AWS and Azure modules. Another provider deletes and creates the machines before Terraform
+	// updates the cluster, and the address and ID of a new one are unknown in the plan.
+	Foreign Shape = "foreign"
+)
+
+// Shapes lists all shapes.
+var Shapes = []Shape{GCE, SSH, Foreign}
+
+// Role is a node's part in the cluster.
+type Role string
+
+// The roles.
+const (
+	Voter    Role = "voter"
+	NonVoter Role = "non-voter"
+	Client   Role = "client"
+)
+
+// Node is one entry of the attribute nodes.
+type Node struct {
+	Role    Role
+	Machine Machine
+}
+
+// Machine describes a machine that Holdfast does not create. Any change replaces it, and keeps its data disks.
+type Machine struct{ Host, Image int }
+
+// Address returns the machine's IP address, which is in the default subnetwork of Zone.
+func (m Machine) Address() string { return fmt.Sprintf("10.128.0.%d", 10+m.Host) }
+
+// Zone is the zone of all machines.
+const Zone = "us-east4-a"
+
+// Accounts are the service accounts that a world's project must have.
+var Accounts = []string{"first@holdfast-test.iam.gserviceaccount.com", "second@holdfast-test.iam.gserviceaccount.com"}
+
+// The commands of provisioning steps. A reboot has the effect of Reconnect.
+const (
+	Disconnect = "ip rule add pref 64 dport 8300 prohibit; ip rule add pref 64 sport 8300 prohibit"
+	Pause      = "sleep 8"
+	Reconnect  = "while ip rule del pref 64; do :; done"
+	Fail       = "exit 1"
+)
+
+// Config is the configuration of a holdfast_cluster.
+type Config struct {
+	Shape Shape
+	Nodes map[string]Node
+	// Values has the other attributes by their paths, such as gce.image. A value is replaced, never modified.
+	Values map[string]any
+	// Unknown has the paths of the values that the plan does not know.
+	Unknown []string
+	// Build numbers the provider's holdfast binary.
+	Build int
+}
+
+func initial(shape Shape) Config {
+	c := Config{Shape: shape, Nodes: map[string]Node{}, Values: map[string]any{"wal_failover.mode": "side-disk"}}
+	for i, name := range []string{"a", "b", "c"} {
+		c.Nodes[name] = Node{Role: Voter, Machine: Machine{Host: i}}
+	}
+	if shape != GCE {
+		c.Values["ssh.user"] = "ops"
+		c.Values["stores"] = []any{nest(map[string]any{"disk.match.by_id": "google-data"})}
+		c.Values["side_disk.match.by_id"] = "google-side"
+		return c
+	}
+	maps.Copy(c.Values, map[string]any{
+		"gce.project":                     "holdfast-test",
+		"gce.network":                     "default",
+		"gce.user":                        "ops",
+		"gce.machine_type":                "n2-standard-2",
+		"gce.service_account":             Accounts[0],
+		"gce.ssh_ranges":                  []any{"10.0.0.0/8"},
+		"gce.firewall_by_service_account": true,
+		"stores":                          []any{nest(map[string]any{"disk.size_gb": 10})},
+	})
+	return c
+}
+
+// clone returns a copy in which all values are known.
+func (c Config) clone() Config {
+	c.Nodes = maps.Clone(c.Nodes)
+	c.Values = maps.Clone(c.Values)
+	c.Unknown = nil
+	return c
+}
+
+// Names returns the sorted names of the nodes that have one of the roles, or of all nodes if none is given.
+func (c Config) Names(roles ...Role) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Nodes)), func(name string) bool {
+		return len(roles) > 0 && !slices.Contains(roles, c.Nodes[name].Role)
+	})
+}
+
+// Arguments returns the body of the resource. hide converts a value that the plan must not know. own has the attributes
+// that only the world can supply, by their paths: the name, and the addresses and IDs of another provider's machines.
+func (c Config) Arguments(hide func(any) any, own map[string]any) map[string]any {
+	flat := maps.Clone(c.Values)
+	for name, n := range c.Nodes {
+		prefix := "nodes." + name + "."
+		if c.Shape == GCE {
+			flat[prefix+"zone"] = Zone
+		} else {
+			flat[prefix+"address"] = n.Machine.Address()
+		}
+		switch n.Role {
+		case NonVoter:
+			flat[prefix+"voter"] = false
+		case Client:
+			flat[prefix+"server"] = false
+		case Voter:
+		}
+	}
+	for _, path := range c.Unknown {
+		flat[path] = hide(flat[path])
+	}
+	maps.Copy(flat, own)
+	return nest(flat)
+}
+
+// nest converts paths to nested objects.
+func nest(flat map[string]any) map[string]any {
+	root := map[string]any{}
+	for path, value := range flat {
+		keys := strings.Split(path, ".")
+		object := root
+		for _, key := range keys[:len(keys)-1] {
+			child, ok := object[key].(map[string]any)
+			if !ok {
+				child = map[string]any{}
+				object[key] = child
+			}
+			object = child
+		}
+		object[keys[len(keys)-1]] = value
+	}
+	return root
+}

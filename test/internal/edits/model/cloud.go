@@ -1,0 +1,90 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"context"
+	"encoding/base64"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
+)
+
+const (
+	clusterName = "orders"
+	// prefix precedes a node's name in those of its instance and disks.
+	prefix = clusterName + "-"
+	// operator is the address from which Terraform connects.
+	operator = "10.200.0.1"
+)
+
+func (w *World) startCloud() {
+	enforce := func(n emulator.Network) error {
+		w.change(func() {
+			w.firewall = &n
+			w.acted()
+		})
+		return nil
+	}
+	var err error
+	w.cloud, err = emulator.New(emulator.Config{Machines: instances{w: w}, ServiceAccounts: edits.Accounts, Delay: operationTime, Enforce: enforce})
+	w.must(err)
+	w.t.Cleanup(w.cloud.Close)
+}
+
+// admits reports whether the firewall lets an instance or an address connect to m.
+func (m *machine) admits(from string, port int) bool {
+	return m.w.firewall == nil || m.w.firewall.Reaches(from, prefix+m.node, "tcp", port)
+}
+
+// instances implements emulator.Machines.
+type instances struct {
+	emulator.None
+	w *World
+}
+
+func (is instances) Start(_ context.Context, i emulator.Machine) error {
+	node := strings.TrimPrefix(i.Name, prefix)
+	var m *machine
+	is.w.change(func() {
+		m = is.w.machines[node]
+		if m == nil {
+			m = is.w.newMachine(node, i.Interfaces[0].Address)
+		}
+		m.powerOn()
+	})
+	key := m.hostKey.PublicKey()
+	i.Guest.SetAttribute("hostkeys", key.Type(), base64.StdEncoding.EncodeToString(key.Marshal()))
+	return nil
+}
+
+func (is instances) Stop(_ context.Context, i emulator.Machine) error {
+	return is.disrupt(i, edits.MachineStopped, (*machine).powerOff)
+}
+
+func (is instances) Reset(_ context.Context, i emulator.Machine) error {
+	return is.disrupt(i, edits.MachineStopped, (*machine).reboot)
+}
+
+func (is instances) Delete(_ context.Context, i emulator.Machine) error {
+	return is.disrupt(i, edits.MachineDeleted, (*machine).delete)
+}
+
+func (is instances) disrupt(i emulator.Machine, kind edits.Kind, do func(*machine)) error {
+	is.w.change(func() {
+		m := is.w.machines[strings.TrimPrefix(i.Name, prefix)]
+		is.w.disrupted(m.node, kind)
+		do(m)
+	})
+	return nil
+}
+
+func (is instances) DeleteDisk(_ context.Context, d emulator.Disk) error {
+	node, isData := strings.CutSuffix(strings.TrimPrefix(d.Name, prefix), "-data-1")
+	if isData {
+		is.w.change(func() { is.w.erase(node) })
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package edits
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// A sequence is one run of the test.
+type sequence struct {
+	*source
+	world   World
+	config  Config // the last one that a plan accepted
+	history []string
+
+	dead       string // the node whose machine was killed
+	faultyStep bool   // a provisioning step may have disconnected servers
+	backlog    backlog
+}
+
+// backlog describes the accepted edits that no apply has completed yet.
+type backlog struct{ exists, needsAll, outage bool }
+
+// Run creates a cluster in w and edits it. It returns the history, and the first violation of a rule.
+func Run(w World, shape Shape, seed uint64, edits int) (history string, err error) {
+	random := rand.New(rand.NewPCG(seed, uint64(slices.Index(Shapes, shape)))) //nolint:gosec // it must be reproducible
+	s := &sequence{source: &source{Rand: random, serial: 3}, world: w, config: initial(shape)}
+	err = s.run(edits)
+	return strings.Join(s.history, "\n"), err
+}
+
+func (s *sequence) run(edits int) error {
+	s.note("create voters a, b and c")
+	if err := s.converge(demands{acceptance: true, success: true}); err != nil {
+		return err
+	}
+	for i := range edits {
+		if err := s.edit(); err != nil {
+			return err
+		}
+		if s.troubled() && (s.oneIn(2) || i == edits-1) {
+			if err := s.endFaults(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *sequence) troubled() bool { return s.dead != "" || s.faultyStep || s.backlog.exists }
+
+func (s *sequence) note(format string, args ...any) {
+	s.history = append(s.history, fmt.Sprintf(format, args...))
+}
+
+func (s *sequence) detail(label string, lines ...string) {
+	for line := range strings.Lines(strings.Join(lines, "\n")) {
+		s.note("    %-7s %s", label, strings.TrimRight(line, "\n"))
+	}
+}
+
+// draw returns the next edit. It may start a fault, if the cluster can tolerate one.
+func (s *sequence) draw() *edit {
+	tolerates := !s.troubled() && len(s.config.Names(Voter)) >= 3
+	e := &edit{Config: s.config.clone(), source: s.source}
+	switch {
+	case tolerates && s.oneIn(4):
+		s.dead = s.pick(s.config.Names())
+		s.note("kill the machine of %s", s.dead)
+		s.world.Kill(s.dead)
+	case tolerates && s.oneIn(10):
+		s.faultyStep = true
+		e.provision(Disconnect, s.pick([]string{Fail, Pause}))
+		return e
+	}
+	e.dead = s.dead
+	e.generate()
+	return e
+}
+
+// edit plans and applies one edit. A refused edit is discarded.
+func (s *sequence) edit() error {
+	e := s.draw()
+	var stop Interruption
+	if s.oneIn(3) {
+		stop = Interruption{After: 1 + s.IntN(1<<(1+s.IntN(5))), Kill: s.oneIn(2)}
+	}
+	s.note("edit: %s", strings.Join(e.text, "; "))
+	next := backlog{
+		exists:   true,
+		needsAll: s.backlog.needsAll || e.needsAll,
+		outage:   s.backlog.outage || asksForOutage(s.config, e.Config),
+	}
+	d := demands{quorum: !next.outage, success: !s.faultyStep && (s.dead == "" || !next.needsAll)}
+	d.acceptance = d.success && d.quorum && !e.risky && !s.backlog.exists
+	p, err := s.plan(e.Config, d)
+	if p.Refusal != "" {
+		return err
+	}
+	s.config = e.clone()
+	s.backlog = next
+	if _, ok := s.config.Nodes[s.dead]; !ok && s.config.Shape == Foreign {
+		s.dead = "" // the other provider deletes it
+	}
+	if err := s.apply(p, stop, d); err != nil || s.troubled() {
+		return err
+	}
+	return s.checkConverged()
+}
+
+func (s *sequence) plan(c Config, d demands) (Plan, error) {
+	p := s.world.Plan(c)
+	s.detail("plan", p.Lines...)
+	s.detail("refused", p.Refusal)
+	if (d.acceptance && p.Refusal != "") || strings.Contains(p.Refusal, ProviderBug) {
+		return p, fmt.Errorf("rule 4: the plan refused a safe change: %s", p.Refusal)
+	}
+	return p, nil
+}
+
+func (s *sequence) apply(p Plan, stop Interruption, d demands) error {
+	o := s.world.Apply(stop)
+	s.detail("apply", o.Log...)
+	s.detail("failed", o.Error)
+	if o.Error == "" && !o.Interrupted {
+		s.backlog = backlog{}
+	}
+	return judge(d, p, o)
+}
+
+func (s *sequence) endFaults() error {
+	s.note("end the faults, and apply again")
+	if s.faultyStep {
+		delete(s.config.Values, "provision")
+	}
+	s.world.Heal()
+	s.dead = ""
+	s.faultyStep = false
+	return s.converge(demands{acceptance: true, success: true, quorum: !s.backlog.outage && !asksForOutage(s.config, s.config)})
+}
+
+func (s *sequence) converge(d demands) error {
+	p, err := s.plan(s.config, d)
+	if err != nil {
+		return err
+	}
+	if err := s.apply(p, Interruption{}, d); err != nil {
+		return err
+	}
+	return s.checkConverged()
+}
+
+func (s *sequence) checkConverged() error {
+	if lost := s.world.LostKeys(); lost != "" {
+		return fmt.Errorf("rule 1: keys are lost: %s", lost)
+	}
+	p := s.world.Plan(s.config)
+	if p.Refusal != "" || p.Changes != "" {
+		s.detail("next", p.Lines...)
+		return fmt.Errorf("rule 3: the next plan is not empty: %s%s", p.Refusal, p.Changes)
+	}
+	if drift := s.world.Drift(); drift != "" {
+		return fmt.Errorf("rule 3: a refresh shows drift: %s", drift)
+	}
+	return nil
+}

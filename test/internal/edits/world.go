@@ -1,0 +1,82 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package edits is a property test of changes by Terraform. From a seed, it applies a sequence of edits with known and
+// unknown values, kills machines, runs faulty provisioning steps and interrupts applies. Its rules:
+//
+//  1. An apply that the plan accepted never costs the quorum or a key.
+//  2. It takes no disruptive step that the plan did not list.
+//  3. Once the faults end, one more apply gives an empty plan, and a refresh shows no drift.
+//  4. An accepted edit succeeds unless a fault is in its way, and a dead machine is not in the way of an edit that does not
+//     need it.
+//
+// The generator and the judge know only a [World]. Package model simulates one, and test/gce has one with Terraform and
+// containers.
+package edits
+
+// A World is a Terraform working directory and the machines of its cluster. A method fails the test if the world itself
+// is broken.
+type World interface {
+	// Plan refreshes and plans.
+	Plan(Config) Plan
+	// Apply applies the last plan.
+	Apply(Interruption) Outcome
+	// Drift returns what the refresh of the last plan changes in the state, or the empty string.
+	Drift() string
+	// Kill makes a node's machine unresponsive. A cloud still reports it as running.
+	Kill(node string)
+	// Heal boots the killed machines that still exist, and undoes Disconnect. It returns once the servers had time to rejoin.
+	Heal()
+	// LostKeys describes the acknowledged writes that the cluster does not return, or returns the empty string.
+	LostKeys() string
+}
+
+// ProviderBug starts the errors with which Terraform rejects an inconsistent response. No fault excuses them.
+const ProviderBug = "Provider produced"
+
+// Plan is what a user sees before approving an apply.
+type Plan struct {
+	// Refusal has the plan's errors.
+	Refusal string
+	// Changes describes the planned difference. It is empty for an empty plan.
+	Changes string
+	// Lines are the elements of planned_operations or, if that is unknown, the lines of the warnings.
+	Lines []string
+}
+
+// Interruption ends an apply early. The zero value lets it finish.
+type Interruption struct {
+	// After counts the apply's actions, as the world sees them.
+	After int
+	// Kill loses the apply's state and leaves its lease behind. Otherwise the interruption is a Ctrl-C.
+	Kill bool
+}
+
+// Outcome is what happened during an apply, and in the work that it left running.
+type Outcome struct {
+	Error       string
+	Interrupted bool
+	// Outage describes a time without a quorum, if there was one.
+	Outage      string
+	Disruptions []Disruption
+	// Log is shown if a rule is violated.
+	Log []string
+}
+
+// Disruption is something that Holdfast did to a node that was running.
+type Disruption struct {
+	Node string
+	Kind Kind
+}
+
+// Kind is a kind of disruption.
+type Kind string
+
+// The kinds.
+const (
+	Provisioned    Kind = "ran a provisioning step"
+	EngineStopped  Kind = "stopped the engine"
+	MachineStopped Kind = "stopped the machine"
+	MachineDeleted Kind = "deleted the machine"
+	Removed        Kind = "removed the server or its data"
+)
