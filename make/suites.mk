@@ -182,7 +182,10 @@ testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## i
 	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -count=1 -timeout 10m ./test/packages/ | $(REPORT)
 
 .PHONY: testgce
-testgce: build deps deps-containers terraform $(BIN)/testreport ## as root: a cluster's lifecycle on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path; GCE_TESTS=Grow)
+# TestNewRunners needs 0.3.0, and is skipped in a clone that lacks it.
+PINNED_RELEASE := $(if $(SHORT),,$(shell git cat-file -e 99c45a1f 2>/dev/null && echo $(BIN)/released/99c45a1f))
+testgce: export HOLDFAST_RELEASED_BINARY = $(PINNED_RELEASE)
+testgce: $(PINNED_RELEASE) build deps deps-containers terraform $(BIN)/testreport ## as root: a cluster's lifecycle on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path; GCE_TESTS=Grow)
 ifneq ($(SHORT),)
 	@$(ACC) -short -p 1 ./test/gcefake/containers ./test/gce | $(REPORT)
 else

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -68,7 +69,7 @@ resource "holdfast_acl_token" "dns" {
 	}
 	setThroughAPI := func() {
 		for _, node := range nodes {
-			c, err := api.New(api.Config{Addresses: []string{s.status(node).Engine.HTTPAddress}, Token: secret})
+			c, err := api.New(api.Config{Addresses: []string{s.status(node).Engine.HTTPAddress}, Header: http.Header{"X-Consul-Token": {secret}}})
 			if err != nil {
 				t.Fatal(err)
 			}

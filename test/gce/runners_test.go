@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// TestNewRunners manages a cluster of the last release from CI runners that have only the state and the new provider. The
+// TestNewRunners manages a cluster of 0.3.0 from CI runners that have only the state and the new provider. The
 // state alone must keep the version and the host keys.
 func TestNewRunners(t *testing.T) {
 	released := os.Getenv("HOLDFAST_RELEASED_BINARY")

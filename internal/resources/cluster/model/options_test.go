@@ -26,7 +26,7 @@ import (
 var otherNames = map[string]string{
 	"cluster.name": "name", "node_name": "nodes", "servers": "nodes", "server": "nodes.server", "locality": "nodes.locality",
 	"bind_addr": "nodes.cluster_address", "stores.attrs": "stores.attrs", "wal_failover": "wal_failover.mode", "encrypt": "gossip_key",
-	"log_level": "log.level", "log_config_file": "log_sinks", "verify_incoming_https": "verify_incoming",
+	"acl.tokens.dns": "dns_token", "log_level": "log.level", "log_config_file": "log_sinks", "verify_incoming_https": "verify_incoming",
 	"leave_on_terminate": "server.leave_on_terminate", "rejoin_after_leave": "server.rejoin_after_leave",
 	"skip_leave_on_interrupt": "server.skip_leave_on_interrupt", "leave_on_interrupt": "server.skip_leave_on_interrupt",
 }
@@ -68,7 +68,6 @@ var notDeclared = map[string]string{
 	"acl.down_policy":                   "it belongs to the acl block, which exists for Consul's configuration files",
 	"acl.tokens.initial_management":     "holdfast_acl_token creates tokens without a secret in a file",
 	"acl.tokens.default":                "the policies of the anonymous token apply to requests without a token",
-	"acl.tokens.dns":                    "as acl.tokens.default",
 	"acl.tokens.agent_recovery":         "the agent has an owner token",
 	"http_config.block_endpoints":       "the agent and the provider need the whole API; ACLs restrict other clients",
 	"http_config.allow_write_http_from": "as http_config.block_endpoints",
