@@ -34,8 +34,9 @@ $(BIN)/tfplugindocs: tools/go.mod tools/go.sum
 	cd tools && $(GO) build -o $@ github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs
 
 .PHONY: generate
-generate: build terraform $(BIN)/tfplugindocs ### generate docs/ from the schema, templates, examples and command help, and the fields of new options
+generate: build terraform $(BIN)/tfplugindocs ### generate docs/ from the schema, templates, examples and command help, the fields of new options, and the modules' variables
 	@$(GO) test -count=1 -run Generated ./internal/resources/cluster/model -update
+	@$(GO) test -count=1 -run Generated ./examples/modules -update
 	@scripts/docs.sh "$(TERRAFORM)" $(BIN)/tfplugindocs
 	@$(GO) test -count=1 -run Generated ./docs/reference -update
 

@@ -16,6 +16,7 @@ JOBS    ?= $(shell echo $$((2 * $(CPUS))))
 TOOL                 := scripts/tool.sh $(BIN)/tools
 FIND_CONSUL          := $(TOOL) consul 1.7.3
 FIND_CONSUL_PROVIDER := $(TOOL) terraform-provider-consul 2.23.0
+FIND_GOOGLE_PROVIDER := $(TOOL) terraform-provider-google 7.33.0
 FIND_NOMAD           := $(TOOL) nomad 1.11.3
 FIND_PACKER          := $(TOOL) packer 1.15.1
 FIND_PROMETHEUS      := $(TOOL) prometheus 2.34.0
@@ -74,6 +75,8 @@ testdiscovery: build $(BIN)/testreport ## the workloads of make bench-discovery 
 .PHONY: compat
 # Oldest first: 0.1.0, 0.1.1, 0.2.0 and 0.3.0.
 RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f
+# The binary of the latest release, if this clone has its commit.
+LATEST_RELEASE := $(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES)))
 compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
 	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
 	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released
@@ -126,8 +129,8 @@ uplot: ## copy the pinned uPlot version into the console (npm)
 
 .PHONY: fault
 FAULT_TIME ?= $(if $(FAULT_SEED)$(FAULT_VIRTUAL),,10m)
-# Real processes start on the latest release, if this clone has its commit.
-FAULT_RELEASE := $(if $(FAULT_TIME),$(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES))))
+# Real processes start on the latest release.
+FAULT_RELEASE := $(if $(FAULT_TIME),$(LATEST_RELEASE))
 fault: export HOLDFAST_RELEASED_BINARY = $(FAULT_RELEASE)
 # A seed fixes the faults and the clients but not the order of goroutines, so a history is repeated five times.
 fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, network partitions, kills and power failures, for FAULT_TIME=10m or FAULT_VIRTUAL=24h; FAULT_SEED=N repeats a history
@@ -167,11 +170,12 @@ testconsul: build $(BIN)/testreport ## test beside Consul, and with Nomad, HAPro
 	  HOLDFAST_TEST_CONSUL=1 $(TEST) -count=1 -timeout 40m $(CONSUL_ARGS) ./test/consul | $(REPORT)
 
 .PHONY: testdocs
-testdocs: build deps terraform $(BIN)/testreport ## run the commands in the README, the guides and the examples (DOCS_ARGS="-run Backup")
+testdocs: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)
+testdocs: build deps terraform $(BIN)/testreport $(LATEST_RELEASE) ## run the commands in the README, the guides and the examples (DOCS_ARGS="-run Backup")
 	@scripts/deps.sh docs
 	@$(GO) build -o $(BIN)/age-keygen filippo.io/age/cmd/age-keygen
 	@$(call on_path,FIND_CONSUL FIND_PROMETHEUS) \
-	  HOLDFAST_TEST_DOCS=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 30m $(DOCS_ARGS) ./test/docs | $(REPORT)
+	  HOLDFAST_TEST_DOCS=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -parallel $(JOBS) -timeout 30m $(DOCS_ARGS) ./test/docs | $(REPORT)
 
 .PHONY: testvault
 testvault: ## test Vault's Consul storage backend with a token; the first build takes several minutes
@@ -208,6 +212,9 @@ sweep-gce: build terraform ## delete what killed runs of testgce-project left: o
 .PHONY: testmodule
 testmodule: build terraform ## validate examples/modules against the clouds' providers, and run their tests with mocks (CLOUDS="gce aws azure", PROVIDER_DIR=)
 	@scripts/module.sh "$(TERRAFORM)" $(BIN) $(CLOUDS)
+ifneq ($(filter gce,$(or $(CLOUDS),gce)),)
+	@provider=$$($(FIND_GOOGLE_PROVIDER)); HOLDFAST_GOOGLE_PROVIDER=$$provider TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -vet=off -count=1 ./test/modules
+endif
 
 .PHONY: capture
 capture: ## as root: record this machine's block devices as a test case; review it before sharing (OUT=FILE.txtar)

@@ -35,7 +35,7 @@ pinned() {
 add_provider() {
   local versions=$root/examples/modules/$1/versions.tf name constraint dir file version
   name=$(sed -n 's|^ *source *= "hashicorp/\(.*\)"|\1|p' "$versions")
-  constraint=$(sed -n 's/^ *version *= "\(.*\)"/\1/p' "$versions")
+  constraint=$(sed -n '/"hashicorp\//,/}/s/^ *version *= "\(.*\)"/\1/p' "$versions")
   dir=${PROVIDER_DIR:-}
   [ "$name" != google ] || dir=${GOOGLE_PROVIDER_DIR:-$dir}
   if [ -z "$dir" ]; then

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 var modules = []string{"gce", "aws", "azure"}
@@ -54,10 +55,33 @@ func TestAttributes(t *testing.T) {
 
 // TestSharedVariables checks the file of which each module has a copy, so that a module works without its siblings.
 func TestSharedVariables(t *testing.T) {
-	const file = "variables_cluster.tf"
+	const file = "variables_shared.tf"
 	for _, name := range modules[1:] {
 		if diff := cmp.Diff(read(t, modules[0], file), read(t, name, file)); diff != "" {
 			t.Errorf("%s differs (-%s +%s):\n%s", file, modules[0], name, diff)
+		}
+	}
+}
+
+// TestVariablesHaveTypes checks that Terraform can report a value of the wrong type at the module's call.
+func TestVariablesHaveTypes(t *testing.T) {
+	isAny := func(keyword hcl.Traversal) bool { return keyword.RootName() == "any" }
+	for _, name := range modules {
+		for variable, constraint := range parse(t, name).variables {
+			if constraint == nil || slices.ContainsFunc(constraint.Expr.Variables(), isAny) {
+				t.Errorf("%s: the variable %s has no exact type", name, variable)
+			}
+		}
+	}
+}
+
+// TestProviderIsConstrained checks that a module requires the minor version of the provider whose schema it follows.
+func TestProviderIsConstrained(t *testing.T) {
+	minor := regexp.MustCompile(`\d+\.\d+`).FindString(build.Version(""))
+	want := "holdfastdb/holdfast\"\n      version = \"~> " + minor + ".0\"\n"
+	for _, name := range modules {
+		if !strings.Contains(read(t, name, "versions.tf"), want) {
+			t.Errorf("%s/versions.tf does not require version ~> %s.0 of Holdfast's provider", name, minor)
 		}
 	}
 }
@@ -114,11 +138,13 @@ type module struct {
 	cluster   hclsyntax.Attributes
 	locals    hclsyntax.Attributes
 	variables map[string]*hclsyntax.Attribute // the type of each; nil allows any
+	// handwritten has the variables that are declared outside of generatedFile.
+	handwritten map[string]bool
 }
 
 func parse(t *testing.T, dir string) module {
 	t.Helper()
-	m := module{locals: hclsyntax.Attributes{}, variables: map[string]*hclsyntax.Attribute{}}
+	m := module{locals: hclsyntax.Attributes{}, variables: map[string]*hclsyntax.Attribute{}, handwritten: map[string]bool{}}
 	files, err := filepath.Glob(filepath.Join(dir, "*.tf"))
 	if err != nil {
 		t.Fatal(err)
@@ -135,6 +161,9 @@ func parse(t *testing.T, dir string) module {
 				maps.Copy(m.locals, b.Body.Attributes)
 			case b.Type == "variable":
 				m.variables[b.Labels[0]] = b.Body.Attributes["type"]
+				if filepath.Base(name) != generatedFile {
+					m.handwritten[b.Labels[0]] = true
+				}
 			case b.Type == "resource" && b.Labels[0] == "holdfast_cluster":
 				m.cluster = b.Body.Attributes
 			}

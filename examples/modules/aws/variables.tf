@@ -152,12 +152,6 @@ variable "permissions_boundary" {
   default     = null
 }
 
-variable "load_balancer" {
-  description = "A load balancer that you create, as in holdfast_cluster. Default: none."
-  type        = any
-  default     = null
-}
-
 variable "tags" {
   description = "Tags of the resources that support them."
   type        = map(string)

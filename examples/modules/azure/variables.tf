@@ -172,17 +172,6 @@ variable "store" {
   nullable    = false
 }
 
-variable "backup" {
-  description = "Scheduled backups, as in holdfast_cluster, or null for none. Blob Storage is not a destination: see the README."
-  type        = any
-}
-
-variable "load_balancer" {
-  description = "A load balancer that you create, as in holdfast_cluster. Default: none."
-  type        = any
-  default     = null
-}
-
 variable "tags" {
   description = "Tags of the resources that support them."
   type        = map(string)

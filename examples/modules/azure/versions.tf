@@ -7,7 +7,8 @@ terraform {
       version = ">= 4.53, < 5.0"
     }
     holdfast = {
-      source = "registry.terraform.io/holdfastdb/holdfast"
+      source  = "registry.terraform.io/holdfastdb/holdfast"
+      version = "~> 0.4.0"
     }
   }
 }

@@ -1,4 +1,7 @@
 # An internal passthrough load balancer: TLS ends at the servers, which therefore see client certificates.
+#
+# Its parts ignore changes of their network. A cluster cannot move to another one, and the value is unknown whenever
+# depends_on defers the lookup of the subnetwork, which would replace them.
 
 locals {
   health = {
@@ -35,6 +38,7 @@ resource "google_compute_instance_group" "servers" {
   # A group cannot be deleted while it is a backend, so the backend service must be updated first.
   lifecycle {
     create_before_destroy = true
+    ignore_changes        = [network]
   }
 }
 
@@ -70,6 +74,10 @@ resource "google_compute_region_backend_service" "api" {
       balancing_mode = "CONNECTION"
     }
   }
+
+  lifecycle {
+    ignore_changes = [network]
+  }
 }
 
 resource "google_compute_forwarding_rule" "api" {
@@ -85,4 +93,8 @@ resource "google_compute_forwarding_rule" "api" {
   ports                 = [var.ports.https]
   allow_global_access   = true # the firewall decides which clients connect
   labels                = var.labels
+
+  lifecycle {
+    ignore_changes = [network]
+  }
 }

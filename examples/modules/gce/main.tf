@@ -1,14 +1,6 @@
 locals {
-  prefix     = "holdfast-${var.name}"
-  region     = replace(sort(var.zones)[0], "/-[a-z]$/", "")
-  network    = data.google_compute_subnetwork.this.network
-  subnetwork = data.google_compute_subnetwork.this.self_link
-}
-
-data "google_compute_subnetwork" "this" {
-  project = coalesce(var.host_project, var.project)
-  region  = local.region
-  name    = var.subnetwork
+  prefix = "holdfast-${var.name}"
+  region = replace(sort(var.zones)[0], "/-[a-z]$/", "")
 }
 
 # This is only a warning, because a recovery from a lost quorum continues with the surviving servers.
@@ -50,7 +42,7 @@ resource "holdfast_cluster" "this" {
     manage_firewall             = var.manage_firewall
     firewall_by_service_account = var.firewall_by_service_account
     ssh_ranges                  = var.ssh_ranges
-    client_ranges               = var.client_ranges != null ? var.client_ranges : [data.google_compute_subnetwork.this.ip_cidr_range]
+    client_ranges               = var.client_ranges != null ? var.client_ranges : [local.subnetwork_range]
     client_tags                 = var.client_tags
     dns_ranges                  = var.dns_ranges
     dns_tags                    = var.dns_tags

@@ -24,8 +24,20 @@ variable "zones" {
 }
 
 variable "subnetwork" {
-  description = "Name of a subnetwork in that region. Backups need Private Google Access or Cloud NAT on it."
+  description = "Name of an existing subnetwork in that region. Backups need Private Google Access or Cloud NAT on it."
   type        = string
+  default     = null
+
+  validation {
+    condition     = (var.subnetwork == null) != (var.subnetwork_resource == null)
+    error_message = "Set either subnetwork, to the name of an existing subnetwork, or subnetwork_resource, to one that this configuration declares."
+  }
+}
+
+variable "subnetwork_resource" {
+  description = "A google_compute_subnetwork of the same configuration, instead of subnetwork."
+  type        = object({ self_link = string, network = string, ip_cidr_range = string })
+  default     = null
 }
 
 variable "host_project" {
@@ -131,7 +143,7 @@ variable "external_addresses" {
 }
 
 variable "servers" {
-  description = "Names of the servers. Add and remove servers in separate applies."
+  description = "Names of the servers."
   type        = set(string)
   default     = ["a", "b", "c"]
 }

@@ -93,7 +93,7 @@ func (c *bodyCheck) value(where string, value any, s *schema) {
 }
 
 // settable lists fields that the document describes as output only, but that Google's Terraform provider sends.
-var settable = map[string]bool{"compute.instanceGroups.insert network": true}
+var settable = map[string]bool{"compute.instanceGroups.insert network": true, "compute.addresses.insert region": true}
 
 func (c *bodyCheck) object(where string, object map[string]any, s *schema) {
 	for _, name := range slices.Sorted(maps.Keys(object)) {

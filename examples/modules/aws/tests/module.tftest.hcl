@@ -228,3 +228,16 @@ run "zone_change_is_refused" {
 
   expect_failures = [aws_ebs_volume.data, aws_ebs_volume.side]
 }
+
+run "network_beside_the_module" {
+  command = plan
+
+  module {
+    source = "./tests/network"
+  }
+
+  assert {
+    condition     = output.nodes == ["a", "b", "c"]
+    error_message = "The first plan must know the nodes, although their network does not exist yet."
+  }
+}

@@ -217,3 +217,16 @@ run "move_one_node" {
     error_message = "Only the replaced interface may move."
   }
 }
+
+run "network_beside_the_module" {
+  command = plan
+
+  module {
+    source = "./tests/network"
+  }
+
+  assert {
+    condition     = output.nodes == ["a", "b", "c"]
+    error_message = "The first plan must know the nodes, although their network does not exist yet."
+  }
+}

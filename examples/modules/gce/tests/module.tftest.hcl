@@ -106,7 +106,7 @@ run "shared_vpc_and_existing_zone" {
   }
 
   assert {
-    condition     = data.google_compute_subnetwork.this.project == "acme-host" && holdfast_cluster.this.gce.project == "acme-prod" && !holdfast_cluster.this.gce.manage_firewall
+    condition     = data.google_compute_subnetwork.this[0].project == "acme-host" && holdfast_cluster.this.gce.project == "acme-prod" && !holdfast_cluster.this.gce.manage_firewall
     error_message = "Only the network belongs to the host project."
   }
   assert {

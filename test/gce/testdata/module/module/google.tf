@@ -11,11 +11,10 @@ resource "terraform_data" "assigned" {
 locals {
   assigned = terraform_data.assigned.output
 
-  google_compute_subnetwork_this = {
-    self_link     = "https://www.googleapis.com/compute/v1/projects/holdfast-test/regions/us-east4/subnetworks/default"
+  google_compute_subnetwork_this = [{
     network       = "https://www.googleapis.com/compute/v1/projects/holdfast-test/global/networks/default"
     ip_cidr_range = "10.128.0.0/20"
-  }
+  }]
   google_compute_instance_group_servers = {
     for zone in local.backend_zones : zone => { self_link = "${local.assigned.project}/zones/${zone}/instanceGroups/${local.prefix}" }
   }

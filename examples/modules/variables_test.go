@@ -1,0 +1,151 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package modules
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclwrite"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+)
+
+var update = flag.Bool("update", false, "write each module's "+generatedFile)
+
+const (
+	generatedFile = "variables_cluster.tf"
+	generatedHead = `# Generated from the schema of holdfast_cluster by make generate. Do not edit.
+#
+# The module passes these variables to the cluster unchanged. The provider documents and checks their values:
+# https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/resources/cluster.md#schema
+`
+)
+
+// defaults has the default of each generated variable for which it is not null. An empty one makes the variable required.
+var defaults = map[string]string{
+	"backup":              "", // a module without a bucket must not omit backups silently
+	"deletion_protection": "true",
+	"tls":                 "{}",
+	"wal_failover":        `{ mode = "side-disk" }`,
+}
+
+// TestGeneratedVariables checks that each variable that a module only passes to its cluster has the attribute's type.
+func TestGeneratedVariables(t *testing.T) {
+	attributes := model.Schema(t.Context()).Attributes
+	for _, name := range modules {
+		m := parse(t, name)
+		blocks := []string{generatedHead}
+		for _, argument := range slices.Sorted(maps.Keys(m.cluster)) {
+			variable, ok := variableOf(m.cluster[argument].Expr)
+			if ok && !m.handwritten[variable] {
+				blocks = append(blocks, declare(t, variable, attributes[argument]))
+			}
+		}
+		want := hclwrite.Format([]byte(strings.Join(blocks, "\n")))
+		if *update {
+			if err := os.WriteFile(filepath.Join(name, generatedFile), want, 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if diff := cmp.Diff(read(t, name, generatedFile), string(want)); diff != "" {
+			t.Errorf("%s/%s is out of date: run make generate (-file +schema)\n%s", name, generatedFile, diff)
+		}
+	}
+}
+
+// variableOf returns NAME if the expression is var.NAME.
+func variableOf(e hcl.Expression) (string, bool) {
+	reference, diags := hcl.AbsTraversalForExpr(e)
+	if diags.HasErrors() || len(reference) != 2 || reference.RootName() != "var" {
+		return "", false
+	}
+	step, ok := reference[1].(hcl.TraverseAttr)
+	return step.Name, ok
+}
+
+var markdownLink = regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)
+
+// declare returns the block of a variable that takes the values of an attribute.
+func declare(t *testing.T, name string, a schema.Attribute) string {
+	t.Helper()
+	text := markdownLink.ReplaceAllString(a.GetMarkdownDescription(), "$1")
+	firstSentence, _, _ := strings.Cut(strings.Join(strings.Fields(text), " ")+" ", ". ")
+	description := hclwrite.TokensForValue(cty.StringVal(firstSentence + ".")).Bytes()
+
+	block := fmt.Sprintf("variable %q {\ndescription = %s\ntype = %s\n", name, description, attributeType(t, a))
+	value, listed := defaults[name]
+	if !listed {
+		value = "null"
+	}
+	if value != "" {
+		block += "default = " + value + "\n"
+	}
+	if a.IsWriteOnly() {
+		block += "ephemeral = true\n"
+	}
+	return block + "}\n"
+}
+
+// attributeType returns the type constraint that accepts the same values as an attribute.
+func attributeType(t *testing.T, a schema.Attribute) string {
+	t.Helper()
+	switch a := a.(type) {
+	case schema.SingleNestedAttribute:
+		return objectType(t, a.Attributes)
+	case schema.ListNestedAttribute:
+		return "list(" + objectType(t, a.NestedObject.Attributes) + ")"
+	case schema.MapNestedAttribute:
+		return "map(" + objectType(t, a.NestedObject.Attributes) + ")"
+	default:
+		return plainType(t, a.GetType().TerraformType(t.Context()))
+	}
+}
+
+// objectType gives optional attributes no default, so that the provider's defaults apply.
+func objectType(t *testing.T, attributes map[string]schema.Attribute) string {
+	t.Helper()
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		a := attributes[name]
+		switch {
+		case a.IsRequired():
+			lines = append(lines, name+" = "+attributeType(t, a))
+		case a.IsOptional():
+			lines = append(lines, name+" = optional("+attributeType(t, a)+")")
+		}
+	}
+	return "object({\n" + strings.Join(lines, "\n") + "\n})"
+}
+
+func plainType(t *testing.T, typ tftypes.Type) string {
+	t.Helper()
+	switch typ := typ.(type) {
+	case tftypes.List:
+		return "list(" + plainType(t, typ.ElementType) + ")"
+	case tftypes.Set:
+		return "set(" + plainType(t, typ.ElementType) + ")"
+	case tftypes.Map:
+		return "map(" + plainType(t, typ.ElementType) + ")"
+	}
+	for keyword, primitive := range map[string]tftypes.Type{"string": tftypes.String, "number": tftypes.Number, "bool": tftypes.Bool} {
+		if typ.Is(primitive) {
+			return keyword
+		}
+	}
+	t.Fatalf("no type constraint is known for %s", typ)
+	return ""
+}
