@@ -123,7 +123,7 @@ status shows the server as a voter.
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(env.Stdout, "Created the store %s. The agent starts the engine with it within seconds.\n", id)
+			fmt.Fprintf(env.Stdout, "Created the store %s. The agent starts the engine with it within seconds, unless you have stopped the engine.\n", id)
 			return nil
 		}
 	},
