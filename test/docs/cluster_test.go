@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
 const (
@@ -27,6 +29,8 @@ type cluster struct {
 	t         *testing.T
 	owner     *shell            // applies the cluster file
 	endpoints map[string]string // by node
+	// byTerraform is set if Terraform applies the attributes of the cluster file.
+	byTerraform bool
 }
 
 // newCluster creates a cluster with these attributes, and destroys it when the test ends.
@@ -38,11 +42,46 @@ func newCluster(t *testing.T, attributes string) *cluster {
 	return c
 }
 
+// newTerraformCluster is like newCluster for a holdfast_cluster resource.
+func newTerraformCluster(t *testing.T, attributes string) *cluster {
+	t.Helper()
+	c := &cluster{t: t, owner: newShell(t), byTerraform: true}
+	c.owner.answer = "yes"
+	c.owner.run("export TF_CLI_ARGS=-no-color TF_CLI_CONFIG_FILE=" + filepath.Join(filepath.Dir(terraform.Built(t)), "dev.tfrc"))
+	t.Cleanup(func() { c.owner.run("terraform destroy -refresh=false -auto-approve") })
+	c.apply(attributes)
+	return c
+}
+
+const terraformFile = `terraform {
+  required_providers {
+    holdfast = { source = "registry.terraform.io/holdfastdb/holdfast" }
+  }
+}
+resource "holdfast_cluster" "orders" {
+%s
+}
+output "cluster" { value = { endpoints = holdfast_cluster.orders.endpoints } }
+`
+
+// configure writes the cluster file, and a Terraform configuration with the same attributes.
+func (c *cluster) configure(attributes string) {
+	c.t.Helper()
+	const common = "name = %q\nlocal = { directory = %q }\ntls = {}\ndeletion_protection = false\n"
+	body := fmt.Sprintf(common, clusterName, filepath.Join(c.owner.dir, "data")) + attributes
+	c.owner.write("cluster.hcl", body)
+	c.owner.write("main.tf", fmt.Sprintf(terraformFile, body))
+}
+
 func (c *cluster) apply(attributes string) {
 	c.t.Helper()
-	c.owner.write("cluster.hcl", fmt.Sprintf("name = %q\nlocal = { directory = \"data\" }\ntls = {}\ndeletion_protection = false\n%s", clusterName, attributes))
+	c.configure(attributes)
+	command := "holdfast cluster apply -json -auto-approve cluster.hcl"
+	if c.byTerraform {
+		command = "terraform apply -auto-approve >&2 && terraform output -json cluster"
+	}
 	var applied struct{ Endpoints map[string]string }
-	if err := json.Unmarshal([]byte(c.owner.run("holdfast cluster apply -json -auto-approve cluster.hcl")), &applied); err != nil {
+	if err := json.Unmarshal([]byte(c.owner.run(command)), &applied); err != nil {
 		c.t.Fatal(err)
 	}
 	c.endpoints = applied.Endpoints
@@ -80,7 +119,8 @@ func (c *cluster) on(node string) *shell {
 	s.replace("127.0.0.1", c.address(node), "/run/holdfast/agent.sock", socket,
 		"/var/lib/holdfast", c.path(node, ""), "/etc/holdfast", c.path(node, ""), "/srv/holdfast", c.path(node, ""),
 		// The defaults of these flags are paths of a dedicated host.
-		"operator recover", "operator recover -agent-socket "+socket, "operator reset-server", "operator reset-server -dir "+c.path(node, ""))
+		"operator recover", "operator recover -agent-socket "+socket, "operator reset-server", "operator reset-server -dir "+c.path(node, ""),
+		"operator convert-log", "operator convert-log -agent-socket "+socket, "agent replace-store", "agent replace-store -dir "+c.path(node, ""))
 	return s
 }
 
@@ -94,6 +134,25 @@ func (c *cluster) engine(node, action string) {
 func (c *cluster) powerOff(node string) {
 	c.t.Helper()
 	c.engine(node, "stop")
+	c.killAgent(node)
+}
+
+// crash kills a node's agent and engine.
+func (c *cluster) crash(node string) {
+	c.t.Helper()
+	engine := c.owner.run(c.agentStatus(node, ".engine.pid | select(. > 0)"))
+	c.killAgent(node)
+	c.owner.run("kill -KILL " + engine)
+	c.owner.until("! ls /proc/" + engine + "/task/*/fd/*")
+}
+
+// agentStatus is a command line that prints a part of an agent's status, and fails if that is null or false.
+func (c *cluster) agentStatus(node, filter string) string {
+	return "curl -sSf --unix-socket " + c.path(node, "agent.sock") + " http://agent/v1/status | jq -er '" + filter + "'"
+}
+
+func (c *cluster) killAgent(node string) {
+	c.t.Helper()
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: c.path(node, "agent.sock")})
 	if err != nil {
 		c.t.Fatal(err)

@@ -9,4 +9,7 @@
 //
 // Every block is either declared with toRun or listed in notRun with a reason. TestEveryBlockIsListed checks that without
 // running anything. The other tests run with make testdocs.
+//
+// The guide to operations describes most procedures in prose. Each of its sections therefore has a function in procedures,
+// which must also run the commands that the section quotes in its sentences.
 package docs

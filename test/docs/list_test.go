@@ -46,7 +46,6 @@ var notRun = map[ref]string{
 	{guide("migrate-from-consul"), "-server=false"}:     needsConsulNodes,
 	{guide("migrate-from-consul"), "consul agent"}:      needsConsulNodes,
 	{guide("tls"), "export-pkcs12"}:                     "needs root on a dedicated host: certs.TestExportPKCS12",
-	{guide("operations"), "accept-journal-loss"}:        "the script journal_loss.txtar of the command line runs it",
 	{guide("tls"), "tls revoke web-7"}:                  "the script acl.txtar of the command line runs it",
 }
 

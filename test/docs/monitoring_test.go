@@ -17,30 +17,17 @@ const monitoringPage = "examples/monitoring/README.md"
 var (
 	showPlacement      = toRun(guide("regions"), "holdfast status")
 	transferLeader     = toRun(guide("regions"), "transfer-leader")
-	inspectNode        = toRun(guide("operations"), "agent/v1/status")
-	resetServer        = toRun(guide("operations"), "operator reset-server")
 	startPrometheus    = toRun(monitoringPage, "prometheus --config.file")
 	createMetricsToken = toRun(monitoringPage, "acl token create")
 )
 
-func TestOperations(t *testing.T) {
+func TestRegions(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, threeServers)
 	ops := c.secure()
-	ops.run("holdfast kv put app/greeting hello")
 	capture(t, ops.follow(showPlacement), "placement")
 	ops.follow(transferLeader)
 	ops.until("holdfast operator raft list-peers | grep '^c .* leader'")
-
-	c.engine("b", "stop")
-	s := c.on("b")
-	capture(t, s.follow(inspectNode), `"engine"`)
-	s.run("cp " + ops.dir + "/{ca.crt,client.ops.crt,client.ops.key} .")
-	s.follow(connect)
-	s.follow(resetServer)
-	s.run("test -d " + c.path("b", "data1/store.reset-*"))
-	ops.until("holdfast kv get -stale -http-addr " + c.endpoints["b"] + " app/greeting")
-	ops.until(hasVoters("a", "b", "c"))
 }
 
 func TestMonitoring(t *testing.T) {

@@ -1,0 +1,154 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux
+
+package docs
+
+import (
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// procedures has the function that follows each section of the guide to operations.
+var procedures = map[string]func(*operator){
+	"Check cluster health":             checkHealth,
+	"Health and findings":              readFindings,
+	"Find the client that causes load": findLoad,
+	"A disk hangs":                     outlastHungDisk,
+	"A disk is lost":                   replaceLostDisk,
+	"A node is down":                   startNode,
+	"There is no leader":               regainLeader,
+	"A file is corrupt":                awaitRepair,
+	"Replace a store":                  replaceStore,
+	"A side disk is lost":              replaceSideDisks,
+	"A server has different data":      replaceQuarantinedStore,
+	"Stop a machine for maintenance":   stopForMaintenance,
+	"Upgrade":                          upgrade,
+	"Downgrade":                        downgrade,
+	"Add and remove nodes":             changeNodes,
+	"Change the log backend":           changeBackend,
+}
+
+// onMachines has the sections and quoted commands that need dedicated hosts, with the test that follows them there.
+var onMachines = map[string]string{
+	"sudo holdfast agent remove -cluster-id ID": "vm.TestMachineAgent",
+}
+
+var (
+	heading       = regexp.MustCompile(`^#{2,} (.*)`)
+	quotedCommand = regexp.MustCompile("`((?:sudo )?(?:holdfast|terraform) [^`]+)`")
+)
+
+// quotedCommands returns the commands that each section of the guide quotes in its sentences, by heading.
+func quotedCommands(t *testing.T) map[string][]string {
+	t.Helper()
+	sections := map[string][]string{}
+	var title string
+	for line := range strings.Lines(readFile(t, filepath.Join(root, guide("operations")))) {
+		if match := heading.FindStringSubmatch(line); match != nil {
+			title = match[1]
+			sections[title] = nil
+		}
+		for _, match := range quotedCommand.FindAllStringSubmatch(line, -1) {
+			sections[title] = append(sections[title], match[1])
+		}
+	}
+	delete(sections, "") // the introduction only leads to the sections
+	return sections
+}
+
+func TestEveryProcedureIsListed(t *testing.T) {
+	titles := slices.Sorted(maps.Keys(quotedCommands(t)))
+	titles = slices.DeleteFunc(titles, func(title string) bool { return onMachines[title] != "" })
+	if diff := cmp.Diff(titles, slices.Sorted(maps.Keys(procedures))); diff != "" {
+		t.Errorf("each section needs a function in procedures (-guide +procedures):\n%s", diff)
+	}
+}
+
+func TestOperations(t *testing.T) {
+	t.Parallel()
+	sections := quotedCommands(t)
+	for title, follow := range procedures {
+		t.Run(title, func(t *testing.T) {
+			t.Parallel()
+			o := &operator{cluster: &cluster{t: t}, commands: sections[title], used: map[string]bool{}}
+			follow(o)
+			for _, command := range o.commands {
+				if !o.used[command] && onMachines[command] == "" {
+					t.Errorf("the section quotes `%s`, which its procedure did not run", command)
+				}
+			}
+		})
+	}
+}
+
+// An operator follows one section of the guide, on a cluster with TLS and default deny.
+type operator struct {
+	*cluster
+	ops *shell // a workstation with a client certificate and the management token
+	// commands are those that the section quotes, and used has those that the procedure has taken.
+	commands []string
+	used     map[string]bool
+}
+
+// create creates the cluster with Terraform.
+func (o *operator) create(attributes string) {
+	o.t.Helper()
+	o.takeOver(newTerraformCluster(o.t, attributes))
+}
+
+// takeOver secures a new cluster, and writes the key that must survive the procedure.
+func (o *operator) takeOver(c *cluster) {
+	o.t.Helper()
+	o.cluster = c
+	o.ops = c.secure()
+	o.replicate("app/greeting")
+}
+
+// replicate writes a key, and waits until every node has it.
+func (o *operator) replicate(key string) {
+	o.t.Helper()
+	o.ops.run("holdfast kv put " + key + " hello")
+	o.awaitKey(key)
+}
+
+func (o *operator) awaitKey(key string) {
+	o.t.Helper()
+	for _, endpoint := range o.endpoints {
+		o.ops.until("holdfast kv get -stale -http-addr " + endpoint + " " + key + " | grep -x hello")
+	}
+}
+
+// quoted returns a command that the section must quote, for the caller to run. The pairs replace its placeholders.
+func (o *operator) quoted(command string, pairs ...string) string {
+	o.t.Helper()
+	if !slices.Contains(o.commands, command) {
+		o.t.Fatalf("the section does not quote `%s`, but %q", command, o.commands)
+	}
+	o.used[command] = true
+	return strings.NewReplacer(pairs...).Replace(command)
+}
+
+// recovered waits until every server votes and has the key, and the configuration has nothing left to apply.
+func (o *operator) recovered() {
+	o.t.Helper()
+	o.awaitKey("app/greeting")
+	o.ops.until(hasVoters(slices.Sorted(maps.Keys(o.endpoints))...))
+	if o.byTerraform {
+		o.owner.until("terraform plan -detailed-exitcode")
+	} else {
+		o.owner.until("holdfast cluster plan -detailed-exitcode cluster.hcl")
+	}
+}
+
+// prints is a command line that succeeds if a line of a command's output matches, whatever the command's exit code.
+func prints(command, pattern string) string {
+	return `out=$(` + command + ` 2>&1); echo "$out"; grep -qE '` + pattern + `' <<<"$out"`
+}
