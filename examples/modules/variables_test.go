@@ -50,6 +50,9 @@ func TestGeneratedVariables(t *testing.T) {
 		m := parse(t, name)
 		blocks := []string{generatedHead}
 		for _, argument := range slices.Sorted(maps.Keys(m.cluster)) {
+			if attributes[argument] == nil {
+				continue // a meta-argument, such as depends_on
+			}
 			variable, ok := variableOf(m.cluster[argument].Expr)
 			if ok && !m.handwritten[variable] {
 				blocks = append(blocks, declare(t, variable, attributes[argument]))

@@ -32,10 +32,11 @@ resource "holdfast_cluster" "this" {
       side_disk = node.server ? { match = { ebs_volume_id = aws_volume_attachment.side[name].volume_id } } : null
       locality  = node.server ? "region=${local.region},zone=${node.zone}" : null
 
-      server        = node.server
-      voter         = node.voter
-      raft_logstore = node.raft_logstore
-      replace_store = node.replace_store
+      server         = node.server
+      voter          = node.voter
+      raft_logstore  = node.raft_logstore
+      replace_store  = node.replace_store
+      reboot_trigger = node.reboot_trigger
     }
   }
 
@@ -48,6 +49,8 @@ resource "holdfast_cluster" "this" {
     retain_count = var.backup.retain_count
     retain_age   = var.backup.retain_age
     recipients   = var.backup.recipients
+
+    allow_unencrypted = var.backup.allow_unencrypted
   }
 
   # With these, an application's certificate grants nothing without a token, and cannot create the first one.
@@ -58,10 +61,13 @@ resource "holdfast_cluster" "this" {
   alt_domain                  = var.alt_domain
   auto_encrypt                = var.auto_encrypt
   binary                      = var.binary
+  binary_version              = var.binary_version
   datacenter                  = var.datacenter
   default_query_time          = var.default_query_time
   deletion_protection         = var.deletion_protection
   dns_config                  = var.dns_config
+  dns_token                   = var.dns_token
+  dns_token_version           = var.dns_token_version
   domain                      = var.domain
   enable_agent_tls_for_checks = var.enable_agent_tls_for_checks
   enable_debug                = var.enable_debug
@@ -86,6 +92,7 @@ resource "holdfast_cluster" "this" {
   raft_snapshot_interval      = var.raft_snapshot_interval
   raft_snapshot_threshold     = var.raft_snapshot_threshold
   raft_trailing_logs          = var.raft_trailing_logs
+  reboot_trigger              = var.reboot_trigger
   reconnect_timeout           = var.reconnect_timeout
   recursors                   = var.recursors
   restore_from                = var.restore_from

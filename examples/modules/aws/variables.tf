@@ -21,13 +21,14 @@ variable "subnets" {
 variable "nodes" {
   description = "The nodes, by name. zone is a key of subnets. ami and instance_type override the variables; the rest is as in holdfast_cluster."
   type = map(object({
-    zone          = string
-    ami           = optional(string)
-    instance_type = optional(string)
-    server        = optional(bool, true)
-    voter         = optional(bool)
-    host_keys     = optional(list(string))
-    replace_store = optional(string)
+    zone           = string
+    ami            = optional(string)
+    instance_type  = optional(string)
+    server         = optional(bool, true)
+    voter          = optional(bool)
+    host_keys      = optional(list(string))
+    replace_store  = optional(string)
+    reboot_trigger = optional(string)
     raft_logstore = optional(object({
       backend           = optional(string)
       disable_log_cache = optional(bool)
@@ -136,6 +137,8 @@ variable "backup" {
     retain_count = optional(number, 30)
     retain_age   = optional(string, "168h")
     recipients   = optional(list(string))
+
+    allow_unencrypted = optional(bool)
   })
   default = {}
 }

@@ -26,13 +26,14 @@ variable "subnet_id" {
 variable "nodes" {
   description = "The nodes, by name. size and image_id override the variables; the rest is as in holdfast_cluster."
   type = map(object({
-    zone          = string
-    size          = optional(string)
-    image_id      = optional(string)
-    server        = optional(bool, true)
-    voter         = optional(bool)
-    host_keys     = optional(list(string))
-    replace_store = optional(string)
+    zone           = string
+    size           = optional(string)
+    image_id       = optional(string)
+    server         = optional(bool, true)
+    voter          = optional(bool)
+    host_keys      = optional(list(string))
+    replace_store  = optional(string)
+    reboot_trigger = optional(string)
     raft_logstore = optional(object({
       backend           = optional(string)
       disable_log_cache = optional(bool)

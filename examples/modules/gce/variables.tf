@@ -151,17 +151,19 @@ variable "servers" {
 variable "nodes" {
   description = "Attributes of single servers, and client nodes (server = false), as in the nodes of holdfast_cluster."
   type = map(object({
-    server          = optional(bool)
-    voter           = optional(bool)
-    zone            = optional(string)
-    subnetwork      = optional(string)
-    locality        = optional(string)
-    cluster_address = optional(string)
-    machine_type    = optional(string)
-    image           = optional(string)
-    data_disk_type  = optional(string)
-    host_keys       = optional(list(string))
-    replace_store   = optional(string)
+    server           = optional(bool)
+    voter            = optional(bool)
+    zone             = optional(string)
+    subnetwork       = optional(string)
+    locality         = optional(string)
+    cluster_address  = optional(string)
+    machine_type     = optional(string)
+    image            = optional(string)
+    data_disk_type   = optional(string)
+    host_keys        = optional(list(string))
+    replace_store    = optional(string)
+    reboot_trigger   = optional(string)
+    recreate_trigger = optional(string)
     raft_logstore = optional(object({
       backend           = optional(string)
       disable_log_cache = optional(bool)
@@ -249,6 +251,8 @@ variable "backup" {
     retain_count = optional(number, 30)
     retain_age   = optional(string, "168h")
     recipients   = optional(list(string))
+
+    allow_unencrypted = optional(bool)
   })
   default = {}
 }
@@ -263,4 +267,16 @@ variable "labels" {
   description = "Labels of the resources that support them."
   type        = map(string)
   default     = {}
+}
+
+variable "metadata" {
+  description = "Further metadata of the machines."
+  type        = map(string)
+  default     = null
+}
+
+variable "resource_manager_tags" {
+  description = "Resource manager tags of the machines, as in holdfast_cluster."
+  type        = map(string)
+  default     = null
 }

@@ -54,6 +54,8 @@ variables {
   restore_identity   = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX"
   gossip_key         = "QkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkI="
   gossip_key_version = "1"
+  dns_token          = "42424242-4242-4242-4242-424242424242"
+  dns_token_version  = "1"
   provision_secrets  = {}
   tls_certificates   = {}
 }
