@@ -67,6 +67,19 @@ func upgrade(o *operator) {
 	o.recovered()
 }
 
+func pinVersion(o *operator) {
+	pin := func(binary string) string { return fmt.Sprintf("binary_version = %q\n", o.versionOf(binary)) }
+	o.create(threeServers + fmt.Sprintf("binary = %q\n", o.release()))
+	engine := o.owner.run(o.agentStatus("a", ".engine.pid"))
+	o.apply("nodes = { a = {}, b = {}, d = {} }\n" + pin(o.release()))
+	o.owner.expect(o.agentStatus("a", ".engine.pid"), engine)
+	o.allRun(o.quoted("holdfast node status"), o.release())
+
+	o.apply("nodes = { a = {}, b = {}, d = {} }\n" + pin("holdfast"))
+	o.allRun("holdfast node status", "holdfast")
+	o.recovered()
+}
+
 func downgrade(o *operator) {
 	old := fmt.Sprintf("binary = %q\n", o.release())
 	o.create(threeServers + old)

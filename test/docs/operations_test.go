@@ -31,6 +31,7 @@ var procedures = map[string]func(*operator){
 	"A server has different data":      replaceQuarantinedStore,
 	"Stop a machine for maintenance":   stopForMaintenance,
 	"Upgrade":                          upgrade,
+	"Pin the version":                  pinVersion,
 	"Downgrade":                        downgrade,
 	"Add and remove nodes":             changeNodes,
 	"Change the log backend":           changeBackend,
@@ -38,6 +39,7 @@ var procedures = map[string]func(*operator){
 
 // onMachines has the sections and quoted commands that need dedicated hosts, with the test that follows them there.
 var onMachines = map[string]string{
+	"Patch the operating system":                "gce.TestRebootOverSSH and gce.TestMachineRollouts",
 	"sudo holdfast agent remove -cluster-id ID": "vm.TestMachineAgent",
 }
 

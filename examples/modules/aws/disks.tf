@@ -18,7 +18,7 @@ resource "aws_ebs_volume" "data" {
 
     postcondition {
       condition     = self.availability_zone == each.value.zone
-      error_message = "A server cannot change its zone, because its disks cannot move. Add a node with a new name, and remove this one in a second apply."
+      error_message = "A server cannot change its zone, because its disks cannot move. Replace this node by one with a new name."
     }
   }
 }
@@ -54,7 +54,7 @@ resource "aws_ebs_volume" "side" {
 
     postcondition {
       condition     = self.availability_zone == each.value.zone
-      error_message = "A server cannot change its zone, because its disks cannot move. Add a node with a new name, and remove this one in a second apply."
+      error_message = "A server cannot change its zone, because its disks cannot move. Replace this node by one with a new name."
     }
   }
 }

@@ -27,7 +27,7 @@ resource "azurerm_managed_disk" "data" {
 
     postcondition {
       condition     = self.zone == each.value.zone
-      error_message = "A server cannot change its zone, because its disks cannot move. Add a node with a new name, and remove this one in a second apply."
+      error_message = "A server cannot change its zone, because its disks cannot move. Replace this node by one with a new name."
     }
   }
 }
@@ -70,7 +70,7 @@ resource "azurerm_managed_disk" "side" {
 
     postcondition {
       condition     = self.zone == each.value.zone
-      error_message = "A server cannot change its zone, because its disks cannot move. Add a node with a new name, and remove this one in a second apply."
+      error_message = "A server cannot change its zone, because its disks cannot move. Replace this node by one with a new name."
     }
   }
 }

@@ -37,17 +37,24 @@ variable "auto_encrypt" {
 variable "backup" {
   description = "Scheduled backups: the leader saves a snapshot, verifies it, and deletes old ones."
   type = object({
-    credentials_file = optional(string)
-    destination      = string
-    interval         = optional(string)
-    recipients       = optional(list(string))
-    retain_age       = optional(string)
-    retain_count     = optional(number)
+    allow_unencrypted = optional(bool)
+    credentials_file  = optional(string)
+    destination       = string
+    interval          = optional(string)
+    recipients        = optional(list(string))
+    retain_age        = optional(string)
+    retain_count      = optional(number)
   })
 }
 
 variable "binary" {
   description = "Path of the `holdfast` binary for agents and engines."
+  type        = string
+  default     = null
+}
+
+variable "binary_version" {
+  description = "Pins the version that the nodes run, such as `0.3.0`, so that a new provider alone restarts nothing."
   type        = string
   default     = null
 }
@@ -95,6 +102,19 @@ variable "dns_config" {
     use_cache        = optional(bool)
   })
   default = null
+}
+
+variable "dns_token" {
+  description = "Secret of the ACL token with which every node answers DNS queries, a UUID."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "dns_token_version" {
+  description = "Arbitrary string that identifies `dns_token`."
+  type        = string
+  default     = null
 }
 
 variable "domain" {
@@ -338,6 +358,12 @@ variable "raft_snapshot_threshold" {
 variable "raft_trailing_logs" {
   description = "Number of log entries that are kept after a snapshot."
   type        = number
+  default     = null
+}
+
+variable "reboot_trigger" {
+  description = "With `ssh` or `gce`: an arbitrary string, such as a date."
+  type        = string
   default     = null
 }
 

@@ -40,6 +40,12 @@ variable "binary" {
   default     = null
 }
 
+variable "binary_version" {
+  description = "Pins the version that the nodes run, such as `0.3.0`, so that a new provider alone restarts nothing."
+  type        = string
+  default     = null
+}
+
 variable "datacenter" {
   description = "Name of the datacenter, which clients use in `?dc=` and in DNS names."
   type        = string
@@ -83,6 +89,19 @@ variable "dns_config" {
     use_cache        = optional(bool)
   })
   default = null
+}
+
+variable "dns_token" {
+  description = "Secret of the ACL token with which every node answers DNS queries, a UUID."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "dns_token_version" {
+  description = "Arbitrary string that identifies `dns_token`."
+  type        = string
+  default     = null
 }
 
 variable "domain" {
@@ -314,6 +333,12 @@ variable "raft_snapshot_threshold" {
 variable "raft_trailing_logs" {
   description = "Number of log entries that are kept after a snapshot."
   type        = number
+  default     = null
+}
+
+variable "reboot_trigger" {
+  description = "With `ssh` or `gce`: an arbitrary string, such as a date."
+  type        = string
   default     = null
 }
 

@@ -49,8 +49,9 @@ module "orders" {
   }
 
   provision = [{
-    name = "backup-credentials"
-    file = { path = "/etc/holdfast-backup/credentials", owner = "holdfast", template = "{{.text}}", secret_vars = { text = "backup" } }
+    name   = "backup-credentials"
+    except = [] # list client nodes here: only servers need the credentials
+    file   = { path = "/etc/holdfast-backup/credentials", owner = "holdfast", template = "{{.text}}", secret_vars = { text = "backup" } }
   }]
   provision_secrets         = { backup = var.backup_credentials }
   provision_secrets_version = 1
