@@ -77,14 +77,8 @@ func newForeign(t *testing.T) *foreign {
 		t.Skip("it needs the emulator's addresses")
 	}
 	f := &foreign{cloud: newCloud(t, ofContainers), machines: map[string]foreignMachine{}}
-	f.zones, f.tf.Record = map[string]string{"a": "us-east4-a", "b": "us-east4-a", "c": "us-east4-a"}, nil
-	example, err := filepath.Glob(filepath.Join(f.tf.Path, "*.tf*"))
-	must(t, err)
-	for _, file := range example {
-		if filepath.Ext(file) != ".tfrc" {
-			must(t, os.Remove(file))
-		}
-	}
+	f.zones = map[string]string{"a": "us-east4-a", "b": "us-east4-a", "c": "us-east4-a"}
+	f.removeExample(t)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := f.create(r.Context(), r.FormValue("node"), r.FormValue("address")); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -99,6 +93,18 @@ func newForeign(t *testing.T) *foreign {
 	return f
 }
 
+func (f *foreign) removeExample(t *testing.T) {
+	t.Helper()
+	f.tf.Record = nil
+	example, err := filepath.Glob(filepath.Join(f.tf.Path, "*.tf*"))
+	must(t, err)
+	for _, file := range example {
+		if filepath.Ext(file) != ".tfrc" {
+			must(t, os.Remove(file))
+		}
+	}
+}
+
 func (f *foreign) newDisk(t *testing.T, node, device string, gb int64) {
 	t.Helper()
 	f.done(f.disks.Insert(t.Context(), &computepb.InsertDiskRequest{Project: f.project, Zone: f.zones[node],
@@ -109,13 +115,20 @@ func (f *foreign) disk(node, device string) *computepb.AttachedDisk {
 	return &computepb.AttachedDisk{DeviceName: &device, Source: new(fmt.Sprintf("projects/%s/zones/%s/disks/%s-%s-%s", f.project, f.zones[node], f.name, node, device))}
 }
 
+// remove deletes the machine of a node.
+func (f *foreign) remove(ctx context.Context, node string) error {
+	op, err := f.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: f.project, Zone: f.zones[node], Instance: f.name + "-" + node})
+	if err != nil {
+		return nil //nolint:nilerr // it may not exist
+	}
+	return finished(ctx, op, nil)
+}
+
 // create replaces the machine of a node.
 func (f *foreign) create(ctx context.Context, node, address string) error {
 	name, zone := f.name+"-"+node, f.zones[node]
-	if op, err := f.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: f.project, Zone: zone, Instance: name}); err == nil { // it may not exist
-		if err := finished(ctx, op, nil); err != nil {
-			return err
-		}
+	if err := f.remove(ctx, node); err != nil {
+		return err
 	}
 	disks := []*computepb.AttachedDisk{
 		{Boot: new(true), AutoDelete: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{SourceImage: new("projects/debian-cloud/global/images/family/debian-12")}},

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -120,7 +121,7 @@ func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 		t.Fatal(err)
 	}
 	b := &Command{args: args, Ended: make(chan struct{})}
-	b.cmd = exec.CommandContext(t.Context(), tf.program, append(args, "-no-color")...)
+	b.cmd = exec.CommandContext(t.Context(), tf.program, withoutColor(args)...)
 	b.cmd.Dir, b.cmd.Env, b.cmd.Stdout, b.cmd.Stderr = tf.Path, tf.Env, &b.out, &b.out
 	b.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	b.cmd.WaitDelay = 10 * time.Second
@@ -139,6 +140,16 @@ func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 		t.Fatal(err)
 	}
 	return b
+}
+
+// withoutColor adds -no-color next to the other flags, because a saved plan must be the last argument.
+func withoutColor(args []string) []string {
+	for i, arg := range slices.Backward(args) {
+		if strings.HasPrefix(arg, "-") {
+			return slices.Insert(slices.Clone(args), i, "-no-color")
+		}
+	}
+	return append(args, "-no-color")
 }
 
 // Wait waits for the command and returns its exit code and output.
@@ -170,6 +181,9 @@ func (b *Command) Kill() {
 		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // not yet reaped, or it has only just exited
 	}
 }
+
+// Interrupt is Ctrl-C.
+func (b *Command) Interrupt() { _ = b.cmd.Process.Signal(os.Interrupt) } // it may have exited
 
 // Run runs a command and returns its exit code and output.
 func (tf *Dir) Run(t testing.TB, args ...string) (code int, out string) {

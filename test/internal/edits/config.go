@@ -74,6 +74,9 @@ type Config struct {
 	Build int
 }
 
+// Version returns the version of a build.
+func Version(build int) string { return fmt.Sprintf("1.0.%d", build) }
+
 func initial(shape Shape) Config {
 	c := Config{Shape: shape, Nodes: map[string]Node{}, Values: map[string]any{"wal_failover.mode": "side-disk"}}
 	for i, name := range []string{"a", "b", "c"} {

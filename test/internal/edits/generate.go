@@ -71,7 +71,8 @@ var demanding = []move{
 	{1, "", (*edit).convert},
 	{1, "", func(e *edit) { e.trigger("tls.certificate_rotation") }},
 	{2, "", func(e *edit) { e.trigger("tls.ca_rotation") }},
-	{2, "", (*edit).upgrade},
+	{3, "", (*edit).upgrade},
+	{2, "", (*edit).pin},
 	{2, "", func(e *edit) { e.trigger("reboot_trigger") }},
 	{1, "", func(e *edit) { e.trigger(e.ofNode("reboot_trigger")) }},
 	{6, Foreign, (*edit).reimage},
@@ -149,8 +150,17 @@ func (e *edit) convert() {
 }
 
 func (e *edit) upgrade() {
+	e.risky = e.risky || len(e.text) > 0 // it may have pinned a version that no server has yet
 	e.Build++
 	e.describe("the provider has build %d", e.Build)
+}
+
+// pin pins the version of the provider's binary. The provider is often upgraded afterwards, which must change nothing.
+func (e *edit) pin() {
+	e.set("binary_version", Version(e.Build))
+	if e.oneIn(2) {
+		e.upgrade()
+	}
 }
 
 func (e *edit) provision(commands ...any) {

@@ -136,17 +136,14 @@ func (w *World) binaryFile(number int) string {
 	var content bytes.Buffer
 	w.must(binary.Write(&content, binary.LittleEndian, header))
 	fmt.Fprintf(&content, "holdfast-supports: level=%d revision=%d;", build.Own().Level, build.Own().Revision)
-	fmt.Fprintf(&content, "holdfast-version:1.0.%d;", number)
+	fmt.Fprintf(&content, "holdfast-version:%s;", edits.Version(number))
 	path := filepath.Join(w.dir, "holdfast")
 	w.must(os.WriteFile(path, content.Bytes(), 0o700)) //nolint:gosec // it must be executable
 	w.change(func() { w.builds[fmt.Sprintf("%x", sha256.Sum256(content.Bytes()))] = content.Bytes() })
 	return path
 }
 
-func (w *World) version(sum string) string {
-	_, stamp, _ := bytes.Cut(w.builds[sum], []byte("holdfast-version:"))
-	return string(bytes.TrimSuffix(stamp, []byte(";")))
-}
+func (w *World) version(sum string) string { return build.VersionIn(w.builds[sum]) }
 
 func (m *machine) reboot() {
 	m.powerOff()

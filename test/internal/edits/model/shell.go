@@ -71,6 +71,9 @@ func (m *machine) run(c *command) {
 		m.identify(c)
 	case c.takes("HASH") && !c.takes("SIZE"):
 		c.say("target="+m.binary, arch, free)
+	case c.takes("FILE"):
+		c.out.WriteString(c.env["MARKER"])
+		c.out.Write(m.w.builds[m.binary])
 	case c.takes("SOCKET"): // the fallback if the socket cannot be forwarded
 		c.status = 3
 	case c.has("command -v sudo"), c.script == "exit 0'":

@@ -1,0 +1,214 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux
+
+package gce
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+)
+
+// editsVariable has the seed of TestEdits, and enables it.
+const editsVariable = "HOLDFAST_TEST_EDITS"
+
+// TestEdits is the property test of package edits, with Terraform and containers.
+func TestEdits(t *testing.T) {
+	emulatedOnly(t)
+	if os.Getenv(editsVariable) == "" {
+		t.Skip("make testedits-terraform runs this")
+	}
+	seed, err := strconv.ParseUint(os.Getenv(editsVariable), 10, 64)
+	must(t, err)
+	for _, shape := range edits.Shapes {
+		t.Run(string(shape), func(t *testing.T) {
+			t.Logf("make testedits-terraform SHAPE=%s SEED=%d", shape, seed)
+			history, err := edits.Run(newEdited(t), shape, seed, 3)
+			if err != nil {
+				t.Error(err)
+			}
+			t.Log(history)
+		})
+	}
+}
+
+// edited implements edits.World.
+type edited struct {
+	*foreign
+	otherProvider    string // its URL
+	planned, applied edits.Config
+	killed           []string
+	acknowledged     []string // keys
+}
+
+func newEdited(t *testing.T) *edited {
+	t.Helper()
+	k := ofContainers.lenient()
+	k.config.ServiceAccounts = edits.Accounts
+	w := &edited{foreign: &foreign{cloud: newCloud(t, k)}}
+	w.zones = map[string]string{}
+	w.removeExample(t)
+	web := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+		err := w.remove(r.Context(), r.FormValue("node"))
+		if err == nil && r.FormValue("address") != "" {
+			err = w.create(r.Context(), r.FormValue("node"), r.FormValue("address"))
+		}
+		if err != nil {
+			http.Error(response, err.Error(), http.StatusInternalServerError)
+		}
+	}))
+	t.Cleanup(web.Close)
+	w.otherProvider = web.URL
+	return w
+}
+
+// aroundEdited is the configuration without the cluster. The arguments are the directory, the key file, the other
+// provider's machines and its URL.
+const aroundEdited = `
+terraform {
+  required_providers {
+    holdfast = { source = "registry.terraform.io/holdfastdb/holdfast" }
+  }
+}
+provider "holdfast" {
+  binary = "%[1]s/holdfast"
+  ssh    = { known_hosts_file = "%[1]s/known_hosts", record_host_keys = true, private_key_file = %[2]q, boot_timeout = "1m" }
+}
+resource "terraform_data" "vm" {
+  for_each         = %[3]s
+  triggers_replace = each.value
+  input            = each.value.address
+  provisioner "local-exec" { command = "curl -sS --fail-with-body --noproxy '*' '%[4]s/?node=${each.key}&address=${self.input}'" }
+  provisioner "local-exec" {
+    when    = destroy
+    command = "curl -sS --fail-with-body --noproxy '*' '%[4]s/?node=${each.key}'"
+  }
+}
+`
+
+// write writes the configuration and the provider's binary.
+func (w *edited) write(c edits.Config) {
+	encode := func(v any) []byte {
+		text, err := json.Marshal(v)
+		must(w.t, err)
+		return text
+	}
+	hide := func(v any) any { return fmt.Sprintf(`${jsondecode(timestamp() == "" ? "" : %q)}`, encode(v)) }
+	binary, err := os.ReadFile(terraform.Built(w.t))
+	must(w.t, err)
+	must(w.t, os.Chmod(w.tf.File(w.t, "holdfast", string(binary)+strconv.Itoa(c.Build)), 0o700)) //nolint:gosec // it must be executable
+	own := map[string]any{"name": w.name}
+	if c.Values["binary_version"] != nil { // all builds have one version here
+		own["binary_version"] = build.VersionIn(binary)
+	}
+	vms := map[string]foreignMachine{}
+	for node, n := range c.Nodes {
+		if c.Shape == edits.Foreign {
+			vms[node] = foreignMachine{Image: n.Machine.Image, Address: n.Machine.Address()}
+			own["nodes."+node+".address"] = fmt.Sprintf("${terraform_data.vm[%q].output}", node)
+			own["nodes."+node+".instance_id"] = fmt.Sprintf("${terraform_data.vm[%q].id}", node)
+		}
+	}
+	w.tf.File(w.t, "main.tf", fmt.Sprintf(aroundEdited, w.tf.Path, w.keyFile, encode(vms), w.otherProvider))
+	w.tf.File(w.t, "cluster.tf.json", fmt.Sprintf(`{"resource": {"holdfast_cluster": {"this": %s}}}`, encode(c.Arguments(hide, own))))
+}
+
+func (w *edited) Plan(c edits.Config) edits.Plan {
+	w.planned = c
+	w.provide(c)
+	w.write(c)
+	code, out := w.tf.Run(w.t, "plan", "-json", "-out=saved", "-detailed-exitcode", "-input=false")
+	switch code {
+	case 0:
+		return edits.Plan{}
+	case 2:
+	default:
+		return edits.Plan{Refusal: "Error: " + diagnostics(out, "error")}
+	}
+	var saved struct {
+		Changes []struct {
+			Change struct {
+				After struct {
+					Operations []string `json:"planned_operations"`
+				}
+			}
+		} `json:"resource_changes"`
+	}
+	must(w.t, json.Unmarshal([]byte(w.tf.Must(w.t, 0, "show", "-json", "saved")), &saved))
+	for _, resource := range saved.Changes {
+		if lines := resource.Change.After.Operations; lines != nil {
+			return edits.Plan{Changes: out, Lines: lines}
+		}
+	}
+	return edits.Plan{Changes: out, Lines: strings.Split(diagnostics(out, "warning"), "\n")}
+}
+
+// diagnostics returns those of one severity from the output of a command with -json.
+func diagnostics(out, severity string) string {
+	var all []string
+	for line := range strings.Lines(out) {
+		var message struct {
+			Diagnostic struct{ Severity, Summary, Detail string }
+		}
+		if json.Unmarshal([]byte(line), &message) == nil && message.Diagnostic.Severity == severity {
+			all = append(all, message.Diagnostic.Summary+": "+message.Diagnostic.Detail)
+		}
+	}
+	return strings.Join(all, "\n")
+}
+
+func (w *edited) Drift() string {
+	code, out := w.tf.Run(w.t, "plan", "-refresh-only", "-detailed-exitcode", "-input=false")
+	if code == 0 {
+		return ""
+	}
+	return out
+}
+
+func (w *edited) Apply(stop edits.Interruption) (o edits.Outcome) {
+	before := w.inspectAll()
+	endWrites := w.keepWriting()
+	apply := w.tf.Start(w.t, "apply", "-json", "-input=false", "saved")
+	o.Interrupted = stop.After > 0 && w.reaches(apply, stop.After)
+	switch {
+	case !o.Interrupted:
+	case stop.Kill && w.planned.Shape != edits.Foreign: // the state would also lose the other provider's machines
+		apply.Kill()
+	default:
+		apply.Interrupt()
+	}
+	code, out := apply.Wait(w.t)
+	if code != 0 {
+		o.Error = fmt.Sprintf("exit code %d: %s", code, diagnostics(out, "error"))
+		w.rest()
+	}
+	o.Outage = endWrites()
+	o.Disruptions = w.disruptions(before)
+	o.Log = []string{w.tf.Progress()}
+	w.applied = w.planned
+	return o
+}
+
+// reaches waits until an apply has reported a number of steps. It returns false if the apply exits first.
+func (w *edited) reaches(apply *terraform.Command, steps int) bool {
+	for strings.Count(w.tf.Progress(), "\n") < steps {
+		select {
+		case <-apply.Ended:
+			return false
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+	return true
+}
