@@ -60,8 +60,8 @@ resource "terraform_data" "application" {
 			Config: five,
 			Check:  resource.ComposeAggregateTestCheckFunc(s.hasVoters(5), same),
 		}, {
-			Config:      s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {}, f = {} }", ""),
-			ExpectError: errorPattern("f would be added in the same apply"),
+			Config: s.withNodes("nodes = { a = {}, b = {}, c = {}, e = {}, f = {} }", "") + application,
+			Check:  resource.ComposeAggregateTestCheckFunc(s.hasVoters(5), same),
 		}, {
 			PreConfig: func() { // one of the nodes to remove is dead
 				st := s.status("e")

@@ -41,6 +41,7 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 		}
 	default:
 		w.Known = p.seen.nodesWithData()
+		w.Required = plan.Readdressed(p.seen.Current, c.Want)
 		w.Leaving = run.Leaving{From: p.seen.at}
 		for _, name := range p.Operations.Of(plan.KindLeave).Nodes() {
 			if p.seen.Current.Nodes[name].Client {

@@ -78,9 +78,10 @@ func (c *Cluster) Observe(ctx context.Context) (*Observation, error) {
 		return nil, err
 	}
 	s.Known = true
-	for name, n := range s.Current.Nodes { // an unreachable node's log store is unknown and must not cause a diff
+	for name, n := range s.Current.Nodes { // an unreachable node's own settings are unknown and must not cause a diff
 		if _, wanted := c.Want.Nodes[name]; wanted && !n.Client && s.Nodes[name].Status.Spec == nil {
 			n.LogStore = c.Want.Nodes[name].LogStore
+			n.Locality = c.Want.Nodes[name].Locality
 			s.Current.Nodes[name] = n
 		}
 	}

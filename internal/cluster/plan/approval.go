@@ -25,6 +25,8 @@ func (o Operation) shows(needed Operation) bool {
 		return true
 	case needed.Kind == KindConvert:
 		return o.Kind == KindConvert || o.Kind == KindStartAgent
+	case needed.Kind == KindProvision: // the plan could not inspect the steps of an unreachable or new machine
+		return o.Kind == KindProvision || o.Kind == KindStartAgent || o.Effect == EffectCreate || o.Effect == EffectReplace
 	case needed.Effect == EffectRestart:
 		anyReason := o.Kind == KindStartAgent || o.Kind == KindConvert || o.Kind == KindReplaceStore || o.Effect == EffectCreate || o.Effect == EffectReplace
 		return anyReason || slices.ContainsFunc(needed.Reasons, func(r string) bool { return slices.Contains(o.Reasons, r) })

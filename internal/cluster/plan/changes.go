@@ -56,7 +56,7 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	}
 
 	return slices.Concat(all, present(spec.CheckACLSettingsKept(old.Settings, want.Settings)), spec.UnsafeOptions(old, want), checkRoleChanges(old, want),
-		present(mayLeave(old, want, known), mayRelocate(old, want, known), degraded(old, want, known)))
+		present(mayLeave(old, want), mayRelocate(old, want, known), degraded(old, want, known)))
 }
 
 // blankMachineAdvice starts the advice for a machine that lacks its node's data.

@@ -38,7 +38,7 @@ func DryRun(would observe.Pending, refused map[string]error, before []string) []
 		}
 	}
 	if len(lines) > 0 {
-		all = append(all, problem.Error{What: "This change modifies machines", Why: "This apply runs these operations on the machines, in order:\n" + strings.Join(lines, "\n")})
+		all = append(all, problem.Error{What: "This change modifies machines", Why: "This apply runs these operations on the machines:\n" + strings.Join(lines, "\n")})
 	}
 	return all
 }

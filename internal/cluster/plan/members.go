@@ -4,11 +4,13 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -58,30 +60,69 @@ func leaveNotice(old, want spec.Cluster) *problem.Error {
     2. the other servers, which have all its data, remove it from the cluster
     3. its disks are deleted
 %s`, strings.Join(removed, ", "), tolerance(voters(old), voters(want)))}
+	if added := servers(want, missing(want.Nodes, old.Nodes)); len(added) > 0 {
+		p.Why += " No server leaves before the new ones (" + strings.Join(added, ", ") + ") have joined."
+	}
 	if want.HasOwnCA() {
 		p.Next = "A removed machine that still exists had the key of the cluster's CA: change tls.ca_rotation afterwards."
 	}
 	return &p
 }
 
-// mayLeave refuses to remove servers while others are being added or a voter is down.
-func mayLeave(old, want spec.Cluster, known map[string]Known) *problem.Error {
-	removed, added := servers(old, missing(old.Nodes, want.Nodes)), servers(want, missing(want.Nodes, old.Nodes))
-	if len(removed) == 0 {
-		return nil
-	}
-	refuse := func(why, next string) *problem.Error {
-		return &problem.Error{Field: "nodes", What: "These nodes cannot be removed now", Why: strings.Join(removed, ", ") + ": " + why, Next: next + " Nothing was changed."}
-	}
-	if len(added) > 0 {
-		return refuse(strings.Join(added, ", ")+" would be added in the same apply, and a node is identified by its name: a renamed node is a new node with empty disks",
-			"Add nodes first, and remove the others in a later apply.")
-	}
-	if down := stopped(want, known); len(down) > 0 {
-		return refuse("the engine of "+strings.Join(down, ", ")+" is not running, so no other server may stop",
-			"Apply without this change first, which starts stopped engines.")
+// mayLeave refuses to remove a node whose address another node takes. Stopped engines are no obstacle: the apply starts them
+// first, and MayRemove then protects the quorum.
+func mayLeave(old, want spec.Cluster) *problem.Error {
+	for _, name := range missing(old.Nodes, want.Nodes) {
+		address := old.Location.Machines[name].Cluster()
+		for _, other := range want.Names() {
+			if address != "" && want.Location.Machines[other].Cluster() == address {
+				return &problem.Error{Field: "nodes", What: "These nodes cannot be removed now",
+					Why:  fmt.Sprintf("%s would get the address of %s (%s), which is a member until the new nodes have joined", other, name, address),
+					Next: "Use another address, or remove " + name + " in an apply of its own first. A node cannot be renamed. Nothing was changed."}
+			}
+		}
 	}
 	return nil
+}
+
+// NextToLeave returns the leaving node that is removed next. Removing one that is down can only help the quorum, so those go
+// first. The others follow in the order of restarts.
+func NextToLeave(nodes []Node, leaving []string) string {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !slices.Contains(leaving, n.Name) })
+	return slices.MinFunc(nodes, func(a, b Node) int {
+		return cmp.Or(trueFirst(a.unreliable(), b.unreliable()), cmp.Compare(rank(a), rank(b)), strings.Compare(a.Name, b.Name))
+	}).Name
+}
+
+// unreliable reports whether the node is a voter that the quorum cannot count on.
+func (n Node) unreliable() bool {
+	return n.problem(func(f health.Finding) bool { return f.Node != "" && f.BlocksStop("") }) != ""
+}
+
+// MayRemove returns why the named node may not be stopped and removed now, or the empty string. It is MayStop, except that
+// the excused nodes, which are leaving or unavailable, need not be healthy as long as the others are a quorum.
+func MayRemove(nodes []Node, name string, excused []string) string {
+	var counted []Node
+	voters, down, serving := 0, 0, false
+	for _, n := range nodes {
+		if n.Voter {
+			voters++
+		}
+		switch {
+		case n.Name == name && n.Client:
+			return ""
+		case n.Name == name:
+			serving = n.Voter && !n.Down()
+		case n.unreliable() && slices.Contains(excused, n.Name):
+			down++
+		default:
+			counted = append(counted, n)
+		}
+	}
+	if serving && down > 0 && !KeepsQuorum(voters, down+1) {
+		counted = nodes
+	}
+	return MayStop(counted, name)
 }
 
 // voteNotice returns the plan's warning about servers that are promoted or demoted, or nil.

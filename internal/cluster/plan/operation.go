@@ -47,6 +47,7 @@ const (
 	KindRestartHung  Kind = "restart-hung" // not gated: the engine serves nothing, and the others may need it for a quorum
 	KindMove         Kind = "move"         // several servers get new addresses; not gated for a server without a leader
 	KindJoin         Kind = "join"
+	KindProvision    Kind = "provision" // provisioning steps on a node that is already set up
 	KindWait         Kind = "wait"
 	KindRestart      Kind = "restart"
 	KindConvert      Kind = "convert"
@@ -71,7 +72,8 @@ var stages = map[Kind]Stage{
 	KindStartEngine:  StageSpecs,
 	KindRestartHung:  StageSpecs,
 	KindMove:         StageSpecs,
-	KindJoin:         StageSpecs,
+	KindJoin:         StageLeave, // new servers join first; with no server to remove, StageSpecs does the work
+	KindProvision:    StageSpecs,
 	KindWait:         StageReady,
 	KindRestart:      StageRestart,
 	KindConvert:      StageRestart,
@@ -88,12 +90,13 @@ type Effect string
 
 // The effects of operations.
 const (
-	EffectStart   Effect = "start"   // starts an engine or a machine that is not running
-	EffectCreate  Effect = "create"  // creates a machine
-	EffectRestart Effect = "restart" // restarts the engine
-	EffectStop    Effect = "stop"    // stops the machine and starts it again
-	EffectReplace Effect = "replace" // deletes the machine and creates another one
-	EffectRemove  Effect = "remove"  // removes the server from the cluster
+	EffectStart     Effect = "start"     // starts an engine or a machine that is not running
+	EffectCreate    Effect = "create"    // creates a machine
+	EffectRestart   Effect = "restart"   // restarts the engine
+	EffectStop      Effect = "stop"      // stops the machine and starts it again
+	EffectReplace   Effect = "replace"   // deletes the machine and creates another one
+	EffectProvision Effect = "provision" // runs the user's commands, which may disturb the node
+	EffectRemove    Effect = "remove"    // removes the server from the cluster
 )
 
 // Operation is one step of an apply.

@@ -48,6 +48,8 @@ type Node struct {
 	Balancer *api.LoadBalancer
 	// Unverified is true if verification is enabled and no range of the log has been verified since the engine started.
 	Unverified bool
+	// StepUnfinished is true if a provisioning step has failed or was interrupted.
+	StepUnfinished bool
 }
 
 // Nodes returns the observed nodes, with the roles that they have in d.
@@ -68,6 +70,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 		node := Node{Name: name, Voter: roles[name] == health.Voter, Client: roles[name] == health.Client, Running: n.EngineRunning(),
 			Findings: slices.Concat(verdict.Of(name), verdict.Of("")),
 			Restart:  Changes(n.Status.Engine.RestartRequired), Reasons: attributes(n.Status.Engine.RestartRequired)}
+		node.StepUnfinished = slices.ContainsFunc(n.Status.Provision, func(s agentapi.StepStatus) bool { return s.State != "finished" })
 		if !node.Client {
 			node.ReadTime, node.Stalled, node.FailingBack = n.Status.ReadTime(), len(n.Stalled()) > 0, n.FailingBack()
 			node.log(d.Nodes[name].LogStore, n.Status.Engine.Stores)
@@ -189,8 +192,8 @@ func Starts(nodes []Node, name string) string {
 	return nodes[i].problemOf(health.EngineStarting)
 }
 
-// IsBack returns why the named node has not recovered from its restart yet, or the empty string.
-func IsBack(nodes []Node, name string) string {
+// Serves returns why the named node or, for a server, the cluster is not healthy, or the empty string.
+func Serves(nodes []Node, name string) string {
 	if why := MayStop(nodes, ""); why != "" && !isClient(nodes, name) {
 		return why
 	}
@@ -198,7 +201,13 @@ func IsBack(nodes []Node, name string) string {
 	if i < 0 {
 		return fmt.Sprintf("node %s does not respond", name)
 	}
-	switch why := cmp.Or(nodes[i].problem(health.Finding.NotReady), nodes[i].problemOf(health.NoLeader)); {
+	return cmp.Or(nodes[i].problem(health.Finding.NotReady), nodes[i].problemOf(health.NoLeader))
+}
+
+// IsBack returns why the named node has not recovered from its restart yet, or the empty string.
+func IsBack(nodes []Node, name string) string {
+	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
+	switch why := Serves(nodes, name); {
 	case why != "":
 		return why
 	case len(nodes[i].Restart) > 0:

@@ -30,6 +30,8 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 		changes := b.Nodes[name].Drift
 		if had[name] != nil && gets[name] != nil {
 			changes = compose(changes, agentapi.Diff(had[name], gets[name]))
+		} else if !b.Nodes[name].Responds {
+			changes = compose(changes, unseenChanges(id, old, want, name))
 		}
 		changes = slices.DeleteFunc(slices.Clone(changes), func(c agentapi.Change) bool {
 			peer, ok := peerOf(c) // nodes that join or leave have their own operations
@@ -85,6 +87,9 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 	}
 	if n.Responds {
 		ops = append(ops, n.Pending...)
+	}
+	if !newMachine && !n.NoSpec && runsSteps(want, name, changes, ops) {
+		add(Provisions(name))
 	}
 
 	restart := n.restart(want, name, changes, upgrade != "")

@@ -64,8 +64,8 @@ func TestFor(t *testing.T) {
 		"nothing": {want: []string{}},
 		"one node joins and one leaves": {
 			change: func(d *spec.Cluster) { d.Nodes["d"] = d.Nodes["a"]; delete(d.Nodes, "c") },
-			want: []string{"node d: create, with the log in wal", "node c: leave the cluster, and delete the disks (cannot be undone)",
-				"node d: join the cluster, copy its data, and vote"},
+			want: []string{"node d: create, with the log in wal", "node d: join the cluster, copy its data, and vote",
+				"node c: leave the cluster, and delete the disks (cannot be undone)"},
 		},
 		"a client joins": {change: withClient, want: []string{"node d: create, as a client", "node d: join the cluster as a client"}},
 		"a client restarts last": {

@@ -208,6 +208,7 @@ func (u Update) CheckPlatform(seen Observation) (f Findings) {
 // Operations returns the steps of the update.
 func (u Update) Operations(seen Observation) Operations {
 	ops := For(u.ID, u.Old.WithZones(seen.Zones), u.Want.WithZones(seen.Zones), u.baseline(seen))
+	ops = u.withSecretSteps(ops)
 	if u.Setup {
 		ops = ops.With(Setup(u.Want)...)
 	}

@@ -52,6 +52,9 @@ type Node struct {
 	Known bool
 	// ReplacesStore is set if the operator has declared the node's store lost. See MayBeBlank.
 	ReplacesStore bool
+	// Skip is set for a member whose machine is unavailable. The platform does not wait for, change or return that machine.
+	// The node still counts for majorities and for placement.
+	Skip bool
 	// Reboot requests a reboot of an existing machine. A new machine records it as served.
 	Reboot Triggers
 }

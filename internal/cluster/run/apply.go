@@ -52,6 +52,8 @@ type Apply struct {
 	Adopted bool
 	// First is true if no server of the cluster has ever run.
 	First bool
+	// Required are the nodes that must not be skipped if their machines are unavailable.
+	Required []string
 	// Leaving are the nodes that were removed from the configuration.
 	Leaving Leaving
 	// Ownership is the ownership record of the state that is creating the cluster. It is nil if the cluster was already
@@ -72,7 +74,9 @@ type Apply struct {
 	// changedOwnership is what SetOwnership has recorded, or nil. Unlike Ownership, it does not mean a creation.
 	changedOwnership *platform.Ownership
 	// made holds the machines, once StageMachines has run.
-	made map[string]platform.Machine
+	made    map[string]platform.Machine
+	members membership
+	lease   *lease
 }
 
 // pollInterval returns the polling interval for this cluster.
@@ -108,6 +112,7 @@ func (w *Apply) Converge(ctx context.Context) error {
 	if err := w.checkBinary(ctx); err != nil {
 		return err
 	}
+	w.survey(ctx)
 	err = w.converge(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errLeaseLost) {
 		return cause

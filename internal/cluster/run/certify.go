@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // certify installs the nodes' CAs and certificates, and rotates them if the configuration requests it. It restarts no
@@ -26,6 +28,11 @@ func (w *Apply) certify(ctx context.Context) (err error) {
 		err = w.rotate(ctx, progress)
 	case w.Want.TLS != nil:
 		err = w.installExternal(ctx, progress)
+	}
+	// A new CA waits until the leaving nodes have left, so that it neither disconnects them nor reaches them. An external CA
+	// cannot wait if new servers need its certificates to join.
+	if errors.Is(err, rotation.ErrSilent) && len(w.leaving()) > 0 && (w.Want.HasOwnCA() || !w.addsServers()) {
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("certificates: %w", err)
@@ -41,6 +48,15 @@ func (w *Apply) rotate(ctx context.Context, progress func(string, ...any)) error
 		if n.Client {
 			want.Clients[name] = rotation.ClientNode{Hosts: w.Want.TLS.CertificateHosts(name, w.made[name].Address), Rotation: w.Want.TLS.Rotation}
 		}
+	}
+	for _, name := range w.inactive() {
+		agents[name] = w.cluster().Node(name).Agent() // the leaving servers may be the only ones that have the CA
+		if slices.Contains(w.Leaving.Clients, name) {
+			agents[name] = unavailableNode{}.Agent()
+		}
+	}
+	if len(w.leaving()) > 0 {
+		want.CARotation = "" // any CA will do until they have left
 	}
 	err := rotation.Run(ctx, agents, want, func(format string, args ...any) {
 		if s, ok := args[0].(rotation.Step); ok && s.Do == rotation.Trust {
@@ -66,14 +82,40 @@ func (w *Apply) rotate(ctx context.Context, progress func(string, ...any)) error
 
 func (w *Apply) installExternal(ctx context.Context, progress func(string, ...any)) error {
 	agents, want := map[string]rotation.ExternalAgent{}, map[string]agentapi.ExternalCertificates{}
-	for name, n := range w.Want.Nodes {
+	for _, name := range w.active() {
+		n := w.Want.Nodes[name]
 		agents[name] = w.Platform.Node(name).Agent()
 		want[name] = agentapi.ExternalCertificates{
 			Cluster: agentapi.Cluster{Name: w.Want.Name, ID: w.ID}, Node: name, ClientNode: n.Client,
 			Datacenter: w.Want.Options.Datacenter, Domain: w.Want.Options.Domain, CAs: w.Want.ExternalCAs, KeyPair: w.Certificates[name],
 		}
 	}
+	if err := w.checkSameCAs(ctx, want); err != nil {
+		return err
+	}
 	return rotation.Install(ctx, agents, want, progress)
+}
+
+// checkSameCAs refuses to change the external CAs without some of the members, which would be disconnected.
+func (w *Apply) checkSameCAs(ctx context.Context, want map[string]agentapi.ExternalCertificates) error {
+	inactive := w.inactive()
+	if len(inactive) == 0 {
+		return nil
+	}
+	for _, name := range w.active() {
+		check := want[name]
+		check.Stage = agentapi.ExternalCheck
+		res, err := w.Platform.Node(name).Agent().SetExternalCertificates(ctx, check)
+		if err != nil {
+			return fmt.Errorf("node %s: %w", name, err)
+		}
+		if res.OtherCAs {
+			return &problem.Cause{What: "the CAs cannot be changed now", Err: rotation.ErrSilent,
+				Why:  "that would disconnect the nodes that are unavailable or being replaced: " + strings.Join(inactive, ", "),
+				Next: "Bring them back or replace them first, and change the CAs in a later apply."}
+		}
+	}
+	return nil
 }
 
 // recoverCA lets the agents import the CA from their data disks when all servers of an existing cluster are new. An agent
@@ -81,12 +123,15 @@ func (w *Apply) installExternal(ctx context.Context, progress func(string, ...an
 func (w *Apply) recoverCA(ctx context.Context, machines map[string]platform.Machine) error {
 	existed := slices.Contains(slices.Collect(maps.Values(w.Known)), true)
 	mounts := slices.ContainsFunc(slices.Collect(maps.Values(machines)), func(m platform.Machine) bool { return m.SideDisk.Disk != nil })
-	if !w.Want.HasOwnCA() || !mounts || !existed && !w.Adopted || !caIsMissing(observe.Agents(ctx, w.Platform, w.Want.Servers())) {
+	if len(w.Skipped()) > 0 { // a skipped server may have the CA
+		return nil
+	}
+	if !w.Want.HasOwnCA() || !mounts || !existed && !w.Adopted || !caIsMissing(observe.Agents(ctx, w.cluster(), w.withLeaving().Servers())) {
 		return nil
 	}
 	err := w.putSpecs(ctx, machines)
 	err = errors.Join(err, w.awaitAllIdle(ctx))
-	nodes := observe.Agents(ctx, w.Platform, w.Want.Servers())
+	nodes := observe.Agents(ctx, w.cluster(), w.Want.Servers())
 	if !caIsMissing(nodes) {
 		return nil // the later steps report what still fails
 	}

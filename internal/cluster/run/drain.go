@@ -103,7 +103,7 @@ func (d *drain) observe(ctx context.Context) []plan.Node {
 	if !slices.Contains(names, d.node) {
 		names = append(names, d.node)
 	}
-	return plan.Nodes(d.apply.Want, observe.Agents(ctx, d.at, names))
+	return plan.Nodes(d.apply.Want, observe.Agents(ctx, d.apply.cluster(), names))
 }
 
 // await polls until why returns no reason to wait. The expected duration is takes, and the timeout is takes plus slack.

@@ -81,7 +81,8 @@ func (w *Apply) awaitDisks(ctx context.Context) {
 	if !ok {
 		return
 	}
-	nodes, specs := observe.Agents(ctx, p, w.Want.Servers()), w.Want.NodeSpecs(w.ID, w.made)
+	nodes := observe.Agents(ctx, w.cluster(), w.Want.Servers())
+	specs := w.nodeSpecs(w.active())
 	maps.DeleteFunc(specs, func(name string, s *agentapi.Spec) bool { return s.IsClient() || nodes[name].EngineRunning() })
 	deadline := time.Now().Add(p.DiskTimeout())
 	for first := true; len(specs) > 0 && time.Now().Before(deadline); first = false {
@@ -99,21 +100,6 @@ func (w *Apply) awaitDisks(ctx context.Context) {
 	}
 }
 
-// startNewMachines starts the servers on replaced machines before a node leaves, because its removal needs their votes.
-func (w *Apply) startNewMachines(ctx context.Context) error {
-	if _, ok := w.Platform.(platform.Foreign); !ok {
-		return nil
-	}
-	nodes := observe.Agents(ctx, w.Platform, w.Want.Servers())
-	var errs []error
-	for _, name := range nodes.Names() {
-		if n := nodes[name]; w.Known[name] && n.Reachable() && n.Status.Spec == nil {
-			errs = append(errs, w.putSpec(ctx, name, w.made, false, false, ""))
-		}
-	}
-	return errors.Join(errs...)
-}
-
 // restartStranded restarts the engines that move together and have no leader at their old addresses. No health check could
 // pass before that.
 func (w *Apply) restartStranded(ctx context.Context) error {
@@ -124,7 +110,7 @@ func (w *Apply) restartStranded(ctx context.Context) error {
 	if err := w.awaitAllIdle(ctx); err != nil {
 		return err
 	}
-	nodes := observe.Agents(ctx, w.Platform, moves.Nodes())
+	nodes := observe.Agents(ctx, w.cluster(), moves.Nodes())
 	for _, o := range moves {
 		if !plan.Stranded(nodes[o.Node]) {
 			continue

@@ -4,12 +4,12 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/user"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,7 +18,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -34,107 +33,150 @@ const (
 // errLeaseLost cancels an apply whose lease expired and was acquired by another apply.
 var errLeaseLost = errors.New("another apply has taken the lock, because this one did not renew it for a minute")
 
+// lease is an apply's claim on the agents of a cluster.
+type lease struct {
+	apply *Apply
+	me    agentapi.Apply
+	// names are all current and future nodes, sorted. Acquiring leases in a fixed order keeps two applies from deadlocking.
+	names []string
+
+	mu sync.Mutex // serializes renewals
+	// held has the nodes whose agents have ever granted the lease.
+	held map[string]bool
+}
+
 // acquireLease waits for an exclusive lease on the cluster, and renews it until done is called. The returned context is
 // canceled if the lease is lost. The agents store the lease, so it excludes applies from any Terraform state and any
 // machine. Unreachable agents are skipped, as are agents of the first release, which do not support leases.
 func (w *Apply) acquireLease(ctx context.Context) (_ context.Context, done func(), err error) {
-	all := w.allAgents()
-	me := self()
-	for _, agent := range all {
-		if err := w.awaitLease(ctx, agent, &me); err != nil {
-			releaseLease(ctx, all, me)
+	l := &lease{apply: w, me: self(), names: w.withLeaving().Names(), held: map[string]bool{}}
+	for _, name := range l.names {
+		if err := l.await(ctx, name); err != nil {
+			l.release(ctx)
 			return nil, nil, err
 		}
 	}
+	w.lease = l
 	ctx, cancel := context.WithCancelCause(ctx)
-	var telling sync.WaitGroup
-	telling.Go(func() { // stopped by done
-		tick := time.NewTicker(leaseRenewInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			for _, now := range sendLease(ctx, all, me) {
-				if now.ID != "" && now.ID != me.ID {
-					cancel(fmt.Errorf("%w: %s", errLeaseLost, now.By))
-				}
+	var renewing sync.WaitGroup
+	renewing.Go(func() { // stopped by done
+		for retry.Sleep(ctx, leaseRenewInterval) {
+			if _, err := l.renew(ctx); err != nil {
+				cancel(err)
 			}
 		}
 	})
 	return ctx, func() {
 		cancel(nil)
-		telling.Wait()
-		releaseLease(ctx, all, me)
+		renewing.Wait()
+		l.release(ctx)
 	}, nil
 }
 
-// releaseLease releases the lease on all agents.
-func releaseLease(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) {
-	me.Over = true
-	sendLease(context.WithoutCancel(ctx), all, me)
+// release releases the lease on all agents.
+func (l *lease) release(ctx context.Context) {
+	over := l.me
+	over.Over = true
+	l.sendAll(context.WithoutCancel(ctx), over)
 }
 
-// allAgents returns the agents of all current and future nodes, sorted by name. Acquiring leases in a fixed order keeps
-// two applies from deadlocking.
-func (w *Apply) allAgents() []*agentapi.Client {
-	var all []*agentapi.Client
-	leaving := w.Plan.Of(plan.KindLeave).Nodes()
-	for _, name := range slices.Sorted(slices.Values(slices.Concat(w.Want.Names(), leaving))) {
-		at := w.Platform
-		if slices.Contains(leaving, name) {
-			at = w.Leaving.From
-		}
-		all = append(all, at.Node(name).Agent())
-	}
-	return all
-}
-
-// awaitLease waits until it has acquired the lease on one agent. It takes over the lease of a process on this machine that
-// has exited.
-func (w *Apply) awaitLease(ctx context.Context, agent *agentapi.Client, me *agentapi.Apply) error {
-	told := ""
+// await waits until one agent has granted the lease. An unreachable agent must not block the apply that repairs it.
+func (l *lease) await(ctx context.Context, name string) error {
+	reported := ""
 	for {
-		bound, cancel := context.WithTimeout(ctx, leaseRequestTimeout)
-		now, err := agent.Apply(bound, *me)
-		cancel()
+		holder := l.send(ctx, name, l.me)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err != nil || now.ID == me.ID {
-			return nil //nolint:nilerr // an unreachable agent must not block the apply that repairs it
+		if holder.ID == "" || holder.ID == l.me.ID {
+			l.held[name] = holder.ID != ""
+			return nil
 		}
-		if me.Instead = ""; me.Host != "" && now.Host == me.Host && hasExited(now.PID) {
-			me.Instead = now.ID
-			continue
-		}
-		if told != now.ID {
-			told = now.ID
-			w.Step("waiting for another apply: %s is changing the cluster", now.By)
+		if reported != holder.ID {
+			reported = holder.ID
+			l.apply.Step("waiting for another apply: %s is changing the cluster", holder.By)
 		}
 		if !retry.Sleep(ctx, leasePollInterval) {
-			return fmt.Errorf("another apply is in progress, by %s: %w", now.By, context.Cause(ctx))
+			return fmt.Errorf("another apply is in progress, by %s: %w", holder.By, context.Cause(ctx))
 		}
 	}
 }
 
-// sendLease sends a lease request to all agents concurrently, and returns the lease holder that each reports.
-func sendLease(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) []agentapi.Applying {
+// renew renews the lease, and fails if an agent has given it to another apply. An agent that was down may instead return with
+// the lease of an interrupted apply, which expires. rival describes such a holder unless most agents have granted this lease.
+func (l *lease) renew(ctx context.Context) (rival string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lead := 0
+	for i, holder := range l.sendAll(ctx, l.me) {
+		switch name := l.names[i]; {
+		case holder.ID == "":
+		case holder.ID == l.me.ID:
+			l.held[name] = true
+			lead++
+		case l.held[name]:
+			return "", fmt.Errorf("%w: %s", errLeaseLost, holder.By)
+		default:
+			rival = cmp.Or(holder.By, holder.ID)
+			lead--
+		}
+	}
+	if lead > 0 {
+		return "", nil
+	}
+	return rival, nil
+}
+
+// confirm extends the lease to agents that have started since it was acquired. It waits for a rival's lease to expire, and fails
+// if that lease is being renewed. l may be nil.
+func (l *lease) confirm(ctx context.Context) error {
+	if l == nil {
+		return nil
+	}
+	deadline := time.Now().Add(agentapi.ApplySilence + leaseRenewInterval)
+	for first := true; ; first = false {
+		rival, err := l.renew(ctx)
+		if rival == "" {
+			return err
+		}
+		if first {
+			l.apply.Step("waiting for another apply: %s is changing the cluster", rival)
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("another apply is in progress, by %s: apply again when it has finished", rival)
+		}
+		if !retry.Sleep(ctx, leasePollInterval) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// send sends a request to one agent, and returns the lease's holder, which is empty after a failure. It takes over the lease of
+// a process on this machine that has exited.
+func (l *lease) send(ctx context.Context, name string, request agentapi.Apply) agentapi.Applying {
 	ctx, cancel := context.WithTimeout(ctx, leaseRequestTimeout)
 	defer cancel()
-	answers := make([]agentapi.Applying, len(all))
+	agent := l.apply.cluster().Node(name).Agent()
+	holder, err := agent.Apply(ctx, request)
+	if err == nil && request.Host != "" && holder.Host == request.Host && hasExited(holder.PID) {
+		request.Instead = holder.ID
+		holder, err = agent.Apply(ctx, request)
+	}
+	if err != nil {
+		return agentapi.Applying{}
+	}
+	return holder
+}
+
+// sendAll sends a request to all agents concurrently, and returns the holders in the order of the names.
+func (l *lease) sendAll(ctx context.Context, request agentapi.Apply) []agentapi.Applying {
+	holders := make([]agentapi.Applying, len(l.names))
 	var wg sync.WaitGroup
-	for i, agent := range all {
-		wg.Go(func() {
-			if now, err := agent.Apply(ctx, me); err == nil { // if an agent fails, the others still hold the lease
-				answers[i] = now
-			}
-		})
+	for i, name := range l.names {
+		wg.Go(func() { holders[i] = l.send(ctx, name, request) })
 	}
 	wg.Wait()
-	return answers
+	return holders
 }
 
 // self returns a new identity for this apply.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -26,64 +27,119 @@ type Leaving struct {
 	From platform.Platform
 }
 
-// leave removes nodes one at a time. The engine stops, which transfers its leaderships. The other servers then remove
-// it from the raft configuration, and only then are its disks deleted. The other nodes' specs list it until that point.
+// leave removes nodes one at a time, after the new servers have joined. The engine stops, which transfers its leaderships.
+// The other servers then remove it from the raft configuration, and only then are its disks deleted. The other nodes' specs
+// list it until that point.
 func (w *Apply) leave(ctx context.Context) error {
-	left := w.Plan.Of(plan.KindLeave).Nodes()
-	if len(left) > 0 {
-		if err := w.startNewMachines(ctx); err != nil {
+	if len(w.leaving()) == 0 {
+		return nil
+	}
+	if len(w.withLeaving().Servers()) > len(w.Want.Servers()) {
+		if err := w.join(ctx); err != nil {
 			return err
 		}
 	}
-	o := w.steps()
-	o.Recovering = failback(func(ctx context.Context) ([]plan.Node, error) {
-		return plan.Nodes(w.Want, observe.Agents(ctx, w.Leaving.From, append(w.Want.Names(), left...))), nil
-	})
-	return step.Run(ctx, func(ctx context.Context) (*step.Step, error) {
-		if len(left) == 0 {
-			return nil, nil
+	if err := step.Run(ctx, w.nextRemoval, w.steps()); err != nil {
+		return err
+	}
+	if _, stops := w.Platform.(platform.Stopper); stops && w.members.leaverDown {
+		w.members.leaverDown = false
+		if err := w.provide(ctx); err != nil { // its stops were postponed
+			return err
 		}
-		// Remove the leader first. The health check ignores the other leaving nodes, so it would not see a leader among
-		// them.
-		nodes := observe.Agents(ctx, w.Leaving.From, append(w.Want.Names(), left...))
-		i := max(0, slices.Index(left, nodes.Leader()))
-		name := left[i]
-		client := slices.Contains(w.Leaving.Clients, name)
-		return w.drainFirst(&step.Step{
-			Text: plan.Leaves(name, client).String(),
-			Precondition: func(ctx context.Context) (string, error) {
-				if client {
-					return "", nil
-				}
-				return plan.MayStop(plan.Nodes(w.Want, observe.Agents(ctx, w.Leaving.From, append(w.Want.Names(), name))), name), nil
-			},
-			Do: func(ctx context.Context) error {
-				if client {
-					w.forget(ctx, name)
-				} else if err := w.expel(ctx, w.Leaving.From, name, ""); err != nil {
-					return err
-				}
-				left = slices.Delete(left, i, i+1)
-				err := w.Leaving.From.Remove(ctx, w.ID, name, func(line string) { w.Step("%s", line) })
-				if errors.Is(err, problem.ErrNoAnswer) { // the machine may be lost for good, which must not block the removal
-					w.Step("node %s: its machine does not respond, and keeps its data (%v). If it comes back, run holdfast agent remove there", name, err)
-					return nil
-				}
-				return err
-			},
-		}, w.Leaving.From, name), nil
-	}, o)
+	}
+	return w.certify(ctx) // so was a new CA
+}
+
+// nextRemoval returns the step that removes the next node, or nil.
+func (w *Apply) nextRemoval(ctx context.Context) (*step.Step, error) {
+	if len(w.leaving()) == 0 {
+		return nil, nil
+	}
+	d := w.withLeaving()
+	name := plan.NextToLeave(plan.Nodes(d, observe.Agents(ctx, w.cluster(), d.Names())), w.leaving())
+	s := &step.Step{
+		Text: plan.Leaves(name, d.Nodes[name].Client).String(),
+		Do:   func(ctx context.Context) error { return w.remove(ctx, name) },
+	}
+	if !d.Nodes[name].Client {
+		s.Precondition = w.unlessSkipped(func(nodes []plan.Node, name string) string { return plan.MayRemove(nodes, name, w.inactive()) }, name)
+	}
+	return w.drainFirst(s, w.cluster(), name), nil
+}
+
+// remove takes a node out of the cluster, and deletes its machine or disks.
+func (w *Apply) remove(ctx context.Context, name string) error {
+	if slices.Contains(w.Leaving.Clients, name) {
+		w.forget(ctx, name)
+	} else {
+		if err := w.demoteIfNeeded(ctx, name); err != nil {
+			return err
+		}
+		if err := w.expel(ctx, w.cluster(), name, ""); err != nil {
+			return err
+		}
+	}
+	err := w.Leaving.From.Remove(ctx, w.ID, name, func(line string) { w.Step("%s", line) })
+	if errors.Is(err, problem.ErrNoAnswer) { // the machine may be lost for good, which must not block the removal
+		w.Step("node %s: its machine does not respond, and keeps its data (%v). If it comes back, run holdfast agent remove there", name, err)
+	} else if err != nil {
+		return err
+	}
+	w.members.left = append(w.members.left, name)
+	return nil
+}
+
+// demoteIfNeeded takes the vote from the leaving one of two voters. Once it has stopped, the other has no quorum to remove it.
+func (w *Apply) demoteIfNeeded(ctx context.Context, name string) error {
+	d := w.withLeaving()
+	if !d.Nodes[name].Voter || plan.KeepsQuorum(d.Voters(), 1) || !observe.Agents(ctx, w.cluster(), []string{name})[name].EngineRunning() {
+		return nil
+	}
+	servers := slices.DeleteFunc(d.Servers(), func(server string) bool { return w.members.whyUnavailable(server) != nil })
+	err := each(ctx, servers, func(ctx context.Context, server string) error {
+		return w.editServers(ctx, server, func(all []agentapi.Server) []agentapi.Server {
+			for i := range all {
+				all[i].Voter = all[i].Voter && all[i].Name != name
+			}
+			return all
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return step.Gate(func(ctx context.Context) (string, error) { return w.stillVotes(ctx, name), nil }).Wait(ctx, w.steps())
+}
+
+// stillVotes returns why the named server is not known to be a non-voter in every partition, or the empty string.
+func (w *Apply) stillVotes(ctx context.Context, name string) string {
+	nodes := observe.Agents(ctx, w.cluster(), w.Want.Servers())
+	c, err := nodes.Client(w.cluster())
+	if err != nil {
+		return err.Error()
+	}
+	defer c.Close()
+	for _, partition := range nodes.Partitions() {
+		conf, err := c.RaftConfiguration(ctx, partition)
+		if err != nil {
+			return err.Error()
+		}
+		if slices.ContainsFunc(conf.Servers, func(s api.RaftServer) bool { return s.Node == name && s.Voter }) {
+			return "it still votes in partition " + partition
+		}
+	}
+	return ""
 }
 
 // forget stops a client's engine, if its agent responds, and removes it from the other nodes' member lists immediately.
 // They would otherwise reap it only after days.
 func (w *Apply) forget(ctx context.Context, name string) {
-	if _, err := w.Leaving.From.Node(name).Agent().Stop(ctx); err != nil {
+	if _, err := w.cluster().Node(name).Agent().Stop(ctx); err != nil {
 		w.Step("node %s: its engine was not stopped (%v)", name, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, observe.AgentTimeout)
 	defer cancel()
-	c, err := observe.Agents(ctx, w.Leaving.From, w.Want.Servers()).Client(w.Leaving.From)
+	c, err := observe.Agents(ctx, w.cluster(), w.Want.Servers()).Client(w.cluster())
 	if err == nil {
 		defer c.Close()
 		err = c.ForceLeave(ctx, name, true)
@@ -122,7 +178,7 @@ func (w *Apply) expel(ctx context.Context, at platform.Platform, name, only stri
 // withoutServer requests the node's removal from the leader of each partition. It returns nil once no partition
 // includes the node.
 func (w *Apply) withoutServer(ctx context.Context, at platform.Platform, name, only string) error {
-	nodes := observe.Agents(ctx, at, w.Want.Names())
+	nodes := observe.Agents(ctx, at, w.withLeaving().Servers())
 	partitions := nodes.Partitions()
 	if only != "" {
 		partitions = []string{only}

@@ -25,7 +25,10 @@ func (w *Apply) raiseLevel(ctx context.Context) error {
 	if w.Want.KeepLevel || !creates && len(w.Plan.In(plan.StageLevel)) == 0 {
 		return nil
 	}
-	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
+	if len(w.Skipped()) > 0 { // a skipped node may return with an older binary
+		return nil
+	}
+	nodes := observe.Agents(ctx, w.Platform, w.active())
 	for _, p := range nodes.Partitions() {
 		leader := nodes.LeaderOf(p)
 		if leader == "" {

@@ -24,10 +24,10 @@ func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Mac
 	if w.First {
 		return "", nil
 	}
-	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
+	nodes := observe.Agents(ctx, w.Platform, w.active())
 	specs := map[string]*agentapi.Spec{}
 	for _, name := range nodes.Names() {
-		if s, ok := w.Want.NodeSpec(w.ID, name, machines); ok && nodes[name].Reachable() && !nodes[name].EngineRunning() {
+		if s, ok := w.nodeSpec(name, machines); ok && nodes[name].Reachable() && !nodes[name].EngineRunning() {
 			specs[name] = s
 		}
 	}
@@ -66,7 +66,7 @@ func checkMayRecreate(d spec.Cluster, lost []string, nodes observe.Nodes) error 
 	for name, n := range d.Nodes {
 		if n.Voter {
 			voters++
-			if !slices.Contains(lost, name) {
+			if _, active := nodes[name]; active && !slices.Contains(lost, name) {
 				left++
 			}
 		}
@@ -81,7 +81,7 @@ func checkMayRecreate(d spec.Cluster, lost []string, nodes observe.Nodes) error 
 // from the cluster, and its agent creates an empty store. The server rejoins when it gets its spec.
 func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine) error {
 	return step.Run(ctx, func(ctx context.Context) (*step.Step, error) {
-		observed := observe.Agents(ctx, w.Platform, w.Want.Names())
+		observed := observe.Agents(ctx, w.Platform, w.active())
 		names := plan.Repairs(w.Want, observed)
 		if len(names) == 0 {
 			return nil, nil
@@ -106,10 +106,10 @@ func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine
 			Do: func(ctx context.Context) error {
 				// The node's other stores stay members: once removed, they could not rejoin.
 				partition := plan.PartitionOf(observed[name], w.Want.Nodes[name].ReplaceStore)
-				if err := w.expel(ctx, w.Platform, name, partition); err != nil {
+				if err := w.expel(ctx, w.cluster(), name, partition); err != nil {
 					return err
 				}
-				spec, ok := w.Want.NodeSpec(w.ID, name, machines)
+				spec, ok := w.nodeSpec(name, machines)
 				if !ok {
 					return fmt.Errorf("node %s: the platform returned no machine for it", name)
 				}

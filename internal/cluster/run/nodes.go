@@ -17,33 +17,55 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// putSpecs sends every node its spec and starts stopped engines. Nodes are handled concurrently, so a failing node does
-// not hold up the others. At most one lost store is recreated.
+// putSpecs sends every node its spec concurrently, and starts stopped engines.
 func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machine) error {
-	names := w.Want.Names()
+	return each(ctx, w.active(), w.specSender(ctx, machines))
+}
+
+// specSender returns a function that sends a node its spec. All its calls together recreate at most one lost store.
+func (w *Apply) specSender(ctx context.Context, machines map[string]platform.Machine) func(context.Context, string) error {
 	anew, lost := w.lostStores(ctx, machines)
 	localities := w.localities(ctx)
 	awaitSetup := w.awaitsSetup(ctx)
+	return func(ctx context.Context, name string) error {
+		if err := lost[name]; err != nil {
+			return err
+		}
+		return w.putSpec(ctx, name, machines, name == anew, awaitSetup, localities[name])
+	}
+}
+
+// each calls do for the named nodes concurrently, so that a failing node does not hold up the others.
+func each(ctx context.Context, names []string, do func(context.Context, string) error) error {
 	errs := make([]error, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
-		if errs[i] = lost[name]; errs[i] == nil {
-			wg.Go(func() { errs[i] = w.putSpec(ctx, name, machines, name == anew, awaitSetup, localities[name]) })
-		}
+		wg.Go(func() { errs[i] = do(ctx, name) })
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
 
+// nodeSpecs returns the specs of those of the named nodes that have a machine.
+func (w *Apply) nodeSpecs(names []string) map[string]*agentapi.Spec {
+	all := map[string]*agentapi.Spec{}
+	for _, name := range names {
+		if s, ok := w.nodeSpec(name, w.made); ok {
+			all[name] = s
+		}
+	}
+	return all
+}
+
 // putSpec sends one node its spec. If anew is true, the agent may recreate a lost store.
 func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, anew, awaitSetup bool, locality string) error {
-	spec, ok := w.Want.NodeSpec(w.ID, name, machines)
+	spec, ok := w.nodeSpec(name, machines)
 	if !ok {
 		return fmt.Errorf("node %s: the platform returned no machine with %d stores for it", name, len(w.Want.Stores))
 	}
 	spec.New, spec.ReplaceLost = w.First, anew
 	agent := w.Platform.Node(name).Agent()
-	if err := w.awaitIdle(ctx, name, agent); err != nil {
+	if err := w.awaitIdle(ctx, name); err != nil {
 		return err
 	}
 	if locality != "" || awaitSetup {
@@ -92,19 +114,11 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 }
 
 // awaitAllIdle waits until all agents are idle.
-func (w *Apply) awaitAllIdle(ctx context.Context) error {
-	names := w.Want.Names()
-	errs := make([]error, len(names))
-	var wg sync.WaitGroup
-	for i, name := range names {
-		wg.Go(func() { errs[i] = w.awaitIdle(ctx, name, w.Platform.Node(name).Agent()) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
+func (w *Apply) awaitAllIdle(ctx context.Context) error { return each(ctx, w.active(), w.awaitIdle) }
 
 // awaitIdle waits until an agent has finished the work that an earlier request started.
-func (w *Apply) awaitIdle(ctx context.Context, name string, agent *agentapi.Client) error {
+func (w *Apply) awaitIdle(ctx context.Context, name string) error {
+	agent := w.cluster().Node(name).Agent()
 	tick := time.NewTicker(w.pollInterval())
 	defer tick.Stop()
 	var last *agentapi.Converging

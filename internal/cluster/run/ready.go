@@ -19,7 +19,10 @@ import (
 
 // waitReady waits until every engine runs, a leader is known and a consistent read succeeds. It fails early with a
 // node's own error if that node's problem persists.
-func (w *Apply) waitReady(ctx context.Context) error {
+func (w *Apply) waitReady(ctx context.Context) error { return w.waitFor(ctx, w.active()) }
+
+// waitFor is waitReady for the named nodes. The leader need not be among them.
+func (w *Apply) waitFor(ctx context.Context, names []string) error {
 	w.Step("wait for a leader")
 	since := map[string]time.Time{} // when each node's current problem began
 	joins := map[string]time.Time{} // when each node began waiting to join; zero once that was reported
@@ -27,12 +30,12 @@ func (w *Apply) waitReady(ctx context.Context) error {
 	defer tick.Stop()
 	var last error // why the cluster was not ready at the previous poll
 	for {
-		nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
+		nodes := observe.Agents(ctx, w.Platform, names)
 		verdict := nodes.Health()
 		why := notReady(nodes, verdict)
 		if why == nil {
 			if why = nodes.Linearizable(ctx, w.Platform); why == nil {
-				w.Step("ready: node %s is the leader", nodes.Leader())
+				w.Step("ready: node %s is the leader", verdict.Leaders[observe.DefaultPartition])
 				return nil
 			}
 			why = fmt.Errorf("no consistent read has succeeded yet: %w", why)

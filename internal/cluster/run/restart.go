@@ -29,7 +29,10 @@ type engines interface {
 
 // restart restarts, one at a time, the engines whose configuration requires it.
 func (w *Apply) restart(ctx context.Context) error {
-	return step.Run(ctx, restarts(w, w.Plan, func(s *step.Step, node string) { w.drainFirst(s, w.Platform, node) }), w.steps())
+	return step.Run(ctx, restarts(w, w.Plan, func(s *step.Step, node string) {
+		s.Precondition = w.unlessSkipped(plan.MayStop, node)
+		w.drainFirst(s, w.Platform, node)
+	}), w.steps())
 }
 
 // restarts returns a function that yields the next approved restart that is still needed. That function fails if only
@@ -110,9 +113,11 @@ func (w *Apply) steps() step.Options {
 	return o
 }
 
-// Observe implements engines.
+// Observe implements engines. It includes the skipped and leaving members, because they count for the quorum.
 func (w *Apply) Observe(ctx context.Context) ([]plan.Node, error) {
-	return plan.Nodes(w.Want, observe.Agents(ctx, w.Platform, w.Want.Names())), nil
+	d := w.withLeaving()
+	names := slices.DeleteFunc(d.Names(), func(name string) bool { return slices.Contains(w.members.joining, name) })
+	return plan.Nodes(d, observe.Agents(ctx, w.cluster(), names)), nil
 }
 
 // Restart implements engines.

@@ -20,7 +20,7 @@ func (w *Apply) applySettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
+	nodes := observe.Agents(ctx, w.Platform, w.active())
 	have, err := nodes.Settings(ctx, w.Platform)
 	if err != nil {
 		return fmt.Errorf("read the settings: %w", err)

@@ -25,12 +25,12 @@ func (w *Apply) awaitsSetup(ctx context.Context) bool {
 	if w.First || w.unopened != nil || w.Restore && w.Want.NeedsSetup() {
 		return true
 	}
-	return len(observe.Agents(ctx, w.Platform, w.Want.Names()).AwaitingSetup()) > 0
+	return len(observe.Agents(ctx, w.Platform, w.active()).AwaitingSetup()) > 0
 }
 
 // closedServers returns the servers that await the setup, if a majority confirms that it is pending.
 func (w *Apply) closedServers(ctx context.Context) (observe.Nodes, api.Setup, error) {
-	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
+	nodes := observe.Agents(ctx, w.Platform, w.active())
 	closed := nodes.AwaitingSetup()
 	if len(closed) == 0 {
 		for _, n := range nodes {
@@ -79,7 +79,7 @@ func (w *Apply) open(ctx context.Context, closed observe.Nodes, setup api.Setup,
 
 // warnOfOpenBootstrap adds a notice if the apply leaves a cluster in which any client can create a management token.
 func (w *Apply) warnOfOpenBootstrap(ctx context.Context) {
-	if observe.Agents(ctx, w.Platform, w.Want.Names()).BootstrapOpen(ctx, w.Platform, w.Want.Settings) {
+	if observe.Agents(ctx, w.Platform, w.active()).BootstrapOpen(ctx, w.Platform, w.Want.Settings) {
 		w.Notices = append(w.Notices, plan.OpenBootstrap())
 	}
 }

@@ -37,6 +37,11 @@ func (w *Apply) converge(ctx context.Context) error {
 		}
 	}
 	w.warnOfOpenBootstrap(ctx)
+	outcome := plan.Outcome(w.Plan, w.Skipped())
+	w.Notices = append(w.Notices, outcome.Warnings...)
+	if len(outcome.Errors) > 0 {
+		return &outcome.Errors[0]
+	}
 	return nil
 }
 
@@ -71,16 +76,30 @@ func (w *Apply) ready(ctx context.Context) error {
 	if err := w.waitReady(ctx); err != nil {
 		return err
 	}
+	w.members.joining = nil
 	if err := w.clean(ctx); err != nil {
 		return err
 	}
 	return w.certify(ctx)
 }
 
-// specs sends every node its spec. Then it restarts the engines that are still hung, as far as the plan allows it.
+// specs sends every node its spec. The nodes on which that runs provisioning steps come last, when the others serve.
 func (w *Apply) specs(ctx context.Context) error {
-	hung := observe.Unresponsive(ctx, w.Platform, w.Plan.Of(plan.KindRestartHung, plan.KindStartAgent).Nodes())
-	if err := w.putSpecs(ctx, w.made); err != nil {
+	r, err := w.newRollout(ctx, w.active())
+	if err != nil {
+		return err
+	}
+	if err := w.revive(ctx, r); err != nil {
+		return err
+	}
+	return r.run(ctx)
+}
+
+// revive does the part of a rollout that cannot wait for a healthy cluster. It sends the specs that run no steps on a serving
+// node, and restarts the engines that are hung or stranded, as far as the plan allows it.
+func (w *Apply) revive(ctx context.Context, r *rollout) error {
+	hung := observe.Unresponsive(ctx, w.cluster(), w.Plan.Of(plan.KindRestartHung, plan.KindStartAgent).Nodes())
+	if err := r.start(ctx); err != nil {
 		return err
 	}
 	for _, name := range hung {

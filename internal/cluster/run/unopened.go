@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
@@ -62,7 +63,7 @@ func (w *Apply) keepClosed(ctx context.Context) error {
 		return nil
 	}
 	w.unopened = ownership
-	for _, name := range w.Want.Names() {
+	for _, name := range w.active() {
 		st, err := w.status(ctx, w.Platform.Node(name).Agent())
 		if err != nil {
 			return fmt.Errorf("node %s: %w", name, err)
@@ -124,5 +125,24 @@ func (w *Apply) SetOwnership(ctx context.Context, next platform.Ownership) error
 	if w.Want.Location.Machines != nil {
 		w.changedOwnership = &next
 	}
-	return w.Platform.SetOwnership(ctx, w.ID, next)
+	err := w.Platform.SetOwnership(ctx, w.ID, next)
+	// The highest revision wins, so a majority of the copies is enough. But a single copy at revision 0 would claim that the
+	// cluster has never been opened.
+	failures := platform.NodeFailures(err)
+	if len(failures) == 0 || w.Restore || next.Revision <= 1 || ctx.Err() != nil {
+		return err
+	}
+	down := 0
+	for _, failure := range failures {
+		if !IsUnreachable(failure) {
+			return err
+		}
+		if w.Want.Nodes[failure.FailedNode()].Voter {
+			down++
+		}
+	}
+	if !plan.KeepsQuorum(w.Want.Voters(), down) {
+		return err
+	}
+	return nil
 }

@@ -60,6 +60,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 	if oldKnown {
 		w.Want = w.Want.After(old)
+		w.Required = plan.Readdressed(old, w.Want)
 		w.Leaving = r.leaving(old, w.Want.Location, w.Plan, &resp.Diagnostics)
 	}
 	rec, _ := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
@@ -96,6 +97,9 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		}
 	}
 	v := r.afterApply(after, w, last, resp.Private, &resp.Diagnostics)
+	if err == nil {
+		v.keepPlanned(w, &m)
+	}
 	if left := v.shortfalls(w.Want); err == nil && len(left) > 0 {
 		err = &problem.Error{What: "The cluster does not match the plan", Why: lines(left), Next: "Plan and apply again. If the problem persists, check the agents' logs."}
 	}
@@ -103,6 +107,9 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		p := problem.From("The plan could not be applied to the cluster", err, "")
 		p.Next = join(p.Next, "Completed steps are kept, and the next apply resumes from here.")
 		resp.Diagnostics.Append(diags.Error(p))
+		if len(w.Skipped()) > 0 {
+			m = stillRequested(was, m)
+		}
 		// Restore the previous values of attributes whose progress cannot be observed, because planned values may be
 		// unapplied or unknown. This also keeps the next plan from looking for the cluster at a new address that did
 		// not work.
@@ -110,8 +117,8 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		m.CACertificate = was.CACertificate
 		m.RebootTrigger = was.RebootTrigger
 		observeCA(after, &m, w.Platform, old, v.seen.Nodes)
-		m.Nodes = withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics)
 		m.BinaryVersion = was.BinaryVersion
+		m.Nodes = withoutNodes(ctx, withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics), w.Left())
 		m.Stores, m.SideDisk, m.Binary, m.Settings, m.Endpoints = was.Stores, was.SideDisk, was.Binary, was.Settings, was.Endpoints
 		resp.Diagnostics.Append(v.set(ctx, &m)...)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -160,4 +167,13 @@ func withAddedNodes(ctx context.Context, was, wanted types.Map, ds *diag.Diagnos
 	merged, d := types.MapValue(was.ElementType(ctx), all)
 	ds.Append(d...)
 	return merged
+}
+
+// withoutNodes returns nodes without those that the apply has removed. If the user then reverts the edit, they join as new nodes.
+func withoutNodes(ctx context.Context, nodes types.Map, removed []string) types.Map {
+	all := nodes.Elements()
+	for _, name := range removed {
+		delete(all, name)
+	}
+	return types.MapValueMust(nodes.ElementType(ctx), all)
 }

@@ -43,7 +43,8 @@ func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have model.O
 		run()
 	}
 	if err == nil {
-		err = model.HiddenError(have.Hidden(p.cfg.Want(c, "")))
+		hidden := have.Hidden(p.cfg.Want(c, ""))
+		err = model.HiddenError(slices.DeleteFunc(hidden, func(n model.WantedNode) bool { return c.Skips(n.Name) }))
 	}
 	return have, left, err
 }
@@ -62,6 +63,10 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(mod
 		if len(all.Narrow) > 0 {
 			p.wide.Store(true)
 		}
+		skipped := func(t model.Task) bool { return c.Skips(t.Node) }
+		all.Parallel = slices.DeleteFunc(all.Parallel, skipped)
+		all.Serial = slices.DeleteFunc(all.Serial, skipped)
+		all.Late = slices.DeleteFunc(all.Late, skipped)
 		todo := choose(all)
 		if before == nil && err == nil && !todo.Empty() {
 			if err := cmp.Or(p.permitted(ctx, all.Actions()), p.proxyWorks(ctx, c, have.Of(c.ID), all.Actions())); err != nil {
@@ -97,7 +102,9 @@ func (p *Platform) onMachines(ctx context.Context, c platform.Cluster, have mode
 	if len(c.Nodes) == 0 {
 		return map[string]platform.Machine{}, nil
 	}
-	have.Instances = slices.DeleteFunc(slices.Clone(have.Instances), func(i model.Instance) bool { return !named(c, i.Node()) })
+	have.Instances = slices.DeleteFunc(slices.Clone(have.Instances), func(i model.Instance) bool {
+		return !named(c, i.Node()) || c.Skips(i.Node())
+	})
 	keys, err := p.hostKeys(ctx, have.Instances, true)
 	if err != nil {
 		return nil, err
@@ -201,6 +208,9 @@ func (p *Platform) perform(ctx context.Context, t model.Task) model.Problems {
 					errs[i] = p.client.Act(ctx, p.cfg, a)
 				} else {
 					errs[i] = context.Cause(ctx)
+				}
+				if errors.Is(errs[i], model.ErrExhausted) || errors.Is(errs[i], model.ErrQuota) {
+					errs[i] = platform.Unavailable(errs[i])
 				}
 				if errs[i] != nil && t.Node != "" {
 					errs[i] = model.NodeError{Node: t.Node, Err: p.cfg.WithZoneAdvice(compute.WithAdvice(string(a.Do)+" "+a.Name, errs[i]))}

@@ -141,15 +141,15 @@ func (l *Local) Ensure(ctx context.Context, c platform.Cluster, progress func(st
 	if err != nil {
 		return nil, err
 	}
-	if err := l.makeDisks(ctx, rec, c.Nodes, say); err != nil {
+	if err := l.makeDisks(ctx, rec, c.Active(), say); err != nil {
 		return nil, err
 	}
 	machines := map[string]platform.Machine{}
 	var mu sync.Mutex // guards machines
-	err = l.eachNode(ctx, c.Nodes, func(ctx context.Context, node string) error {
+	err = l.eachNode(ctx, c.Active(), func(ctx context.Context, node string) error {
 		m, err := l.ensureNode(ctx, rec, node, binary, say)
 		if err != nil {
-			return fmt.Errorf("node %s: %w", node, l.failed("start it", err))
+			return platform.NodeError{Node: node, Err: platform.Unavailable(l.failed("start it", err))}
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -158,6 +158,9 @@ func (l *Local) Ensure(ctx context.Context, c platform.Cluster, progress func(st
 	})
 	if err != nil {
 		return nil, err
+	}
+	if len(machines) < len(c.Nodes) { // a skipped node may still need its binary
+		return machines, nil
 	}
 	return machines, l.removeOldBinaries(binary)
 }

@@ -89,7 +89,7 @@ func (p *Platform) Remove(ctx context.Context, id, name string, progress func(st
 	switch {
 	case a.err != nil:
 		return fmt.Errorf("node %s: %w", name, a.err)
-	case has == nil, has.Cluster.ID != id:
+	case has == nil, has.Cluster.ID != id, has.Node != name: // another node may have its address by now
 		return nil
 	case a.disk != nil:
 		say("skipped: it was reinstalled. Its disks keep their data")

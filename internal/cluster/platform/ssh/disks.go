@@ -111,7 +111,7 @@ func (as answers) needsData(c platform.Cluster, node platform.Node) bool {
 
 // withoutDisk returns the nodes that need their data and whose machines do not have it.
 func (as answers) withoutDisk(c platform.Cluster) (names []string) {
-	for _, n := range c.Nodes {
+	for _, n := range c.Active() {
 		if as[n.Name].claim() == nil && as.needsData(c, n) {
 			names = append(names, n.Name)
 		}

@@ -52,6 +52,9 @@ type nodeError struct {
 func (e nodeError) Error() string { return "node " + e.node + ": " + e.err.Error() }
 func (e nodeError) Unwrap() error { return e.err }
 
+// FailedNode implements platform.NodeFailure.
+func (e nodeError) FailedNode() string { return e.node }
+
 func (e *errs) add(node string, err error) {
 	if err != nil {
 		*e = append(*e, nodeError{node, err})

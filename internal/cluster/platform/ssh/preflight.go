@@ -44,7 +44,7 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 	all := answers{}
 	var mu sync.Mutex // guards all
 	nodes := map[string]platform.Node{}
-	for _, n := range c.Nodes {
+	for _, n := range c.Active() {
 		nodes[n.Name] = n
 	}
 	wrong := p.each(names(nodes), func(n *node) error {

@@ -181,11 +181,11 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	return machines, nil
 }
 
-// resolveCluster returns c's nodes by name, and its opened binary. Every node must have a machine.
+// resolveCluster returns c's active nodes by name, and its opened binary. Every node must have a machine.
 func (p *Platform) resolveCluster(c platform.Cluster) (map[string]platform.Node, *binary, error) {
 	nodes := map[string]platform.Node{}
 	var wrong errs
-	for _, n := range c.Nodes {
+	for _, n := range c.Active() {
 		nodes[n.Name] = n
 		if p.nodes[n.Name] == nil {
 			wrong.add(n.Name, &problem.Cause{What: "it cannot be created", Err: errNoMachine, Next: "Specify its machine."})

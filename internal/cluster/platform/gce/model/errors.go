@@ -74,3 +74,6 @@ type NodeError struct {
 func (e NodeError) Error() string { return "node " + e.Node + ": " + e.Err.Error() }
 
 func (e NodeError) Unwrap() error { return e.Err }
+
+// FailedNode implements platform.NodeFailure.
+func (e NodeError) FailedNode() string { return e.Node }
