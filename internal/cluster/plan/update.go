@@ -265,6 +265,20 @@ func (u Update) NeedsDryRun() bool {
 	return u.Recorded == nil || changed && !u.Replanning
 }
 
+// DryRunSpecs returns the specs that the agents preview. On Compute Engine they keep the current disk sizes, because the
+// platform grows a disk before the agent gets the spec that requires it.
+func (u Update) DryRunSpecs(machines map[string]platform.Machine) map[string]*agentapi.Spec {
+	d := u.Want
+	if d.Cloud != nil {
+		d.SideDiskGB = min(d.SideDiskGB, u.Old.SideDiskGB)
+		d.Stores = slices.Clone(d.Stores)
+		for i := range min(len(d.Stores), len(u.Old.Stores)) {
+			d.Stores[i].SizeGB = min(d.Stores[i].SizeGB, u.Old.Stores[i].SizeGB)
+		}
+	}
+	return d.NodeSpecs(u.ID, machines)
+}
+
 // existing returns the nodes without those that the update adds, which cannot respond yet.
 func (u Update) existing(nodes observe.Nodes) observe.Nodes {
 	nodes = maps.Clone(nodes)

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -114,6 +115,30 @@ func TestLocalDryRun(t *testing.T) {
 		u.Want.Backup = tc.backup
 		if got := u.NeedsDryRun(); got != tc.want {
 			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+// TestDryRunOfLargerDisks checks that an agent is asked for a larger disk only if the apply does not provide it.
+func TestDryRunOfLargerDisks(t *testing.T) {
+	for _, cloud := range []*machines.Cluster{nil, {}} {
+		u := Update{Old: clustertest.ThreeNodes(), Want: clustertest.ThreeNodes()}
+		u.Want.Cloud = cloud
+		u.Want.Stores[0].SizeGB++
+		u.Want.SideDiskGB++
+		all := clustertest.Machines(u.Old)
+		a := all["a"]
+		a.Stores[0].Disk = &agentapi.Disk{}
+		a.SideDisk.Disk = &agentapi.Disk{}
+		all["a"] = a
+
+		want := u.Want
+		if cloud != nil {
+			want = u.Old
+		}
+		got := u.DryRunSpecs(all)["a"]
+		if got.Stores[0].Disk.MinSizeBytes != want.Stores[0].SizeGB*spec.GiB || got.SideDisk.Disk.MinSizeBytes != want.SideDiskGB*spec.GiB {
+			t.Errorf("Compute Engine: %t: store %+v, side disk %+v", cloud != nil, got.Stores[0].Disk, got.SideDisk.Disk)
 		}
 	}
 }

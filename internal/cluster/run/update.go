@@ -71,7 +71,7 @@ func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Obser
 		seen.Zones, _ = platform.PlacesOf(ctx, t.Platform, request) // the plan reports new nodes that get no zone
 	}
 
-	switch specs := u.Want.NodeSpecs(u.ID, seen.Machines); {
+	switch specs := u.DryRunSpecs(seen.Machines); {
 	case t.Location == nil, t.ReadOnly:
 	case u.NeedsDryRun() && len(specs) == len(u.Want.Nodes), u.NeedsDryRun() && u.Recorded != nil:
 		seen.Pending, seen.Rejected = observe.DryRuns(ctx, t.Location, specs, t.Secrets)
