@@ -10,9 +10,10 @@ import (
 	"testing"
 
 	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
+	"github.com/hashicorp/terraform-plugin-testing/terraform"
 )
 
-// TestAccRefusedBinary replaces the configured binary with a file that cannot be checked. No apply installs it, but the
+// TestAccRefusedBinary replaces the configured binary with a file that cannot be checked. The plan fails, but the
 // cluster can still be destroyed.
 func TestAccRefusedBinary(t *testing.T) {
 	t.Parallel()
@@ -28,6 +29,12 @@ func TestAccRefusedBinary(t *testing.T) {
 	var installed string
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: f.providers(),
+		CheckDestroy: func(*terraform.State) error { // that destroy does not refresh
+			if left := f.names(); len(left) > 0 {
+				return fmt.Errorf("nodes %v were not destroyed", left)
+			}
+			return nil
+		},
 		Steps: []resource.TestStep{{
 			Config: config,
 		}, {
@@ -45,8 +52,9 @@ func TestAccRefusedBinary(t *testing.T) {
 					}
 				})
 			},
-			Config:  config,
-			Destroy: true,
+			Config:      config,
+			PlanOnly:    true,
+			ExpectError: errorPattern("terraform destroy -refresh=false"),
 		}},
 	})
 }

@@ -53,7 +53,7 @@ type Update struct {
 }
 
 // Tolerance selects the errors that are downgraded to warnings, so that a broken cluster can
-// still be destroyed. Changes that would lose data are always refused.
+// still be destroyed. Changes that would lose data are always refused, and so is a binary that must not be installed.
 type Tolerance int
 
 const (
@@ -128,7 +128,11 @@ func Compute(u Update, seen Observation) Result {
 	}
 	r.OnApply.Warnings = r.Operations.Warnings(u.Want)
 	if seen.BinaryRefused != nil {
-		r.OnApply.add(u.Tolerate == TolerateAll, *seen.BinaryRefused) // the apply repeats the check
+		p := *seen.BinaryRefused
+		if u.Tolerate == TolerateAll {
+			p.Next += " To destroy the cluster with this binary, run terraform destroy -refresh=false."
+		}
+		r.OnApply.Errors = append(r.OnApply.Errors, p)
 	}
 	return r
 }

@@ -70,7 +70,7 @@ func TestComputeSeverity(t *testing.T) {
 		"a platform error while unprotecting":    {u: Update{Tolerate: ToleratePlatform}, seen: failed, warnings: 1},
 		"a platform error before a destroy":      {u: Update{Tolerate: TolerateAll}, seen: failed, warnings: 1},
 		"a refused binary while unprotecting":    {u: Update{Tolerate: ToleratePlatform}, seen: badBinary, errors: 1},
-		"a refused binary before a destroy":      {u: Update{Tolerate: TolerateAll}, seen: badBinary, warnings: 1},
+		"a refused binary before a destroy":      {u: Update{Tolerate: TolerateAll}, seen: badBinary, errors: 1},
 		"an obstacle":                            {u: Update{Obstacles: obstacles}, errors: 1},
 		"an obstacle before a destroy":           {u: Update{Obstacles: obstacles, Tolerate: TolerateAll}, warnings: 1},
 		"an unsafe change is never tolerated":    {u: Update{Tolerate: TolerateAll}, rename: true, errors: 1},

@@ -97,7 +97,7 @@ func CheckBinary(binary build.Support, want spec.Cluster, f Formats) *problem.Er
 		}
 	}
 	if len(lacks) > 0 {
-		return tooOld(lacks, "Set binary to the version that the cluster runs, or to a later one. To destroy the cluster with this binary, run terraform destroy -refresh=false.")
+		return tooOld(lacks, "Set binary to the version that the cluster runs, or to a later one.")
 	}
 	installed := f.installed()
 	levelKnown := binary.Level >= installed.Level || f.provesLevel(binary.Level)

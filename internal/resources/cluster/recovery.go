@@ -27,7 +27,8 @@ import (
 //   - A cluster that has lost all of its data is restored if restore_from is set; see loss.go.
 //   - An apply that only disables deletion protection does nothing else, so no other problem can block it.
 //   - For an unprotected cluster with an unchanged configuration, the plan reports as warnings the problems that would
-//     fail an apply. Terraform runs such a plan before a destroy, which an error would block.
+//     fail an apply. Terraform runs such a plan before a destroy, which an error would block. A refused binary is the
+//     exception: the user can choose another, or skip that plan with terraform destroy -refresh=false.
 
 // stateRmHint is the remedy when no machine responds, because a total loss is then indistinguishable from an outage.
 const stateRmHint = "If all machines are permanently lost, remove the cluster from the state with terraform state rm. " +
@@ -55,8 +56,14 @@ func onlyUnprotects(old, want spec.Cluster) bool {
 }
 
 // skipsFullApply reports whether a plan that disables deletion protection should skip all other work. Compute Engine machines
-// have their own protection flag, so if all nodes are ready, a full apply runs and clears that flag too.
+// have their own protection flag, so if all nodes are ready, a full apply runs and clears that flag too. It does not run
+// if it would install a binary, which may be refused.
 func skipsFullApply(ctx context.Context, m *model.Cluster, want spec.Cluster, ds *diag.Diagnostics) bool {
+	for _, n := range effectiveOf(ctx, m, ds) {
+		if slices.ContainsFunc(n.Pending, plan.IsUpgrade) {
+			return true
+		}
+	}
 	var ready []string
 	ds.Append(m.ReadyNodes.ElementsAs(ctx, &ready, false)...)
 	return want.Cloud == nil || !slices.Equal(ready, want.Names())
