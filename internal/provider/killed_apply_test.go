@@ -28,6 +28,7 @@ type workdir struct {
 	binary   string
 	progress string // the HOLDFAST_PROGRESS file
 	env      []string
+	applied  bool // the last command was a successful apply
 }
 
 func newWorkdir(s *site) *workdir {
@@ -119,6 +120,7 @@ func (tf *workdir) run(args ...string) (code int, out string) {
 	cmd, buf := tf.command(slices.Insert(args, 1, "-no-color", "-input=false")...)
 	err := <-tf.start(cmd)
 	audited(buf.String(), err == nil)
+	tf.applied = args[0] == "apply" && err == nil
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exit.ExitCode(), buf.String()
 	}
@@ -128,14 +130,30 @@ func (tf *workdir) run(args ...string) (code int, out string) {
 	return 0, buf.String()
 }
 
-// must runs a Terraform command and requires the given exit code.
+// must runs a Terraform command and requires the given exit code. If that is an empty plan after an apply, a refresh must
+// find no drift either.
 func (tf *workdir) must(code int, args ...string) string {
 	tf.t.Helper()
+	if tf.applied && code == 0 && slices.Equal(args, []string{"plan", "-detailed-exitcode"}) {
+		tf.requireNoDrift()
+	}
 	got, out := tf.run(args...)
 	if got != code {
 		tf.t.Fatalf("terraform %s: exit code %d, want %d:\n%s", strings.Join(args, " "), got, code, out)
 	}
 	return out
+}
+
+// requireNoDrift requires that a refresh changes nothing. Terraform 1.11 lists the sensitive attributes of a state in random
+// order, and exits with 2 if that order changes, so only its report counts.
+func (tf *workdir) requireNoDrift() {
+	tf.t.Helper()
+	code, out := tf.run("plan", "-detailed-exitcode", "-refresh-only")
+	state, err := os.ReadFile(filepath.Join(tf.dir, "terraform.tfstate"))
+	unordered := err == nil && bytes.Contains(state, []byte(`"terraform_version": "1.11.`)) && strings.Contains(out, "Terraform has checked")
+	if !strings.Contains(out, "No changes.") || (code != 0 && !unordered) {
+		tf.t.Fatalf("a refresh after the apply finds drift: exit code %d:\n%s", code, out)
+	}
 }
 
 // killAt starts a command and kills it as soon as the progress file contains words. If group is set, it also kills the

@@ -4,6 +4,7 @@
 package provider_test
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -92,6 +93,9 @@ func newPlannedCluster(t *testing.T, attributes string) *plannedCluster {
 		CurrentState: done.NewState, Private: done.Private, CurrentIdentity: done.NewIdentity})
 	if err != nil || refusals(read.Diagnostics) != "" {
 		t.Fatal(err, show(read.Diagnostics))
+	}
+	if !bytes.Equal(read.Private, done.Private) {
+		t.Errorf("the refresh changes the private state, which Terraform reports as drift:\n%s\nwas:\n%s", read.Private, done.Private)
 	}
 	c.state = read.NewState
 	c.private = read.Private

@@ -195,3 +195,11 @@ var inputsOf = map[Kind][]string{
 	KindRaiseLevel:   append([]string{"rollout"}, binaryAttributes...),
 	KindRestore:      {"restore_from", "restore_keep_acls"},
 }
+
+// MayChangeDisks reports whether the disks of the operation's node may have other sizes or device names afterwards.
+func (o Operation) MayChangeDisks() bool {
+	if o.Kind == KindSpec {
+		return spec.Unknown(o.inputs()).Any("stores.*.disk", "side_disk.disk")
+	}
+	return o.Kind == KindPlatform || o.Kind == KindStartAgent || o.Kind == KindReplaceStore || o.Effect == EffectStop
+}

@@ -3,7 +3,8 @@
 
 // Package protocol wraps the plugin framework's server to improve its diagnostics. It rejects values that match the
 // schema's types but are meaningless, such as a fractional port, which the framework would report as a bug in the
-// provider. It also moves diagnostics about nested attributes to paths that Terraform can locate.
+// provider. It also moves diagnostics about nested attributes to paths that Terraform can locate, and removes the steps
+// of the last apply from a state that Terraform loads.
 package protocol
 
 import (

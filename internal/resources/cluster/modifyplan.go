@@ -60,8 +60,9 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	m.ID = was.ID
 	rec, recorded := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
 	refreshed := r.env.Refreshed(m.ID.ValueString())
-	// During an apply, Terraform prints the warnings of its second plan after the work is done.
-	replanning := rec.Refreshed && !refreshed && req.Config.Raw.IsFullyKnown()
+	// During an apply, Terraform prints the warnings of its second plan after the work is done. A plan with
+	// -refresh=false cannot be told from that one.
+	replanning := recorded && !refreshed && req.Config.Raw.IsFullyKnown()
 	if replanning {
 		defer func() { resp.Diagnostics = resp.Diagnostics.Errors() }()
 	}
@@ -150,6 +151,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 		if report(result.OnApply, ds); ds.HasError() {
 			return
 		}
+		m.Effective = withOutcomes(ctx, m, c.Want, result.Operations, ds)
 		planCA(ctx, m, was, c.Old, req.Private, ds)
 		m.PlannedOperations = listOf(ctx, result.Operations.Lines(), ds)
 		hideUncertain(ctx, m, was, c.Unknown, ds)

@@ -130,7 +130,6 @@ func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *res
 	for _, s := range v.warnings {
 		resp.Diagnostics.Append(diags.Warning(s))
 	}
-	store(ctx, resp.Private, unrepairableKey, plan.Unrepairable(v.health, d.Names()), &resp.Diagnostics)
 	m.Location = types.StringValue(d.Location.String())
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)

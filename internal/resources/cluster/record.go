@@ -27,12 +27,11 @@ const (
 	approvedKey = "operations" // from ModifyPlan to Update
 )
 
-// record is the last observation of a cluster.
+// record is the last observation of a cluster. Terraform reports any change of the private state as drift, so an apply and a
+// refresh must write the same record for the same cluster.
 type record struct {
 	plan.Baseline
 
-	// Refreshed is set if a refresh wrote the record, and unset if an apply did.
-	Refreshed bool `json:"refreshed,omitempty"`
 	// Imported is set until the first apply after an import: the state does not name the configured binary before that.
 	Imported bool `json:"imported,omitempty"`
 }
@@ -84,20 +83,18 @@ func (r *Resource) beginRefresh(ctx context.Context, m *model.Cluster, d spec.Cl
 	id := m.ID.ValueString()
 	r.env.MarkRefreshed(id)
 	rec, exists := load[record](ctx, state, recordKey, ds)
-	rec.Baseline, rec.Refreshed = rec.Next(id, d, plan.Observation{PlatformUnknown: true}), true
+	rec.Baseline = rec.Next(id, d, plan.Observation{PlatformUnknown: true})
 	rec.Imported = rec.Imported || !exists && len(m.Effective.Elements()) == 0
 	store(ctx, state, recordKey, rec, ds)
 }
 
-// refresh observes and records the cluster. It empties planned_operations, so that a plan shows only its own steps.
+// refresh observes and records the cluster.
 func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, state private, ds *diag.Diagnostics) view {
 	last, _ := load[record](ctx, state, recordKey, ds)
 	v, rec := r.observe(ctx, p, m.ID.ValueString(), d, effectiveOf(ctx, m, ds), last)
-	rec.Refreshed = true
-	store(ctx, state, recordKey, rec, ds)
-	noteCACopy(ctx, v.seen.Nodes, state, ds)
+	v.remember(ctx, d, rec, state, ds)
 	observeCA(ctx, m, p, d, v.seen.Nodes)
-	m.PlannedOperations = types.ListValueMust(types.StringType, nil)
+	m.PlannedOperations = types.ListValueMust(types.StringType, nil) // it is null after an import
 	return v
 }
 
@@ -106,9 +103,15 @@ func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[strin
 	last, _ := load[record](ctx, state, recordKey, ds)
 	last.Imported = false
 	v, rec := r.observe(ctx, w.Platform, w.ID, w.Want, known, last)
-	store(ctx, state, recordKey, rec, ds)
-	noteCACopy(ctx, v.seen.Nodes, state, ds)
+	v.remember(ctx, w.Want, rec, state, ds)
 	return v
+}
+
+// remember writes all that the private state keeps of an observation.
+func (v view) remember(ctx context.Context, d spec.Cluster, rec record, state private, ds *diag.Diagnostics) {
+	store(ctx, state, recordKey, rec, ds)
+	store(ctx, state, unrepairableKey, plan.Unrepairable(v.health, d.Names()), ds)
+	noteCACopy(ctx, v.seen.Nodes, state, ds)
 }
 
 // A cluster has one location, but any number of states may refer to it. The location therefore records which state owns

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
@@ -49,6 +50,26 @@ func hideUncertain(ctx context.Context, m, was *model.Cluster, unknown spec.Unkn
 		}
 	}
 	m.Effective = plannedEffective(ctx, names, certain, ds)
+}
+
+// withOutcomes returns the planned "effective" attribute without the values that the operations may change as a side effect.
+// The state must keep every planned value, so the next refresh would report such a change as drift.
+func withOutcomes(ctx context.Context, m *model.Cluster, want spec.Cluster, ops plan.Operations, ds *diag.Diagnostics) types.Map {
+	nodes := effectiveOf(ctx, m, ds)
+	for _, o := range ops {
+		n, known := nodes[o.Node]
+		if !known {
+			continue
+		}
+		if o.Kind == plan.KindUpgrade {
+			n.AgentVersion = types.StringUnknown()
+		}
+		if o.MayChangeDisks() {
+			n = n.withUnknownDisks()
+		}
+		nodes[o.Node] = n
+	}
+	return plannedEffective(ctx, want.Names(), nodes, ds)
 }
 
 // plannedLocation returns the attribute location, which is unknown if a part of it is.
