@@ -16,5 +16,5 @@ func (w *Apply) narrow(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	return p.Narrow(ctx, w.Want.Platform(w.ID, w.Binary, w.Known), func(line string) { w.Step("%s", line) })
+	return p.Narrow(ctx, w.request(), w.report)
 }

@@ -14,14 +14,18 @@ import (
 // reboots holds back the stops that only reboot a machine, until the provisioning steps have installed their updates.
 type reboots struct{ held, released bool }
 
-// without returns the stops that are not held back.
-func (r *reboots) without(stops []platform.Stop) []platform.Stop {
-	if r.released {
+// holdReboots returns the stops that are not held back. The reboot of a cloud machine that was down is not, because it may
+// be the repair, and the apply would otherwise skip the node.
+func (w *Apply) holdReboots(stops []platform.Stop) []platform.Stop {
+	if w.reboots.released {
 		return stops
 	}
-	others := slices.DeleteFunc(slices.Clone(stops), func(s platform.Stop) bool { return s.Reboots })
-	r.held = r.held || len(others) < len(stops)
-	return others
+	now := slices.DeleteFunc(slices.Clone(stops), func(s platform.Stop) bool {
+		mayRepair := w.Want.Cloud != nil && slices.Contains(w.members.silent, s.Node)
+		return s.Reboots && !mayRepair
+	})
+	w.reboots.held = w.reboots.held || len(now) < len(stops)
+	return now
 }
 
 // reboot reboots machines like any other stop: one at a time, while the others serve.

@@ -74,7 +74,7 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 				return nil, plan.Stale(op)
 			}
 		}
-		left = w.reboots.without(left)
+		left = w.holdReboots(left)
 		if len(left) == 0 {
 			return nil, nil //nolint:nilnil // no step is left
 		}

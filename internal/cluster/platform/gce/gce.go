@@ -259,7 +259,11 @@ func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func
 		return compute.WithAdvice("the network is not known", err)
 	}
 	want := p.cfg.Want(c, network)
-	_, err = p.converge(ctx, c.ID, func(have model.Observed) (model.Plan, error) { return model.Narrowing(want, have), nil })
+	_, err = p.converge(ctx, c.ID, func(have model.Observed) (model.Plan, error) {
+		todo := model.Narrowing(want, have)
+		todo.Parallel = slices.DeleteFunc(todo.Parallel, func(t model.Task) bool { return c.Skips(t.Node) })
+		return todo, nil
+	})
 	return err
 }
 

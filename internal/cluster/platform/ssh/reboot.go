@@ -94,7 +94,7 @@ func ownBootID() string {
 func (p *Platform) Stops(ctx context.Context, c platform.Cluster, _ func(string)) ([]platform.Stop, error) {
 	var triggered []string
 	for _, n := range c.Nodes {
-		if n.Reboot != (platform.Triggers{}) && p.nodes[n.Name] != nil {
+		if !n.Skip && n.Reboot != (platform.Triggers{}) && p.nodes[n.Name] != nil {
 			triggered = append(triggered, n.Name)
 		}
 	}

@@ -91,7 +91,8 @@ func TestUnknownValuesCauseNoDiagnostics(t *testing.T) {
 		"nodes": {"a": {"address": "h.example.com", "cluster_address": "10.0.0.1", "locality": "region=us-east4", "stores": [{}, {"match": {"name": "sdc"}}],
 			"host_keys": ["SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"]},
 			"b": {"address": "h.example.com", "port": 22, "cluster_address": "10.0.0.2", "voter": false}}`,
-		`"gce": {"project": "acme-prod", "network": "default", "machine_type": "n2-standard-4", "zones": ["us-west2-a", "us-west2-b"], "service_account": "a@p.iam.gserviceaccount.com"},
+		`"gce": {"project": "acme-prod", "network": "default", "machine_type": "n2-standard-4", "zones": ["us-west2-a", "us-west2-b"], "service_account": "a@p.iam.gserviceaccount.com",
+			"metadata": {"k": "v"}, "resource_manager_tags": {"tagKeys/1": "tagValues/2"}}, "reboot_trigger": "1",
 		"backup": {"destination": "gs://b"}, "side_disk": {"size_gb": 30}, "wal_failover": {"mode": "side-disk"},
 		"nodes": {"a": {"zone": "us-east4-a"}, "b": {"server": false}}`,
 	} {
@@ -138,5 +139,14 @@ func TestUnknownValuesHideNoErrors(t *testing.T) {
 		if got := pathsOf(ds.Errors()); !slices.Equal(got, []string{tc.want}) || strings.Contains(fmt.Sprint(ds), "HIDDEN") {
 			t.Errorf("%s with unknown %s: %v, want one error at %s without the secret", tc.text, tc.unknown, ds, tc.want)
 		}
+	}
+}
+
+func TestInvalidMetadataAndTags(t *testing.T) {
+	ds := validated(t, `{"name": "orders", "nodes": {"a": {"zone": "us-east4-a"}}, "gce": {"project": "acme-prod", "network": "default",
+		"machine_type": "n2-standard-4", "metadata": {"ssh-keys": "HIDDEN"}, "resource_manager_tags": {"env": "prod"}}}`)
+	want := []string{"gce.metadata", "gce.resource_manager_tags"}
+	if !slices.Equal(pathsOf(ds.Errors()), want) || strings.Contains(fmt.Sprint(ds), "HIDDEN") {
+		t.Errorf("%v, want errors at %s without the value", ds, want)
 	}
 }
