@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // onExistingMachines is a cluster with a key. The arguments are the directory for known_hosts, the key file, the nodes, more
@@ -53,6 +55,14 @@ func newExisting(t *testing.T, nodes string) (_ *foreign, configure func(nodes, 
 			f.newDisk(t, node, "side", 25)
 		}
 		must(t, f.create(t.Context(), node, address(node)))
+	}
+	for node := range f.zones {
+		wait.Within(t, 2*time.Minute, "the machine accepts a login", func() bool {
+			shell := f.newShell(node)
+			defer shell.Drop()
+			_, err := shell.Run(t.Context(), "sudo -n true")
+			return err == nil
+		})
 	}
 	return f, func(nodes, attributes, value string) {
 		var all []string

@@ -62,6 +62,8 @@ type Agent struct {
 	PKIRequests int // number of calls of PKI
 	Lost        bool
 	Put         *agentapi.Spec // the latest spec, excluding dry runs
+	// Due are more operations that every dry run lists.
+	Due []agentapi.Operation
 	// Rejection, if set, is the result of every dry run.
 	Rejection error
 	// OnSpec, if set, is called with each spec, excluding dry runs.
@@ -93,7 +95,8 @@ func (a *Agent) PutSpec(_ context.Context, s *agentapi.Spec, _ agentapi.Secrets,
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return agentapi.SpecResult{DryRun: true, Operations: []agentapi.Operation{{Part: agentapi.PartDisks, Lost: a.Lost}}}, a.Rejection
+	ops := append([]agentapi.Operation{{Part: agentapi.PartDisks, Lost: a.Lost}}, a.Due...)
+	return agentapi.SpecResult{DryRun: true, Operations: ops}, a.Rejection
 }
 
 // PKI implements agentapi.Backend.

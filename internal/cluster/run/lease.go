@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/user"
 	"strings"
@@ -40,7 +41,7 @@ type lease struct {
 	// names are all current and future nodes, sorted. Acquiring leases in a fixed order keeps two applies from deadlocking.
 	names []string
 
-	mu sync.Mutex // serializes renewals
+	mu sync.Mutex
 	// held has the nodes whose agents have ever granted the lease.
 	held map[string]bool
 }
@@ -106,15 +107,19 @@ func (l *lease) await(ctx context.Context, name string) error {
 // the lease of an interrupted apply, which expires. rival describes such a holder unless most agents have granted this lease.
 func (l *lease) renew(ctx context.Context) (rival string, err error) {
 	l.mu.Lock()
+	held := maps.Clone(l.held) // a concurrent renewal may be granted what this one is refused
+	l.mu.Unlock()
+	holders := l.sendAll(ctx, l.me)
+	l.mu.Lock()
 	defer l.mu.Unlock()
 	lead := 0
-	for i, holder := range l.sendAll(ctx, l.me) {
+	for i, holder := range holders {
 		switch name := l.names[i]; {
 		case holder.ID == "":
 		case holder.ID == l.me.ID:
 			l.held[name] = true
 			lead++
-		case l.held[name]:
+		case held[name]:
 			return "", fmt.Errorf("%w: %s", errLeaseLost, holder.By)
 		default:
 			rival = cmp.Or(holder.By, holder.ID)

@@ -106,3 +106,28 @@ func TestLeaseOfExitedProcess(t *testing.T) {
 		}
 	})
 }
+
+// An agent that was down returns with the lease of an interrupted apply. This fails if renew ignores lease.held.
+func TestRevivedLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := threeAgents(t)
+		w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
+		w.members.setUnavailable("c", errors.New("it is stopped"))
+		ctx, done, err := w.acquireLease(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer done()
+		if _, err := p.Agents["c"].Apply(ctx, agentapi.Apply{ID: "interrupted", Host: "elsewhere"}); err != nil {
+			t.Fatal(err)
+		}
+		w.members.setUnavailable("c", nil)
+		start := time.Now()
+		if err := w.lease.confirm(ctx); err != nil || ctx.Err() != nil {
+			t.Fatal(err, context.Cause(ctx))
+		}
+		if waited := time.Since(start); waited < agentapi.ApplySilence {
+			t.Errorf("with only half of the agents, it continued after %v", waited)
+		}
+	})
+}
