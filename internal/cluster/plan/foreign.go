@@ -28,68 +28,105 @@ func (u Update) deletedFirst() []string {
 	})
 }
 
-// replacedFirst returns the remaining servers whose machines another provider may be about to replace. A machine whose new
-// ID is known exists already, and a refusal would only keep its server down.
-func (u Update) replacedFirst() []string {
+// mayBeReplaced returns the remaining servers whose machines or disks are unknown, as they are while another provider plans
+// to replace them.
+func (u Update) mayBeReplaced() []string {
 	return slices.DeleteFunc(u.Old.Servers(), func(name string) bool {
 		m, stays := u.Want.Location.Machines[name]
-		replaced := u.unknownOf(name, "instance_id") || (m.InstanceID == "" && u.unknownOf(name, "address"))
-		return !stays || !replaced
+		unknown := u.unknownOf(name, "instance_id", "stores.*.match", "side_disk.match") || (m.InstanceID == "" && u.unknownOf(name, "address"))
+		return !stays || !unknown
 	})
 }
 
-// checkDeletedFirst refuses a change in which other providers would take the quorum or the data from a serving cluster.
-func (u Update) checkDeletedFirst() *problem.Error {
-	if u.Recorded == nil || u.Old.Location.Machines == nil || u.Unknown.Any("nodes.#") {
-		return nil
+// replacedFirst returns the servers that another provider has yet to take down. If a new instance ID is known, that holds
+// only while the former machine responds. Afterwards, a refusal would merely keep the server down.
+func (u Update) replacedFirst() []string {
+	names := u.mayBeReplaced()
+	for _, name := range servers(u.Old, Replaced(u.Old, u.Want)) {
+		if u.responded(name) && !u.Replanning && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
-	deleted := u.deletedFirst()
-	replaced := u.replacedFirst()
-	erased := slices.DeleteFunc(slices.Clone(replaced), u.keepsData)
-	members := u.Old
-	members.Nodes = maps.Clone(members.Nodes)
-	maps.DeleteFunc(members.Nodes, func(name string, _ spec.Node) bool { return !u.Known[name].HoldsData() }) // a failed apply adds them
-	if members.Voters() == 0 {
-		return nil
-	}
-	down := slices.DeleteFunc(members.Servers(), func(name string) bool { return slices.Contains(u.Ready, name) })
-	unavailable := deleted
-	if servesWithout(members, down) { // otherwise new machines may be the repair
-		unavailable = slices.Concat(deleted, replaced, down)
-	}
-	// To replace all voters is to ask for an outage, and fewer than three cannot avoid one. ReplacementNotice warns of it.
-	all := !slices.ContainsFunc(members.Servers(), func(name string) bool {
-		return members.Nodes[name].Voter && !slices.Contains(replaced, name)
-	})
-	outageAccepted := len(deleted) == 0 && (all || members.Voters() < 3)
-
-	p := problem.Error{Field: "nodes", Next: "Remove or replace one server per apply, starting with any that is down. "}
-	switch {
-	case len(erased) > 0 && !servesWithout(members, slices.Concat(deleted, erased)):
-		p.What = "This change could lose data"
-	case !outageAccepted && !servesWithout(members, unavailable):
-		p.What = "This change would lose the quorum"
-	default:
-		return nil
-	}
-	p.Why = fmt.Sprintf("Terraform changes the machines of other providers before it updates the cluster, which needs %d of its %d voters:",
-		members.Voters()/2+1, members.Voters())
-	p.Why += namesLine("deleted", deleted) + namesLine("replaced, because the machine is unknown", replaced) +
-		namesLine("without their data afterwards", erased) + namesLine("down", down)
-	if len(deleted) > 0 {
-		p.Next += "To remove more, first set voter = false on them, and apply. "
-	}
-	if len(replaced) > 0 {
-		p.Next += "If the machines are not being replaced, or if you accept the consequences, apply them first, with -target. "
-	}
-	p.Next += "Nothing was changed."
-	return &p
+	return names
 }
+
+func (u Update) responded(name string) bool { return u.Recorded.Nodes[name].Responds }
 
 // keepsData reports whether the stores of a server outlive its machine.
 func (u Update) keepsData(name string) bool {
 	ephemeral := slices.ContainsFunc(u.Old.Nodes[name].Stores, func(d platform.Device) bool { return d.AllowEphemeral })
-	return !ephemeral && !u.declaredLost(name)
+	otherDisk := u.unknownOf(name, "stores.*.match") && !u.unknownOf(name, "#")
+	return !ephemeral && !otherDisk && !u.declaredLost(name)
+}
+
+// foreignChange is the state in which other providers leave the servers of a cluster.
+type foreignChange struct {
+	members           spec.Cluster
+	deleted, replaced []string
+	erased            []string // the replaced servers that lose their data
+	down              []string // before the change
+}
+
+func (u Update) foreignChange() foreignChange {
+	c := foreignChange{members: u.Old, deleted: u.deletedFirst(), replaced: u.replacedFirst()}
+	c.erased = slices.DeleteFunc(slices.Clone(c.replaced), u.keepsData)
+	// After a failed apply, the state also has nodes that never joined.
+	c.members.Nodes = maps.Clone(c.members.Nodes)
+	maps.DeleteFunc(c.members.Nodes, func(name string, _ spec.Node) bool { return !u.Known[name].HoldsData() })
+	// A cluster that the refresh could not observe may well be serving.
+	if len(u.Ready) > 0 || slices.ContainsFunc(c.members.Servers(), u.responded) {
+		c.down = slices.DeleteFunc(c.members.Servers(), func(name string) bool { return slices.Contains(u.Ready, name) })
+	}
+	return c
+}
+
+// plansOutage reports whether the change is one that cannot be made without an outage: it replaces all voters, or one of
+// fewer than three. ReplacementNotice warns of it.
+func (c foreignChange) plansOutage(newMachines []string) bool {
+	untouched := slices.ContainsFunc(c.members.Servers(), func(name string) bool {
+		return c.members.Nodes[name].Voter && !slices.Contains(c.replaced, name) && !slices.Contains(newMachines, name)
+	})
+	return len(c.deleted) == 0 && (!untouched || c.members.Voters() < 3)
+}
+
+// checkDeletedFirst refuses a change in which other providers would take the quorum or the data from a cluster.
+func (u Update) checkDeletedFirst() *problem.Error {
+	if u.Recorded == nil || u.Old.Location.Machines == nil || u.Unknown.Any("nodes.#") {
+		return nil
+	}
+	c := u.foreignChange()
+	lost := slices.Concat(c.deleted, c.erased)
+	serves := servesWithout(c.members, c.down)
+	switch {
+	case c.members.Voters() == 0:
+	case len(c.erased) > 0 && !servesWithout(c.members, lost),
+		!serves && slices.ContainsFunc(lost, u.responded): // a recovery needs the survivors
+		return c.refusal("This change could lose data")
+	case len(u.Ready) > 0 && !slices.ContainsFunc(slices.Concat(c.deleted, c.replaced), c.mayServe): // it serves without them, as after a recovery
+	case !serves && servesWithout(c.members, c.deleted): // new machines may be the repair
+	case c.plansOutage(Replaced(u.Old, u.Want)):
+	case !servesWithout(c.members, slices.Concat(c.deleted, c.replaced, c.down)):
+		return c.refusal("This change would lose the quorum")
+	}
+	return nil
+}
+
+func (c foreignChange) mayServe(name string) bool { return !slices.Contains(c.down, name) }
+
+func (c foreignChange) refusal(what string) *problem.Error {
+	p := problem.Error{Field: "nodes", What: what, Next: "Remove or replace one server per apply, starting with any that is down. "}
+	p.Why = fmt.Sprintf("Terraform changes the machines of other providers before it updates the cluster, which needs %d of its %d voters:",
+		c.members.Voters()/2+1, c.members.Voters())
+	p.Why += namesLine("deleted", c.deleted) + namesLine("with a new or unknown machine or disk", c.replaced) +
+		namesLine("without their data afterwards", c.erased) + namesLine("not ready", c.down)
+	if len(c.deleted) > 0 {
+		p.Next += "To remove more, first set voter = false on them, and apply. "
+	}
+	if len(c.replaced) > 0 {
+		p.Next += "If the machines are not being replaced, or if you accept the consequences, apply them first, with -target. "
+	}
+	p.Next += "Nothing was changed."
+	return &p
 }
 
 // namesLine returns a line of a list, or nothing if there are no names.

@@ -17,6 +17,7 @@ func TestDeletedFirst(t *testing.T) {
 	for name, tc := range map[string]struct {
 		old, want                                      string
 		unknown, down, nonVoters, ephemeral, uncreated string
+		silent, newIDs, disks                          string
 		withoutIDs                                     bool
 		refusal                                        string
 	}{
@@ -38,6 +39,14 @@ func TestDeletedFirst(t *testing.T) {
 		"replace two":                    {old: "abc", want: "abc", unknown: "ab", refusal: "quorum"},
 		"replace two dead ones":          {old: "abc", want: "abc", unknown: "ab", down: "ab"},
 		"replace one of two":             {old: "ab", want: "ab", unknown: "a"},
+		"replace two unobserved":         {old: "abc", want: "abc", unknown: "ab", down: "abc", silent: "abc", refusal: "quorum"},
+		"replace two by known IDs":       {old: "abc", want: "abc", newIDs: "ab", refusal: "quorum"},
+		"two were replaced":              {old: "abc", want: "abc", newIDs: "ab", down: "abc", silent: "ab"},
+		"replace one disk":               {old: "abc", want: "abc", disks: "a"},
+		"replace two disks":              {old: "abc", want: "abc", disks: "ab", refusal: "data"},
+		"replace all with their disks":   {old: "abc", want: "abc", unknown: "abc", disks: "abc", refusal: "data"},
+		"remove the survivor":            {old: "abc", want: "ab", down: "abc", silent: "ab", refusal: "data"},
+		"remove two after a recovery":    {old: "abc", want: "c", down: "ab", silent: "ab"},
 		"replace all":                    {old: "abc", want: "abc", unknown: "abc"},
 		"replace one ephemeral":          {old: "abc", want: "abc", unknown: "a", ephemeral: "abc"},
 		"replace all ephemeral":          {old: "abc", want: "abc", unknown: "abc", ephemeral: "abc", refusal: "data"},
@@ -55,9 +64,16 @@ func TestDeletedFirst(t *testing.T) {
 			}
 			return d
 		}
-		u := Update{Old: cluster(tc.old), Want: cluster(tc.want), Recorded: &Baseline{}, Known: map[string]Known{}}
+		u := Update{Old: cluster(tc.old), Want: cluster(tc.want), Recorded: &Baseline{Nodes: map[string]NodeBaseline{}}, Known: map[string]Known{}}
 		u.Ready = slices.DeleteFunc(u.Old.Names(), func(n string) bool { return strings.Contains(tc.down, n) })
 		for _, n := range u.Old.Names() {
+			u.Recorded.Nodes[n] = NodeBaseline{Responds: !strings.Contains(tc.silent, n)}
+			if strings.Contains(tc.newIDs, n) {
+				u.Want.Location.Machines[n] = spec.Machine{Address: n, InstanceID: "new-" + n}
+			}
+			if strings.Contains(tc.disks, n) {
+				u.Unknown = append(u.Unknown, "nodes."+n+".stores.0.match.ebs_volume_id")
+			}
 			if !strings.Contains(tc.uncreated, n) {
 				u.Known[n] = Known{Stores: make([]platform.Directory, 1)}
 			}

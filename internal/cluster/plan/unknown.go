@@ -20,7 +20,6 @@ import (
 
 // liftedBy maps the field of a refusal to the attributes whose new values could make the change acceptable.
 var liftedBy = map[string][]string{
-	"nodes":                 {"nodes.*.server", "nodes.*.voter"},
 	"cluster_address":       {"nodes.*.cluster_address"},
 	"replace_store":         {"nodes.*.replace_store", "nodes.*.voter"},
 	"raft_logstore.backend": {"raft_logstore.backend", "nodes.*.raft_logstore.backend"},
@@ -103,7 +102,14 @@ func (u Update) mayLift(err error) bool {
 		return u.Unknown.Any("stores.*.disk", "side_disk", "gce.network", "gce.external_addresses",
 			"nodes.*.zone", "nodes.*.subnetwork", "nodes.*.data_disk_type")
 	}
-	return u.Unknown.Any(platformAttributes...)
+	return slices.ContainsFunc(u.Unknown.Matching(platformAttributes...), func(path string) bool {
+		return !annotates(path) && !strings.HasSuffix(path, "_trigger")
+	})
+}
+
+// annotates reports whether a path is that of labels or metadata, which are updated in place.
+func annotates(path string) bool {
+	return path != "gce" && spec.Unknown{path}.Any("gce.labels", "gce.metadata")
 }
 
 // unknownNotice returns the warning that lists the steps of a plan with unknown values, and the most that each of those
@@ -152,9 +158,11 @@ func (u Update) worstCase(path string) string {
 		return "concerns only the new node"
 	case is("nodes.*.replace_store", "nodes.*.data_disk_type"):
 		return "may replace its machine or its store, whose data is then copied from the other servers"
-	case is("nodes.*.instance_id"):
-		return "may set the node up on a new machine"
-	case is("settings", "dns_token_version", "timeouts", "deletion_protection", "gce.labels", "gce.metadata"):
+	case is("nodes.*.voter"):
+		return "may change its vote"
+	case is("nodes.*.instance_id", "nodes.*.address"):
+		return "may set the node up on a new machine, or restart its engine"
+	case is("settings", "dns_token_version", "timeouts", "deletion_protection"), annotates(path):
 		return "restarts nothing"
 	case is("reboot_trigger", "nodes.*.reboot_trigger"):
 		return "may reboot " + whose + " machine"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
@@ -25,6 +26,7 @@ func TestPlatformErrorsWithUnknownValues(t *testing.T) {
 		{shrinks, "gce.image", true},
 		{shrinks, "stores.0.disk.size_gb", false},
 		{noImage, "gce.image", false},
+		{noImage, "gce.labels.team", true},
 		{noImage, "backup.destination", true},
 	} {
 		f := Update{Unknown: spec.Unknown{tc.unknown}}.CheckPlatform(Observation{PlatformErrs: []error{tc.err}})
@@ -50,5 +52,26 @@ func TestOnlyDependentStepsAreMarked(t *testing.T) {
   node d: join (depends on nodes.d.voter)`
 	if !strings.HasSuffix(got, want) {
 		t.Errorf("got:\n%s\nwant it to end with:%s", got, want)
+	}
+}
+
+func TestWorstCase(t *testing.T) {
+	d := clustertest.ThreeNodes()
+	d.Cloud = &machines.Cluster{}
+	for path, want := range map[string]string{
+		"gce":             "replace every machine",
+		"gce.labels.team": "restarts nothing",
+		"nodes":           "are removed",
+		"nodes.a":         "its store",
+		"nodes.a.image":   "replace its machine",
+		"nodes.a.voter":   "its vote",
+		"nodes.d.zone":    "only the new node",
+		"reboot_trigger":  "reboot every machine",
+		"domain":          "restart every engine",
+	} {
+		got := Update{Old: d, Want: d}.worstCase(path)
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: %q, want %q", path, got, want)
+		}
 	}
 }

@@ -115,7 +115,7 @@ func Compute(u Update, seen Observation) Result {
 	base := u.baseline(seen)
 	r.Operations, r.Specs = u.Operations(seen), base.Specs(u.ID, u.Old, u.Want)
 	r.Warnings = append(r.Warnings, Notices(old, want, u.Known, r.Specs)...)
-	r.Warnings = append(r.Warnings, present(u.unknownNotice(r.Operations), ReplacementNotice(old, u.replacedFirst()))...)
+	r.Warnings = append(r.Warnings, present(u.unknownNotice(r.Operations), ReplacementNotice(old, u.mayBeReplaced()))...)
 	if seen.Nodes != nil {
 		r.Warnings = slices.Concat(r.Warnings, RepairNotice(old, want, seen.Nodes), SlowSideDisks(want, seen.Nodes))
 	}

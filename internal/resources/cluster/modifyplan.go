@@ -97,7 +97,9 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if r.env.ReadOnly { // no destroy can follow
 		c.Tolerate = plan.TolerateNothing
 	}
-	if mine.RefreshError != nil && !c.MachinesUnknown() {
+	if mine.RefreshError != nil && c.MachinesUnknown() { // the new machines may not have that problem
+		resp.Diagnostics.Append(diags.Warning(*mine.RefreshError))
+	} else if mine.RefreshError != nil {
 		c.Obstacles = append(c.Obstacles, *mine.RefreshError)
 	}
 	switch {
@@ -163,7 +165,8 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 	}
 	switch {
 	case c.Replanning, seen.Platform == nil: // no warning is shown, or the project does not respond
-	case c.Unknown.Any("gce", "nodes", "backup"): // the notices would be about placeholders
+	case c.Unknown.Any("gce", "nodes", "backup"): // the other notices would be about placeholders
+		warn(r.standingNotices(ctx, c.Old, c.ID, c.Created), ds)
 	case changes && !r.env.ReadOnly: // these concern the credentials and the network of an apply
 		warn(r.cloudNotices(ctx, c.Want, c.ID, c.Created), ds)
 	default:
