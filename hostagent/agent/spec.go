@@ -109,7 +109,8 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 		return res, nil
 	}
 	if len(res.Changes) > 0 || relocated || key != oldKey || token != oldToken {
-		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.SpecFile), nodedir.SpecRecord{Format: nodedir.Format, Spec: spec, GossipKey: key, DNSToken: token}); err != nil {
+		rec := nodedir.SpecRecord{Format: nodedir.Format, Spec: spec, GossipKey: key, DNSToken: token}
+		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.SpecFile), rec); err != nil {
 			return agentapi.SpecResult{}, fmt.Errorf("save the spec: %w", err)
 		}
 		a.log.Info("new spec", "changes", attributes(res.Changes))

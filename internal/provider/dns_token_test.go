@@ -28,6 +28,7 @@ func TestAccDNSToken(t *testing.T) {
 	s := newSite(t, true)
 	const secret = "6f1d7c0e-5b0a-4c55-9d55-3a1f0b6c2e11"
 	const declared = "dns_token = \"" + secret + "\"\ndns_token_version = 1"
+	const unknown = "dns_token = \"11111111-5b0a-4c55-9d55-3a1f0b6c2e11\"\ndns_token_version = 2"
 	nodes := []string{"a", "b"}
 	config := func(rotation, restart int, token string) string {
 		return s.withNodes(`nodes = { a = {}, b = { server = false } }`, fmt.Sprintf(`
@@ -93,6 +94,8 @@ resource "holdfast_acl_token" "dns" {
 			{PreConfig: s.recordPIDs, Config: config(1, 1, ""), Check: resource.ComposeTestCheckFunc(resolves(false), sameEngines)},
 			{PreConfig: setThroughAPI, Config: config(2, 1, ""), Check: resolves(true)},
 			{Config: config(2, 2, ""), Check: resolves(true)},
+			{PreConfig: s.recordPIDs, Config: config(2, 2, unknown), Check: resolves(false)},
+			{Config: config(2, 2, declared), Check: resource.ComposeTestCheckFunc(resolves(true), sameEngines)},
 		},
 	})
 }

@@ -129,7 +129,7 @@ func TestOmittedKeys(t *testing.T) {
 		repeats          bool // in a plan without changes
 	}{
 		"backup.recipients":          {`"backup": {"destination": "gs://b" REST}`, `"allow_unencrypted": true`, true},
-		"limits.server_checks":       {`"limits": {"memory": "1GiB" REST}`, `"server_checks": "all"`, true},
+		"limits.server_checks":       {`"limits": {"memory": "1GiB" REST}`, `"server_checks": "all"`, false},
 		"limits.request_limits.mode": {`"limits": {"server_checks": "ttl", "request_limits": {"read_rate": 1 REST}}`, `"mode": "disabled"`, true},
 		"gce.scopes":                 {`"gce": {"service_account": "default" REST}`, `"scopes": ["cloud-platform"]`, true},
 		"log_sinks.channels":         {`"log_sinks": [{"channels": "audit"}, {"name": "b" REST}]`, `"channels": "all"`, false},

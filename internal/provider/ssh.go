@@ -84,8 +84,8 @@ func sshAttribute() schema.Attribute {
 					"`~/.ssh/known_hosts` first."},
 			"record_host_keys": schema.BoolAttribute{Optional: true,
 				MarkdownDescription: "Add the host key of an unknown machine to the first known hosts file. **The host that responds to the first connection " +
-					"is trusted**, and its key is pinned there and in the state of its `holdfast_cluster`. A machine that presents a " +
-					"different key is rejected. Default `false`.",
+					"is trusted**, and its key is pinned there. Runs that refresh or change its `holdfast_cluster` also use a " +
+					"[pin in the state](guides/machines.md#host-keys). A machine that presents a different key is rejected. Default `false`.",
 			},
 			"jump": schema.ListNestedAttribute{
 				Optional: true, MarkdownDescription: "Jump hosts to connect through, in order.",

@@ -64,7 +64,10 @@ func TestNewRunners(t *testing.T) {
 	}
 	newRunner(pin)
 	f.tf.RequireEmptyPlan(t)
-	f.tf.Must(t, 0, "plan", "-refresh-only", "-detailed-exitcode")
+	// Terraform 1.11 may exit with 2 despite this report, because it reorders the state's sensitive attributes.
+	if out := f.tf.Must(t, 0, "plan", "-refresh-only"); !strings.Contains(out, "No changes.") {
+		t.Errorf("a refresh finds drift:\n%s", out)
+	}
 	newRunner(pin + dnsToken)
 	planShows(1, "it does not support dns_token")
 

@@ -93,7 +93,7 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 
 // binaries returns the places that the cluster's binary can come from.
 func (c *Cluster) binaries(s *Observation) run.Binaries {
-	b := run.Binaries{Local: c.Binary, Platform: s.at, Installed: plan.Installed{}}
+	b := run.Binaries{Local: c.Binary, Platform: s.at, Installed: plan.Installed{Servers: map[string]plan.Build{}}}
 	if s.ID == "" || s.Destroying {
 		return b
 	}
@@ -103,7 +103,7 @@ func (c *Cluster) binaries(s *Observation) run.Binaries {
 	}
 	for _, name := range servers {
 		agent := s.Nodes[name].Status.Agent
-		b.Installed[name] = plan.Build{Sum: agent.SHA256, Version: agent.Version}
+		b.Installed.Servers[name] = plan.Build{Sum: agent.SHA256, Version: agent.Version}
 	}
 	return b
 }

@@ -28,6 +28,8 @@ type Baseline struct {
 	Binary string `json:"binary,omitempty"`
 	// BinaryVersion is the version of that binary, or empty if it is not recognized.
 	BinaryVersion string `json:"binary_version,omitempty"`
+	// Applied is the build that the last successful apply installed.
+	Applied Build `json:"applied,omitzero"`
 	// LevelRaised is set if every partition may write the newest formats that its servers know.
 	LevelRaised bool `json:"level_raised,omitempty"`
 }
@@ -84,7 +86,8 @@ type Observation struct {
 // Next returns the baseline for configuration d after an observation. Binary and LevelRaised stay as they are.
 func (b Baseline) Next(id string, d spec.Cluster, seen Observation) Baseline {
 	next := Baseline{Machines: map[string]platform.Machine{}, Nodes: map[string]NodeBaseline{},
-		Platform: seen.Platform, PlatformUnknown: seen.PlatformUnknown, Binary: b.Binary, BinaryVersion: b.BinaryVersion, LevelRaised: b.LevelRaised}
+		Platform: seen.Platform, PlatformUnknown: seen.PlatformUnknown,
+		Applied: b.Applied, Binary: b.Binary, BinaryVersion: b.BinaryVersion, LevelRaised: b.LevelRaised}
 	for _, name := range d.Names() {
 		m, exists := seen.Machines[name]
 		if last, known := b.Machines[name]; known && (!exists || len(m.Stores) < len(last.Stores)) {

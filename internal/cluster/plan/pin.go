@@ -15,33 +15,30 @@ import (
 )
 
 // A Build identifies a holdfast binary. Either field is empty if it is unknown.
-type Build struct{ Sum, Version string }
-
-// Installed has the build of each server. Client nodes are omitted, because they must not decide what runs on the servers.
-type Installed map[string]Build
-
-// Installed returns the builds that the servers of d last reported.
-func (b Baseline) Installed(d spec.Cluster) Installed {
-	all := Installed{}
-	for _, name := range d.Servers() {
-		all[name] = Build{Sum: b.Nodes[name].Binary, Version: b.Nodes[name].Version}
-	}
-	return all
+type Build struct {
+	Sum     string `json:"sum"`
+	Version string `json:"version"`
 }
 
-// Common returns the build of a majority of the servers whose build is known, or the zero Build.
-func (all Installed) Common() Build {
-	known, count, versions := 0, map[string]int{}, map[string]string{}
-	for _, b := range all {
-		if b.Sum != "" {
-			known++
-			count[b.Sum]++
-			versions[b.Sum] = max(versions[b.Sum], b.Version) // a server without a running agent reports no version
-		}
+// Installed is what is known about the binary of an existing cluster.
+type Installed struct {
+	// Applied is the build that the last successful apply installed, if a state has recorded it.
+	Applied Build
+	// Servers has what each server reports. Client nodes are omitted, because they must not decide what runs on servers.
+	Servers map[string]Build
+}
+
+// Trusted returns the applied build if it has the pinned version, so that a file that was replaced since then is drift.
+// Otherwise it returns the build of a majority of all servers, or the zero Build.
+func (i Installed) Trusted(pin string) Build {
+	if build.SameVersion(i.Applied.Version, pin) {
+		return i.Applied
 	}
-	for sum, n := range count {
-		if 2*n > known {
-			return Build{Sum: sum, Version: versions[sum]}
+	count := map[Build]int{}
+	for _, b := range i.Servers {
+		count[b]++
+		if 2*count[b] > len(i.Servers) {
+			return b
 		}
 	}
 	return Build{}
@@ -51,12 +48,14 @@ func (all Installed) Common() Build {
 var ErrNoPinnedBinary = errors.New("no binary of the pinned version is available")
 
 // ChooseBuild returns the build that the nodes shall run. local is the configured binary or else the default one, and
-// installed is the servers' common build. A pin prefers the installed build, so that another build of the same version
+// installed is the cluster's trusted build. A pin prefers the installed build, so that another build of the same version
 // restarts nothing.
 func ChooseBuild(want spec.Cluster, local, installed Build) (Build, error) {
 	pin := want.BinaryVersion
 	switch {
 	case pin == "":
+		return local, nil
+	case local.Version == pin && installed.Version == pin+"-dev" && local.Sum != installed.Sum: // a release replaces its development build
 		return local, nil
 	case want.Binary == "" && build.SameVersion(installed.Version, pin):
 		return installed, nil

@@ -41,9 +41,9 @@ func (b Binaries) For(ctx context.Context, want spec.Cluster) (string, error) {
 	if want.BinaryVersion == "" {
 		return b.Local, nil
 	}
-	installed := b.Installed.Common()
+	installed := b.Installed.Trusted(want.BinaryVersion)
 	if installed.Version == "" && want.Binary == "" {
-		installed = b.onDisks(ctx)
+		installed = b.onDisks(ctx).Trusted(want.BinaryVersion)
 	}
 	chosen, err := plan.ChooseBuild(want, BuildOf(b.Local), installed)
 	if err != nil {
@@ -60,16 +60,17 @@ func (b Binaries) For(ctx context.Context, want spec.Cluster) (string, error) {
 	return path, plan.CheckPinned(support, want)
 }
 
-// onDisks returns the common build of the servers' files, for a cluster whose agents have not reported it.
-func (b Binaries) onDisks(ctx context.Context) plan.Build {
-	found := plan.Installed{}
-	for name := range b.Installed {
+// onDisks returns the builds of the servers' files, for a cluster whose agents have not reported them.
+func (b Binaries) onDisks(ctx context.Context) plan.Installed {
+	found := map[string]plan.Build{}
+	for name := range b.Installed.Servers {
+		found[name] = plan.Build{}
 		content, err := b.read(ctx, name)
 		if err == nil {
 			found[name] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content)}
 		}
 	}
-	return found.Common()
+	return plan.Installed{Servers: found}
 }
 
 var sumRE = regexp.MustCompile(`^[0-9a-f]{64}$`)
@@ -91,7 +92,7 @@ func (b Binaries) obtain(ctx context.Context, sum string) (string, error) {
 		return path, nil
 	}
 	failures := []error{fmt.Errorf("none has returned the file with sha256 %.12s", sum)}
-	for _, name := range slices.Sorted(maps.Keys(b.Installed)) {
+	for _, name := range slices.Sorted(maps.Keys(b.Installed.Servers)) {
 		content, err := b.read(ctx, name)
 		switch {
 		case err != nil:

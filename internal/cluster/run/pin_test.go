@@ -45,15 +45,16 @@ func TestPinnedBinary(t *testing.T) {
 		old     = "holdfast-supports: level=11 revision=4;"
 		rebuilt = old + " another build"
 		next    = "holdfast-supports: level=11 revision=5; holdfast-version:0.4.0;"
+		dev     = "holdfast-supports: level=11 revision=5; holdfast-version:0.4.0-dev;"
 	)
 	type three = [3]string
 	all := three{old, old, old}
 	for name, tc := range map[string]struct {
-		pin, local         string
-		explicit, dnsToken bool
-		reported, files    three
-		want               string
-		err                error
+		pin, local, applied string
+		explicit, dnsToken  bool
+		reported, files     three
+		want                string
+		err                 error
 	}{
 		"no pin":                       {local: next, reported: all, want: next},
 		"a new provider":               {pin: "0.3.0", local: next, reported: all, files: all, want: old},
@@ -66,6 +67,11 @@ func TestPinnedBinary(t *testing.T) {
 		"no intact file":               {pin: "0.3.0", local: next, reported: all, files: three{rebuilt, rebuilt}, err: plan.ErrNoPinnedBinary},
 		"a minority":                   {pin: "0.3.0", local: next, reported: three{rebuilt, old, old}, files: three{rebuilt, old}, want: old},
 		"no majority":                  {pin: "0.3.0", local: next, files: three{rebuilt, old}, err: plan.ErrNoPinnedBinary},
+		"one voice":                    {pin: "0.3.0", local: next, reported: three{rebuilt}, files: three{rebuilt}, err: plan.ErrNoPinnedBinary},
+		"replaced files":               {pin: "0.3.0", local: old, applied: old, reported: three{rebuilt, rebuilt, rebuilt}, want: old},
+		"a failed upgrade":             {pin: "0.3.0", local: next, applied: old, reported: three{next, next, old}, files: three{2: old}, want: old},
+		"a development build":          {pin: "0.4.0", local: old, applied: dev, files: three{dev}, want: dev},
+		"and its release":              {pin: "0.4.0", local: next, applied: dev, files: three{dev}, want: next},
 		"stopped agents":               {pin: "0.3.0", local: next, files: all, want: old},
 		"a newer attribute":            {pin: "0.3.0", local: old, dnsToken: true, err: plan.ErrBinaryTooOld},
 	} {
@@ -75,17 +81,18 @@ func TestPinnedBinary(t *testing.T) {
 				t.Setenv(variable, dir)
 			}
 			p := binaryFiles{files: map[string]string{}}
-			b := Binaries{Local: filepath.Join(dir, "local"), Installed: plan.Installed{}, Platform: p}
+			b := Binaries{Local: filepath.Join(dir, "local"), Installed: plan.Installed{Servers: map[string]plan.Build{}}, Platform: p}
 			if err := writeExecutable(b.Local, []byte(tc.local)); err != nil {
 				t.Fatal(err)
 			}
 			for i, node := range []string{"a", "b", "c"} {
 				p.files[node] = tc.files[i]
-				b.Installed[node] = plan.Build{}
+				b.Installed.Servers[node] = plan.Build{}
 				if content := []byte(tc.reported[i]); len(content) > 0 {
-					b.Installed[node] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content) + "-dev"}
+					b.Installed.Servers[node] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content)}
 				}
 			}
+			b.Installed.Applied = plan.Build{Sum: sumOf([]byte(tc.applied)), Version: build.VersionIn([]byte(tc.applied))}
 			want := spec.Cluster{BinaryVersion: tc.pin}
 			if tc.explicit {
 				want.Binary = b.Local

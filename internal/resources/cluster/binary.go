@@ -19,22 +19,54 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// binary returns the path of the binary that the nodes of want shall run. installed is nil for a new cluster. The error
-// wraps env.ErrUnknown if the decision has to wait for the apply.
-func (r *Resource) binary(ctx context.Context, want spec.Cluster, installed plan.Installed) (string, error) {
+// existing describes the cluster in a state, as a source of its binary. It is zero for a new cluster.
+type existing struct {
+	plan.Installed
+
+	location spec.Location
+}
+
+// existingOf returns what a state has recorded about the cluster's binary.
+func existingOf(ctx context.Context, was *model.Cluster, state private, ds *diag.Diagnostics) existing {
+	rec, _ := load[record](ctx, state, recordKey, ds)
+	old, _ := was.Desired(ctx, ds)
+	return existing{installedOf(rec.Baseline, old), old.Location}
+}
+
+func installedOf(b plan.Baseline, d spec.Cluster) plan.Installed {
+	servers := map[string]plan.Build{}
+	for _, name := range d.Servers() {
+		servers[name] = plan.Build{Sum: b.Nodes[name].Binary, Version: b.Nodes[name].Version}
+	}
+	return plan.Installed{Applied: b.Applied, Servers: servers}
+}
+
+// recordApplied records the binary of a successful apply.
+func recordApplied(ctx context.Context, w *run.Apply, state private, ds *diag.Diagnostics) {
+	if ds.HasError() {
+		return
+	}
+	rec, _ := load[record](ctx, state, recordKey, ds)
+	rec.Applied = run.BuildOf(w.Binary)
+	store(ctx, state, recordKey, rec, ds)
+}
+
+// binary returns the path of the binary that the nodes of want shall run. The error wraps env.ErrUnknown if the decision
+// has to wait for the apply.
+func (r *Resource) binary(ctx context.Context, want spec.Cluster, has existing) (string, error) {
 	local, err := r.env.FindBinary(want.Binary)
-	if want.BinaryVersion == "" || errors.Is(err, env.ErrUnknown) || (err != nil && want.Binary != "") {
+	if want.BinaryVersion == "" || (err != nil && !errors.Is(err, env.ErrNoBinary)) {
 		return local, err
 	}
 	if r.env.ReadOnly { // observers cannot copy a file, and install nothing
-		_, err := plan.ChooseBuild(want, run.BuildOf(local), installed.Common())
+		_, err := plan.ChooseBuild(want, run.BuildOf(local), has.Trusted(want.BinaryVersion))
 		return "", err
 	}
-	from := run.Binaries{Local: local, Installed: installed}
-	if len(installed) == 0 {
+	from := run.Binaries{Local: local, Installed: has.Installed}
+	if len(has.Servers) == 0 {
 		return from.For(ctx, want)
 	}
-	p, openErr := r.env.Open(want.Location)
+	p, openErr := r.env.Open(withCurrentMachines(has.location, want.Location)) // a server that leaves can be the source too
 	if openErr == nil {
 		from.Platform = p
 	}
@@ -52,14 +84,16 @@ func (r *Resource) plannedBinary(ctx context.Context, c change) (string, error) 
 	}
 	want := c.Want
 	want.Location = c.Observable().Location
-	path, err := r.binary(ctx, want, c.Recorded.Installed(c.Old))
+	path, err := r.binary(ctx, want, existing{installedOf(*c.Recorded, c.Old), c.Old.Location})
 	if err != nil || path == "" {
 		return "", err
 	}
-	// The plan's copy does not help if another runner applies it.
+	// The plan's copy does not help if another runner applies it, after another provider has deleted the machines.
 	local, _ := r.env.FindBinary(want.Binary)
-	keepsMachine := func(name string) bool { return !c.Unknown.Any("nodes." + name + ".instance_id") }
-	if path != local && want.Location.Machines != nil && !slices.ContainsFunc(c.Old.Servers(), keepsMachine) {
+	replaced := func(name string) bool { return c.Unknown.Any("nodes." + name + ".instance_id") }
+	isSource := func(name string) bool { return c.Recorded.Nodes[name].Responds && !replaced(name) }
+	servers := c.Old.Servers()
+	if path != local && want.Location.Machines != nil && slices.ContainsFunc(servers, replaced) && !slices.ContainsFunc(servers, isSource) {
 		return "", plan.NoPinnedBinary(want.BinaryVersion, "all servers that have its binary may be replaced (a copy is in "+path+")")
 	}
 	return path, nil
@@ -69,20 +103,13 @@ func (r *Resource) plannedBinary(ctx context.Context, c change) (string, error) 
 // binary, which the plan reports.
 func (r *Resource) wantedBuild(want spec.Cluster, installed plan.Installed) plan.Build {
 	local, _ := r.env.FindBinary(want.Binary)
-	chosen, _ := plan.ChooseBuild(want, run.BuildOf(local), installed.Common())
+	chosen, _ := plan.ChooseBuild(want, run.BuildOf(local), installed.Trusted(want.BinaryVersion))
 	return chosen
 }
 
-// installedOf returns the servers' builds as a state has recorded them.
-func installedOf(ctx context.Context, was *model.Cluster, state private, ds *diag.Diagnostics) plan.Installed {
-	rec, _ := load[record](ctx, state, recordKey, ds)
-	old, _ := was.Desired(ctx, ds)
-	return rec.Installed(old)
-}
-
 // checkPin reports a pinned version that a creation or a rebuild could not install.
-func (r *Resource) checkPin(ctx context.Context, want spec.Cluster, installed plan.Installed, t plan.Tolerance, ds *diag.Diagnostics) {
-	_, err := r.binary(ctx, want, installed)
+func (r *Resource) checkPin(ctx context.Context, want spec.Cluster, has existing, t plan.Tolerance, ds *diag.Diagnostics) {
+	_, err := r.binary(ctx, want, has)
 	switch {
 	case err == nil, want.BinaryVersion == "", errors.Is(err, env.ErrUnknown):
 	case t == plan.TolerateAll:

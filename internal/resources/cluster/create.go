@@ -22,10 +22,11 @@ import (
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	w := r.newApply(ctx, &m, req.Config, nil, &resp.Diagnostics)
+	w := r.newApply(ctx, &m, req.Config, existing{}, &resp.Diagnostics)
 	if w == nil {
 		return
 	}
+	defer recordApplied(ctx, w, resp.Private, &resp.Diagnostics)
 	defer r.saveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	fallback := createTimeout
 	if w.Want.Location.Remote() {

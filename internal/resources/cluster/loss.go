@@ -102,7 +102,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 				ds.Append(diags.Error(*p))
 			}
 		}
-		r.checkPin(ctx, want, installedOf(ctx, was, resp.Private, ds), tolerance(old, want), ds)
+		r.checkPin(ctx, want, existingOf(ctx, was, resp.Private, ds), tolerance(old, want), ds)
 		if placed, ok := r.withZones(ctx, m.ID.ValueString(), want); ok {
 			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Lines(), ds)
 		}

@@ -82,7 +82,7 @@ func (r *Resource) stale(ctx context.Context, c change, last record, approved pl
 	if len(plan.Reconfigured(c.Old, c.Want)) > 0 {
 		seen = r.cloud(ctx, c, c.Want)
 	}
-	wanted := r.wantedBuild(c.Want, last.Installed(c.Old))
+	wanted := r.wantedBuild(c.Want, installedOf(last.Baseline, c.Old))
 	seen.Binary = wanted.Sum
 	seen.BinaryVersion = wanted.Version
 	unapproved := approved.Exceeding(c.Operations(seen))

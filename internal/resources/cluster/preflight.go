@@ -36,7 +36,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	want, known := m.Desired(ctx, &resp.Diagnostics)
 	if !known && !m.Binary.IsUnknown() { // a replacement destroys the old cluster before the other values are known
 		pin := spec.Cluster{Binary: m.Binary.ValueString(), BinaryVersion: m.BinaryVersion.ValueString()}
-		r.checkPin(ctx, pin, nil, plan.TolerateNothing, &resp.Diagnostics)
+		r.checkPin(ctx, pin, existing{}, plan.TolerateNothing, &resp.Diagnostics)
 	}
 	if !known || resp.Diagnostics.HasError() {
 		return
@@ -50,7 +50,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if r.env.ReadOnly { // observers cannot inspect machines that have no agent
 		return
 	}
-	binary, err := r.binary(ctx, want, nil)
+	binary, err := r.binary(ctx, want, existing{})
 	switch {
 	case errors.Is(err, env.ErrUnknown):
 		return

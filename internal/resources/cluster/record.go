@@ -64,7 +64,7 @@ func store[T any](ctx context.Context, in private, key string, v T, ds *diag.Dia
 func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effectiveNode, last record) (view, record) {
 	v := observeCluster(ctx, p, id, d, known)
 	next := record{Baseline: last.Next(id, d, v.seen), Imported: last.Imported}
-	wanted := r.wantedBuild(d, next.Installed(d))
+	wanted := r.wantedBuild(d, installedOf(next.Baseline, d))
 	shown := wanted
 	if !d.Location.Remote() || last.Imported { // a local cluster gets a new binary with its next change
 		shown = plan.Build{}

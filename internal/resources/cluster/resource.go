@@ -99,7 +99,7 @@ func warn(all []problem.Error, ds *diag.Diagnostics) {
 
 // newApply prepares an apply, or returns nil after adding an error to ds. It needs config because plans do not contain the
 // secrets.
-func (r *Resource) newApply(ctx context.Context, m *model.Cluster, config tfsdk.Config, installed plan.Installed, ds *diag.Diagnostics) *run.Apply {
+func (r *Resource) newApply(ctx context.Context, m *model.Cluster, config tfsdk.Config, has existing, ds *diag.Diagnostics) *run.Apply {
 	if ds.HasError() {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (r *Resource) newApply(ctx context.Context, m *model.Cluster, config tfsdk.
 		}
 		return nil
 	}
-	binary, err := r.binary(ctx, d, installed)
+	binary, err := r.binary(ctx, d, has)
 	if err != nil {
 		ds.Append(diags.Error(problem.From("The holdfast binary is missing", err, "")))
 		return nil

@@ -31,10 +31,11 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		r.unprotect(ctx, &m, mine, resp)
 		return
 	}
-	w := r.newApply(ctx, &m, req.Config, installedOf(ctx, &was, req.Private, &resp.Diagnostics), &resp.Diagnostics)
+	w := r.newApply(ctx, &m, req.Config, existingOf(ctx, &was, req.Private, &resp.Diagnostics), &resp.Diagnostics)
 	if w == nil {
 		return
 	}
+	defer recordApplied(ctx, w, resp.Private, &resp.Diagnostics)
 	defer r.saveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	m.Location = types.StringValue(w.Want.Location.String())
 	w.ID = m.ID.ValueString()

@@ -15,6 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
+// ErrNoBinary is the cause of FindBinary's error if no binary is configured or installed.
+var ErrNoBinary = errors.New("no holdfast binary was found")
+
 // FindBinary returns the absolute path of the holdfast binary. It tries, in order: the resource's setting, the
 // provider's setting, $HOLDFAST_BINARY, the directory of the provider's executable (the release archive includes the
 // binary), and PATH. It returns ErrUnknown if it needs the provider's setting and that value is not known yet.
@@ -46,6 +49,7 @@ func (e *Env) FindBinary(resource string) (string, error) {
 		return filepath.Abs(found)
 	}
 	return "", &problem.Error{What: "The holdfast binary was not found", Why: "neither the resource nor the provider specifies it, HOLDFAST_BINARY is not set, and it is neither next to the provider nor on PATH",
+		Err:  ErrNoBinary,
 		Next: build.InstallHint("") + " Then set `binary` in the provider's configuration to its path."}
 }
 

@@ -17,8 +17,8 @@ type Key struct {
 	what, effect, explicit string
 	// matters reports whether the absence has that effect in the key's object. Nil means always.
 	matters func(object) bool
-	// onChange limits the warning to plans that add or edit the object. It is for keys whose default is the usual choice,
-	// and whose addition would have a cost: an edited provisioning step runs again.
+	// onChange limits the warning to plans that add or edit the object. It is for keys whose default is the usual choice.
+	// Besides, adding a key to a provisioning step only to silence a warning would run the step again.
 	onChange bool
 }
 
@@ -34,6 +34,7 @@ var Keys = []Key{{
 	what:     "Servers run any health check",
 	effect:   "a client that may register a check can send requests from a server",
 	explicit: `server_checks = "all"`,
+	onChange: true,
 }, {
 	Path:     "limits.request_limits.mode",
 	what:     "Rate limits are not enforced",

@@ -113,6 +113,7 @@ func (c *Config) LoadTokens(dir string) error {
 	defer t.mu.Unlock()
 	t.mu.dir, t.mu.set = dir, record.Tokens
 	t.publishLocked()
+	t.dropReplacedLocked()
 	return nil
 }
 
@@ -129,6 +130,7 @@ func (c *Config) ReloadTokens(next *Config) {
 	t.mu.configured = configured
 	t.mu.declaredDNS = next.DeclaredDNSToken
 	t.publishLocked()
+	t.dropReplacedLocked()
 }
 
 // ErrDeclared is returned by SetToken for the DNS token if Config.DeclaredDNSToken is set.
@@ -142,9 +144,22 @@ func (c *Config) SetToken(kind TokenKind, secret string) error {
 	if kind == TokenDNS && t.mu.declaredDNS != "" {
 		return ErrDeclared
 	}
+	return t.updateLocked(func(set tokenSet) { set[kind] = secret })
+}
+
+// dropReplacedLocked forgets a DNS token that the declared one replaces, so that removing the declaration does not revive it.
+func (t *agentTokens) dropReplacedLocked() {
+	if t.mu.declaredDNS != "" && t.mu.set[TokenDNS] != "" {
+		// After a failure the declared token still takes precedence, and the next reload or start tries again.
+		_ = t.updateLocked(func(set tokenSet) { delete(set, TokenDNS) })
+	}
+}
+
+// updateLocked edits and persists the tokens that were set through the API.
+func (t *agentTokens) updateLocked(edit func(tokenSet)) error {
 	set := tokenSet{}
 	maps.Copy(set, t.mu.set)
-	set[kind] = secret
+	edit(set)
 	if t.mu.dir != "" {
 		text, err := checked.Marshal(tokensRecord{tokensVersion, set})
 		if err == nil {

@@ -85,4 +85,8 @@ func TestDeclaredDNSTokenTakesPrecedence(t *testing.T) {
 	if got := c.Token(TokenDNS); got != "declared" || !errors.Is(err, ErrDeclared) {
 		t.Errorf("the token is %q, and setting it returned %v", got, err)
 	}
+	c.ReloadTokens(&Config{})
+	if got := c.Token(TokenDNS); got != "" {
+		t.Errorf("removing the declaration revives the token %q", got)
+	}
 }

@@ -274,7 +274,8 @@ func (h *Host) explain(err error) error {
 		e.What = machine + " has a different host key"
 		e.Next = "If the machine was replaced, change the node's instance_id. If its keys were regenerated, check them on its console " +
 			"(ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub), set the node's host_keys to the new fingerprint, and apply. " +
-			"Otherwise another host is impersonating it; no command was sent to it."
+			"Otherwise another host is impersonating it; no command was sent to it. " +
+			"To destroy the cluster instead, put the verified keys in the known hosts file, and unset record_host_keys."
 	case errors.Is(err, ErrHostKey) && attempt.on.Instance.Zone != "":
 		e.What = "machine " + attempt.on.Instance.Name + " has a different host key"
 		e.Next = "If its keys were regenerated, check them on its console (ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub), set the node's " +

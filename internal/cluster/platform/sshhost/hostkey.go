@@ -125,6 +125,7 @@ func (c *hostKeyCheck) judge(key ssh.PublicKey) error {
 		return nil
 	}
 	verdict, by := c.known.Judge(key)
+	certified := c.known.Certifies(key) || c.byAddress.Certifies(key)
 	// A key that is listed for the address is recorded below if the alias has none yet. Otherwise any key could be recorded later.
 	unrecorded := verdict == hostfile.New && c.endpoint.HostKey.Record
 	if v, line := c.byAddress.Judge(key); v == hostfile.Revoked || v == hostfile.Known && verdict != hostfile.Revoked && !unrecorded {
@@ -135,13 +136,15 @@ func (c *hostKeyCheck) judge(key ssh.PublicKey) error {
 	}
 	refusal := &HostKeyError{Address: c.endpoint.target(), Got: pinOf(key).String(), Source: c.source()}
 	matches := func(p pin) bool { return p.matches(key) }
-	certified := verdict == hostfile.Known && !matches(pinOf(by.Key)) // the line has the authority's key
 	switch {
 	case verdict == hostfile.Revoked:
 		refusal.Want, refusal.Source = []string{"any other"}, fmt.Sprintf("revoked by %s:%d", by.File, by.Number)
 		return refusal
 	case certified, slices.ContainsFunc(c.given, matches):
 		c.accept(key, trustVerified)
+		if unrecorded {
+			return c.record(key)
+		}
 		return nil
 	case c.pinned != nil && matches(*c.pinned) && verdict == hostfile.New && c.endpoint.HostKey.Record:
 		return c.record(key) // for later processes that do not load the ledger

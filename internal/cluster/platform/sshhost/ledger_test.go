@@ -4,10 +4,13 @@
 package sshhost
 
 import (
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"golang.org/x/crypto/ssh"
 )
 
 // TestLedger connects from a series of runners, which share only what the ledger has stored.
@@ -61,5 +64,27 @@ func TestLedgerReportsAnEarlierConnection(t *testing.T) {
 	err := ledger.Pin("i-1", newKey(t).Line())
 	if !errors.Is(err, ErrHostKey) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestLedgerAcceptsACertifiedKey(t *testing.T) {
+	var ledger Ledger
+	authority := newKey(t)
+	certificate := &ssh.Certificate{
+		Key: newKey(t).Signer.PublicKey(), CertType: ssh.HostCert, ValidPrincipals: []string{"10.0.0.1"}, ValidBefore: ssh.CertTimeInfinity,
+	}
+	file := filepath.Join(t.TempDir(), "known_hosts")
+	err := errors.Join(certificate.SignCert(rand.Reader, authority.Signer), ledger.Pin("i-1", newKey(t).Line()),
+		os.WriteFile(file, []byte("@cert-authority 10.0.* "+authority.Line()+"\n"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys := HostKey{Files: []string{file}, Record: true, Alias: "i-1", Ledger: &ledger}
+	c, err := newHostKeyCheck(Endpoint{Address: "10.0.0.1", Port: 22, HostKey: keys})
+	if err == nil {
+		err = c.judge(certificate)
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -60,6 +60,12 @@ func (h Host) Judge(key ssh.PublicKey) (Verdict, Line) {
 	return verdict, line
 }
 
+// Certifies reports whether key is a valid certificate from an authority for the machine.
+func (h Host) Certifies(key ssh.PublicKey) bool {
+	verdict, line := h.Judge(key)
+	return verdict == Known && line.marker == authority
+}
+
 // judge checks a key against lines that all match the machine.
 func judge(lines []Line, name string, key ssh.PublicKey) (Verdict, Line) {
 	certificate, certified := key.(*ssh.Certificate)
