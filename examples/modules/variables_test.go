@@ -87,13 +87,16 @@ func declare(t *testing.T, name string, a schema.Attribute) string {
 	t.Helper()
 	text := markdownLink.ReplaceAllString(a.GetMarkdownDescription(), "$1")
 	firstSentence, _, _ := strings.Cut(strings.Join(strings.Fields(text), " ")+" ", ". ")
-	description := hclwrite.TokensForValue(cty.StringVal(firstSentence + ".")).Bytes()
-
-	block := fmt.Sprintf("variable %q {\ndescription = %s\ntype = %s\n", name, description, attributeType(t, a))
+	description := firstSentence + "."
 	value, listed := defaults[name]
 	if !listed {
 		value = "null"
+	} else if value == "" {
+		description += " Set it as the README describes, or to null for none."
 	}
+
+	literal := hclwrite.TokensForValue(cty.StringVal(description)).Bytes()
+	block := fmt.Sprintf("variable %q {\ndescription = %s\ntype = %s\n", name, literal, attributeType(t, a))
 	if value != "" {
 		block += "default = " + value + "\n"
 	}

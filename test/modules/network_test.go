@@ -74,6 +74,13 @@ func TestNetworkBesideTheModule(t *testing.T) {
 			t.Errorf("with %s, the plan changes more than the subnetwork:\n%s", reference, out)
 		}
 	}
+
+	// A narrower range replaces the subnetwork. Google refuses that while it is in use, so the balancer must stay.
+	tf.File(t, "main.tf", fmt.Sprintf(configuration, endpoint, "10.9.0.0/25", byResource))
+	out := tf.Must(t, 0, slices.Concat([]string{"plan", "-input=false"}, emulated)...)
+	if !strings.Contains(out, "1 to add, 0 to change, 1 to destroy") {
+		t.Errorf("the plan replaces more than the subnetwork:\n%s", out)
+	}
 }
 
 // newProject starts an emulator, and returns a working directory below a copy of the module.

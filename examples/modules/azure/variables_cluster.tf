@@ -35,7 +35,7 @@ variable "auto_encrypt" {
 }
 
 variable "backup" {
-  description = "Scheduled backups: the leader saves a snapshot, verifies it, and deletes old ones."
+  description = "Scheduled backups: the leader saves a snapshot, verifies it, and deletes old ones. Set it as the README describes, or to null for none."
   type = object({
     allow_unencrypted = optional(bool)
     credentials_file  = optional(string)

@@ -39,6 +39,11 @@ resource "google_compute_instance_group" "servers" {
   lifecycle {
     create_before_destroy = true
     ignore_changes        = [network]
+
+    postcondition {
+      condition     = basename(self.network) == local.network_name
+      error_message = "The load balancer was created in another network. Revert the subnetwork, or destroy the module and apply it again."
+    }
   }
 }
 

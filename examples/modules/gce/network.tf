@@ -1,16 +1,15 @@
 locals {
   declared = var.subnetwork_resource != null
 
-  # The link is not taken from the lookup, which depends_on can defer to the apply. An unknown link would replace the load
-  # balancer's address.
-  network_project = "https://www.googleapis.com/compute/v1/projects/${coalesce(var.host_project, var.project)}"
-  subnetwork      = local.declared ? var.subnetwork_resource.self_link : "${local.network_project}/regions/${local.region}/subnetworks/${var.subnetwork}"
-
-  # A subnetwork's network is a name or a path when it is planned, and a link once it exists. This is always the link.
-  network_name = basename(local.declared ? var.subnetwork_resource.network : data.google_compute_subnetwork.this[0].network)
-  network      = "${split("/regions/", local.subnetwork)[0]}/global/networks/${local.network_name}"
-
+  subnetwork_name  = local.declared ? var.subnetwork_resource.name : var.subnetwork
   subnetwork_range = local.declared ? var.subnetwork_resource.ip_cidr_range : data.google_compute_subnetwork.this[0].ip_cidr_range
+  network_name     = basename(local.declared ? var.subnetwork_resource.network : data.google_compute_subnetwork.this[0].network)
+
+  # The links are built from the names, because self_link is unknown while the subnetwork is replaced or its lookup is
+  # deferred. An unknown link would replace the load balancer, and keep the cluster's plan from refusing a move.
+  network_project = "https://www.googleapis.com/compute/v1/projects/${coalesce(var.host_project, var.project)}"
+  subnetwork      = "${local.network_project}/regions/${local.region}/subnetworks/${local.subnetwork_name}"
+  network         = "${local.network_project}/global/networks/${local.network_name}"
 }
 
 data "google_compute_subnetwork" "this" {

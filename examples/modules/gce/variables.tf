@@ -36,7 +36,7 @@ variable "subnetwork" {
 
 variable "subnetwork_resource" {
   description = "A google_compute_subnetwork of the same configuration, instead of subnetwork."
-  type        = object({ self_link = string, network = string, ip_cidr_range = string })
+  type        = object({ name = string, network = string, ip_cidr_range = string })
   default     = null
 }
 
