@@ -8,9 +8,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
@@ -87,7 +91,7 @@ resource "holdfast_kv" "limit" {
 }
 
 // TestAccTwoAppliesAtOnce starts two rolling restarts from copies of one state, as two runners without a state lock would.
-// They take turns, or the later one asks for a new plan. No write fails.
+// The later one waits for its turn, and no write fails.
 func TestAccTwoAppliesAtOnce(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -98,6 +102,7 @@ func TestAccTwoAppliesAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	runners[0].file("progress", "")
 	runners[1].file("terraform.tfstate", string(state))
 	for i, tf := range runners {
 		tf.configure(fmt.Sprintf("raft_trailing_logs = %d", 20000+i))
@@ -106,26 +111,19 @@ func TestAccTwoAppliesAtOnce(t *testing.T) {
 
 	begin, writes := s.underWrites()
 	begin()
-	var results []func() (string, error)
-	for _, tf := range runners {
-		cmd, out := tf.command("apply", "-no-color", "saved")
-		ended := tf.start(cmd)
-		results = append(results, func() (string, error) {
-			err := <-ended
-			return strings.Join(strings.Fields(out.String()), " "), err
-		})
+	earlier, earlierOut := runners[0].command("apply", "-no-color", "saved")
+	later, laterOut := runners[1].command("apply", "-no-color", "saved")
+	earlierEnded := runners[0].start(earlier)
+	runners[0].awaitProgress("raft_trailing_logs")
+	resume := suspend(t, earlier) // it keeps its lease for a minute
+	laterEnded := runners[1].start(later)
+	runners[1].awaitProgress("waiting for another apply")
+	resume()
+	if err := <-earlierEnded; err != nil {
+		t.Errorf("the earlier apply: %v\n%s", err, earlierOut)
 	}
-	succeeded := 0
-	for _, result := range results {
-		out, err := result()
-		if err == nil {
-			succeeded++
-		} else if !strings.Contains(out, "Plan again") {
-			t.Errorf("an apply failed without asking for a new plan: %s", out)
-		}
-	}
-	if succeeded == 0 {
-		t.Error("both applies failed")
+	if err := <-laterEnded; err != nil {
+		t.Errorf("the later apply: %v\n%s", err, laterOut)
 	}
 	if err := errors.Join(writes(nil), s.hasVoters(3)(nil)); err != nil {
 		t.Error(err)
@@ -134,4 +132,30 @@ func TestAccTwoAppliesAtOnce(t *testing.T) {
 	runners[0].must(0, "apply", "-auto-approve")
 	runners[0].must(0, "plan", "-detailed-exitcode")
 	runners[0].must(0, "destroy", "-auto-approve")
+}
+
+// awaitProgress waits until the running command has reported these words.
+func (tf *workdir) awaitProgress(words string) {
+	tf.t.Helper()
+	tf.eventually(time.Minute, func() error {
+		progress, err := os.ReadFile(tf.progress)
+		if err == nil && !strings.Contains(string(progress), words) {
+			err = fmt.Errorf("the progress lacks %q:\n%s", words, progress)
+		}
+		return err
+	})
+}
+
+// suspend stops a running Terraform and its provider until resume is called or the test ends.
+func suspend(t *testing.T, cmd *exec.Cmd) (resume func()) {
+	t.Helper()
+	signal := func(s syscall.Signal) {
+		if err := syscall.Kill(-cmd.Process.Pid, s); err != nil {
+			t.Error(err)
+		}
+	}
+	signal(syscall.SIGSTOP)
+	resume = sync.OnceFunc(func() { signal(syscall.SIGCONT) })
+	t.Cleanup(resume)
+	return resume
 }

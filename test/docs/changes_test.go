@@ -85,7 +85,7 @@ func downgrade(o *operator) {
 	o.create(threeServers + old)
 	o.apply(threeServers + keepLevel)
 	o.allRun("holdfast node status", "holdfast")
-	o.ops.run(o.quoted("holdfast operator level"))
+	capture(o.t, o.ops.run(o.quoted("holdfast operator level")), `default +\d+ +a `)
 	o.apply(threeServers + old)
 	o.allRun("holdfast node status", o.release())
 	o.recovered()

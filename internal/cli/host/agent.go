@@ -123,7 +123,7 @@ status shows the server as a voter.
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(env.Stdout, "Created the store %s. The agent starts the engine with it within seconds, unless you have stopped the engine.\n", id)
+			fmt.Fprintf(env.Stdout, "Created the store %s. The agent starts the engine with it within seconds. If you have stopped the engine, start it with systemctl or an apply.\n", id)
 			return nil
 		}
 	},
