@@ -143,6 +143,29 @@ func (w *edited) LostKeys() string {
 	return ""
 }
 
+// Differs compares only the raft configuration.
+func (w *edited) Differs(c edits.Config) string {
+	servers := c.Names(edits.Voter, edits.NonVoter)
+	for _, node := range servers {
+		out, err := w.console(node, "holdfast operator raft list-peers")
+		if err != nil {
+			continue
+		}
+		var members []string
+		for line := range strings.Lines(out) {
+			if strings.Contains(line, ":8300") {
+				members = append(members, strings.Fields(line)[0])
+			}
+		}
+		slices.Sort(members)
+		if !slices.Equal(members, servers) {
+			return "the members are:\n" + out
+		}
+		return ""
+	}
+	return "no server lists the members"
+}
+
 // traces has, for each kind of disruption, a value of the node that it changes.
 type traces map[edits.Kind]string
 

@@ -171,7 +171,7 @@ func diagnostics(out, severity string) string {
 
 func (w *edited) Drift() string {
 	code, out := w.tf.Run(w.t, "plan", "-refresh-only", "-detailed-exitcode", "-input=false")
-	if code == 0 {
+	if code == 0 || strings.Contains(out, "No changes.") { // Terraform 1.11 may exit with 2 after reordering sensitive_attributes
 		return ""
 	}
 	return out

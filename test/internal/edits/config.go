@@ -90,6 +90,7 @@ func initial(shape Shape) Config {
 	}
 	maps.Copy(c.Values, map[string]any{
 		"gce.project":                     "holdfast-test",
+		"gce.image":                       debian + "12",
 		"gce.network":                     "default",
 		"gce.user":                        "ops",
 		"gce.machine_type":                "n2-standard-2",

@@ -16,13 +16,21 @@ import (
 type edit struct {
 	Config
 	*source
-	dead string // the node whose machine is dead, if any
-	text []string
-	// needsAll is set if a dead machine may block the edit, because it changes that machine or stops another server.
-	needsAll bool
+	dead  string // the node whose machine is dead, if any
+	text  []string
+	reach reach
 	// risky is set if the plan may refuse the edit even for a healthy cluster.
 	risky bool
 }
+
+// reach is how much of the cluster an edit involves.
+type reach int
+
+const (
+	needsQuorum reach = iota
+	needsAll
+	stopsServers
+)
 
 // source supplies random choices, and values that a sequence has not used yet.
 type source struct {
@@ -64,13 +72,18 @@ var tolerant = []move{
 var demanding = []move{
 	{3, "", (*edit).removeSome},
 	{4, "", (*edit).replaceSome},
-	{2, "", (*edit).changeVote},
-	{4, "", func(e *edit) { e.provision(Disconnect, Pause, Reconnect) }},
+	{3, "", (*edit).changeVote},
 	{1, "", func(e *edit) { e.toggle("log.level", "debug", "warn") }},
-	{3, "", func(e *edit) { e.toggle("ports.https", 9501, 8501) }},
-	{1, "", (*edit).convert},
 	{1, "", func(e *edit) { e.trigger("tls.certificate_rotation") }},
 	{2, "", func(e *edit) { e.trigger("tls.ca_rotation") }},
+	{2, GCE, func(e *edit) { e.toggle("gce.firewall_by_service_account", true, false) }},
+}
+
+// disruptive has the moves that take servers out of service.
+var disruptive = []move{
+	{4, "", func(e *edit) { e.provision(Disconnect, Pause, Reconnect) }},
+	{3, "", func(e *edit) { e.toggle("ports.https", 9501, 8501) }},
+	{1, "", (*edit).convert},
 	{3, "", (*edit).upgrade},
 	{2, "", (*edit).pin},
 	{2, "", func(e *edit) { e.trigger("reboot_trigger") }},
@@ -80,7 +93,6 @@ var demanding = []move{
 	{2, GCE, func(e *edit) { e.toggle("gce.machine_type", "n2-standard-4", "n2-standard-2") }},
 	{2, GCE, func(e *edit) { e.toggle("gce.image", debian+"13", debian+"12") }},
 	{4, GCE, func(e *edit) { e.toggle("gce.service_account", Accounts[0], Accounts[1]) }},
-	{2, GCE, func(e *edit) { e.toggle("gce.firewall_by_service_account", true, false) }},
 }
 
 const debian = "projects/debian-cloud/global/images/family/debian-"
@@ -93,11 +105,13 @@ func (e *edit) generate() {
 		moves += 1 + e.IntN(2)
 	}
 	for len(e.text) < moves {
-		if e.oneIn(4) || (e.dead != "" && e.oneIn(2)) {
-			e.makeMove(tolerant)
-		} else {
-			e.needsAll = true
-			e.makeMove(demanding)
+		switch {
+		case e.oneIn(4), e.dead != "" && e.oneIn(2):
+			e.makeMove(tolerant, needsQuorum)
+		case e.oneIn(2):
+			e.makeMove(demanding, needsAll)
+		default:
+			e.makeMove(disruptive, stopsServers)
 		}
 	}
 	if !e.oneIn(3) {
@@ -112,14 +126,34 @@ func (e *edit) generate() {
 	}
 }
 
-func (e *edit) makeMove(from []move) {
+func (e *edit) makeMove(from []move, r reach) {
 	var urn []move
 	for _, m := range from {
 		if m.only == "" || m.only == e.Shape {
 			urn = append(urn, slices.Repeat([]move{m}, m.weight)...)
 		}
 	}
+	made := len(e.text)
 	urn[e.IntN(len(urn))].do(e)
+	if len(e.text) > made {
+		e.reach = max(e.reach, r)
+	}
+}
+
+// canRevertTo reports whether nothing irreversible has been requested since c.
+func (e *edit) canRevertTo(c Config) bool {
+	for name, was := range c.Nodes {
+		if n, stays := e.Nodes[name]; !stays || n.Machine != was.Machine {
+			return false
+		}
+	}
+	return e.Build == c.Build && e.Values["binary_version"] == c.Values["binary_version"]
+}
+
+func (e *edit) revertTo(c Config) {
+	e.Config = c.clone()
+	e.reach = needsAll
+	e.describe("revert to the last completed configuration")
 }
 
 func (e *edit) describe(format string, args ...any) {
@@ -205,10 +239,10 @@ func (e *edit) removeDead() {
 	}
 }
 
-// canSpare reports whether the generator takes a node's vote. It rarely goes below three voters, where rule 1 says little.
+// canSpare reports whether the generator takes a node's vote. It rarely goes below three voters, which tolerate no fault.
 func (e *edit) canSpare(name string) bool {
 	voters := len(e.Names(Voter))
-	return e.Nodes[name].Role != Voter || voters > 3 || (voters > 1 && e.oneIn(5))
+	return e.Nodes[name].Role != Voter || voters > 3 || (voters > 1 && e.oneIn(3))
 }
 
 // some returns one or more nodes.
@@ -239,6 +273,9 @@ func (e *edit) replaceSome() {
 
 func (e *edit) changeVote() {
 	name := e.pick(e.Names(Voter, NonVoter))
+	if e.Nodes[e.dead].Role == Voter && e.oneIn(2) {
+		name = e.dead
+	}
 	if !e.canSpare(name) {
 		return
 	}

@@ -47,7 +47,7 @@ var announcements = map[string][]Kind{
 	"restart its engine":     {EngineStopped},
 	"restart every engine":   {EngineStopped},
 	"convert its log":        {EngineStopped},
-	"provision":              {Provisioned},
+	"run provisioning steps": {Provisioned},
 }
 
 // listedBy reports whether a line announces d. A line is a step, "node a: …", or the worst case of an unknown value,
@@ -66,12 +66,29 @@ func (d Disruption) listedBy(line string) bool {
 	return false
 }
 
-// asksForOutage reports whether no order of steps could keep the quorum: fewer than three voters cannot spare one, and
-// another provider replaces all machines together. The guides describe both cases. The data must survive them.
-func asksForOutage(from, to Config) bool {
+// backlog describes the accepted edits that no apply has completed yet.
+type backlog struct {
+	exists bool
+	reach  reach
+	// small is set if the cluster has fewer than three voters at some point.
+	small bool
+	// replacesAll is set if another provider replaces the machines of all voters.
+	replacesAll bool
+}
+
+// with returns the backlog after an edit of the configuration from.
+func (b backlog) with(from Config, e *edit) backlog {
 	keepsOne := slices.ContainsFunc(from.Names(Voter), func(name string) bool {
-		n, stays := to.Nodes[name]
+		n, stays := e.Nodes[name]
 		return !stays || n.Machine == from.Nodes[name].Machine
 	})
-	return !keepsOne || len(from.Names(Voter)) < 3 || len(to.Names(Voter)) < 3
+	return backlog{
+		exists:      true,
+		reach:       max(b.reach, e.reach),
+		small:       b.small || len(from.Names(Voter)) < 3 || len(e.Names(Voter)) < 3,
+		replacesAll: b.replacesAll || !keepsOne,
+	}
 }
+
+// asksForOutage reports the two exceptions to rule 1, which the guides describe. The data must survive them.
+func (b backlog) asksForOutage() bool { return b.replacesAll || (b.small && b.reach == stopsServers) }

@@ -13,17 +13,15 @@ import (
 // A sequence is one run of the test.
 type sequence struct {
 	*source
-	world   World
-	config  Config // the last one that a plan accepted
-	history []string
+	world     World
+	config    Config // the last one that a plan accepted
+	completed Config // the last one that an apply completed
+	history   []string
 
 	dead       string // the node whose machine was killed
 	faultyStep bool   // a provisioning step may have disconnected servers
 	backlog    backlog
 }
-
-// backlog describes the accepted edits that no apply has completed yet.
-type backlog struct{ exists, needsAll, outage bool }
 
 // Run creates a cluster in w and edits it. It returns the history, and the first violation of a rule.
 func Run(w World, shape Shape, seed uint64, edits int) (history string, err error) {
@@ -34,7 +32,10 @@ func Run(w World, shape Shape, seed uint64, edits int) (history string, err erro
 }
 
 func (s *sequence) run(edits int) error {
-	s.note("create voters a, b and c")
+	if s.oneIn(8) {
+		s.config.Nodes = map[string]Node{"a": s.config.Nodes["a"]}
+	}
+	s.note("create voters %v", s.config.Names())
 	if err := s.converge(demands{acceptance: true, success: true}); err != nil {
 		return err
 	}
@@ -68,12 +69,16 @@ func (s *sequence) draw() *edit {
 	tolerates := !s.troubled() && len(s.config.Names(Voter)) >= 3
 	e := &edit{Config: s.config.clone(), source: s.source}
 	switch {
+	case s.backlog.exists && s.oneIn(3) && e.canRevertTo(s.completed):
+		e.revertTo(s.completed)
+		return e
 	case tolerates && s.oneIn(4):
 		s.dead = s.pick(s.config.Names())
 		s.note("kill the machine of %s", s.dead)
 		s.world.Kill(s.dead)
 	case tolerates && s.oneIn(10):
 		s.faultyStep = true
+		e.reach = stopsServers
 		e.provision(Disconnect, s.pick([]string{Fail, Pause}))
 		return e
 	}
@@ -90,13 +95,9 @@ func (s *sequence) edit() error {
 		stop = Interruption{After: 1 + s.IntN(1<<(1+s.IntN(5))), Kill: s.oneIn(2)}
 	}
 	s.note("edit: %s", strings.Join(e.text, "; "))
-	next := backlog{
-		exists:   true,
-		needsAll: s.backlog.needsAll || e.needsAll,
-		outage:   s.backlog.outage || asksForOutage(s.config, e.Config),
-	}
-	d := demands{quorum: !next.outage, success: !s.faultyStep && (s.dead == "" || !next.needsAll)}
-	d.acceptance = d.success && d.quorum && !e.risky && !s.backlog.exists
+	next := s.backlog.with(s.config, e)
+	d := demands{quorum: !next.asksForOutage(), success: !s.faultyStep && (s.dead == "" || next.reach == needsQuorum)}
+	d.acceptance = d.success && !next.small && !e.risky && !s.backlog.exists
 	p, err := s.plan(e.Config, d)
 	if p.Refusal != "" {
 		return err
@@ -126,21 +127,33 @@ func (s *sequence) apply(p Plan, stop Interruption, d demands) error {
 	o := s.world.Apply(stop)
 	s.detail("apply", o.Log...)
 	s.detail("failed", o.Error)
-	if o.Error == "" && !o.Interrupted {
-		s.backlog = backlog{}
+	if err := judge(d, p, o); err != nil || o.Error != "" || o.Interrupted {
+		return err
 	}
-	return judge(d, p, o)
+	s.backlog = backlog{}
+	s.completed = s.config.clone()
+	if difference := s.world.Differs(s.config); difference != "" {
+		return fmt.Errorf("rule 5: the apply succeeded, but %s", difference)
+	}
+	return nil
 }
 
 func (s *sequence) endFaults() error {
-	s.note("end the faults, and apply again")
-	if s.faultyStep {
+	e := &edit{Config: s.config, source: s.source}
+	switch {
+	case s.faultyStep && s.oneIn(2):
+		s.note("correct the step, and apply again")
+		e.provision(Reconnect)
+	case s.faultyStep:
 		delete(s.config.Values, "provision")
+		fallthrough
+	default:
+		s.note("end the faults, and apply again")
+		s.world.Heal()
 	}
-	s.world.Heal()
 	s.dead = ""
 	s.faultyStep = false
-	return s.converge(demands{acceptance: true, success: true, quorum: !s.backlog.outage && !asksForOutage(s.config, s.config)})
+	return s.converge(demands{acceptance: true, success: true, quorum: !s.backlog.asksForOutage()})
 }
 
 func (s *sequence) converge(d demands) error {

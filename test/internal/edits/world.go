@@ -9,6 +9,7 @@
 //  3. Once the faults end, one more apply gives an empty plan, and a refresh shows no drift.
 //  4. An accepted edit succeeds unless a fault is in its way, and a dead machine is not in the way of an edit that does not
 //     need it.
+//  5. An apply that succeeds has made the change.
 //
 // The generator and the judge know only a [World]. Package model simulates one, and test/gce has one with Terraform and
 // containers.
@@ -27,6 +28,9 @@ type World interface {
 	Kill(node string)
 	// Heal boots the killed machines that still exist, and undoes Disconnect. It returns once the servers had time to rejoin.
 	Heal()
+	// Differs describes how the cluster differs from a configuration, without asking the provider. It is called after every
+	// successful apply.
+	Differs(Config) string
 	// LostKeys describes the acknowledged writes that the cluster does not return, or returns the empty string.
 	LostKeys() string
 }

@@ -59,12 +59,28 @@ func connected(a, b *machine) bool {
 		return false
 	}
 	accepts := func(to, from *machine) bool {
-		return !to.disconnected && to.trusts(from) && to.admits(prefix+from.node, to.engine.started.Ports.Server)
+		known := from.disk() == nil || to.lists(from.node)
+		return known && !to.disconnected && to.trusts(from) && to.admits(prefix+from.node, to.engine.started.Ports.Server)
 	}
 	return a == b || (accepts(a, b) && accepts(b, a))
 }
 
-func (m *machine) hasLeader() bool { return connected(m, m.w.raft.leader) }
+func (m *machine) hasLeader() bool {
+	if m.disk() != nil {
+		return connected(m, m.w.raft.leader)
+	}
+	return m.serves() && slices.ContainsFunc(m.engine.loaded.Servers, func(s agentapi.Server) bool {
+		server := m.w.machines[s.Name]
+		return connected(m, server) && server.serverAddress() == s.Address && server.hasLeader()
+	})
+}
+
+// abandoned reports whether m is a running client node that lists none of the current servers.
+func (m *machine) abandoned() bool {
+	return m.serves() && m.disk() == nil && !slices.ContainsFunc(m.w.raft.members, func(s *member) bool { return m.lists(s.node) })
+}
+
+func (m *machine) lists(server string) bool { return m.entry(server).Name != "" }
 
 func (m *machine) reaches(s *member) bool {
 	return m.w.disks[s.node] == s.disk && connected(m, m.w.machines[s.node])
@@ -94,7 +110,7 @@ func (w *World) stepRaft() {
 	}
 	for _, m := range w.sorted() {
 		joins := m.disk() != nil && m.hasLeader() && r.memberOf(m) == nil
-		if joins && r.leader.entry(m.node).Name != "" {
+		if joins && r.leader.lists(m.node) {
 			r.members = slices.DeleteFunc(r.members, func(lost *member) bool { return lost.node == m.node })
 			r.members = append(r.members, &member{disk: m.disk(), unheard: time.Now()})
 			w.log("%s joins", m.node)
@@ -198,6 +214,11 @@ func (w *World) removeMember(id string) bool {
 	s.removed = true
 	if m := w.machines[s.node]; m != nil {
 		m.engine = nil
+	}
+	for _, m := range w.sorted() {
+		if _, stays := w.terraform.config.Nodes[m.node]; stays && m.abandoned() {
+			w.outcome.Outage = cmp.Or(w.outcome.Outage, "client node "+m.node+" lists none of the servers")
+		}
 	}
 	return true
 }

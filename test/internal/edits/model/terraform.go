@@ -88,6 +88,22 @@ func (w *World) evaluate(c edits.Config) tftypes.Value {
 	return valueOf(clusterType(), c.Arguments(func(any) any { return tftypes.UnknownValue }, own))
 }
 
+// load reads an object from the state file.
+func (p *process) load(state object) object {
+	if state.value.IsNull() {
+		return state
+	}
+	w := p.w
+	text, err := json.Marshal(plain(state.value))
+	w.must(err)
+	resp, err := p.UpgradeResourceState(w.t.Context(), &tfprotov6.UpgradeResourceStateRequest{TypeName: resourceType,
+		Version: schemas().ResourceSchemas[resourceType].Version, RawState: &tfprotov6.RawState{JSON: text}})
+	w.must(err)
+	w.must(errorOf(resp.Diagnostics))
+	state.value = w.decode(resp.UpgradedState)
+	return state
+}
+
 func (p *process) refresh(state object) (object, error) {
 	w := p.w
 	if state.value.IsNull() {
@@ -136,6 +152,7 @@ func (w *World) Plan(c edits.Config) edits.Plan {
 	tf.config = c
 	var warnings []*tfprotov6.Diagnostic
 	var err error
+	tf.state = p.load(tf.state)
 	tf.refreshed, err = p.refresh(tf.state)
 	if err == nil {
 		tf.planned, warnings, err = p.plan(tf.refreshed, w.evaluate(c))

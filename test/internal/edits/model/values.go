@@ -4,8 +4,10 @@
 package model
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
+	"math/big"
 	"slices"
 	"strconv"
 
@@ -108,7 +110,7 @@ func differences(path string, want, got tftypes.Value, open func(tftypes.Value) 
 			all = append(all, differences(path+"."+key, wanted[key], have[key], open)...)
 		}
 	case !want.Equal(got):
-		all = append(all, fmt.Sprintf("%s: %.300s → %.300s", path, show(want), show(got)))
+		all = append(all, fmt.Sprintf("%s: %.300s → %.300s", path, fmt.Sprint(plain(want)), fmt.Sprint(plain(got))))
 	}
 	return all
 }
@@ -117,14 +119,35 @@ func isUnknown(v tftypes.Value) bool { return !v.IsKnown() }
 
 func nothing(tftypes.Value) bool { return false }
 
-func show(v tftypes.Value) string {
-	all := parts(v)
-	if all == nil {
-		return v.String()[len(v.Type().String()):]
+// plain is the inverse of valueOf.
+func plain(v tftypes.Value) any {
+	switch {
+	case !v.IsKnown():
+		return "(unknown)"
+	case v.IsNull():
+		return nil
+	case v.Type().Is(tftypes.String):
+		return *as[string](v)
+	case v.Type().Is(tftypes.Bool):
+		return *as[bool](v)
+	case v.Type().Is(tftypes.Number):
+		return json.Number(as[big.Float](v).Text('f', -1))
+	case v.Type().Is(tftypes.List{}), v.Type().Is(tftypes.Set{}):
+		list := []any{}
+		for _, element := range inOrder(parts(v)) {
+			list = append(list, plain(element))
+		}
+		return list
 	}
-	texts := map[string]string{}
-	for key, part := range all {
-		texts[key] = show(part)
+	object := map[string]any{}
+	for key, part := range parts(v) {
+		object[key] = plain(part)
 	}
-	return fmt.Sprint(texts)
+	return object
+}
+
+func as[T any](v tftypes.Value) *T {
+	converted := new(T)
+	_ = v.As(converted) // the caller has checked the type
+	return converted
 }

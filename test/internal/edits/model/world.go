@@ -49,6 +49,7 @@ type World struct {
 	firewall   *emulator.Network   // nil admits everything
 	raft       raft
 	outcome    edits.Outcome
+	completed  completion
 	lastAction time.Time
 	// interrupt is called when countdown reaches zero.
 	countdown int

@@ -1,0 +1,103 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
+)
+
+// completion is what the last successful apply left.
+type completion struct {
+	values           map[string]any
+	boots, instances map[string]string // IDs by node
+}
+
+// Differs implements edits.World.
+func (w *World) Differs(c edits.Config) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var all []string
+	for _, s := range w.raft.members {
+		if _, ok := c.Nodes[s.node]; !ok {
+			all = append(all, s.node+" is still a member")
+		}
+	}
+	if want, ok := c.Values["settings"]; ok && fmt.Sprint(want) != fmt.Sprint(w.raft.settings) {
+		all = append(all, fmt.Sprint("the settings are ", w.raft.settings))
+	}
+	next := completion{values: maps.Clone(c.Values), boots: map[string]string{}, instances: map[string]string{}}
+	for _, node := range c.Names() {
+		m := w.machines[node]
+		if m == nil || m.spec == nil || (!m.killed && !m.serves()) {
+			return node + " does not run"
+		}
+		for _, path := range append(m.unapplied(c), m.unserved(c)...) {
+			all = append(all, node+" lacks the change of "+path)
+		}
+		next.boots[node] = m.boot
+		next.instances[node] = m.id
+	}
+	w.completed = next
+	return strings.Join(all, ", ")
+}
+
+// unapplied returns the attributes of c that are not in effect on m.
+func (m *machine) unapplied(c edits.Config) (paths []string) {
+	want := maps.Clone(c.Values)
+	want["binary_version"] = cmp.Or(want["binary_version"], any(edits.Version(c.Build)))
+	want["voter"] = c.Nodes[m.node].Role == edits.Voter
+	var steps []any
+	for name, record := range m.steps {
+		steps = append(steps, map[string]any{"name": name, "shell": map[string]any{"inline": strings.Split(record.commands, "\n")}})
+	}
+	have := map[string]any{
+		"log.level":                m.spec.Log.Level,
+		"ports.https":              m.spec.Ports.HTTPS,
+		"provision":                steps,
+		"tls.ca_rotation":          m.pki.CARotation,
+		"tls.certificate_rotation": m.pki.Rotation,
+	}
+	if m.serves() {
+		self := m.w.raft.memberOf(m)
+		have["voter"] = self != nil && self.voter
+		have["ports.https"] = m.engine.started.Ports.HTTPS
+		have["binary_version"] = m.w.version(m.engine.binary)
+	}
+	if d := m.disk(); d != nil {
+		have["nodes."+m.node+".raft_logstore.backend"] = d.backend
+	}
+	if m.w.firewall != nil {
+		have["gce.service_account"] = m.w.firewall.Instances[prefix+m.node].Account
+	}
+	for path, value := range have {
+		if want[path] != nil && fmt.Sprint(want[path]) != fmt.Sprint(value) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// unserved returns the changed attributes of c for which m should have been rebooted or replaced.
+func (m *machine) unserved(c edits.Config) (paths []string) {
+	last := m.w.completed
+	rebooted := m.boot != "" && m.boot != last.boots[m.node]
+	replaced := m.id != last.instances[m.node]
+	for path, done := range map[string]bool{
+		"reboot_trigger":                        rebooted,
+		"nodes." + m.node + ".reboot_trigger":   rebooted,
+		"gce.machine_type":                      rebooted,
+		"nodes." + m.node + ".recreate_trigger": replaced,
+		"gce.image":                             replaced,
+	} {
+		if c.Values[path] != last.values[path] && !done {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
