@@ -507,11 +507,11 @@ provider "holdfast" {
 			},
 		}, {
 			PreConfig: func() {
-				f.with("c", func(m *machine) { m.refuses, m.puts = nil, m.puts+1 })
+				f.with("c", func(m *machine) { m.refuses = nil })
 			},
 			Config:           config(`provision_secrets_version = 3`),
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate)),
-			Check:            told(4),
+			Check:            told(3), // the refusal came in the dry run, before any node got its spec
 		}, {
 			Config:      config(`tls = { ca_certificates = "the CA" }`),
 			ExpectError: errorPattern(`tls_certificates has no entry for a, b, c`),
@@ -519,7 +519,7 @@ provider "holdfast" {
 			Config: config(`tls = { ca_certificates = "the CA" }
   tls_certificates = { for n in ["a", "b", "c"] : n => { certificate = "for ${n}", private_key = "${var.token} ${n}" } }`),
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate), notInPlan{token}),
-			Check: resource.ComposeAggregateTestCheckFunc(told(5), func(*terraform.State) error {
+			Check: resource.ComposeAggregateTestCheckFunc(told(4), func(*terraform.State) error {
 				for _, name := range f.names() {
 					f.with(name, func(m *machine) {
 						want := agentapi.KeyPair{Certificate: "for " + name, PrivateKey: token + " " + name}

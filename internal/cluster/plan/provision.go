@@ -27,6 +27,16 @@ func RunsStep(line string) bool {
 	return ok && !strings.HasPrefix(text, "forget ")
 }
 
+// UnfinishedSteps returns the names of a node's steps that have failed or were interrupted.
+func UnfinishedSteps(st agentapi.Status) (names []string) {
+	for _, s := range st.Provision {
+		if s.State != "finished" {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // stepsOf returns the steps that apply to a node.
 func stepsOf(d spec.Cluster, name string) []agentapi.Step {
 	return slices.DeleteFunc(slices.Clone(d.Provision), func(s agentapi.Step) bool {

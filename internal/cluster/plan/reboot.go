@@ -23,6 +23,9 @@ func (b Baseline) rebootOperations(old, want spec.Cluster, name string) Operatio
 	if !b.Nodes[name].Responds {
 		o.Conditional = true
 		o.Text = "reboot its machine, unless it is new or has rebooted for this reboot_trigger"
+		if b.Nodes[name].Version != "" { // it was observed before, so the trigger is known to be new
+			o.Reasons = []string{"reboot_trigger"}
+		}
 	}
 	return Operations{o}
 }

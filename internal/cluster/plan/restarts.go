@@ -70,7 +70,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 		node := Node{Name: name, Voter: roles[name] == health.Voter, Client: roles[name] == health.Client, Running: n.EngineRunning(),
 			Findings: slices.Concat(verdict.Of(name), verdict.Of("")),
 			Restart:  Changes(n.Status.Engine.RestartRequired), Reasons: attributes(n.Status.Engine.RestartRequired)}
-		node.StepUnfinished = slices.ContainsFunc(n.Status.Provision, func(s agentapi.StepStatus) bool { return s.State != "finished" })
+		node.StepUnfinished = len(UnfinishedSteps(n.Status)) > 0
 		if !node.Client {
 			node.ReadTime, node.Stalled, node.FailingBack = n.Status.ReadTime(), len(n.Stalled()) > 0, n.FailingBack()
 			node.log(d.Nodes[name].LogStore, n.Status.Engine.Stores)

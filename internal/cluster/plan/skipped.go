@@ -55,7 +55,7 @@ func (o Operation) requested() bool {
 	case KindPlatform:
 		return o.Effect == EffectStop || o.Effect == EffectReplace
 	case KindProvision, KindReboot:
-		return !o.Conditional
+		return !o.Conditional || len(o.Reasons) > 0
 	}
 	return true
 }

@@ -126,7 +126,10 @@ func (w *Apply) recoverCA(ctx context.Context, machines map[string]platform.Mach
 	if len(w.Skipped()) > 0 { // a skipped server may have the CA
 		return nil
 	}
-	if !w.Want.HasOwnCA() || !mounts || !existed && !w.Adopted || !caIsMissing(observe.Agents(ctx, w.cluster(), w.withLeaving().Servers())) {
+	if !w.Want.HasOwnCA() || !mounts || (!existed && !w.Adopted) {
+		return nil
+	}
+	if !caIsMissing(observe.Agents(ctx, w.cluster(), w.withLeaving().Servers())) {
 		return nil
 	}
 	err := w.putSpecs(ctx, machines)

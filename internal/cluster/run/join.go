@@ -38,10 +38,15 @@ func (w *Apply) join(ctx context.Context) error {
 	for _, s := range w.nodeSpecs(staying) {
 		wanted = s.Servers // the same in every spec
 	}
-	err := each(ctx, serving, func(ctx context.Context, name string) error {
+	wanted = slices.DeleteFunc(wanted, func(s agentapi.Server) bool { return !slices.Contains(staying, s.Name) })
+	announce := func(ctx context.Context, name string) error {
 		return w.editServers(ctx, name, func(have []agentapi.Server) []agentapi.Server { return widen(have, wanted) })
-	})
+	}
+	started, err := w.startLeavers(ctx, observed)
 	if err != nil {
+		return err
+	}
+	if err := each(ctx, append(serving, started...), announce); err != nil {
 		return err
 	}
 	r, err := w.newRollout(ctx, down)
@@ -55,7 +60,31 @@ func (w *Apply) join(ctx context.Context) error {
 		return err
 	}
 	w.members.joining = slices.DeleteFunc(w.members.joining, func(name string) bool { return slices.Contains(staying, name) })
-	return nil
+	// Client nodes contact only the servers that they list, all of which may be leaving.
+	clients := slices.DeleteFunc(w.active(), func(name string) bool { return !d.Nodes[name].Client })
+	return each(ctx, clients, announce)
+}
+
+// startLeavers starts the stopped engines of leaving voters if the other members run and have no leader without them. A member that
+// is stopped may have been recovered by an operator, and then its former peers must stay down.
+func (w *Apply) startLeavers(ctx context.Context, observed observe.Nodes) (started []string, err error) {
+	waiting := slices.ContainsFunc(w.Want.Servers(), func(name string) bool {
+		return observed[name].Status.Spec != nil && !observed[name].EngineRunning()
+	})
+	if waiting || observed.Leader() != "" {
+		return nil, nil
+	}
+	for _, name := range w.leaving() {
+		if !w.members.listed[name].Voter || observed[name].Status.Engine.State != agentapi.EngineStopped {
+			continue
+		}
+		w.Step("%s (the quorum needs it until it has left)", plan.StartsEngine(name))
+		if _, err := w.cluster().Node(name).Agent().Start(ctx); err != nil {
+			return nil, fmt.Errorf("node %s: start engine: %w", name, err)
+		}
+		started = append(started, name)
+	}
+	return started, nil
 }
 
 // addsServers reports whether a configured server has yet to join.

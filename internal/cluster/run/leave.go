@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
@@ -93,7 +94,8 @@ func (w *Apply) remove(ctx context.Context, name string) error {
 // demoteIfNeeded takes the vote from the leaving one of two voters. Once it has stopped, the other has no quorum to remove it.
 func (w *Apply) demoteIfNeeded(ctx context.Context, name string) error {
 	d := w.withLeaving()
-	if !d.Nodes[name].Voter || plan.KeepsQuorum(d.Voters(), 1) || !observe.Agents(ctx, w.cluster(), []string{name})[name].EngineRunning() {
+	d.Nodes[name] = spec.Node{Voter: true} // after an interruption, the specs may say otherwise
+	if plan.KeepsQuorum(d.Voters(), 1) || !observe.Agents(ctx, w.cluster(), []string{name})[name].EngineRunning() {
 		return nil
 	}
 	servers := slices.DeleteFunc(d.Servers(), func(server string) bool { return w.members.whyUnavailable(server) != nil })
@@ -113,22 +115,37 @@ func (w *Apply) demoteIfNeeded(ctx context.Context, name string) error {
 
 // stillVotes returns why the named server is not known to be a non-voter in every partition, or the empty string.
 func (w *Apply) stillVotes(ctx context.Context, name string) string {
-	nodes := observe.Agents(ctx, w.cluster(), w.Want.Servers())
+	voters, err := w.raftVoters(ctx, observe.Agents(ctx, w.cluster(), w.Want.Servers()))
+	switch {
+	case err != nil:
+		return err.Error()
+	case slices.Contains(voters, name):
+		return "it still votes"
+	}
+	return ""
+}
+
+// raftVoters returns the nodes that vote in any partition.
+func (w *Apply) raftVoters(ctx context.Context, nodes observe.Nodes) (names []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, observe.AgentTimeout)
+	defer cancel()
 	c, err := nodes.Client(w.cluster())
 	if err != nil {
-		return err.Error()
+		return nil, err
 	}
 	defer c.Close()
 	for _, partition := range nodes.Partitions() {
 		conf, err := c.RaftConfiguration(ctx, partition)
 		if err != nil {
-			return err.Error()
+			return nil, err
 		}
-		if slices.ContainsFunc(conf.Servers, func(s api.RaftServer) bool { return s.Node == name && s.Voter }) {
-			return "it still votes in partition " + partition
+		for _, s := range conf.Servers {
+			if s.Voter {
+				names = append(names, s.Node)
+			}
 		}
 	}
-	return ""
+	return names, nil
 }
 
 // forget stops a client's engine, if its agent responds, and removes it from the other nodes' member lists immediately.

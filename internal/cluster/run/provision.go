@@ -102,6 +102,11 @@ func (r *rollout) start(ctx context.Context) error {
 	if err := each(ctx, r.harmless, r.send); err != nil {
 		return err
 	}
+	if len(r.due) > 0 { // a step that fails on a new node must not reach a serving one
+		if err := each(ctx, r.harmless, r.apply.awaitSteps); err != nil {
+			return err
+		}
+	}
 	return step.Run(ctx, func(ctx context.Context) (*step.Step, error) {
 		if len(r.due) == 0 {
 			return nil, nil
@@ -159,20 +164,31 @@ func provisionLines(names []string) (lines []string) {
 
 // provision sends a node its spec, and waits until its steps have succeeded.
 func (r *rollout) provision(ctx context.Context, name string) error {
-	w := r.apply
 	if err := r.send(ctx, name); err != nil {
 		return err
 	}
+	return r.apply.awaitSteps(ctx, name)
+}
+
+// awaitSteps waits for a node that has received its spec, and fails if a step is still due or is recorded as unfinished.
+func (w *Apply) awaitSteps(ctx context.Context, name string) error {
 	if err := w.awaitIdle(ctx, name); err != nil {
 		return err
 	}
 	s, _ := w.nodeSpec(name, w.made) // it has just been sent
 	due, err := w.dueSteps(ctx, s, w.Secrets)
-	if err != nil || len(due) == 0 {
+	if err != nil {
 		return err
 	}
 	st, err := w.status(ctx, w.cluster().Node(name).Agent())
-	errs := []error{fmt.Errorf("step %s has not succeeded on node %s, so the rollout stops", due[0], name), err}
+	if err != nil {
+		return fmt.Errorf("node %s: %w", name, err)
+	}
+	due = append(due, plan.UnfinishedSteps(st)...)
+	if len(due) == 0 {
+		return nil
+	}
+	errs := []error{fmt.Errorf("step %s has not succeeded on node %s, so the rollout stops", due[0], name)}
 	for _, p := range st.Problems {
 		errs = append(errs, errors.New(plan.ProblemLine(name, p)))
 	}

@@ -75,6 +75,13 @@ func (w *Apply) survey(ctx context.Context) {
 	if leader := nodes.Leader(); leader != "" {
 		m.hadLeader = true
 		admitted = listedIn(nodes[leader].Status.Spec)
+		maps.Copy(m.listed, admitted) // a node that was skipped has an outdated spec
+		// A server requests its own demotion, so a dead one keeps its vote whatever the specs say.
+		voters, _ := w.raftVoters(ctx, nodes) // the specs are the next best source
+		for name, s := range m.listed {
+			s.Voter = s.Voter || slices.Contains(voters, name)
+			m.listed[name] = s
+		}
 	}
 	for _, name := range nodes.Names() {
 		if !nodes[name].Reachable() {
@@ -189,7 +196,7 @@ func (w *Apply) leaving() []string {
 	return slices.DeleteFunc(w.Plan.Of(plan.KindLeave).Nodes(), func(name string) bool { return slices.Contains(w.members.left, name) })
 }
 
-// withLeaving returns the configuration with the nodes that have yet to be removed.
+// withLeaving returns the configuration with the nodes that have yet to be removed. Skipped nodes keep their votes.
 func (w *Apply) withLeaving() spec.Cluster {
 	d := w.Want
 	d.Nodes = maps.Clone(d.Nodes)
@@ -197,6 +204,11 @@ func (w *Apply) withLeaving() spec.Cluster {
 		listed, known := w.members.listed[name]
 		client := slices.Contains(w.Leaving.Clients, name)
 		d.Nodes[name] = spec.Node{Client: client, Voter: listed.Voter || (!known && !client)}
+	}
+	for name := range w.Skipped() {
+		n := d.Nodes[name]
+		n.Voter = w.members.listed[name].Voter
+		d.Nodes[name] = n
 	}
 	return d
 }

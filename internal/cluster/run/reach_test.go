@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
 // failing is a platform that cannot provide some machines.
@@ -61,6 +62,7 @@ func TestSkippedNodes(t *testing.T) {
 				p := &failing{Platform: healthyCluster(d), nodes: tc.failing, cause: tc.cause}
 				maps.DeleteFunc(p.Agents, func(name string, _ *clustertest.Agent) bool { return strings.Contains(tc.silent, name) })
 				p.Serve(t)
+				clustertest.SetNode(&d, "c", func(n *spec.Node) { n.Voter = false }) // a dead server cannot give up its vote
 				w := &Apply{Platform: p, Want: d, Required: tc.required, Known: map[string]bool{"a": true, "b": true, "c": true}, Step: t.Logf}
 				start := time.Now()
 				w.survey(t.Context())

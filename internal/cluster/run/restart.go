@@ -116,6 +116,10 @@ func (w *Apply) steps() step.Options {
 // Observe implements engines. It includes the skipped and leaving members, because they count for the quorum.
 func (w *Apply) Observe(ctx context.Context) ([]plan.Node, error) {
 	d := w.withLeaving()
+	for name, n := range d.Nodes {
+		n.Voter = n.Voter || w.members.listed[name].Voter // its demotion may be pending
+		d.Nodes[name] = n
+	}
 	names := slices.DeleteFunc(d.Names(), func(name string) bool { return slices.Contains(w.members.joining, name) })
 	return plan.Nodes(d, observe.Agents(ctx, w.cluster(), names)), nil
 }

@@ -209,7 +209,8 @@ func (p *Platform) perform(ctx context.Context, t model.Task) model.Problems {
 				} else {
 					errs[i] = context.Cause(ctx)
 				}
-				if errors.Is(errs[i], model.ErrExhausted) || errors.Is(errs[i], model.ErrQuota) {
+				starts := a.Do == model.StartInstance || a.Do == model.ResumeInstance || a.Do == model.CreateInstance
+				if starts && (errors.Is(errs[i], model.ErrExhausted) || errors.Is(errs[i], model.ErrQuota)) {
 					errs[i] = platform.Unavailable(errs[i])
 				}
 				if errs[i] != nil && t.Node != "" {
