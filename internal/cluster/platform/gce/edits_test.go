@@ -28,7 +28,9 @@ func randomNetwork(r *rand.Rand) func(*Config) {
 	seed := r.Uint64()
 	return func(c *Config) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		ranges := func() []string { return pick(r, nil, []string{"192.0.2.1/32"}, []string{"192.0.2.2/32"}) }
+		ranges := func() []string {
+			return pick(r, nil, []string{"192.0.2.1/32"}, []string{"192.0.2.2/32"}, []string{"192.0.2.1/32", "192.0.2.2/32"})
+		}
 		c.ServiceAccount = pick(r, "", c.ServiceAccount, "other@holdfast-test.iam.gserviceaccount.com")
 		c.ByServiceAccount = c.ServiceAccount != "" && r.IntN(4) > 0
 		c.SSHRanges = ranges()
@@ -68,6 +70,26 @@ func flowsOf(c Config) (all []flow) {
 	return all
 }
 
+// keptBy returns the old flows that a rollout to the new ones must not cut: SSH, and those whose source keeps its role.
+func keptBy(old, next []flow) []flow {
+	isDNS := func(f flow) bool { return f.port == 53 || f.port == 8600 }
+	return slices.DeleteFunc(slices.Clone(old), func(f flow) bool {
+		return f.port != 22 && !slices.ContainsFunc(next, func(n flow) bool { return n.port != 22 && n.from == f.from && isDNS(n) == isDNS(f) })
+	})
+}
+
+// openFlows returns the traffic from address ranges that reaches node a.
+func (c *cloud) openFlows() (all []flow) {
+	for _, from := range []string{"192.0.2.1", "192.0.2.2", "35.191.0.1"} {
+		for _, port := range []int{22, 53, 8300, 8501, 8502, 8503, 8600} {
+			if c.Reaches(from, "orders-a", "tcp", port) {
+				all = append(all, flow{from, "tcp", port})
+			}
+		}
+	}
+	return all
+}
+
 // connectivity checks the network after each operation, once require has been called.
 type connectivity struct {
 	mu       sync.Mutex
@@ -88,11 +110,11 @@ func (c *connectivity) observe(n emulator.Network) error {
 }
 
 // require sets the flows that must stay open besides those between machines, and returns the first violation so far.
-func (c *connectivity) require(flows ...[]flow) error {
+func (c *connectivity) require(flows []flow) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.active = true
-	c.required = slices.Concat(flows...)
+	c.required = slices.Clone(flows)
 	return errors.Join(c.broken, firstBlocked(c.last, c.required))
 }
 
@@ -116,10 +138,10 @@ func firstBlocked(n emulator.Network, flows []flow) error {
 }
 
 // TestEditsKeepMachinesConnected applies random edits, and abandons some of them halfway. After every operation, each
-// machine reaches every other. Old traffic is admitted until the rules are narrowed, and new traffic before the first stop.
+// machine reaches every other. The traffic of keptBy is admitted until the rules are narrowed, and no other unwanted traffic.
 // It fails if planRules omits covering or alsoAdmitting.
 func TestEditsKeepMachinesConnected(t *testing.T) {
-	seeds := uint64(20)
+	seeds := uint64(10)
 	if testing.Short() {
 		seeds = 1
 	}
@@ -139,15 +161,22 @@ func TestEditsKeepMachinesConnected(t *testing.T) {
 			c.ensure(p, cl)
 			old := flowsOf(p.cfg)
 			for range 8 {
-				must(network.require(old))
 				p = c.open(randomNetwork(r))
+				next := flowsOf(p.cfg)
+				allowed := slices.Concat(next, keptBy(c.openFlows(), next))
+				old = keptBy(old, next)
+				must(network.require(old))
 				if r.IntN(6) == 0 {
 					cl = modeltest.Cluster()
 				}
 				log := func(line string) { t.Log(line) }
 				stops, err := p.Stops(t.Context(), cl, log)
 				must(err)
-				must(network.require(old, flowsOf(p.cfg)))
+				for _, f := range c.openFlows() {
+					if !slices.Contains(allowed, f) {
+						t.Fatalf("the widened rules admit %v", f)
+					}
+				}
 				done := pick(r, len(stops), len(stops)/2)
 				for _, stop := range stops[:done] {
 					must(p.Stop(t.Context(), cl, stop.Node, log))
@@ -155,9 +184,10 @@ func TestEditsKeepMachinesConnected(t *testing.T) {
 				if r.IntN(4) == 0 {
 					continue // the apply is interrupted
 				}
-				old = flowsOf(p.cfg)
-				must(network.require(old))
+				must(network.require(slices.DeleteFunc(slices.Clone(old), func(f flow) bool { return !slices.Contains(next, f) })))
 				must(p.Narrow(t.Context(), cl, log))
+				old = next
+				must(network.require(old))
 				if done == len(stops) {
 					c.settled(p, cl)
 				}

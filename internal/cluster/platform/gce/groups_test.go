@@ -85,11 +85,7 @@ func TestSourceRules(t *testing.T) {
 			FirewallResource: &computepb.Firewall{Name: new(name), SourceRanges: []string{"0.0.0.0/0"}}})
 	})
 	pending, err := p.Pending(t.Context(), cl)
-	steps := []string{
-		"change firewall rule holdfast-orders-clients (source ranges: 0.0.0.0/0 → 0.0.0.0/0, 10.1.0.0/16)",
-		"change firewall rule holdfast-orders-clients (source ranges: 0.0.0.0/0, 10.1.0.0/16 → 10.1.0.0/16)",
-	}
-	if diff := cmp.Diff(steps, pending.Lines()); diff != "" {
+	if diff := cmp.Diff([]string{"change firewall rule holdfast-orders-clients (source ranges: 0.0.0.0/0 → 10.1.0.0/16)"}, pending.Lines()); diff != "" {
 		t.Error(diff, err)
 	}
 	c.ensure(c.open(), cl)

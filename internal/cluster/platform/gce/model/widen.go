@@ -9,7 +9,7 @@ import (
 )
 
 // Machines and engines change one at a time, but a firewall rule applies to all of them. So an apply first widens the rules
-// and the machines' network tags, to admit both what they admit now and what is wanted, and narrows them as its last step.
+// and the machines' network tags, so that they serve both changed and unchanged machines, and narrows them as its last step.
 // Both steps follow from the observed resources, so an interrupted apply resumes.
 
 // planRules plans the changes to the firewall rules before and after a rollout.
@@ -20,7 +20,7 @@ func planRules(want []Firewall, have Observed) (before, after Task) {
 		wide = append(wide, w.covering(now, have.Instances).alsoAdmitting(now))
 	}
 	for _, f := range have.Firewalls {
-		if ruleNamed(want, f.Name).Name == "" {
+		if f.isSSH() && ruleNamed(want, f.Name).Name == "" {
 			wide = append(wide, f.retiring(wide))
 		}
 	}
@@ -102,8 +102,10 @@ func (f Firewall) covering(now Firewall, machines []Instance) Firewall {
 		return f
 	}
 	accounts := f.TargetAccounts
-	for _, i := range machines {
-		accounts = union(accounts, []string{i.Account})
+	if len(now.TargetAccounts) == 0 { // otherwise a machine with yet another account has drifted, which must not admit that account
+		for _, i := range machines {
+			accounts = union(accounts, []string{i.Account})
+		}
 	}
 	if len(now.TargetTags) > 0 || slices.Contains(accounts, "") {
 		f.TargetTags = []string{f.ClusterTag}
@@ -114,7 +116,6 @@ func (f Firewall) covering(now Firewall, machines []Instance) Firewall {
 		}
 		return f
 	}
-	// The rule's own accounts stay too: a machine may be hidden, or be recreated with its old account by a rollback.
 	f.TargetAccounts = union(now.TargetAccounts, accounts)
 	if f.BetweenNodes {
 		f.SourceAccounts = union(now.SourceAccounts, accounts)
@@ -122,18 +123,24 @@ func (f Firewall) covering(now Firewall, machines []Instance) Firewall {
 	return f
 }
 
-// retiring returns an unwanted rule as it stays during the rollout: with the targets of the widened rules, unless it
-// already follows the machines by their tag. A rule that admits nothing or all ports was edited by hand, and is left as it is.
+// isSSH reports whether f is the rule through which the apply itself may reach the machines, with its original port.
+func (f Firewall) isSSH() bool {
+	return strings.HasSuffix(f.Name, "-ssh") && slices.Equal(f.Protocols, []string{"tcp"}) && slices.Equal(f.Ports, []string{"22"})
+}
+
+// retiring returns an unwanted SSH rule as it stays during the rollout: with the targets of the widened rules, unless it
+// already follows the machines by their tag.
 func (f Firewall) retiring(wide []Firewall) Firewall {
-	if len(wide) > 0 && len(f.TargetAccounts) > 0 && len(f.Protocols) > 0 && !slices.Contains(f.Ports, "all") && len(f.SourceAccounts) == 0 {
+	if len(wide) > 0 && len(f.TargetAccounts) > 0 && len(f.SourceAccounts) == 0 {
 		f.TargetTags = wide[0].TargetTags
 		f.TargetAccounts = wide[0].TargetAccounts
 	}
 	return f
 }
 
-// alsoAdmitting adds the sources and ports of the existing rule to f. It keeps nothing of a rule that no configuration
-// could have produced, because that could admit traffic which neither rule admits.
+// alsoAdmitting adds to f what a rollout needs of the existing rule: the sources of SSH, among which the apply may be, and
+// the ports on which engines listen until they restart. Other sources are revoked immediately. The result admits no source
+// to a port unless one of the two rules does.
 func (f Firewall) alsoAdmitting(now Firewall) Firewall {
 	isIPv6 := func(r string) bool { return strings.Contains(r, ":") }
 	switch {
@@ -145,10 +152,21 @@ func (f Firewall) alsoAdmitting(now Firewall) Firewall {
 		return f
 	case slices.ContainsFunc(now.Ranges, isIPv6) != slices.ContainsFunc(f.Ranges, isIPv6): // a rule cannot have both families
 		return f
+	case f.isSSH():
+		if now.isSSH() {
+			f.Ranges = union(now.Ranges, f.Ranges)
+		}
+		return f
 	}
-	f.Ranges = union(now.Ranges, f.Ranges)
-	f.SourceTags = union(now.SourceTags, f.SourceTags)
-	f.Ports = slices.Repeat(union(now.portsPerProtocol(), f.portsPerProtocol()), len(f.Protocols))
+	ranges := intersection(f.Ranges, now.Ranges)
+	tags := intersection(f.SourceTags, now.SourceTags)
+	ports := union(now.portsPerProtocol(), f.portsPerProtocol())
+	if len(ranges)+len(tags) == 0 || slices.Equal(ports, f.portsPerProtocol()) {
+		return f
+	}
+	f.Ranges = ranges // new sources wait until the old ports are closed
+	f.SourceTags = tags
+	f.Ports = slices.Repeat(ports, len(f.Protocols))
 	return f
 }
 
@@ -164,4 +182,8 @@ func union(have, want []string) []string {
 		}
 	}
 	return all
+}
+
+func intersection(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return !slices.Contains(b, s) })
 }
