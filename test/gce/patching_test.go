@@ -18,13 +18,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// patched has a provisioning step that stands in for a kernel update. It marks the boot during which it ran.
-const patched = `
-resource "holdfast_cluster" "this" {
-  reboot_trigger = %q
-  provision      = [{ name = "updates", shell = { inline = ["touch /run/patched-%[1]s /var/patched-%[1]s"] } }]
+// patched returns the guide's example for a day. In place of apt-get, it marks the boot during which it ran.
+func patched(t *testing.T, day string) string {
+	t.Helper()
+	guide, err := os.ReadFile("../../templates/guides/operations.md.tmpl")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, block, _ := strings.Cut(string(guide), "## Patch the operating system")
+	_, block, _ = strings.Cut(block, "```terraform")
+	block, _, _ = strings.Cut(block, "```")
+	offline := strings.NewReplacer("2027-01-12", day, "apt-get", "touch /run/patched-$PATCH_DAY /var/patched-$PATCH_DAY && true")
+	return `resource "holdfast_cluster" "this" {` + offline.Replace(block) + "}\n"
 }
-`
 
 // applyBooting applies the configuration. Exactly the given nodes must boot, and the plan must show step once for each.
 func (c *cloud) applyBooting(t *testing.T, step string, nodes ...string) {
@@ -49,7 +55,7 @@ func (c *cloud) applyBooting(t *testing.T, step string, nodes ...string) {
 // patch installs an update and reboots all nodes in one apply.
 func (c *cloud) patch(t *testing.T, step string) {
 	t.Helper()
-	c.tf.File(t, "patched_override.tf", fmt.Sprintf(patched, "2"))
+	c.tf.File(t, "patched_override.tf", patched(t, "2"))
 	c.applyBooting(t, step, slices.Collect(maps.Keys(c.zones))...)
 	for node := range c.zones {
 		c.output(t, node, "test -e /var/patched-2 && ! test -e /run/patched-2") // the reboot came second
@@ -72,10 +78,13 @@ func TestRebootOverSSH(t *testing.T) {
 	config = strings.Replace(config, "deletion_protection = true", "", 1)
 	c.tf.File(t, "ssh_override.tf", config)
 	c.tf.File(t, "kept.tf", kept)
-	c.tf.File(t, "patched_override.tf", fmt.Sprintf(patched, "1"))
+	c.tf.File(t, "patched_override.tf", patched(t, "1"))
 	const step = "reboot its machine"
 	c.applyBooting(t, step)
 	c.patch(t, step)
+
+	c.output(t, "web", "sudo rm /var/lib/holdfast/rebooted") // as if the apply had skipped it
+	c.applyBooting(t, step, "web")
 
 	c.tf.File(t, "patched_override.tf", "")
 	c.tf.File(t, "ssh_override.tf", strings.Replace(config, "server = false", `server = false, reboot_trigger = "1"`, 1))

@@ -36,7 +36,7 @@ func platformOperations(l spec.Location, node string, steps []platform.Step) Ope
 	for _, s := range steps {
 		effect := effects[s.Impact]
 		if effect == EffectStop || effect == EffectReplace {
-			if down >= 0 {
+			if down >= 0 && (ops[down].Kind == KindReboot) == (s.Impact == platform.Reboots) {
 				ops[down].Text += "; " + s.Text
 				ops[down].Irreversible = ops[down].Irreversible || s.Irreversible
 				continue

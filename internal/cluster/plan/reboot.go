@@ -5,9 +5,11 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // rebootOperations returns the reboot of a machine over SSH, if one is due. Compute Engine lists reboots among its own steps.
@@ -20,7 +22,9 @@ func (b Baseline) rebootOperations(old, want spec.Cluster, name string) Operatio
 		return nil
 	}
 	o := reboots(name)
-	if !b.Nodes[name].Responds {
+	// A new value is certainly due if the machine was observed before. The apply then fails if it must skip the node.
+	requested := b.Nodes[name].Version != "" && want.Nodes[name].Reboot.Due(old.Nodes[name].Reboot)
+	if !b.Nodes[name].Responds && !requested {
 		o.Conditional = true
 		o.Text = "reboot its machine, unless it is new or has rebooted for this reboot_trigger"
 		if b.Nodes[name].Version != "" { // it was observed before, so the trigger is known to be new
@@ -32,4 +36,28 @@ func (b Baseline) rebootOperations(old, want spec.Cluster, name string) Operatio
 
 func reboots(name string) Operation {
 	return Operation{Kind: KindReboot, Node: name, Text: platform.RebootStep, Effect: EffectStop}
+}
+
+// PendingReboot returns the line for a reboot that a reachable machine over SSH has missed, or nil.
+func PendingReboot(d spec.Cluster, name string, seen Observation) []string {
+	m, observed := seen.Machines[name]
+	known := observed && d.Location.Machines != nil && !m.RebootedUnknown && seen.Nodes[name].Reachable()
+	if known && d.Nodes[name].Reboot.Due(m.Rebooted) {
+		return []string{platform.RebootStep}
+	}
+	return nil
+}
+
+// rebootNotice returns the warning about the reboots among the operations, or nil.
+func rebootNotice(want spec.Cluster, ops Operations) *problem.Error {
+	names := ops.Of(KindReboot).Nodes()
+	if len(names) == 0 {
+		return nil
+	}
+	p := &problem.Error{What: "This change reboots machines", Why: strings.Join(names, ", ") + ": one at a time",
+		Next: "The other servers keep serving. Other processes on these machines are stopped too."}
+	if !KeepsQuorum(want.Voters(), 1) && slices.ContainsFunc(names, func(name string) bool { return want.Nodes[name].Voter }) {
+		p.Next = "The cluster is unavailable while a voter reboots, because it has fewer than three."
+	}
+	return p
 }

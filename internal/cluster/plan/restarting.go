@@ -71,8 +71,12 @@ func attributes(changes []agentapi.Change) []string {
 	return names
 }
 
-// Warnings returns the warnings about the upgrades and restarts among the operations.
+// Warnings returns the warnings about the upgrades, restarts and reboots among the operations.
 func (ops Operations) Warnings(want spec.Cluster) []problem.Error {
+	return append(ops.restartNotices(want), present(rebootNotice(want, ops))...)
+}
+
+func (ops Operations) restartNotices(want spec.Cluster) []problem.Error {
 	if p := upgradeNotice(want, ops.Of(KindUpgrade)); p != nil {
 		return []problem.Error{*p} // the upgrade notice also describes the restarts
 	}

@@ -202,7 +202,7 @@ type Stopper interface {
 	Platform
 	// Stops applies the changes to c's machines and disks that stop no running machine, and returns the remaining ones.
 	Stops(ctx context.Context, c Cluster, progress func(string)) ([]Stop, error)
-	// Stop applies the remaining changes of one node. A replaced machine still needs Ensure to install its software.
+	// Stop applies the first remaining Stop of one node. A replaced machine still needs Ensure to install its software.
 	Stop(ctx context.Context, c Cluster, node string, progress func(string)) error
 }
 
@@ -232,6 +232,8 @@ type Stop struct {
 	Replaces bool
 	// Reboots is set if the only reason is a reboot trigger.
 	Reboots bool
+	// MayRevive is set if the stop also works on a hung machine, and the platform has not just started the machine.
+	MayRevive bool
 }
 
 // Pending lists the steps that Ensure would take, by node and in order. Cluster-wide steps are under the key "". It is

@@ -51,3 +51,38 @@ func ParseTriggers(text string) Triggers {
 
 // RebootStep describes the reboot of a machine that Holdfast did not create.
 const RebootStep = "reboot its machine (reboot_trigger has changed)"
+
+// RebootRecord is a machine's record of its reboot triggers: REQUESTED,BEFORE,BOOT. It is written before the reboot, and the
+// next boot commits it, because that has another identifier.
+type RebootRecord struct {
+	Requested, Before Triggers
+	Boot              string
+}
+
+// Rebooted returns the record of a machine that needs no reboot for t.
+func Rebooted(t Triggers) RebootRecord { return RebootRecord{Requested: t, Before: t} }
+
+// String is empty for the zero value.
+func (r RebootRecord) String() string {
+	if r == (RebootRecord{}) {
+		return ""
+	}
+	return r.Requested.String() + "," + r.Before.String() + "," + r.Boot
+}
+
+// ParseRebootRecord returns the zero value for a missing or damaged record. A plan then shows another reboot.
+func ParseRebootRecord(text string) RebootRecord {
+	fields := strings.Split(text, ",")
+	if len(fields) != 3 {
+		return RebootRecord{}
+	}
+	return RebootRecord{Requested: ParseTriggers(fields[0]), Before: ParseTriggers(fields[1]), Boot: fields[2]}
+}
+
+// Served returns the triggers that the machine has served, given the identifier of its current boot.
+func (r RebootRecord) Served(boot string) Triggers {
+	if boot == r.Boot {
+		return r.Before
+	}
+	return r.Requested
+}

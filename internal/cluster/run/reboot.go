@@ -14,14 +14,14 @@ import (
 // reboots holds back the stops that only reboot a machine, until the provisioning steps have installed their updates.
 type reboots struct{ held, released bool }
 
-// holdReboots returns the stops that are not held back. The reboot of a cloud machine that was down is not, because it may
+// holdReboots returns the stops that are not held back. The reboot of a hung machine is not, because it may
 // be the repair, and the apply would otherwise skip the node.
 func (w *Apply) holdReboots(stops []platform.Stop) []platform.Stop {
 	if w.reboots.released {
 		return stops
 	}
 	now := slices.DeleteFunc(slices.Clone(stops), func(s platform.Stop) bool {
-		mayRepair := w.Want.Cloud != nil && slices.Contains(w.members.silent, s.Node)
+		mayRepair := s.MayRevive && slices.Contains(w.members.silent, s.Node)
 		return s.Reboots && !mayRepair
 	})
 	w.reboots.held = w.reboots.held || len(now) < len(stops)

@@ -7,22 +7,22 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
 
 func TestHoldReboots(t *testing.T) {
 	stops := []platform.Stop{{Node: "a"}, {Node: "b", Reboots: true}, {Node: "c", Reboots: true}}
 	for _, tc := range []struct {
-		cloud    *machines.Cluster
-		released bool
-		want     string
+		mayRevive bool
+		released  bool
+		want      string
 	}{
 		{want: "a"},
-		{cloud: &machines.Cluster{}, want: "ac"},
+		{mayRevive: true, want: "ac"},
 		{released: true, want: "abc"},
 	} {
 		w := &Apply{members: membership{silent: []string{"c"}}, reboots: reboots{released: tc.released}}
-		w.Want.Cloud = tc.cloud
+		stops[1].MayRevive = tc.mayRevive
+		stops[2].MayRevive = tc.mayRevive
 		got := ""
 		for _, s := range w.holdReboots(stops) {
 			got += s.Node

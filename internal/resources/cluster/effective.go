@@ -322,7 +322,7 @@ func platformLines(l spec.Location, steps []platform.Step) []string {
 // agent's operations.
 func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
 	own := slices.DeleteFunc(slices.Clone(n.Pending), func(l string) bool {
-		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix)
+		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix) || l == platform.RebootStep
 	})
 	n.Pending = slices.Concat(would, own)
 	return n

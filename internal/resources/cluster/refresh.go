@@ -61,7 +61,8 @@ func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.
 	v.health = nodes.Health()
 	v.ready = v.health.Ready
 	for _, name := range d.Names() {
-		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).withPlatformSteps(platformLines(d.Location, cloud[name]))
+		steps := append(platformLines(d.Location, cloud[name]), plan.PendingReboot(d, name, v.seen)...)
+		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).withPlatformSteps(steps)
 	}
 	v.pending = platformLines(d.Location, cloud[""])
 	if v.seen.Unanswered != nil && err == nil { // the plan reports other errors

@@ -116,7 +116,6 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		// not work.
 		m.TLS, m.SecretsVersion, m.SSH, m.Location = was.TLS, was.SecretsVersion, was.SSH, was.Location
 		m.CACertificate = was.CACertificate
-		m.RebootTrigger = was.RebootTrigger
 		observeCA(after, &m, w.Platform, old, v.seen.Nodes)
 		m.BinaryVersion = was.BinaryVersion
 		m.Nodes = withoutNodes(ctx, withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics), w.Left())

@@ -25,6 +25,15 @@ type guest struct {
 	id         uint64
 	ports      [5]serialPort     // 1 to 4
 	attributes map[string]string // by namespace/key
+
+	resourceTags map[string]string
+}
+
+// ResourceTags returns the resource manager tags that an existing instance was created with.
+func (s *Server) ResourceTags(id uint64) map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.guests[id].resourceTags
 }
 
 // serialPort holds the most recent output of a port, and the number of earlier bytes that were dropped.

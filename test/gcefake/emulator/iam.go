@@ -145,10 +145,15 @@ func testImagePermissions(s *Server, r *request) (answer, error) {
 
 var otherAPIPath = regexp.MustCompile(`^/v1/projects/([^/]+)(?:/serviceAccounts/([^/]+))?:(testIamPermissions|getEffectiveOrgPolicy)$`)
 
+var tagValuePath = regexp.MustCompile(`^/v3/tagValues/[0-9]+:testIamPermissions$`)
+
 // serveOtherAPIs serves the methods of the Cloud Resource Manager and IAM APIs, and reports whether it handled the request.
 // These calls are not logged, and faults do not apply to them.
 func (s *Server) serveOtherAPIs(w http.ResponseWriter, r *http.Request, body []byte) bool {
 	m := otherAPIPath.FindStringSubmatch(r.URL.Path)
+	if tagValuePath.MatchString(r.URL.Path) { // every value exists, and has the grants of the project
+		m = []string{r.URL.Path, s.config.Project, "", "testIamPermissions"}
+	}
 	if m == nil || r.Method != http.MethodPost {
 		return false
 	}

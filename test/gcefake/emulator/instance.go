@@ -62,10 +62,10 @@ func insertInstance(s *Server, r *request) (answer, error) {
 	}
 	s.failIfLateLocked(r, i.GetServiceAccounts())
 
-	i.Params = nil // input only
 	s.completeInstanceLocked(i, self, kind)
 	s.mu.instances.put(self.scope, i)
-	s.mu.guests[i.GetId()] = &guest{server: s, instance: self, id: i.GetId()}
+	s.mu.guests[i.GetId()] = &guest{server: s, instance: self, id: i.GetId(), resourceTags: i.GetParams().GetResourceManagerTags()}
+	i.Params = nil // input only
 	for _, d := range plan.created {
 		s.mu.disks.put(self.scope, d)
 	}

@@ -5,6 +5,7 @@ package emulator
 
 import (
 	"fmt"
+	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
@@ -38,7 +39,13 @@ func startInstance(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{
 		verb: "start", target: self, id: i.GetId(), act: s.machineAction(i, s.config.Machines.Start),
 		commit: func() {
-			i.Status, i.LastStartTimestamp = new("RUNNING"), new(timestamp(s.config.Clock.Now()))
+			now := s.config.Clock.Now()
+			last, _ := time.Parse(time.RFC3339, i.GetLastStartTimestamp()) // written by timestamp
+			if now.Sub(last) < time.Millisecond {                          // no real machine starts twice within the timestamp's resolution
+				now = last.Add(time.Millisecond)
+			}
+			i.Status = new("RUNNING")
+			i.LastStartTimestamp = new(timestamp(now))
 		},
 		undo: func() { s.terminatedLocked(i) },
 	}), nil

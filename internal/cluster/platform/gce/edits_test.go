@@ -352,7 +352,7 @@ func TestResourceTags(t *testing.T) {
 	first := c.project().Instances[0].ID
 	tags := map[string]string{"tagKeys/1": "tagValues/2", "tagKeys/3": "tagValues/4"}
 	tagged := func(c *Config) { c.ResourceTags = tags }
-	for _, permission := range []string{"compute.addresses.useInternal", "compute.instances.createTagBinding"} {
+	for _, permission := range []string{"compute.addresses.useInternal", "compute.instances.createTagBinding", "resourcemanager.tagValueBindings.create"} {
 		c.Deny(modeltest.Project, permission)
 		_, err := ensureAll(t.Context(), c.open(tagged), cl, nil)
 		if !errors.Is(err, model.ErrPermission) || c.project().Instances[0].ID != first {
@@ -362,7 +362,23 @@ func TestResourceTags(t *testing.T) {
 	c.Deny(modeltest.Project)
 	c.ensure(c.open(tagged), cl)
 	c.settled(c.open(tagged), cl)
-	if i := c.project().Instances[0]; i.ID == first || !maps.Equal(i.ResourceTags, tags) {
+	if i := c.project().Instances[0]; i.ID == first || !maps.Equal(c.ResourceTags(i.ID), tags) {
 		t.Errorf("the machine is %+v", i)
+	}
+}
+
+// A stop for another reason precedes the provisioning steps, and therefore does not serve a reboot trigger.
+func TestRebootIsSeparate(t *testing.T) {
+	c := newCloud(t, emulator.Config{})
+	cl := modeltest.Cluster("a")
+	c.ensure(c.open(), cl)
+	cl.Nodes[0].Reboot.Cluster = platform.TriggerOf("1")
+	var stops []platform.Stop
+	_, err := ensureAll(t.Context(), c.open(func(c *Config) { c.ServiceAccount = "" }), cl, func(s platform.Stop) error {
+		stops = append(stops, s)
+		return nil
+	})
+	if err != nil || len(stops) != 2 || stops[0].Reboots || !stops[1].Reboots || stops[1].MayRevive {
+		t.Errorf("the stops were %+v, %v", stops, err)
 	}
 }

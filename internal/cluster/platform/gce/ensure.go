@@ -203,6 +203,9 @@ func (p *Platform) perform(ctx context.Context, t model.Task) model.Problems {
 		errs := make([]error, len(stage))
 		var wg sync.WaitGroup
 		for i, a := range stage {
+			if a.Do == model.StartInstance || a.Do == model.ResumeInstance {
+				p.started.Store(t.Node, true)
+			}
 			wg.Go(func() {
 				if p.progress.step("%s", a.Line(t.Node)); ctx.Err() == nil {
 					errs[i] = p.client.Act(ctx, p.cfg, a)

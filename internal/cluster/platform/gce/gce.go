@@ -37,6 +37,7 @@ type site struct {
 	client    *compute.Client
 	published *hostkeys.Reader
 	wide      atomic.Bool // an observation has shown work for Narrow
+	started   sync.Map    // the nodes whose machines were started or resumed
 
 	lookupMu   sync.Mutex // held during a machine lookup, so that concurrent callers share its result
 	lastLookup time.Time  // time of the last lookup; guarded by lookupMu
@@ -194,6 +195,8 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 	var all []platform.Stop
 	for _, t := range left {
 		s := platform.Stop{Node: t.Node, Changes: t.Lines(), Replaces: t.Replaces(), Reboots: t.Reboots}
+		_, started := p.started.Load(t.Node)
+		s.MayRevive = !started
 		if i := slices.IndexFunc(have.Instances, func(i model.Instance) bool { return i.Node() == t.Node }); i >= 0 {
 			s.Address = have.Instances[i].Address
 		}
@@ -213,11 +216,17 @@ func (p *Platform) Stop(ctx context.Context, c platform.Cluster, node string, pr
 		return slices.DeleteFunc(slices.Clone(tasks), func(t model.Task) bool { return t.Node != node })
 	}
 	var have model.Observed
+	otherChanges := false
 	return p.plan(ctx, c, func(todo model.Plan) model.Plan {
+		serial := of(todo.Serial)
+		otherChanges = otherChanges || (len(serial) > 0 && !serial[0].Reboots)
+		if otherChanges { // the reboot is a stop of its own
+			serial = slices.DeleteFunc(serial, func(t model.Task) bool { return t.Reboots })
+		}
 		if first := of(todo.Parallel); len(first) > 0 {
 			return model.Plan{Parallel: first}
 		}
-		return model.Plan{Parallel: of(todo.Serial)}
+		return model.Plan{Parallel: serial}
 	}, &have)
 }
 

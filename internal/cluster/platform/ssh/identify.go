@@ -98,7 +98,7 @@ func parseLook(address string, out []byte) (found, error) {
 		return found{}, fmt.Errorf("%w: inspecting %s returned incomplete output", sshhost.ErrAnswer, stateDir)
 	}
 	f := found{address: address, machine: a["machine"], boot: a["boot"], pki: a["pki"] == "yes", binary: a["binary"] == "yes", unit: a["unit"] == "yes", addresses: parseAddresses(a["addresses"]), disks: parseDisks(a["disks"])}
-	f.rebooted = parseRebootRecord(a["rebooted"]).served(f.boot)
+	f.rebooted = platform.ParseRebootRecord(a["rebooted"]).Served(f.boot)
 	if f.unread = strings.TrimSpace(a["unread"]); f.unread == "" && len(f.disks) < len(strings.Fields(a["disks"])) {
 		f.unread = "a disk with a corrupt " + store.FileName
 	}

@@ -36,37 +36,6 @@ const rebootTimeout = 10 * time.Minute
 
 var _ platform.Stopper = (*Platform)(nil)
 
-// rebootRecord is the file "rebooted", which is separate because earlier releases refuse unknown fields in node.json:
-//
-//	REQUESTED,BEFORE,BOOT_ID
-//
-// It is written before the reboot, and the boot itself commits it by changing the ID.
-type rebootRecord struct {
-	requested, before platform.Triggers
-	boot              string
-}
-
-func (r rebootRecord) String() string {
-	return r.requested.String() + "," + r.before.String() + "," + r.boot
-}
-
-// parseRebootRecord returns the zero value for a missing or damaged record. A plan then shows another reboot.
-func parseRebootRecord(text string) rebootRecord {
-	fields := strings.Split(text, ",")
-	if len(fields) != 3 {
-		return rebootRecord{}
-	}
-	return rebootRecord{requested: platform.ParseTriggers(fields[0]), before: platform.ParseTriggers(fields[1]), boot: fields[2]}
-}
-
-// served returns the triggers that the machine has served, given its current boot ID.
-func (r rebootRecord) served(boot string) platform.Triggers {
-	if boot == r.boot {
-		return r.before
-	}
-	return r.requested
-}
-
 // needsReboot reports whether the machine is node n of the cluster, and has yet to serve its triggers.
 func (f found) needsReboot(id string, n platform.Node) bool {
 	r := f.record
@@ -139,7 +108,7 @@ func (n *node) reboot(ctx context.Context, f found, triggers platform.Triggers) 
 	if err := f.checkRebootable(ownBootID()); err != nil {
 		return err
 	}
-	if err := n.writeRebootRecord(ctx, rebootRecord{requested: triggers.Over(f.rebooted), before: f.rebooted, boot: f.boot}); err != nil {
+	if err := n.writeRebootRecord(ctx, platform.RebootRecord{Requested: triggers.Over(f.rebooted), Before: f.rebooted, Boot: f.boot}); err != nil {
 		return err
 	}
 	_, err := n.host.Run(ctx, sshhost.Command{What: "systemctl reboot", Script: rebootScript, Root: true, Timeout: inspectTimeout,
@@ -178,10 +147,11 @@ func (n *node) skipReboot(ctx context.Context, triggers platform.Triggers) error
 	if triggers == (platform.Triggers{}) {
 		return nil
 	}
-	return n.writeRebootRecord(ctx, rebootRecord{requested: triggers, before: triggers})
+	return n.writeRebootRecord(ctx, platform.Rebooted(triggers))
 }
 
-func (n *node) writeRebootRecord(ctx context.Context, r rebootRecord) error {
+// writeRebootRecord uses a separate file, because earlier releases refuse unknown fields in node.json.
+func (n *node) writeRebootRecord(ctx context.Context, r platform.RebootRecord) error {
 	_, err := n.host.Run(ctx, sshhost.Command{What: "writing " + stateDir + "/rebooted", Script: rebootedScript, Root: true, Idempotent: true,
 		Timeout: inspectTimeout, Env: map[string]string{"DIR": stateDir, "RECORD": r.String()}})
 	return err

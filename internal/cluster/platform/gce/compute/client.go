@@ -26,6 +26,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/googleapis/gax-go/v2"
 	"google.golang.org/api/cloudresourcemanager/v1"
+	tags "google.golang.org/api/cloudresourcemanager/v3"
 	accounts "google.golang.org/api/iam/v1"
 	"google.golang.org/api/option"
 
@@ -70,6 +71,7 @@ type apis struct {
 	projects     *computeapi.ProjectsClient
 	routers      *computeapi.RoutersClient
 	manager      *cloudresourcemanager.Service
+	tags         *tags.Service
 	accounts     *accounts.Service
 }
 
@@ -106,7 +108,7 @@ func (c *Client) open(ctx context.Context) error {
 			opened(ctx, &c.machineTypes, computeapi.NewMachineTypesRESTClient, options), opened(ctx, &c.diskTypes, computeapi.NewDiskTypesRESTClient, options),
 			opened(ctx, &c.zoneOps, computeapi.NewZoneOperationsRESTClient, options), opened(ctx, &c.globalOps, computeapi.NewGlobalOperationsRESTClient, options),
 			opened(ctx, &c.projects, computeapi.NewProjectsRESTClient, options), opened(ctx, &c.groups, computeapi.NewInstanceGroupsRESTClient, options),
-			opened(ctx, &c.routers, computeapi.NewRoutersRESTClient, options),
+			opened(ctx, &c.routers, computeapi.NewRoutersRESTClient, options), opened(ctx, &c.tags, tags.NewService, options),
 			opened(ctx, &c.manager, cloudresourcemanager.NewService, options), opened(ctx, &c.accounts, accounts.NewService, options),
 			opened(ctx, &c.addresses, computeapi.NewAddressesRESTClient, options), opened(ctx, &c.regionOps, computeapi.NewRegionOperationsRESTClient, options),
 		)

@@ -12,6 +12,7 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/cloudresourcemanager/v1"
+	tags "google.golang.org/api/cloudresourcemanager/v3"
 	"google.golang.org/api/googleapi"
 	accounts "google.golang.org/api/iam/v1"
 
@@ -19,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
-// MissingPermissions returns the permissions that the credentials lack on a project, subnetwork, service account or image.
+// MissingPermissions returns the permissions that the credentials lack on a project, subnetwork, service account, image or tag value.
 func (c *Client) MissingPermissions(ctx context.Context, on string, needed []iam.Permission) ([]string, error) {
 	var asked []string
 	for _, p := range slices.Sorted(slices.Values(needed)) {
@@ -75,6 +76,13 @@ func accountPath(email string) string {
 }
 
 func (c *Client) granted(ctx context.Context, on, asked []string) ([]string, error) {
+	if on[0] == "tagValues" {
+		got, err := c.tags.TagValues.TestIamPermissions(strings.Join(on, "/"), &tags.TestIamPermissionsRequest{Permissions: asked}).Context(ctx).Do()
+		if err != nil {
+			return nil, err
+		}
+		return got.Permissions, nil
+	}
 	switch len(on) {
 	case 2: // projects/P
 		got, err := c.manager.Projects.TestIamPermissions(on[1], &cloudresourcemanager.TestIamPermissionsRequest{Permissions: asked}).Context(ctx).Do()

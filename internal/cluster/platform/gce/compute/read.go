@@ -201,6 +201,7 @@ func instanceOf(i *computepb.Instance) model.Instance {
 		items[item.GetKey()] = item.GetValue()
 	}
 	out.Metadata, out.OtherMetadata = model.SplitMetadata(items)
+	out.LastStart = i.GetLastStartTimestamp()
 	out.Recreated = platform.Trigger(out.Origin.Recreated)
 	out.ResourceTags = model.ParseTags(out.Origin.ResourceTags)
 	// Earlier releases recorded the image as it was spelled in the configuration.

@@ -98,6 +98,9 @@ const (
 // ActAs is needed on the service account that an instance is given.
 const ActAs Permission = "iam.serviceAccounts.actAs"
 
+// UseTagValue is needed on the value of each resource manager tag.
+const UseTagValue Permission = "resourcemanager.tagValueBindings.create"
+
 // UseImage is needed on the image of a boot disk.
 const UseImage Permission = "compute.images.useReadOnly"
 

@@ -134,8 +134,6 @@ func metadataDrift(want, have map[string]string) string {
 		from, exists := have[key]
 		switch {
 		case wanted == exists && to == from, key == MetaDeclared:
-		case key == MetaRebooted:
-			d = append(d, recordsReboot)
 		case slices.Contains(ownMetadata, key):
 			d.compare(key, from, to)
 		case wanted:

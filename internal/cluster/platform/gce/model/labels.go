@@ -46,7 +46,7 @@ const (
 	// MetaImage is the configured image, which may be a family. The boot disk records only the resolved image, and a
 	// newer image in the family must not replace the machine.
 	MetaImage = "holdfast-image"
-	// MetaRebooted holds the reboot triggers that the machine has served. It is written only while the machine is not running.
+	// MetaRebooted holds a platform.RebootRecord.
 	MetaRebooted = "holdfast-rebooted"
 )
 

@@ -26,7 +26,7 @@ var callsOf = map[Verb][]string{
 }
 
 // Grants returns the permissions that actions need, by the path of the project, subnetwork, service account or image
-// that must grant them. It includes the permission to use an image only if the actions delete a resource that must be
+// that must grant them. It includes the permission to use an image or a tag value only if the actions delete a resource that must be
 // created again.
 func (c Config) Grants(actions []Action) map[string][]iam.Permission {
 	all := map[string][]iam.Permission{}
@@ -47,6 +47,11 @@ func (c Config) Grants(actions []Action) map[string][]iam.Permission {
 		}
 		if image := PathOf(a.Instance.Image, c.Project); deletes && a.Do == CreateInstance && !isPublicImage(image) {
 			all[image] = []iam.Permission{iam.UseImage}
+		}
+		if deletes && a.Do == CreateInstance {
+			for _, value := range a.Instance.ResourceTags {
+				all[value] = []iam.Permission{iam.UseTagValue}
+			}
 		}
 		for _, p := range iam.Of(calls...) {
 			on := "projects/" + c.Project

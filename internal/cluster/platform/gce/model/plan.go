@@ -73,6 +73,9 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 		if len(serial.Stages) > 0 {
 			p.Serial = append(p.Serial, serial)
 		}
+		if !serial.Replaces() {
+			p.Serial = append(p.Serial, planReboot(n, have)...)
+		}
 		if len(late.Stages) > 0 {
 			p.Late = append(p.Late, late)
 		}
@@ -272,7 +275,7 @@ func planInstance(t, serial *Task, want, have Instance) {
 	want.Labels = withForeignLabels(want.Labels, have.actual(), want.RetiredLabels)
 	want.Tags = union(have.Tags, want.Tags) // see widen.go
 	want.Recreated = cmp.Or(want.Recreated, have.Recreated)
-	want.Metadata = withRebooted(want.Metadata, want.rebooted().Over(have.rebooted()))
+	want.Metadata = metadataWithRebootRecord(want, have)
 	at := func(do Verb, why string) Action {
 		i := want
 		i.LabelFingerprint, i.TagFingerprint, i.MetadataFingerprint, i.OtherMetadata, i.ID = have.LabelFingerprint, have.TagFingerprint, have.MetadataFingerprint, have.OtherMetadata, have.ID
@@ -337,14 +340,8 @@ func planInstance(t, serial *Task, want, have Instance) {
 	if !slices.Equal(want.Tags, have.Tags) {
 		t.Then(at(SetTags, strings.Join(have.Tags, ", ")+" → "+strings.Join(want.Tags, ", ")))
 	}
-	metadata := want.Metadata
-	if !have.Stopped() { // only a boot serves a trigger
-		metadata = withRebooted(metadata, have.rebooted())
-	}
-	if !maps.Equal(metadata, have.Metadata) {
-		a := at(SetMetadata, metadataDrift(metadata, have.Metadata))
-		a.Instance.Metadata = metadata
-		t.Then(a)
+	if !maps.Equal(want.Metadata, have.Metadata) {
+		t.Then(at(SetMetadata, metadataDrift(want.Metadata, have.Metadata)))
 	}
 	if want.Protected != have.Protected {
 		t.Then(at(map[bool]Verb{true: Protect, false: Unprotect}[want.Protected], ""))

@@ -5,12 +5,7 @@ package model
 
 import "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 
-const recordsReboot = "record reboot_trigger"
-
 // planPower plans the changes that need a stopped machine, and starts it. at returns an action on the machine.
-//
-// A reboot is a stop and a start, because a reset gives the guest no time to shut down. Its trigger is recorded in between.
-// An interrupted apply thus leaves either a running machine with the old record, or a stopped one that only needs a start.
 func planPower(t, serial *Task, want, have Instance, at func(Verb, string) Action) {
 	var changes []Action
 	if want.MachineType != have.MachineType {
@@ -23,14 +18,6 @@ func planPower(t, serial *Task, want, have Instance, at func(Verb, string) Actio
 	switch {
 	case have.Stopped():
 		on = t
-	case want.rebooted().Due(have.rebooted()):
-		why := "reboot_trigger has changed"
-		if have.Local() {
-			why += "; this erases its local SSDs"
-		}
-		on.Reboots = len(changes)+len(on.Stages) == 0
-		on.Then(at(StopInstance, why))
-		on.Then(at(SetMetadata, recordsReboot))
 	case len(changes) > 0:
 		on.Then(at(StopInstance, ""))
 	default:
@@ -42,13 +29,45 @@ func planPower(t, serial *Task, want, have Instance, at func(Verb, string) Actio
 	on.Then(at(StartInstance, ""))
 }
 
-func (i Instance) rebooted() platform.Triggers {
-	return platform.ParseTriggers(i.Metadata[MetaRebooted])
+// planReboot returns the task that reboots a node's machine, if that is due. It is separate from other stops and starts, which
+// precede the provisioning steps. It stops the machine, because a reset gives the guest no time to shut down.
+func planReboot(n WantedNode, have Observed) (tasks []Task) {
+	for _, i := range have.Node(n.Name).Instances {
+		want, served := n.Instance.rebooted(), i.rebooted()
+		if !want.Due(served) {
+			continue
+		}
+		why := "reboot_trigger has changed"
+		if i.Local() {
+			why += "; this erases its local SSDs"
+		}
+		record := platform.RebootRecord{Requested: want.Over(served), Before: served, Boot: i.LastStart}
+		i.Metadata = With(i.Metadata, MetaRebooted, record.String())
+		t := Task{Node: n.Name, Reboots: true}
+		t.Then(Action{Do: SetMetadata, Name: i.Name, Why: "record reboot_trigger", Instance: i, Quiet: true})
+		t.Then(Action{Do: StopInstance, Name: i.Name, Why: why, Instance: i})
+		t.Then(Action{Do: StartInstance, Name: i.Name, Instance: i})
+		tasks = append(tasks, t)
+	}
+	return tasks
 }
 
-// withRebooted returns a copy of metadata that records the given triggers as served.
-func withRebooted(metadata map[string]string, served platform.Triggers) map[string]string {
-	out := With(metadata)
+// rebooted returns the triggers that the machine has served, or will have once it runs again.
+func (i Instance) rebooted() platform.Triggers {
+	record := platform.ParseRebootRecord(i.Metadata[MetaRebooted])
+	if i.Stopped() || i.changing() {
+		return record.Requested
+	}
+	return record.Served(i.LastStart)
+}
+
+// metadataWithRebootRecord returns the wanted metadata. A machine that stays keeps its record, and a replacement needs no reboot.
+func metadataWithRebootRecord(want, have Instance) map[string]string {
+	record := have.Metadata[MetaRebooted]
+	if replaced(want, have) != "" {
+		record = platform.Rebooted(want.rebooted().Over(have.rebooted())).String()
+	}
+	out := With(want.Metadata)
 	delete(out, MetaRebooted)
-	return With(out, MetaRebooted, served.String())
+	return With(out, MetaRebooted, record)
 }

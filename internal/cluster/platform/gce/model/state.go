@@ -82,6 +82,7 @@ type Instance struct {
 
 	// The remaining fields are set only for an observed instance.
 	StoredLabels                                          map[string]string // its real labels, if Identify has completed them
+	LastStart                                             string            // a timestamp, which identifies the boot
 	Scheduling                                            scheduling
 	ID                                                    uint64
 	Status                                                string            // RUNNING, TERMINATED, PROVISIONING …
@@ -217,7 +218,7 @@ func (c Config) Want(p platform.Cluster, network string) Wanted {
 	w := Wanted{ID: p.ID, Firewalls: c.managed(c.FirewallRules(p.ID, p.Ports, network))}
 	for _, n := range p.Nodes {
 		node := c.node(p, n.Name, network)
-		node.Instance.Metadata = With(node.Instance.Metadata, MetaRebooted, n.Reboot.String())
+		node.Instance.Metadata = With(node.Instance.Metadata, MetaRebooted, platform.Rebooted(n.Reboot).String())
 		node.Known, node.Client = n.Known, n.Client
 		if !n.Client {
 			node.Group = c.GroupsByZone()[node.Instance.Zone]
