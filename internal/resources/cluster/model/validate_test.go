@@ -34,7 +34,7 @@ func validated(t *testing.T, text string, unknown ...string) diag.Diagnostics {
 		t.Fatal(err)
 	}
 	raw, err = tftypes.Transform(raw, func(at *tftypes.AttributePath, v tftypes.Value) (tftypes.Value, error) {
-		if slices.Contains(unknown, dotted(at)) {
+		if slices.Contains(unknown, dottedPath(at)) {
 			v = tftypes.NewValue(v.Type(), tftypes.UnknownValue)
 		}
 		return v, nil
@@ -45,7 +45,7 @@ func validated(t *testing.T, text string, unknown ...string) diag.Diagnostics {
 	return Validate(t.Context(), tfsdk.Config{Schema: s, Raw: raw})
 }
 
-func dotted(at *tftypes.AttributePath) string {
+func dottedPath(at *tftypes.AttributePath) string {
 	var words []string
 	for _, step := range at.Steps() {
 		words = append(words, fmt.Sprint(step))
