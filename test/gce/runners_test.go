@@ -81,7 +81,7 @@ func TestNewRunners(t *testing.T) {
 	key := f.output(t, "c", "sudo sh -c 'rm /etc/ssh/ssh_host_* && ssh-keygen -A && systemctl reload ssh' >/dev/null; "+
 		"cat /etc/ssh/ssh_host_ed25519_key.pub")
 	newRunner(pin)
-	planShows(1, "pinned in the Terraform state")
+	planShows(2, "pinned in the Terraform state") // a refresh warns of a node that it cannot observe
 	newRunner(pin + fmt.Sprintf(`nodes = { for name, vm in terraform_data.vm :
   name => { address = vm.output, instance_id = vm.id, host_keys = name == "c" ? [%q] : null } }`, strings.TrimSpace(key)))
 	f.tf.Apply(t)
