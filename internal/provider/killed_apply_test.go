@@ -145,13 +145,17 @@ func (tf *workdir) must(code int, args ...string) string {
 }
 
 // requireNoDrift requires that a refresh changes nothing. Terraform 1.11 lists the sensitive attributes of a state in random
-// order, and exits with 2 if that order changes, so only its report counts.
+// order, and exits with 2 if that order changes, so only its report counts. Terraform 1.15 can also exit with 2 for an
+// identical state if that has a data source.
 func (tf *workdir) requireNoDrift() {
 	tf.t.Helper()
 	code, out := tf.run("plan", "-detailed-exitcode", "-refresh-only")
 	state, err := os.ReadFile(filepath.Join(tf.dir, "terraform.tfstate"))
-	unordered := err == nil && bytes.Contains(state, []byte(`"terraform_version": "1.11.`)) && strings.Contains(out, "Terraform has checked")
-	if !strings.Contains(out, "No changes.") || (code != 0 && !unordered) {
+	if err != nil {
+		tf.t.Fatal(err)
+	}
+	unreliable := bytes.Contains(state, []byte(`"terraform_version": "1.11.`)) || bytes.Contains(state, []byte(`"mode": "data"`))
+	if !strings.Contains(out, "No changes.") || (code != 0 && !unreliable) {
 		tf.t.Fatalf("a refresh after the apply finds drift: exit code %d:\n%s", code, out)
 	}
 }
