@@ -82,7 +82,7 @@ var demanding = []move{
 // disruptive has the moves that take servers out of service.
 var disruptive = []move{
 	{4, "", func(e *edit) { e.provision(Disconnect, Pause, Reconnect) }},
-	{3, "", func(e *edit) { e.toggle("ports.https", 9501, 8501) }},
+	{3, "", func(e *edit) { e.toggle("raft_logstore.wal.segment_size_mb", 32, 16) }},
 	{1, "", (*edit).convert},
 	{3, "", (*edit).upgrade},
 	{2, "", (*edit).pin},

@@ -57,20 +57,22 @@ func (m *machine) unapplied(c edits.Config) (paths []string) {
 		steps = append(steps, map[string]any{"name": name, "shell": map[string]any{"inline": strings.Split(record.commands, "\n")}})
 	}
 	have := map[string]any{
-		"log.level":                m.spec.Log.Level,
-		"ports.https":              m.spec.Ports.HTTPS,
-		"provision":                steps,
-		"tls.ca_rotation":          m.pki.CARotation,
-		"tls.certificate_rotation": m.pki.Rotation,
+		"log.level":                         m.spec.Log.Level,
+		"raft_logstore.wal.segment_size_mb": m.spec.RaftLogStore.WAL.SegmentSizeMB,
+		"provision":                         steps,
+		"tls.ca_rotation":                   m.pki.CARotation,
+		"tls.certificate_rotation":          m.pki.Rotation,
 	}
 	if m.serves() {
 		self := m.w.raft.memberOf(m)
 		have["voter"] = self != nil && self.voter
-		have["ports.https"] = m.engine.started.Ports.HTTPS
+		have["raft_logstore.wal.segment_size_mb"] = m.engine.started.RaftLogStore.WAL.SegmentSizeMB
 		have["binary_version"] = m.w.version(m.engine.binary)
 	}
 	if d := m.disk(); d != nil {
 		have["nodes."+m.node+".raft_logstore.backend"] = d.backend
+	} else {
+		delete(have, "raft_logstore.wal.segment_size_mb")
 	}
 	if m.w.firewall != nil {
 		have["gce.service_account"] = m.w.firewall.Instances[prefix+m.node].Account
