@@ -178,6 +178,18 @@ func (w *Apply) Skipped() map[string]error {
 	return all
 }
 
+// withoutPlatformDone returns the plan without the steps that a cloud has completed for skipped nodes. It can label or resize
+// a machine that does not respond.
+func (w *Apply) withoutPlatformDone(ctx context.Context) plan.Operations {
+	if w.Want.Cloud == nil || len(w.Skipped()) == 0 {
+		return w.Plan
+	}
+	pending, err := platform.PendingOf(ctx, w.Platform, w.Want.Platform(w.ID, w.Binary, w.Known))
+	return w.Plan.Where(func(o plan.Operation) bool {
+		return err != nil || o.Kind != plan.KindPlatform || len(pending[o.Node]) > 0
+	})
+}
+
 // Left returns the nodes that the apply has removed.
 func (w *Apply) Left() []string { return w.members.left }
 
