@@ -127,9 +127,20 @@ func (w *Apply) stillVotes(ctx context.Context, name string) string {
 
 // raftVoters returns the nodes that vote in any partition.
 func (w *Apply) raftVoters(ctx context.Context, nodes observe.Nodes) (names []string, err error) {
+	servers, err := raftServers(ctx, w.cluster(), nodes)
+	for _, s := range servers {
+		if s.Voter {
+			names = append(names, s.Node)
+		}
+	}
+	return names, err
+}
+
+// raftServers returns the members of all partitions.
+func raftServers(ctx context.Context, p platform.Platform, nodes observe.Nodes) (all []api.RaftServer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, observe.AgentTimeout)
 	defer cancel()
-	c, err := nodes.Client(w.cluster())
+	c, err := nodes.Client(p)
 	if err != nil {
 		return nil, err
 	}
@@ -139,13 +150,9 @@ func (w *Apply) raftVoters(ctx context.Context, nodes observe.Nodes) (names []st
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range conf.Servers {
-			if s.Voter {
-				names = append(names, s.Node)
-			}
-		}
+		all = append(all, conf.Servers...)
 	}
-	return names, nil
+	return all, nil
 }
 
 // forget stops a client's engine, if its agent responds, and removes it from the other nodes' member lists immediately.

@@ -53,6 +53,12 @@ func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Obser
 			seen.MachinesErr = nil // a new machine may not have created its user yet, and the apply waits for that
 		}
 	}
+	if t.Location != nil && len(u.Untracked()) > 0 {
+		servers, _ := raftServers(ctx, t.Location, observe.Agents(ctx, t.Location, want.Servers())) // an apply may be the repair
+		for _, s := range servers {
+			seen.Members = append(seen.Members, s.Node)
+		}
+	}
 	if refused() {
 		return seen
 	}

@@ -1,0 +1,43 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// Untracked returns the nodes that a spec lists, but neither the state nor the configuration. Either they have left, or an
+// apply added them and was killed before Terraform saved its state. Only the raft configuration tells which.
+func (u Update) Untracked() (names []string) {
+	if u.Recorded == nil || u.Unknown.Any("nodes.#") {
+		return nil
+	}
+	for _, n := range u.Recorded.Nodes {
+		for _, c := range n.Drift {
+			name, isPeer := peerOf(c)
+			_, had := u.Old.Nodes[name]
+			_, wanted := u.Want.Nodes[name]
+			if isPeer && !had && !wanted {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// checkUntracked refuses to drop members from the specs. They would keep their votes, and no health check would count them.
+func (u Update) checkUntracked(members []string) *problem.Error {
+	names := slices.DeleteFunc(u.Untracked(), func(name string) bool { return !slices.Contains(members, name) })
+	if len(names) == 0 {
+		return nil
+	}
+	return &problem.Error{Field: "nodes", What: "The cluster has servers that the state lacks",
+		Why: strings.Join(names, ", ") + " joined in an apply whose state was not saved. Ignoring a member could cost the quorum",
+		Next: "Add them to nodes again and apply; a later apply can remove them. If their machines are gone, remove them with " +
+			"holdfast operator raft remove-peer. Nothing was changed."}
+}
