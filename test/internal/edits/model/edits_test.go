@@ -16,27 +16,37 @@ import (
 
 var (
 	first   = flag.Uint64("seed", 1, "the first seed")
-	seeds   = flag.Uint64("seeds", 1, "the number of seeds for each shape")
+	seeds   = flag.Uint64("seeds", 0, "the number of seeds for each shape; 0 runs the short form")
 	history = flag.Bool("history", false, "also print the histories that pass")
 )
 
-const editsPerSeed = 6
-
 func TestEdits(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the plugin framework copies its schema for every attribute
-	for seed := *first; seed < *first+*seeds; seed++ {
+	const short, long = 2, 6                          // edits
+	if *seeds == 0 {
+		// Each of these seeds fails without the named function. Choose them again after a change to the generator.
+		run(t, edits.Foreign, 2, short) // plan's checkDeletedFirst
+		run(t, edits.SSH, 7, short)     // run's newRollout
+		run(t, edits.GCE, 5, short)     // run's maySkip; the widening in planRules of gce/model
+	}
+	for i := range *seeds {
 		for _, shape := range edits.Shapes {
-			t.Run(fmt.Sprintf("%s/%d", shape, seed), func(t *testing.T) {
-				virtual.Test(t, func(t *testing.T) {
-					story, err := edits.Run(model.New(t, shape), shape, seed, editsPerSeed)
-					if err != nil {
-						t.Error(err)
-					}
-					if t.Failed() || *history {
-						t.Logf("go test ./test/internal/edits/model -run TestEdits/%s -seed %d -seeds 1\n%s", shape, seed, story)
-					}
-				})
-			})
+			run(t, shape, *first+i, long)
 		}
 	}
+}
+
+func run(t *testing.T, shape edits.Shape, seed uint64, length int) {
+	t.Helper()
+	t.Run(fmt.Sprintf("%s/%d", shape, seed), func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
+			story, err := edits.Run(model.New(t, shape), shape, seed, length)
+			if err != nil {
+				t.Error(err)
+			}
+			if t.Failed() || *history {
+				t.Logf("go test ./test/internal/edits/model -run '%s$' -seed %d -seeds %d\n%s", t.Name(), seed, min(*seeds, 1), story)
+			}
+		})
+	})
 }
