@@ -201,8 +201,8 @@ endif
 .PHONY: testedits testedits-terraform
 testedits: $(BIN)/testreport ## random sequences of changes by Terraform, with faults, on a model (SHAPE=gce, ssh or foreign; SEED=1 SEEDS=50)
 	@$(UNIT) -count=1 -timeout 90m ./test/internal/edits/model -run '^TestEdits$$/$(SHAPE)' -seed $(or $(SEED),1) -seeds $(or $(SEEDS),50) | $(REPORT)
-testedits-terraform: build deps deps-containers terraform $(BIN)/testreport ## as root: one such sequence per shape with Terraform and containers (SHAPE=; SEED= is the date by default)
-	@HOLDFAST_TEST_EDITS=$(or $(SEED),$$(date +%Y%m%d)) $(ACC) -timeout 60m ./test/gce -run '^TestEdits$$/$(SHAPE)' | $(REPORT)
+testedits-terraform: build deps deps-containers terraform $(BIN)/testreport ## as root: one such sequence with Terraform and containers (SEED and SHAPE follow from the date by default)
+	@HOLDFAST_TEST_EDITS=$(or $(SEED),$$(date +%Y%m%d)) HOLDFAST_TEST_EDITS_SHAPE=$(SHAPE) $(ACC) ./test/gce -run '^TestEdits$$' | $(REPORT)
 
 .PHONY: testgce-project sweep-gce
 GCE_PROJECT_TEST = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -vet=off -count=1 -v -timeout 3h ./test/gce

@@ -6,11 +6,13 @@
 package gce
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -32,16 +34,16 @@ func TestEdits(t *testing.T) {
 	}
 	seed, err := strconv.ParseUint(os.Getenv(editsVariable), 10, 64)
 	must(t, err)
-	for _, shape := range edits.Shapes {
-		t.Run(string(shape), func(t *testing.T) {
-			t.Logf("make testedits-terraform SHAPE=%s SEED=%d", shape, seed)
-			history, err := edits.Run(newEdited(t), shape, seed, 3)
-			if err != nil {
-				t.Error(err)
-			}
-			t.Log(history)
-		})
+	shape := cmp.Or(edits.Shape(os.Getenv(editsVariable+"_SHAPE")), edits.Shapes[seed%uint64(len(edits.Shapes))])
+	if !slices.Contains(edits.Shapes, shape) {
+		t.Fatalf("the shape %q is not one of %v", shape, edits.Shapes)
 	}
+	t.Logf("make testedits-terraform SHAPE=%s SEED=%d", shape, seed)
+	history, err := edits.Run(newEdited(t), shape, seed, 3)
+	if err != nil {
+		t.Error(err)
+	}
+	t.Log(history)
 }
 
 // edited implements edits.World.
