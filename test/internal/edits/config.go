@@ -77,7 +77,8 @@ type Config struct {
 // Version returns the version of a build.
 func Version(build int) string { return fmt.Sprintf("1.0.%d", build) }
 
-func initial(shape Shape) Config {
+// Initial returns the configuration of a cluster with the voters a, b and c.
+func Initial(shape Shape) Config {
 	c := Config{Shape: shape, Nodes: map[string]Node{}, Values: map[string]any{"wal_failover.mode": "side-disk"}}
 	for i, name := range []string{"a", "b", "c"} {
 		c.Nodes[name] = Node{Role: Voter, Machine: Machine{Host: i}}

@@ -1,0 +1,54 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+func apply(t *testing.T, w edits.World, c edits.Config, stop edits.Interruption) {
+	t.Helper()
+	if p := w.Plan(c); p.Refusal != "" {
+		t.Fatal(p.Refusal)
+	}
+	if o := w.Apply(stop); o.Error != "" || o.Interrupted != (stop.After > 0) {
+		t.Fatalf("%+v", o)
+	}
+}
+
+// Few seeds kill an apply after a server has joined, and then revert it.
+func TestRevertAfterKill(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.SSH)
+		three := edits.Initial(edits.SSH)
+		four := edits.Initial(edits.SSH)
+		four.Nodes["d"] = edits.Node{Role: edits.Voter, Machine: edits.Machine{Host: 4}}
+		apply(t, w, three, edits.Interruption{})
+		apply(t, w, four, edits.Interruption{After: 9, Kill: true}) // the last spec
+		if p := w.Plan(three); !strings.Contains(p.Refusal, "servers that the state lacks") {
+			t.Fatalf("the plan was not refused, although %s: %v", w.Differs(three), p.Lines)
+		}
+		apply(t, w, four, edits.Interruption{})
+		apply(t, w, three, edits.Interruption{})
+		if difference := w.Differs(three); difference != "" {
+			t.Error(difference)
+		}
+	})
+}
+
+func TestLabelOfHungMachine(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		c := edits.Initial(edits.GCE)
+		apply(t, w, c, edits.Interruption{})
+		w.Kill("c")
+		c.Values["gce.labels.release"] = "next"
+		apply(t, w, c, edits.Interruption{})
+	})
+}
