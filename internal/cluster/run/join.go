@@ -92,6 +92,18 @@ func (w *Apply) addsServers() bool {
 	return slices.ContainsFunc(w.Want.Servers(), func(name string) bool { return slices.Contains(w.members.joining, name) })
 }
 
+// needsNewVoters reports whether the servers that keep their votes cannot spare one, and others are about to get a vote. A
+// rollout would otherwise deliver the demotions and promotions one server at a time, in any order.
+func (w *Apply) needsNewVoters() bool {
+	kept := 0
+	for name, n := range w.Want.Nodes {
+		if n.Voter && w.members.listed[name].Voter && !slices.Contains(w.members.joining, name) {
+			kept++
+		}
+	}
+	return w.members.hadLeader && kept < w.Want.Voters() && !plan.KeepsQuorum(kept, 1)
+}
+
 // widen adds the wanted servers and votes that a list lacks.
 func widen(have, wanted []agentapi.Server) []agentapi.Server {
 	for _, s := range wanted {

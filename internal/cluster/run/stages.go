@@ -92,6 +92,11 @@ func (w *Apply) specs(ctx context.Context) error {
 	if err := w.revive(ctx, r); err != nil {
 		return err
 	}
+	if len(r.due) > 0 && w.needsNewVoters() {
+		if err := w.join(ctx); err != nil {
+			return err
+		}
+	}
 	return r.run(ctx)
 }
 

@@ -17,7 +17,7 @@ func apply(t *testing.T, w edits.World, c edits.Config, stop edits.Interruption)
 	if p := w.Plan(c); p.Refusal != "" {
 		t.Fatal(p.Refusal)
 	}
-	if o := w.Apply(stop); o.Error != "" || o.Interrupted != (stop.After > 0) {
+	if o := w.Apply(stop); o.Error != "" || o.Outage != "" || o.Interrupted != (stop.After > 0) {
 		t.Fatalf("%+v", o)
 	}
 }
@@ -49,6 +49,20 @@ func TestLabelOfHungMachine(t *testing.T) {
 		apply(t, w, c, edits.Interruption{})
 		w.Kill("c")
 		c.Values["gce.labels.release"] = "next"
+		apply(t, w, c, edits.Interruption{})
+	})
+}
+
+func TestVoteMovesWithStep(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.SSH)
+		c := edits.Initial(edits.SSH)
+		apply(t, w, c, edits.Interruption{})
+		c.Nodes["a"] = edits.Node{Role: edits.NonVoter}
+		c.Nodes["d"] = edits.Node{Role: edits.Voter, Machine: edits.Machine{Host: 4}}
+		commands := []any{edits.Disconnect, edits.Pause, edits.Reconnect}
+		c.Values["provision"] = []any{map[string]any{"name": "tune", "shell": map[string]any{"inline": commands}}}
+		c.Values["timeouts.update"] = "5m"
 		apply(t, w, c, edits.Interruption{})
 	})
 }
