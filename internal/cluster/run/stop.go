@@ -6,9 +6,11 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
@@ -109,7 +111,8 @@ func (w *Apply) ensureOthers(ctx context.Context, stop platform.Stop) error {
 	if err := each(ctx, others, w.awaitIdle); err != nil {
 		return err
 	}
-	if err := w.certify(ctx); err != nil {
+	// The machine to be stopped may have no agent. The others get the CA regardless, and a rotation resumes in its own stage.
+	if err := w.certify(ctx); err != nil && !errors.Is(err, rotation.ErrSilent) {
 		return err
 	}
 	err = each(ctx, others, func(ctx context.Context, name string) error {
