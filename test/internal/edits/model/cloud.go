@@ -75,7 +75,9 @@ func (is instances) Delete(_ context.Context, i emulator.Machine) error {
 func (is instances) disrupt(i emulator.Machine, kind edits.Kind, do func(*machine)) error {
 	is.w.change(func() {
 		m := is.w.machines[strings.TrimPrefix(i.Name, prefix)]
-		is.w.disrupted(m.node, kind)
+		if m.spec != nil || m.disk() != nil { // otherwise its node has never run
+			is.w.disrupted(m.node, kind)
+		}
 		do(m)
 	})
 	return nil
