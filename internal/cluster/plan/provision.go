@@ -117,9 +117,10 @@ func trueFirst(a, b bool) int {
 
 // MayProvision returns why the named node may not run its steps now, or the empty string. It is MayStop, and also requires
 // that the other nodes of its kind are up, because the same steps may have broken them. A node that is down may always run
-// them, since they may be its repair. A fleet of client nodes does not wait for its unreachable machines.
+// them, since they may be its repair, but one that merely was not observed may be serving. A fleet of client nodes does not
+// wait for its unreachable machines.
 func MayProvision(nodes []Node, name string) string {
-	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Down() }) {
+	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Down() && n.problemOf(health.Unreachable) == "" }) {
 		return ""
 	}
 	client := isClient(nodes, name)

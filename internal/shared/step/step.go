@@ -183,9 +183,9 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return err.Error(), err
-		case err == nil && why == "":
+		case err == nil && why == "" && ctx.Err() == nil:
 			return "", nil
-		case err == nil && (first || ctx.Err() == nil): // an interrupted observation reports nodes as unreachable
+		case err == nil && why != "" && (first || ctx.Err() == nil): // an interrupted observation reports nodes as unreachable
 			last = why
 			limit.extend(ctx)
 		}

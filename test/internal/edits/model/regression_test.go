@@ -42,6 +42,9 @@ func TestRevertAfterKill(t *testing.T) {
 	})
 }
 
+// The gate times out during an observation, which then reports the next server as down.
+func TestFaultyStepIsAppliedAgain(t *testing.T) { run(t, edits.Foreign, 42, 2) }
+
 func TestLabelOfHungMachine(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.GCE)
