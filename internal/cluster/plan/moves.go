@@ -73,6 +73,7 @@ func moveOperations(old, want spec.Cluster, name string) Operations {
 		if !want.Nodes[name].Client {
 			text += ", with its existing disks"
 		}
+		text += ", and restart the engine if it is out of date" // an interrupted apply may have started it
 		return Operations{{Kind: KindPlatform, Node: name, Text: text, Effect: EffectCreate}}
 	case slices.Contains(MovesTogether(old, want), name):
 		return Operations{{Kind: KindMove, Node: name, Effect: EffectRestart, Reasons: []string{ReasonAddress}, Conditional: true,
