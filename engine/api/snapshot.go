@@ -10,6 +10,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Snapshot starts to download a snapshot of o.Partition, or of all partitions if that is empty. The snapshot contains
@@ -63,7 +65,7 @@ func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 }
 
 // keepACLsLevel is the format level that introduced Restore.KeepACLs.
-const keepACLsLevel = 6
+const keepACLsLevel = formatlevel.V6
 
 // Restore holds the options of a restore.
 type Restore struct {

@@ -6,57 +6,41 @@ package kv
 import (
 	"bytes"
 	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
-// A level is the version of everything that the servers of a partition write for each other: operations in the log and
-// records in snapshots. A server stops at an operation or record that it does not know. The features of a level are
-// therefore written only once every server supports it and the partition has been raised to it. The level is replicated
-// state and never decreases, so a binary that lacks it can no longer open the data.
-//
-//	1  release 0.1.0
-//	2  OpLevel itself, OpLoad and OpSwitch
-//	3  sessions, locks and transactions: OpSession to OpTxn, and their tables
-//	4  the catalog: OpCatalog, its verbs, queries and tables; settings of this level (package settings)
-//	5  tokens, policies, roles and prepared queries: OpObjects, its verbs and tables; settings of this level
-//	6  byte-equal replicas; OpExpireDelay and the tables of lock delays and lock indexes; KeepACLs
-//	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings of this level
-//	   Ports, Locality, Proxy and Connect in the catalog
-//	8  OpIdle and the table of idle timers; the settings for repairs, scrubbing and the exit after a long stall
-//	9  Settings.Founded in snapshots; the settings for exact rules, agent tokens, key lists, ACL bootstrap and link-local checks
-//	10 the settings for the quotas of key prefixes; the settings that revoke certificates; signed events
-//	   TxnOp.Skip, and the limit on the origins of commands
-//	11 templated policies, further forms of rules, readable secrets with their setting, and two settings of autopilot
-//	   values up to LargestValueBytes; the time of a check's last change; the setting for strict registrations
+// The format levels, which package formatlevel defines and describes. A new level needs no constant here.
 const (
-	FirstLevel = 1
+	FirstLevel = formatlevel.V1
 	// MaxLevel was the newest level before level 6.
 	//
 	// Deprecated: Use LatestLevel. The value of a released constant cannot change.
-	MaxLevel = 5
+	MaxLevel = formatlevel.V5
 
-	loadLevel    = 2
-	sessionLevel = 3
-	catalogLevel = 4
-	objectLevel  = 5
+	loadLevel    = formatlevel.V2
+	sessionLevel = formatlevel.V3
+	catalogLevel = formatlevel.V4
+	objectLevel  = formatlevel.V5
 
 	// strictLevel is the level from which replicas are byte-equal and the state machine enforces
 	// lock delays. Below it, entries are applied exactly as earlier releases apply them.
-	strictLevel = 6
+	strictLevel = formatlevel.V6
 
-	// Level7 is level 7 in the list above.
-	Level7 = 7
-	// Level8 is level 8 in the list above.
-	Level8 = 8
-	// Level9 is level 9 in the list above.
-	Level9 = 9
-	// Level10 is level 10 in the list above.
-	Level10 = 10
-	// Level11 is level 11 in the list above.
-	Level11 = 11
+	// Level7 is format level 7.
+	Level7 = formatlevel.V7
+	// Level8 is format level 8.
+	Level8 = formatlevel.V8
+	// Level9 is format level 9.
+	Level9 = formatlevel.V9
+	// Level10 is format level 10.
+	Level10 = formatlevel.V10
+	// Level11 is format level 11.
+	Level11 = formatlevel.V11
 )
 
 // LatestLevel returns the newest level that this binary supports.
-func LatestLevel() uint64 { return Level11 }
+func LatestLevel() uint64 { return formatlevel.Latest }
 
 // Level returns the lowest level at which the operation may be written. It is FirstLevel for 0, and the latest level for
 // any other unknown operation.

@@ -8,17 +8,15 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // The functions of this file return the lowest format level at which a part of an ACL object may be stored, or 0 if its
 // content needs no later level than its kind. A server below that level would ignore the part, or refuse the whole object.
 
-// level11 is kv.Level11, which the provider must not import.
-const level11 = 11
-
 func levelIf(needed bool) uint64 {
 	if needed {
-		return level11
+		return formatlevel.V11
 	}
 	return 0
 }

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Support is what a holdfast binary can serve.
@@ -36,7 +38,10 @@ const declarationPrefix = "holdfast-supports:"
 // declaration is found in the file of every binary that links Own. That works for any architecture, and does not depend
 // on linker flags. It is a variable because the compiler may turn a short constant into instructions. Later versions may
 // add fields before the semicolon.
-var declaration = declarationPrefix + " level=11 revision=5;"
+var declaration = declarationPrefix + " level=" + latestLevel + " revision=5;"
+
+// latestLevel has the two digits of the latest level. It must be a constant, so that the file contains the declaration.
+const latestLevel = string(rune('0'+formatlevel.Latest/10)) + string(rune('0'+formatlevel.Latest%10))
 
 // Own returns what this program supports.
 func Own() Support {
@@ -46,9 +51,9 @@ func Own() Support {
 
 // Releases from before the declaration. All of them may report the same version, or none.
 var (
-	Release010 = Support{Level: 1, Revision: RevisionFirst}
-	Release011 = Support{Level: 5, Revision: RevisionClients}
-	Release020 = Support{Level: 7, Revision: RevisionLineage}
+	Release010 = Support{Level: formatlevel.V1, Revision: RevisionFirst}
+	Release011 = Support{Level: formatlevel.V5, Revision: RevisionClients}
+	Release020 = Support{Level: formatlevel.V7, Revision: RevisionLineage}
 )
 
 // undeclared identifies those releases, newest first, by functions that each of them added. Go keeps the names of all

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // A Family is a group of settings whose names end with a subject that the operator chooses. They have no default.
@@ -24,7 +26,7 @@ type Family struct {
 // Families must not be modified. The rules for changing All apply to it too.
 var Families = []Family{
 	{
-		Prefix: PrefixQuota, Placeholder: "<prefix>", Level: 10, Max: 256,
+		Prefix: PrefixQuota, Placeholder: "<prefix>", Level: formatlevel.V10, Max: 256,
 		Check: func(prefix, value string) error { _, err := ParsePrefixQuota(prefix, value); return err },
 		Help:  "the most data that the keys with this prefix may use, such as `100MiB`",
 	},

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // The name prefixes of the settings that revoke certificates of client nodes. They are ACL settings, so that changing one needs the
@@ -25,7 +27,7 @@ func lookupRevocation(name string) (Setting, bool) {
 	if !revocationName.MatchString(name) {
 		return Setting{}, false
 	}
-	return Setting{Name: name, Kind: KindChoice, Choices: []string{"false", "true"}, Default: func(bool) string { return "false" }, Level: 10}, true
+	return Setting{Name: name, Kind: KindChoice, Choices: []string{"false", "true"}, Default: func(bool) string { return "false" }, Level: formatlevel.V10}, true
 }
 
 // Revocations are the names of the settings that revoke certificates, in lower case and sorted.

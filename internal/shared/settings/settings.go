@@ -8,6 +8,8 @@ package settings
 import (
 	"strconv"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Names of the cluster settings.
@@ -124,7 +126,7 @@ var All = []Setting{
 		Choices: []string{"allow", "deny"},
 		Default: func(bool) string { return "allow" },
 		Help:    "whether requests that no rule matches are allowed, if `acl.enabled` is true",
-		Level:   5,
+		Level:   formatlevel.V5,
 	},
 	{
 		Name:    KeyListPolicy,
@@ -132,7 +134,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether listing keys requires the `list` permission instead of `read`",
-		Level:   9,
+		Level:   formatlevel.V9,
 	},
 	{
 		Name:    ACL,
@@ -140,7 +142,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether ACLs are enforced",
-		Level:   5,
+		Level:   formatlevel.V5,
 	},
 	{
 		Name:    EnforceAgentTokens,
@@ -148,7 +150,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether servers require a token with `service:write` for the services that a node registers",
-		Level:   9,
+		Level:   formatlevel.V9,
 		Strict:  "true",
 		Risk:    "any node can register as an instance of any service, whatever its tokens allow",
 	},
@@ -158,7 +160,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether rules are case-sensitive, deny rules apply beside `global-management`, and requests are checked as in Consul; the table under \"Access control\" in the HTTP API reference lists all effects",
-		Level:   9,
+		Level:   formatlevel.V9,
 		Strict:  "true",
 		Risk:    "ACL rules ignore letter case, and tokens with global-management ignore their deny rules",
 	},
@@ -168,7 +170,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether ACL bootstrap requires a server's owner token while the default policy is `deny`; true in clusters that Terraform or `holdfast cluster` 0.3.0 or later created",
-		Level:   9,
+		Level:   formatlevel.V9,
 	},
 	{
 		Name:    SecretStorage,
@@ -176,7 +178,7 @@ var All = []Setting{
 		Choices: []string{SecretsHashed, SecretsReadable},
 		Default: func(bool) string { return SecretsHashed },
 		Help:    "whether only hashes of token secrets are stored, or new secrets stay readable with `acl:write` as in Consul; changing it to `hashed` erases the stored secrets",
-		Level:   11,
+		Level:   formatlevel.V11,
 	},
 	{
 		Name:    CleanupDeadServers,
@@ -184,7 +186,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "true" },
 		Help:    "whether a voter that stays unresponsive is demoted until it returns",
-		Level:   7,
+		Level:   formatlevel.V7,
 	},
 	{
 		Name:    LastContactThreshold,
@@ -192,7 +194,7 @@ var All = []Setting{
 		Default: func(bool) string { return "2s" },
 		Min:     time.Millisecond, Max: time.Hour,
 		Help:  "how long a server that is not yet a voter may be unresponsive and still count as caught up; a value below the default has the effect of the default",
-		Level: 11,
+		Level: formatlevel.V11,
 	},
 	{
 		Name:     MaxTrailingLogs,
@@ -200,7 +202,7 @@ var All = []Setting{
 		Default:  func(bool) string { return "256" },
 		MinCount: 16, MaxCount: 1_000_000, // under load, every server lacks a few entries
 		Help:  "how many log entries a server that is not yet a voter may lack and still count as caught up",
-		Level: 11,
+		Level: formatlevel.V11,
 	},
 	{
 		Name:    StabilizationTime,
@@ -208,7 +210,7 @@ var All = []Setting{
 		Default: func(bool) string { return "10s" },
 		Max:     time.Hour,
 		Help:    "how long a server must stay caught up before it becomes a voter",
-		Level:   7,
+		Level:   formatlevel.V7,
 	},
 	{
 		Name:    StrictRegistration,
@@ -216,7 +218,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether the catalog refuses a new service or check for a server or client node, which would remove it within a minute",
-		Level:   11,
+		Level:   formatlevel.V11,
 	},
 	{
 		Name:    RefuseLinkLocal,
@@ -224,7 +226,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether health checks that are registered through the API may not connect to link-local and cloud metadata addresses",
-		Level:   9,
+		Level:   formatlevel.V9,
 		Strict:  "true",
 		Risk:    "a client that can register a health check can read the machine's metadata service",
 	},
@@ -234,7 +236,7 @@ var All = []Setting{
 		Default: func(bool) string { return "1m" },
 		Max:     24 * time.Hour,
 		Help:    "how often servers compare a hash of their data while it changes; `0s` disables the comparison",
-		Level:   6,
+		Level:   formatlevel.V6,
 	},
 	{
 		Name:    AutoRepair,
@@ -242,7 +244,7 @@ var All = []Setting{
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "true" },
 		Help:    "whether a server with a corrupt file repairs itself from its memory or from the other servers",
-		Level:   8,
+		Level:   formatlevel.V8,
 	},
 	{
 		Name: MaxSyncDuration,
@@ -262,7 +264,7 @@ var All = []Setting{
 		Choices: []string{ExitAlways, ExitIfQuorum},
 		Default: func(bool) string { return ExitIfQuorum },
 		Help:    "whether a server that writes to its side disk exits after `storage.max_sync_duration` always, or only if the others have a healthy quorum",
-		Level:   8,
+		Level:   formatlevel.V8,
 	},
 	{
 		Name:    ScrubInterval,
@@ -270,7 +272,7 @@ var All = []Setting{
 		Default: func(bool) string { return "1h" },
 		Max:     30 * 24 * time.Hour,
 		Help:    "how often a server reads its files to find corruption; `0s` disables scrubbing",
-		Level:   8,
+		Level:   formatlevel.V8,
 	},
 	{
 		Name:    Hedge,
@@ -278,7 +280,7 @@ var All = []Setting{
 		Default: func(bool) string { return Auto },
 		Max:     time.Second,
 		Help:    "how long an operation waits for the data disk before it is also written to the side disk; `0s` writes to both concurrently",
-		Level:   4,
+		Level:   formatlevel.V4,
 	},
 	{
 		Name:    UnhealthyOpThreshold,
