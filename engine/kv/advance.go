@@ -6,6 +6,8 @@ package kv
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A migration continues the indexes of another cluster, so that its clients never see one decrease. The value of OpAdvance is:
@@ -23,7 +25,7 @@ const advanceQueries = 1
 func Advance(index uint64, locks []Entry) Command {
 	c := Command{Op: OpAdvance, Index: index}
 	for i := range locks {
-		c.Value = binary.AppendUvarint(appendString(c.Value, locks[i].Key), locks[i].LockIndex)
+		c.Value = binary.AppendUvarint(wire.AppendString(c.Value, locks[i].Key), locks[i].LockIndex)
 	}
 	return c
 }
@@ -35,9 +37,9 @@ func AdvanceQueries(index uint64) Command {
 
 func (c *Command) validateAdvance() error {
 	highest := c.Index
-	for r := (reader{b: c.Value}); len(r.b) > 0; {
-		key, lock := r.bytes(), r.uvarint()
-		if r.failed || len(key) == 0 || len(key) > MaxKeyBytes {
+	for r := (wire.Reader{Rest: c.Value}); len(r.Rest) > 0; {
+		key, lock := r.Bytes(), r.Uvarint()
+		if r.Failed || len(key) == 0 || len(key) > MaxKeyBytes {
 			return fmt.Errorf("%w: a lock index needs a key of 1 to %d bytes", ErrInvalid, MaxKeyBytes)
 		}
 		highest = max(highest, lock)
@@ -53,9 +55,9 @@ func (t *txn) advance(f *frame, _ *Result) {
 	t.index = max(t.index, f.index) + 1
 	at := max(t.nextCatalogIndex(), f.index+1)
 	t.news().changed = at
-	for r := (reader{b: f.value}); len(r.b) > 0; {
-		key, lock := r.bytes(), r.uvarint()
-		if r.failed {
+	for r := (wire.Reader{Rest: f.value}); len(r.Rest) > 0; {
+		key, lock := r.Bytes(), r.Uvarint()
+		if r.Failed {
 			break
 		}
 		t.keepLockIndex(key, max(lock, t.takeLockIndex(key)), t.holder(key))

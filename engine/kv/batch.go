@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A log entry is a batch: a header followed by commands, oldest first. Each command is length-prefixed, so that it can
@@ -56,23 +58,23 @@ func AppendBatch(dst []byte, cmds ...Command) []byte {
 // Size is the number of bytes that AppendCommand appends.
 func (c *Command) Size() int {
 	n := c.bodySize()
-	return uvarintLen(uint64(n)) + n
+	return wire.UvarintLen(uint64(n)) + n
 }
 
 func (c *Command) bodySize() int {
-	n := 1 + 8 + uvarintLen(c.ID.Seq) + uvarintLen(c.ID.Floor) + uvarintLen(c.Flags) +
-		uvarintLen(c.Index) + stringLen(len(c.Key)) + stringLen(len(c.Value))
+	n := 1 + 8 + wire.UvarintLen(c.ID.Seq) + wire.UvarintLen(c.ID.Floor) + wire.UvarintLen(c.Flags) +
+		wire.UvarintLen(c.Index) + wire.StringLen(len(c.Key)) + wire.StringLen(len(c.Value))
 	if c.Op == OpSettings {
-		n += uvarintLen(uint64(len(c.Settings)))
+		n += wire.UvarintLen(uint64(len(c.Settings)))
 		for name, v := range c.Settings {
-			n += stringLen(len(name)) + 1
+			n += wire.StringLen(len(name)) + 1
 			if v != nil {
-				n += stringLen(len(*v))
+				n += wire.StringLen(len(*v))
 			}
 		}
 	}
 	if c.Op.hasSession() {
-		n += stringLen(len(c.Session))
+		n += wire.StringLen(len(c.Session))
 	}
 	return n
 }
@@ -91,19 +93,19 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	dst = binary.AppendUvarint(dst, c.ID.Floor)
 	dst = binary.AppendUvarint(dst, c.Flags)
 	dst = binary.AppendUvarint(dst, c.Index)
-	dst = appendString(dst, c.Key)
-	dst = appendString(dst, c.Value)
+	dst = wire.AppendString(dst, c.Key)
+	dst = wire.AppendString(dst, c.Value)
 	if c.Op.hasSession() {
-		dst = appendString(dst, c.Session)
+		dst = wire.AppendString(dst, c.Session)
 	}
 	if c.Op == OpSettings {
 		dst = binary.AppendUvarint(dst, uint64(len(c.Settings)))
 		for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
-			dst = appendString(dst, name)
+			dst = wire.AppendString(dst, name)
 			if v := c.Settings[name]; v == nil {
 				dst = append(dst, 0)
 			} else {
-				dst = appendString(append(dst, 1), *v)
+				dst = wire.AppendString(append(dst, 1), *v)
 			}
 		}
 	}
@@ -163,33 +165,33 @@ type frame struct {
 
 // decode fills every field from the first command of b, returning the rest.
 func (f *frame) decode(b []byte) ([]byte, error) {
-	outer := reader{b: b}
-	r := reader{b: outer.bytes()}
-	if outer.failed {
+	outer := wire.Reader{Rest: b}
+	r := wire.Reader{Rest: outer.Bytes()}
+	if outer.Failed {
 		return nil, fmt.Errorf("%w: truncated command", ErrCorrupt)
 	}
-	f.op = Op(r.byte())
-	if !r.failed && !f.op.known() {
+	f.op = Op(r.Byte())
+	if !r.Failed && !f.op.known() {
 		return nil, fmt.Errorf("%w: unknown operation %d", ErrVersion, byte(f.op))
 	}
-	f.id.Origin = r.uint64()
-	if f.id.Seq = r.uvarint(); f.id.Seq > maxSeq {
-		r.fail()
+	f.id.Origin = r.Uint64()
+	if f.id.Seq = r.Uvarint(); f.id.Seq > maxSeq {
+		r.Fail()
 	}
-	f.id.Floor = r.uvarint()
-	f.flags = r.uvarint()
-	f.index = r.uvarint()
+	f.id.Floor = r.Uvarint()
+	f.flags = r.Uvarint()
+	f.index = r.Uvarint()
 	if f.op == OpLevel && f.index > LatestLevel() {
 		return nil, fmt.Errorf("%w: the cluster uses format level %d, but this binary supports %d", ErrVersion, f.index, LatestLevel())
 	}
-	f.key = r.bytes()
-	f.value = r.bytes()
+	f.key = r.Bytes()
+	f.value = r.Bytes()
 	f.settings, f.session = nil, nil
 	switch {
 	case f.op == OpSettings:
-		f.settings = r.settings()
+		f.settings = readSettings(&r)
 	case f.op.hasSession():
-		f.session = r.bytes()
+		f.session = r.Bytes()
 	case f.op.hasTxn():
 		ops, err := decodeTxn(f.value, f.op.lastVerb())
 		if err != nil {
@@ -201,10 +203,10 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if r.failed || len(r.b) != 0 {
-		return nil, fmt.Errorf("%w: malformed command of %d bytes", ErrCorrupt, len(b)-len(outer.b))
+	if r.Failed || len(r.Rest) != 0 {
+		return nil, fmt.Errorf("%w: malformed command of %d bytes", ErrCorrupt, len(b)-len(outer.Rest))
 	}
-	return outer.b, nil
+	return outer.Rest, nil
 }
 
 func (f *frame) command() Command {
@@ -215,26 +217,26 @@ func (f *frame) command() Command {
 	return c
 }
 
-// settings reads a map of settings. The names must be sorted and unique.
-func (r *reader) settings() map[string]*string {
-	n := r.count(2)
+// readSettings reads a map of settings. The names must be sorted and unique.
+func readSettings(r *wire.Reader) map[string]*string {
+	n := r.Count(2)
 	m := make(map[string]*string, n)
 	last := ""
 	for i := range n {
-		name := string(r.bytes())
+		name := string(r.Bytes())
 		if i > 0 && name <= last {
-			r.failed = true
+			r.Failed = true
 			return nil
 		}
 		last = name
-		switch r.byte() {
+		switch r.Byte() {
 		case 0:
 			m[name] = nil
 		case 1:
-			v := string(r.bytes())
+			v := string(r.Bytes())
 			m[name] = &v
 		default:
-			r.failed = true
+			r.Failed = true
 			return nil
 		}
 	}
@@ -263,9 +265,9 @@ func PartsOf(b []byte) (op Op, key, value []byte) {
 
 // OpOf returns the operation of an encoded command, or 0 if b is empty or truncated.
 func OpOf(b []byte) Op {
-	r := reader{b: b}
-	r.b = r.bytes()
-	return Op(r.byte())
+	r := wire.Reader{Rest: b}
+	r.Rest = r.Bytes()
+	return Op(r.Byte())
 }
 
 // Effect is what a log entry may do when it is applied.

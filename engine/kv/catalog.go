@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // The catalog consists of three tables: nodes, their services, and the checks of both. A fourth table records when
@@ -104,16 +105,16 @@ type catalogRow struct {
 }
 
 func decodeCatalogRow(t tableID, b []byte) (catalogRow, bool) {
-	r := reader{b: b}
-	row := catalogRow{ref: r.bytes()}
+	r := wire.Reader{Rest: b}
+	row := catalogRow{ref: r.Bytes()}
 	switch t {
 	case tableChecks:
-		row.status = r.byte()
+		row.status = r.Byte()
 	case tableACL, tableQueries:
-		row.session = r.bytes()
+		row.session = r.Bytes()
 	}
-	row.json = r.b
-	return row, !r.failed && row.status <= statusCritical && len(row.json) > 0
+	row.json = r.Rest
+	return row, !r.Failed && row.status <= statusCritical && len(row.json) > 0
 }
 
 // rowOf decodes a stored row. The row was validated before it was stored.
@@ -150,7 +151,7 @@ func NodeOp(v Verb, n api.Node, index uint64) (TxnOp, error) {
 		return TxnOp{}, err
 	}
 	n.CreateIndex, n.ModifyIndex = 0, 0
-	value, err := marshalRow(appendString(nil, lower(n.ID)), n)
+	value, err := marshalRow(wire.AppendString(nil, lower(n.ID)), n)
 	return TxnOp{Verb: v, Key: catalogName(n.Node, ""), Value: value, Index: index, Flags: flagAnswer}.withoutUnusedValue(), err
 }
 
@@ -173,7 +174,7 @@ func ServiceOp(v Verb, node string, s api.NodeService, index uint64) (TxnOp, err
 	if s.Weights == (api.Weights{}) {
 		s.Weights = api.Weights{Passing: 1, Warning: 1}
 	}
-	value, err := marshalRow(appendString(nil, lower(s.Service)), s)
+	value, err := marshalRow(wire.AppendString(nil, lower(s.Service)), s)
 	return TxnOp{Verb: v, Key: catalogName(node, s.ID), Value: value, Index: index, Flags: flagAnswer}.withoutUnusedValue(), err
 }
 
@@ -195,7 +196,7 @@ func CheckOp(v Verb, c api.HealthCheck, index uint64) (TxnOp, error) {
 	if len(c.Definition) == 0 || string(c.Definition) == "null" {
 		c.Definition = json.RawMessage("{}")
 	}
-	value, err := marshalRow(append(appendString(nil, lower(c.ServiceID)), status), c)
+	value, err := marshalRow(append(wire.AppendString(nil, lower(c.ServiceID)), status), c)
 	return TxnOp{Verb: v, Key: catalogName(c.Node, c.CheckID), Value: value, Index: index, Flags: flagAnswer}.withoutUnusedValue(), err
 }
 

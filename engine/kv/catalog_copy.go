@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // Client nodes hold copies of instances, and read them with the same code as servers. An instance is encoded as
@@ -19,7 +21,7 @@ import (
 
 // AppendInstance appends the encoding of an instance. Only the service's Row may be zero.
 func AppendInstance(dst []byte, i *Instance) []byte {
-	dst = i.Service.appendTo(i.Node.appendTo(appendString(dst, i.Key)))
+	dst = i.Service.appendTo(i.Node.appendTo(wire.AppendString(dst, i.Key)))
 	dst = binary.AppendUvarint(dst, uint64(len(i.Checks)))
 	for _, check := range i.Checks {
 		dst = check.appendTo(dst)
@@ -33,29 +35,29 @@ func (r Row) appendTo(dst []byte) []byte {
 	if r.row == nil {
 		return append(dst, 0)
 	}
-	return appendString(dst, r.row.value)
+	return wire.AppendString(dst, r.row.value)
 }
 
 // DecodeInstance reverses AppendInstance. The result retains b, which must not change afterwards.
 func DecodeInstance(b []byte) (Instance, error) {
-	r := reader{b: b}
-	i := Instance{Key: string(r.bytes()), Node: r.copiedRow(tableNodes), Service: r.copiedRow(tableServices)}
-	for range r.count(3) {
-		i.Checks = append(i.Checks, r.copiedRow(tableChecks))
+	r := wire.Reader{Rest: b}
+	i := Instance{Key: string(r.Bytes()), Node: readCopiedRow(&r, tableNodes), Service: readCopiedRow(&r, tableServices)}
+	for range r.Count(3) {
+		i.Checks = append(i.Checks, readCopiedRow(&r, tableChecks))
 	}
-	if r.failed || len(r.b) > 0 || i.Node.row == nil || slices.Contains(i.Checks, Row{}) {
+	if r.Failed || len(r.Rest) > 0 || i.Node.row == nil || slices.Contains(i.Checks, Row{}) {
 		return Instance{}, fmt.Errorf("%w: the encoding of an instance is malformed", ErrInvalid)
 	}
 	return i, nil
 }
 
-func (r *reader) copiedRow(t tableID) Row {
-	copied := &row{create: r.uvarint(), modify: r.uvarint(), value: r.bytes()}
+func readCopiedRow(r *wire.Reader, t tableID) Row {
+	copied := &row{create: r.Uvarint(), modify: r.Uvarint(), value: r.Bytes()}
 	if len(copied.value) == 0 {
 		return Row{}
 	}
 	if _, ok := decodeCatalogRow(t, copied.value); !ok {
-		r.fail()
+		r.Fail()
 		return Row{}
 	}
 	_, copied.summary = indexKeys(t, nil, copied)

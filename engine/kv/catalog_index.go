@@ -11,6 +11,9 @@ import (
 	"strings"
 	"unicode"
 	"unsafe"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A catalogIndex finds the rows of the catalog that match a query without decoding the others. Only readers use it. It is
@@ -30,7 +33,7 @@ import (
 //	M                               node     the nodes whose metadata is too large to index
 //	T str service                   service  the instances whose tags are too large to index
 type catalogIndex struct {
-	entries tree
+	entries btree.Tree
 	// recent lists the latest changes of nodes, oldest first. It has all changes after the catalog index recentFloor.
 	// Views share its array, which is only appended to.
 	recent      []nodeChange
@@ -85,7 +88,7 @@ type rowRef struct {
 func term(kind byte, parts ...string) []byte {
 	b := append(make([]byte, 0, 64), kind)
 	for _, p := range parts {
-		b = appendString(b, p)
+		b = wire.AppendString(b, p)
 	}
 	return slices.Clip(b)
 }
@@ -201,18 +204,18 @@ func (x *catalogIndex) add(t tableID, name []byte, r *row) {
 	var keys [][]byte
 	keys, r.summary = indexKeys(t, name, r)
 	for _, key := range keys {
-		old, _ := x.entries.get(key)
-		x.entries.put(item{key: key, flags: old.flags + 1})
+		old, _ := x.entries.Get(key)
+		x.entries.Put(btree.Item{Key: key, Flags: old.Flags + 1})
 	}
 }
 
 func (x *catalogIndex) remove(t tableID, name []byte, r *row) {
 	keys, _ := indexKeys(t, name, r)
 	for _, key := range keys {
-		if old, _ := x.entries.get(key); old.flags > 1 {
-			x.entries.put(item{key: key, flags: old.flags - 1})
+		if old, _ := x.entries.Get(key); old.Flags > 1 {
+			x.entries.Put(btree.Item{Key: key, Flags: old.Flags - 1})
 		} else {
-			x.entries.delete(key)
+			x.entries.Delete(key)
 		}
 	}
 }
@@ -239,7 +242,7 @@ func (x *catalogIndex) update(was, is *view, touched []rowRef) {
 			x.remove(ref.table, ref.name, old)
 		}
 	}
-	x.entries.freeze()
+	x.entries.Freeze()
 }
 
 func (x *catalogIndex) record(change nodeChange) {
@@ -259,14 +262,14 @@ func newCatalogIndex(v *view) catalogIndex {
 			return false
 		})
 	}
-	x.entries.freeze()
+	x.entries.Freeze()
 	return x
 }
 
 // rows returns the names of the rows that have a term, in order. The results alias the tree's memory.
 func (x *catalogIndex) rows(term []byte) (names [][]byte) {
-	for it := range x.entries.under(term) {
-		names = append(names, it.key[len(term):])
+	for it := range x.entries.Under(term) {
+		names = append(names, it.Key[len(term):])
 	}
 	return names
 }
@@ -275,7 +278,7 @@ func (x *catalogIndex) rows(term []byte) (names [][]byte) {
 func (x *catalogIndex) has(name []byte, terms ...[]byte) bool {
 	var buf [256]byte
 	for _, term := range terms {
-		if _, ok := x.entries.get(append(append(buf[:0], term...), name...)); !ok {
+		if _, ok := x.entries.Get(append(append(buf[:0], term...), name...)); !ok {
 			return false
 		}
 	}
@@ -287,13 +290,13 @@ func (x *catalogIndex) rarest(terms [][]byte) int {
 	if len(terms) == 1 {
 		return 0
 	}
-	walks := make([]*walk, len(terms))
+	walks := make([]*btree.Walk, len(terms))
 	for i, term := range terms {
-		walks[i] = x.entries.walk(term)
+		walks[i] = x.entries.Walk(term)
 	}
 	for {
 		for i, w := range walks {
-			if _, ok := w.next(); !ok {
+			if _, ok := w.Next(); !ok {
 				return i
 			}
 		}

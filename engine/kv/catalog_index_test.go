@@ -220,8 +220,8 @@ func (h catalogHistory) compareChanges(was, is Catalog) {
 
 func indexEntries(c Catalog) map[string]uint64 {
 	all := map[string]uint64{}
-	for it := range c.v.catalog.entries.under(nil) {
-		all[string(it.key)] = it.flags
+	for it := range c.v.catalog.entries.Under(nil) {
+		all[string(it.Key)] = it.Flags
 	}
 	return all
 }
@@ -400,5 +400,5 @@ func BenchmarkCatalogIndex(b *testing.B) {
 		x = newCatalogIndex(m.view.Load())
 	}
 	b.ReportMetric(100*float64(heap()-before)/float64(m.Bytes()), "%-of-data")
-	x.entries.freeze() // keeps it alive
+	x.entries.Freeze() // keeps it alive
 }

@@ -3,7 +3,11 @@
 
 package kv
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+)
 
 // view.links is a secondary index that avoids scanning a whole table for a few rows. It is rebuilt from the tables and
 // never stored.
@@ -25,39 +29,39 @@ const (
 
 // links is a set of names, some with a value. It is immutable in a published view.
 type links struct {
-	tree tree
+	tree btree.Tree
 	// bytes counts each link as a row, which is more than it takes. The rest pays for catalogIndex.
 	bytes int64
 }
 
 // get returns the value of a link, or nil.
 func (l *links) get(name []byte) []byte {
-	it, _ := l.tree.get(name)
-	return it.value
+	it, _ := l.tree.Get(name)
+	return it.Value
 }
 
 // put writes a link. It copies name and value.
 func (l *links) put(name, value []byte) {
-	if old, existed := l.tree.get(name); existed {
-		if bytes.Equal(old.value, value) {
+	if old, existed := l.tree.Get(name); existed {
+		if bytes.Equal(old.Value, value) {
 			return
 		}
-		l.bytes -= rowBytes(name, old.value)
+		l.bytes -= rowBytes(name, old.Value)
 	}
-	l.tree.put(item{key: name, value: value})
+	l.tree.Put(btree.Item{Key: name, Value: value})
 	l.bytes += rowBytes(name, value)
 }
 
 func (l *links) delete(name []byte) {
-	if old, existed := l.tree.get(name); existed {
-		l.tree.delete(name)
-		l.bytes -= rowBytes(name, old.value)
+	if old, existed := l.tree.Get(name); existed {
+		l.tree.Delete(name)
+		l.bytes -= rowBytes(name, old.Value)
 	}
 }
 
 // any reports whether a link has the prefix.
 func (l *links) any(prefix []byte) bool {
-	for range l.tree.under(prefix) {
+	for range l.tree.Under(prefix) {
 		return true
 	}
 	return false
@@ -77,8 +81,8 @@ func appendLinkName[A, B, C string | []byte](name []byte, kind byte, a A, b B, c
 // memory.
 func (v *view) linked(prefix []byte) [][]byte {
 	var all [][]byte
-	for it := range v.links.tree.under(prefix) {
-		all = append(all, it.key[len(prefix):])
+	for it := range v.links.tree.Under(prefix) {
+		all = append(all, it.Key[len(prefix):])
 	}
 	return all
 }
@@ -96,7 +100,7 @@ func (l *links) addRow(t tableID, name []byte, r *row) {
 }
 
 func (l *links) hasNodeID(id []byte) bool {
-	_, ok := l.tree.get(append([]byte{linkNodeID}, id...))
+	_, ok := l.tree.Get(append([]byte{linkNodeID}, id...))
 	return ok
 }
 
@@ -163,5 +167,5 @@ func (v *view) linkOthers() {
 			return false
 		})
 	}
-	v.links.tree.freeze()
+	v.links.tree.Freeze()
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // The queries in this file select rows through the catalog's index (catalog_index.go), and leave decoding to the caller.
@@ -100,8 +101,8 @@ func (c Catalog) NodesAt(address netip.Addr) iter.Seq[Row] {
 // NodesBelow yields the nodes whose names end in a dot and domain, in no particular order.
 func (c Catalog) NodesBelow(domain string) iter.Seq[Row] {
 	return func(yield func(Row) bool) {
-		for it := range c.v.catalog.entries.under(domainTerm("." + lower(domain))) {
-			name := bytes.Clone(it.key[1:])
+		for it := range c.v.catalog.entries.Under(domainTerm("." + lower(domain))) {
+			name := bytes.Clone(it.Key[1:])
 			slices.Reverse(name)
 			if !yield(c.row(tableNodes, name)) {
 				return
@@ -157,18 +158,18 @@ func (c Catalog) ServiceTags(nodeMeta ...string) map[string][]string {
 		}
 		return all.sorted()
 	}
-	for it := range c.v.catalog.entries.under([]byte{termName}) {
-		r := reader{b: it.key[1:]}
-		if name := string(r.bytes()); len(r.b) == 0 {
+	for it := range c.v.catalog.entries.Under([]byte{termName}) {
+		r := wire.Reader{Rest: it.Key[1:]}
+		if name := string(r.Bytes()); len(r.Rest) == 0 {
 			all.add(name)
 		} else {
-			all.add(name, string(r.bytes()))
+			all.add(name, string(r.Bytes()))
 		}
 	}
 	for _, rest := range c.v.catalog.rows([]byte{termLargeTags}) {
-		r := reader{b: rest}
-		r.bytes() // the service
-		s := c.row(tableServices, r.b)
+		r := wire.Reader{Rest: rest}
+		r.Bytes() // the service
+		s := c.row(tableServices, r.Rest)
 		all.add(s.Name(), s.Tags()...)
 	}
 	return all.sorted()
@@ -285,8 +286,8 @@ func (c Catalog) instanceNames(service string, tags []string) [][]byte {
 func (c Catalog) appendChecks(checks []Row, node, service []byte) []Row {
 	var prefixBuf, nameBuf [128]byte
 	prefix := appendLinkName(prefixBuf[:0], linkCheck, node, service, "")
-	for link := range c.v.links.tree.under(prefix) {
-		checks = append(checks, c.row(tableChecks, append(append(append(nameBuf[:0], node...), 0), link.key[len(prefix):]...)))
+	for link := range c.v.links.tree.Under(prefix) {
+		checks = append(checks, c.row(tableChecks, append(append(append(nameBuf[:0], node...), 0), link.Key[len(prefix):]...)))
 	}
 	return checks
 }

@@ -6,6 +6,8 @@ package kv
 import (
 	"encoding/binary"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A lock delay keeps a key from being locked after its holder lost it without releasing it.
@@ -38,7 +40,7 @@ func (m *StateMachine) TakeEnded() []Ended {
 func (m *StateMachine) LockDelays() []Ended {
 	var all []Ended
 	m.view.Load().tables[tableDelays].walk(nil, func(key []byte, r *row) bool {
-		all = append(all, Ended{Keys: [][]byte{key}, Delay: (&reader{b: r.value}).duration(), Index: r.modify})
+		all = append(all, Ended{Keys: [][]byte{key}, Delay: readDuration(&wire.Reader{Rest: r.value}), Index: r.modify})
 		return false
 	})
 	return all

@@ -11,12 +11,12 @@
 // # Guarantees
 //
 //   - Determinism. The package uses no clock, randomness or I/O, and does not depend on map order. Replicas that apply
-//     the same entries have the same state and, from level 6 on, write byte-identical snapshots (see level.go).
+//     the same entries have the same state and, from level 6 on, write byte-identical snapshots (package formatlevel).
 //   - Its own index. The partition's index advances per command, not per log entry. Two puts of one key in the same
 //     entry have different ModifyIndexes, so a check-and-set against the first one fails.
 //   - Exactly-once application, within a window. A command is identified by its [ID]. If a node retries it, for example
 //     across an election, it returns its first result and changes nothing (dedup.go).
-//   - Reads never block. A batch is applied to a private copy-on-write transaction (tree.go) and published through one
+//   - Reads never block. A batch is applied to a private copy-on-write transaction (package btree) and published through one
 //     atomic pointer, so a reader sees all of a log entry or none of it, without a lock.
 //   - A list reflects a single state, however slowly its pages are read, and needs memory for only one page ([Scan]).
 //     The old state that such readers retain is bounded: a reader that falls too far behind the writes gets an error.
@@ -27,6 +27,19 @@
 //
 // Besides keys, the state has tables: sessions, locks, and the catalog of nodes, services and checks (catalog.go),
 // which has its own index.
+//
+// # Files by subject
+//
+// Start with schema.go, which declares every operation and table.
+//
+//	commands and entries   command, batch, result, dedup, machine, level, settings
+//	keys                   read, scan, keyspace, tombstones, transaction*
+//	other tables           table, session, lock, delay, idle, object, catalog*
+//	reads and watches      query, wait, pin
+//	snapshots and backups  snapshot, restore, export, load*, hash
+//	memory and quotas      size, prefix_size, growth
+//
+// Package internal/btree holds the keys, and internal/wire encodes fields. Neither depends on the rest.
 //
 // # Storage
 //

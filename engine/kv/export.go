@@ -10,6 +10,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // An export is a sequence of keys in key order, with no header, separator or trailer:
@@ -64,8 +67,8 @@ func (m *StateMachine) Export() *Export {
 	}
 	e.RowBytes = int64(len(e.rows))
 	e.Size = e.RowBytes
-	for it := range v.tree.under(nil) {
-		e.Size += int64(stringLen(v.withIndexes(it).size()))
+	for it := range v.tree.Under(nil) {
+		e.Size += int64(wire.StringLen(v.withIndexes(it).Size()))
 	}
 	return e
 }
@@ -74,7 +77,7 @@ func (m *StateMachine) Export() *Export {
 func (e *Export) addTable(id tableID, t *table) {
 	rows, before := int64(0), len(e.rows)
 	t.walk(nil, func(name []byte, r *row) bool {
-		e.rows = appendString(e.rows, item{value: appendRow(nil, id, name, &row{value: r.value, create: t.of(r.create), modify: t.of(r.modify)})}.append(nil))
+		e.rows = wire.AppendString(e.rows, btree.Item{Value: appendRow(nil, id, name, &row{value: r.value, create: t.of(r.create), modify: t.of(r.modify)})}.Append(nil))
 		rows++
 		return false
 	})
@@ -101,12 +104,12 @@ func (e *Export) Next(dst []byte, size int) (_ []byte, more bool, err error) {
 	}
 	dst, e.rows = append(dst, e.rows...), nil
 	for len(dst) < size {
-		it, ok := c.keys.next()
+		it, ok := c.keys.Next()
 		if !ok {
 			return dst, false, nil
 		}
 		it = c.view.withIndexes(it)
-		dst = it.append(binary.AppendUvarint(dst, uint64(it.size())))
+		dst = it.Append(binary.AppendUvarint(dst, uint64(it.Size())))
 	}
 	return dst, true, nil
 }
@@ -146,9 +149,9 @@ func (x *ExportedReader) Next() (e Entry, encoded []byte, err error) {
 	if _, err := io.ReadFull(x.r, x.buf[head:]); err != nil {
 		return Entry{}, nil, x.cut(err)
 	}
-	r := reader{b: x.buf[head:]}
-	e = r.entry()
-	if r.failed || len(r.b) != 0 || x.n > 0 && e.Key <= x.last && e.Key != "" || e.Key == "" && x.last != "" {
+	r := wire.Reader{Rest: x.buf[head:]}
+	e = readEntry(&r)
+	if r.Failed || len(r.Rest) != 0 || x.n > 0 && e.Key <= x.last && e.Key != "" || e.Key == "" && x.last != "" {
 		return Entry{}, nil, fmt.Errorf("%w: key %d is malformed", ErrCorrupt, x.n)
 	}
 	x.last = e.Key

@@ -6,6 +6,8 @@ package kv
 import (
 	"bytes"
 	"iter"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
 // A DataKind is a part of the state that a quota treats separately.
@@ -147,8 +149,8 @@ func (m *StateMachine) KeyGrowth(cmd []byte) iter.Seq2[[]byte, int64] {
 
 // keyGrowth returns how much the operation's value would enlarge its key, or 0.
 func (v *view) keyGrowth(o txnOp) int64 {
-	if old, exists := v.tree.get(o.key); exists {
-		return int64(max(len(o.value)-len(old.value), 0))
+	if old, exists := v.tree.Get(o.key); exists {
+		return int64(max(len(o.value)-len(old.Value), 0))
 	}
-	return itemBytes(o.key, o.value)
+	return btree.ItemBytes(o.key, o.value)
 }

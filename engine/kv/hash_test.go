@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
 func checksumsOf(t testing.TB, m *StateMachine) map[string]uint64 {
@@ -34,7 +36,7 @@ func hashedMachine(t *testing.T, level uint64) *StateMachine {
 
 func TestChecksumsNameTheTable(t *testing.T) {
 	changes := map[string]func(*StateMachine, *txn){
-		"keys":            func(_ *StateMachine, t *txn) { t.tree.put(item{key: []byte("k")}) },
+		"keys":            func(_ *StateMachine, t *txn) { t.tree.Put(btree.Item{Key: []byte("k")}) },
 		"metadata":        func(_ *StateMachine, t *txn) { t.index++ },
 		"settings":        func(_ *StateMachine, t *txn) { t.settings.Set = map[string]string{SettingACL: "true"} },
 		"tombstones":      func(_ *StateMachine, t *txn) { t.stone.insert(&tombstoneQueue{}, tombstone{"other", 2}, false) },

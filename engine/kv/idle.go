@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // Renewals are not in the log, so a new leader has to assume that every session was just renewed. Idle timers limit that
@@ -92,7 +94,7 @@ func (v *view) idleClock() uint64 {
 	if r == nil {
 		return 0
 	}
-	return (&reader{b: r.value}).uvarint()
+	return (&wire.Reader{Rest: r.value}).Uvarint()
 }
 
 // IdleTimers are the idle timers of one state.
@@ -130,5 +132,5 @@ func (t IdleTimers) Running() (running bool) {
 }
 
 func (t IdleTimers) of(r *row) time.Duration {
-	return time.Duration(t.v.idleClock() - (&reader{b: r.value}).uvarint()) //nolint:gosec // the clock takes centuries to overflow
+	return time.Duration(t.v.idleClock() - (&wire.Reader{Rest: r.value}).Uvarint()) //nolint:gosec // the clock takes centuries to overflow
 }

@@ -30,8 +30,8 @@ func (k Keyspace) horizon() uint64 {
 // Entries returns the entries with a prefix in order, except for those that sort before from.
 func (k Keyspace) Entries(prefix, from string) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
-		for it := range k.v.tree.from([]byte(max(from, prefix)), []byte(prefix)) {
-			if !yield(k.v.entry(string(it.key), it)) {
+		for it := range k.v.tree.From([]byte(max(from, prefix)), []byte(prefix)) {
+			if !yield(k.v.entry(string(it.Key), it)) {
 				return
 			}
 		}
@@ -72,8 +72,8 @@ func (k Keyspace) Changes(prefix string, since uint64) iter.Seq[Change] {
 				return
 			}
 		}
-		for it := range k.v.tree.newerThan([]byte(prefix), since) {
-			if !yield(Change{Entry: k.v.entry(string(it.key), it)}) {
+		for it := range k.v.tree.NewerThan([]byte(prefix), since) {
+			if !yield(Change{Entry: k.v.entry(string(it.Key), it)}) {
 				return
 			}
 		}
@@ -83,20 +83,20 @@ func (k Keyspace) Changes(prefix string, since uint64) iter.Seq[Change] {
 func (k Keyspace) deletions(prefix []byte, since uint64) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		stones := &k.v.stone.stones
-		for stone := range stones.prefixesOf(prefix) {
-			if stone.create > since && !k.hasSurvivor(prefix, since) {
+		for stone := range stones.PrefixesOf(prefix) {
+			if stone.Create > since && !k.hasSurvivor(prefix, since) {
 				yield(Change{Entry{Key: string(prefix)}, PrefixDeleted})
 				return
 			}
 		}
-		for stone := range stones.newerThan(prefix, since) {
+		for stone := range stones.NewerThan(prefix, since) {
 			kind := KeyDeleted
-			if stone.create > since && !k.hasSurvivor(stone.key, since) {
+			if stone.Create > since && !k.hasSurvivor(stone.Key, since) {
 				kind = PrefixDeleted
-			} else if _, recreated := k.v.tree.get(stone.key); recreated {
+			} else if _, recreated := k.v.tree.Get(stone.Key); recreated {
 				continue
 			}
-			if !yield(Change{Entry{Key: string(stone.key)}, kind}) {
+			if !yield(Change{Entry{Key: string(stone.Key)}, kind}) {
 				return
 			}
 		}
@@ -107,8 +107,8 @@ func (k Keyspace) deletions(prefix []byte, since uint64) iter.Seq[Change] {
 // deleted. Otherwise all its keys are reported as written, so it is correct to report the prefix as deleted even if only the
 // key of that name was. Thus tombstones from a snapshot, which do not record the difference, are sufficient.
 func (k Keyspace) hasSurvivor(prefix []byte, since uint64) bool {
-	for it := range k.v.tree.under(prefix) {
-		if k.v.of(it.create) <= since {
+	for it := range k.v.tree.Under(prefix) {
+		if k.v.of(it.Create) <= since {
 			return true
 		}
 	}

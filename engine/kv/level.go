@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
@@ -89,7 +90,7 @@ func OpOfRow(e *Entry) Op {
 
 // LevelOfRow returns the lowest level at which a row from ExportedReader may be written.
 func LevelOfRow(e *Entry) uint64 {
-	if t, _, one, err := (&reader{b: e.Value}).row(); err == nil && t == tableACL {
+	if t, _, one, err := readRow(&wire.Reader{Rest: e.Value}); err == nil && t == tableACL {
 		switch o := rowOf(t, one); {
 		case bytes.Contains(o.json, []byte(`"TemplatedPolicies":[`)): // in a JSON string, the quotes would be escaped
 			return Level11

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A restore replaces all keys atomically, although they do not fit in one log entry. OpLoad stages them in chunks, and
@@ -26,7 +29,7 @@ const maxLoadBytes = MaxValueBytes + MaxKeyBytes + 64
 // A load holds the keys staged so far. It is immutable in a published view.
 type load struct {
 	name       string
-	tree       tree // create and modify are 0
+	tree       btree.Tree // create and modify are 0
 	keys       uint64
 	bytes      int64  // as view.bytes
 	sum        uint32 // see LoadSum
@@ -73,8 +76,8 @@ func (v *view) of(index uint64) uint64 {
 }
 
 // withIndexes returns the item with its indexes resolved, as clients see them.
-func (v *view) withIndexes(it item) item {
-	it.create, it.modify = v.of(it.create), v.of(it.modify)
+func (v *view) withIndexes(it btree.Item) btree.Item {
+	it.Create, it.Modify = v.of(it.Create), v.of(it.Modify)
 	return it
 }
 
@@ -102,41 +105,41 @@ func (t *txn) addToLoad(f *frame, res *Result) {
 	}
 	t.load.lastActive = t.index
 	t.load.sum = LoadSum(t.load.sum, f.value)
-	for r := (reader{b: f.value}); len(r.b) > 0; {
-		one := reader{b: r.bytes()}
-		it := one.item()
-		bad := r.failed || one.failed || len(one.b) > 0
-		if !bad && len(it.key) == 0 && len(t.load.last) == 0 {
-			bad = !t.load.addRow(it.value)
+	for r := (wire.Reader{Rest: f.value}); len(r.Rest) > 0; {
+		one := wire.Reader{Rest: r.Bytes()}
+		it := btree.ReadItem(&one)
+		bad := r.Failed || one.Failed || len(one.Rest) > 0
+		if !bad && len(it.Key) == 0 && len(t.load.last) == 0 {
+			bad = !t.load.addRow(it.Value)
 		} else {
-			bad = bad || t.load.keys > 0 && string(it.key) <= t.load.last
+			bad = bad || t.load.keys > 0 && string(it.Key) <= t.load.last
 		}
 		if bad {
 			t.load, t.loading = nil, false
 			noLoad(res, "the restore was aborted: the data after its first keys is malformed or out of order")
 			return
 		}
-		if len(it.key) == 0 {
+		if len(it.Key) == 0 {
 			continue
 		}
-		it.create, it.modify = 0, 0
+		it.Create, it.Modify = 0, 0
 		t.load.add(it)
 	}
 }
 
 // add adds a key, which must sort after all others.
-func (l *load) add(it item) {
-	l.tree.put(it)
+func (l *load) add(it btree.Item) {
+	l.tree.Put(it)
 	l.keys++
-	l.bytes += itemBytes(it.key, it.value)
-	l.last = string(it.key)
+	l.bytes += btree.ItemBytes(it.Key, it.Value)
+	l.last = string(it.Key)
 }
 
 // addRow adds an encoded row, and reports whether it is valid.
 func (l *load) addRow(b []byte) bool {
-	r := reader{b: b}
-	t, name, one, err := r.row()
-	if err != nil || len(r.b) > 0 || !t.exported() {
+	r := wire.Reader{Rest: b}
+	t, name, one, err := readRow(&r)
+	if err != nil || len(r.Rest) > 0 || !t.exported() {
 		return false
 	}
 	one.create, one.modify = 0, 0
@@ -162,9 +165,9 @@ func (l *load) conflicts(t tableID, name []byte, r *row) bool {
 
 // commit makes the staged data immutable.
 func (l *load) commit() {
-	l.tree.freeze()
-	l.catalog.entries.freeze()
-	l.links.tree.freeze()
+	l.tree.Freeze()
+	l.catalog.entries.Freeze()
+	l.links.tree.Freeze()
 	for i := range l.tables {
 		l.tables[i].commit()
 	}
@@ -248,7 +251,7 @@ func (t *txn) expireLoad() {
 
 // write writes the load's snapshot records. b is a scratch buffer.
 func (l *load) write(sw *snapshotWriter, b []byte) {
-	b = binary.AppendUvarint(appendString(b[:0], l.name), l.lastActive)
+	b = binary.AppendUvarint(wire.AppendString(b[:0], l.name), l.lastActive)
 	sw.record(recordLoad, AppendLoadSum(b, l.sum))
 	for i := range l.tables {
 		b = l.tables[i].write(sw, recordLoadRow, tableID(i), b)
@@ -280,7 +283,7 @@ func (m *StateMachine) ExportBootstrap() []byte {
 	if r == nil {
 		return nil
 	}
-	return appendString(nil, item{value: appendRow(nil, tableACL, name, r)}.append(nil))
+	return wire.AppendString(nil, btree.Item{Value: appendRow(nil, tableACL, name, r)}.Append(nil))
 }
 
 // IsBootstrap reports whether an entry returned by ExportedReader is the bootstrap record.
@@ -288,6 +291,6 @@ func IsBootstrap(e *Entry) bool {
 	if e.Key != "" {
 		return false
 	}
-	t, name, _, err := (&reader{b: e.Value}).row()
+	t, name, _, err := readRow(&wire.Reader{Rest: e.Value})
 	return err == nil && t == tableACL && string(name) == BootstrapName
 }

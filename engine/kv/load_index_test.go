@@ -10,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // catalogLoad is like loadOf, but also splits the rows of tables into chunks of about size bytes, as a restore does.
@@ -18,10 +20,10 @@ func catalogLoad(t testing.TB, from *StateMachine, size int) (cmds []Command) {
 	whole := loadOf(t, "l", from, size)
 	last := len(whole) - 1
 	for _, piece := range whole[:last] {
-		for r, index := (reader{b: piece.Value}), piece.Index; len(r.b) > 0; {
+		for r, index := (wire.Reader{Rest: piece.Value}), piece.Index; len(r.Rest) > 0; {
 			chunk := Command{Op: OpLoad, Key: piece.Key, Index: index}
-			for ; len(r.b) > 0 && len(chunk.Value) < size; index++ {
-				chunk.Value = appendString(chunk.Value, r.bytes())
+			for ; len(r.Rest) > 0 && len(chunk.Value) < size; index++ {
+				chunk.Value = wire.AppendString(chunk.Value, r.Bytes())
 			}
 			cmds = append(cmds, chunk)
 		}
@@ -41,13 +43,13 @@ func TestSwitchAdoptsStagedIndex(t *testing.T) {
 			m = throughSnapshot(t, m)
 		}
 		apply(t, m, load[half:last]...)
-		staged := m.view.Load().load.catalog.entries.root
+		staged := firstKey(&m.view.Load().load.catalog.entries)
 		apply(t, m, load[last])
 		if got, want := indexEntries(m.Catalog()), indexEntries(backup.Catalog()); !maps.Equal(got, want) {
 			t.Errorf("restart %t: the index has %d entries, and that of the backup %d", restart, len(got), len(want))
 		}
 		checkLinks(t, m)
-		if !restart && m.view.Load().catalog.entries.root != staged {
+		if !restart && firstKey(&m.view.Load().catalog.entries) != staged {
 			t.Error("the switch rebuilt the index")
 		}
 	}
@@ -58,8 +60,8 @@ func checkLinks(t *testing.T, m *StateMachine) {
 	t.Helper()
 	all := func(v *view) map[string]string {
 		found := map[string]string{}
-		for it := range v.links.tree.under(nil) {
-			found[string(it.key)] = string(it.value)
+		for it := range v.links.tree.Under(nil) {
+			found[string(it.Key)] = string(it.Value)
 		}
 		return found
 	}
@@ -80,8 +82,8 @@ func TestStagedLinksDoNotDependOnOrder(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			var chunk []byte
 			for _, n := range nodes {
-				one := &row{value: append(appendString(nil, n.id), "{}"...)}
-				chunk = appendString(chunk, item{value: appendRow(nil, tableNodes, []byte(n.name), one)}.append(nil))
+				one := &row{value: append(wire.AppendString(nil, n.id), "{}"...)}
+				chunk = wire.AppendString(chunk, btree.Item{Value: appendRow(nil, tableNodes, []byte(n.name), one)}.Append(nil))
 			}
 			m := New()
 			apply(t, m, Command{Op: OpLoad, Key: "l", Value: chunk})
@@ -123,4 +125,12 @@ func BenchmarkSwitch(b *testing.B) {
 		b.StartTimer()
 		apply(b, m, load[last])
 	}
+}
+
+// firstKey returns the address of a tree's first key, which a tree that was built again does not share.
+func firstKey(entries *btree.Tree) *byte {
+	for it := range entries.Under(nil) {
+		return &it.Key[0]
+	}
+	return nil
 }

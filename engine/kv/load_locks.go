@@ -6,6 +6,8 @@ package kv
 import (
 	"bytes"
 	"encoding/binary"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A restore replaces sessions and locks while their holders are still running. In this file,
@@ -47,15 +49,15 @@ func (t *txn) keepLockIndexes(old *view) {
 	for _, key := range removed {
 		t.keepLockIndex(key, t.takeLockIndex(key), nil)
 	}
-	for it := range old.tree.under(nil) {
-		if it.lock > 0 {
-			t.keepLockIndex(it.key, it.lock, old.holder(it.key))
+	for it := range old.tree.Under(nil) {
+		if it.Lock > 0 {
+			t.keepLockIndex(it.Key, it.Lock, old.holder(it.Key))
 		}
 	}
 }
 
 func (t *txn) keepLockIndex(key []byte, index uint64, oldHolder []byte) {
-	it, exists := t.tree.get(key)
+	it, exists := t.tree.Get(key)
 	if !exists {
 		t.tables[tableLockIndexes].put(key, binary.AppendUvarint(nil, index), t.index)
 		return
@@ -63,9 +65,9 @@ func (t *txn) keepLockIndex(key []byte, index uint64, oldHolder []byte) {
 	if holder := t.holder(key); holder != nil && !bytes.Equal(holder, oldHolder) {
 		index++ // a change of holder counts as an acquisition
 	}
-	if it.lock < index {
-		it.lock = index
-		t.tree.put(it)
+	if it.Lock < index {
+		it.Lock = index
+		t.tree.Put(it)
 	}
 }
 
@@ -76,5 +78,5 @@ func (t *txn) takeLockIndex(key []byte) uint64 {
 		return 0
 	}
 	t.tables[tableLockIndexes].delete(key, t.index)
-	return (&reader{b: r.value}).uvarint()
+	return (&wire.Reader{Rest: r.value}).Uvarint()
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // loadOf returns the commands that replace a state machine's keys with those of from.
@@ -32,8 +34,8 @@ func loadOf(t interface {
 			t.Fatal(err)
 		}
 		cmds = append(cmds, Command{Op: OpLoad, Key: name, Index: n, Value: piece})
-		for r := (reader{b: piece}); len(r.b) > 0; n++ {
-			r.bytes()
+		for r := (wire.Reader{Rest: piece}); len(r.Rest) > 0; n++ {
+			r.Bytes()
 		}
 		sum = LoadSum(sum, piece)
 	}

@@ -3,7 +3,11 @@
 
 package kv
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+)
 
 // A locked key has a row in the lock table with the ID of the session that holds it. Locks are advisory: a plain write
 // to the key succeeds and keeps the lock.
@@ -86,9 +90,9 @@ func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, wh
 	if holder != nil && string(holder) != string(session) {
 		return false, ""
 	}
-	it := item{key: key, value: value, flags: flags}
+	it := btree.Item{Key: key, Value: value, Flags: flags}
 	if holder == nil {
-		it.lock = 1
+		it.Lock = 1
 		t.hold(key, session, t.index)
 	}
 	t.write(it)

@@ -6,11 +6,13 @@ package kv
 import (
 	"fmt"
 	"sync/atomic"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
 // A view is the state after a log entry. It is immutable, so readers may retain it while later entries are applied.
 type view struct {
-	tree  tree
+	tree  btree.Tree
 	stone tombstones
 	// index is the partition's index: the number of commands applied.
 	index uint64
@@ -177,13 +179,13 @@ func begin(v *view) *txn {
 
 func (t *txn) commit() *view {
 	v := t.view
-	v.tree.freeze()
+	v.tree.Freeze()
 	v.stone.commit()
 	for i := range v.tables {
 		v.tables[i].commit()
 	}
 	v.held.commit()
-	v.links.tree.freeze()
+	v.links.tree.Freeze()
 	if t.switched {
 		v.catalog = newCatalogIndex(&v)
 	} else if len(t.touched) > 0 {
@@ -215,8 +217,8 @@ func (t *txn) apply(f *frame, res *Result) {
 func (t *txn) applyPut(f *frame, _ *Result) { t.put(f.key, f.value, f.flags) }
 
 func (t *txn) applyCAS(f *frame, res *Result) {
-	old, exists := t.tree.get(f.key)
-	if res.OK = exists == (f.index != 0) && (!exists || t.of(old.modify) == f.index); res.OK {
+	old, exists := t.tree.Get(f.key)
+	if res.OK = exists == (f.index != 0) && (!exists || t.of(old.Modify) == f.index); res.OK {
 		t.put(f.key, f.value, f.flags)
 	}
 }
@@ -224,8 +226,8 @@ func (t *txn) applyCAS(f *frame, res *Result) {
 func (t *txn) applyDelete(f *frame, _ *Result) { t.delete(f.key) }
 
 func (t *txn) applyDeleteCAS(f *frame, res *Result) {
-	old, exists := t.tree.get(f.key)
-	if res.OK = !exists || t.of(old.modify) == f.index; res.OK && exists {
+	old, exists := t.tree.Get(f.key)
+	if res.OK = !exists || t.of(old.Modify) == f.index; res.OK && exists {
 		t.delete(f.key)
 	}
 }
@@ -233,23 +235,23 @@ func (t *txn) applyDeleteCAS(f *frame, res *Result) {
 func (t *txn) applyDeleteTree(f *frame, _ *Result) { t.deleteTree(f.key) }
 
 func (t *txn) put(key, value []byte, flags uint64) {
-	t.write(item{key: key, value: value, flags: flags})
+	t.write(btree.Item{Key: key, Value: value, Flags: flags})
 }
 
 // write writes a key at the transaction's index. it.lock is added to the key's existing LockIndex.
-func (t *txn) write(it item) {
-	it.create, it.modify = t.index, t.index
-	if old, existed := t.tree.get(it.key); existed {
-		it.create = t.of(old.create)
-		it.lock += old.lock
-		t.subtractBytes(itemBytes(old.key, old.value))
+func (t *txn) write(it btree.Item) {
+	it.Create, it.Modify = t.index, t.index
+	if old, existed := t.tree.Get(it.Key); existed {
+		it.Create = t.of(old.Create)
+		it.Lock += old.Lock
+		t.subtractBytes(btree.ItemBytes(old.Key, old.Value))
 	} else {
 		t.keys++
-		it.lock += t.takeLockIndex(it.key)
+		it.Lock += t.takeLockIndex(it.Key)
 	}
-	t.tree.put(it)
-	t.bytes += itemBytes(it.key, it.value)
-	t.markKeyChanged(it.key)
+	t.tree.Put(it)
+	t.bytes += btree.ItemBytes(it.Key, it.Value)
+	t.markKeyChanged(it.Key)
 }
 
 // markKeyChanged records that a key has changed.
@@ -267,13 +269,13 @@ func (t *txn) subtractBytes(bytes int64) {
 }
 
 func (t *txn) delete(key []byte) {
-	old, existed := t.tree.get(key)
+	old, existed := t.tree.Get(key)
 	if !existed {
 		return
 	}
-	t.tree.delete(key)
+	t.tree.Delete(key)
 	t.keys--
-	t.subtractBytes(itemBytes(key, old.value))
+	t.subtractBytes(btree.ItemBytes(key, old.Value))
 	t.markKeyChanged(key)
 	t.release(key)
 	t.deleted = append(t.deleted, tombstone{string(key), t.index})
@@ -281,14 +283,14 @@ func (t *txn) delete(key []byte) {
 
 func (t *txn) deleteTree(prefix []byte) {
 	var n, bytes int64
-	for it := range t.tree.under(prefix) {
+	for it := range t.tree.Under(prefix) {
 		n++
-		bytes += itemBytes(it.key, it.value)
+		bytes += btree.ItemBytes(it.Key, it.Value)
 	}
 	if n == 0 {
 		return
 	}
-	t.tree.deletePrefix(prefix)
+	t.tree.DeletePrefix(prefix)
 	t.keys -= n
 	t.subtractBytes(bytes)
 	t.changed = t.index

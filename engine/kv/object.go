@@ -7,6 +7,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // Objects are definitions that users create: tokens, policies and roles (tableACL), and prepared queries
@@ -73,7 +75,7 @@ func (t ObjectTable) DeleteIf(name string, index uint64) TxnOp {
 }
 
 func (t ObjectTable) op(act int, o *Object, index uint64) TxnOp {
-	value := append(appendString(appendString(nil, o.Alias), o.Session), o.JSON...)
+	value := append(wire.AppendString(wire.AppendString(nil, o.Alias), o.Session), o.JSON...)
 	return TxnOp{Verb: Verb(t) + Verb(act), Key: o.Name, Value: value, Index: index}.withoutUnusedValue() //nolint:gosec // few
 }
 

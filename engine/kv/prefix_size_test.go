@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
@@ -30,7 +31,7 @@ func TestTopLevelPrefixes(t *testing.T) {
 
 	// Among many small prefixes, the work is bounded and every large one is found.
 	var many []Command
-	for i := range 4 * topLevelSteps {
+	for i := range 4 * btree.TopLevelSteps {
 		many = append(many, Command{Op: OpPut, Key: fmt.Sprintf("n%04d/k", i)})
 	}
 	apply(t, m, many...)
@@ -39,7 +40,7 @@ func TestTopLevelPrefixes(t *testing.T) {
 		apply(t, m, Command{Op: OpPut, Key: prefix + "k", Value: make([]byte, m.Bytes()/500)})
 	}
 	got := maps.Collect(m.TopLevelPrefixes())
-	if len(got) > 2*topLevelSteps+1 {
+	if len(got) > 2*btree.TopLevelSteps+1 {
 		t.Errorf("%d prefixes were visited", len(got))
 	}
 	for _, prefix := range large {

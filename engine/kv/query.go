@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // QueryKind is the type of a query. The values are part of the wire protocol.
@@ -102,21 +104,21 @@ type Answer struct {
 //	1 kind │ str key │ str separator
 func AppendQuery(dst []byte, q *Query) []byte {
 	dst = append(dst, byte(q.Kind))
-	dst = appendString(dst, q.Key)
-	return appendString(dst, q.Separator)
+	dst = wire.AppendString(dst, q.Key)
+	return wire.AppendString(dst, q.Separator)
 }
 
 // DecodeQuery decodes the first query of b and returns what follows it.
 func DecodeQuery(b []byte) (Query, []byte, error) {
-	r := reader{b: b}
-	q := Query{Kind: QueryKind(r.byte()), Key: string(r.bytes()), Separator: string(r.bytes())}
+	r := wire.Reader{Rest: b}
+	q := Query{Kind: QueryKind(r.Byte()), Key: string(r.Bytes()), Separator: string(r.Bytes())}
 	switch {
-	case r.failed:
+	case r.Failed:
 		return Query{}, nil, fmt.Errorf("%w: malformed query", ErrCorrupt)
 	case q.Kind < QueryGet || q.Kind > maxQuery:
 		return Query{}, nil, fmt.Errorf("%w: unknown query %d", ErrVersion, q.Kind)
 	}
-	return q, r.b, nil
+	return q, r.Rest, nil
 }
 
 // AppendAnswer appends the answer's encoding:
@@ -132,7 +134,7 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 	if held {
 		dst = append(dst, foundHeld)
 	} else {
-		dst = appendBool(dst, a.Found)
+		dst = wire.AppendBool(dst, a.Found)
 	}
 	dst = binary.AppendUvarint(dst, a.Index)
 	dst = binary.AppendUvarint(dst, uint64(len(a.Entries)))
@@ -141,7 +143,7 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 		dst = appendEntry(dst, &a.Entries[i])
 	}
 	for _, k := range a.Keys {
-		dst = appendString(dst, k)
+		dst = wire.AppendString(dst, k)
 	}
 	if held {
 		dst = appendHolders(dst, a.Entries)
@@ -154,59 +156,59 @@ const foundHeld = 2
 // DecodeAnswer decodes the first answer of b and returns what follows it.
 // Values alias b.
 func DecodeAnswer(b []byte) (Answer, []byte, error) {
-	r := reader{b: b}
-	found := r.byte()
+	r := wire.Reader{Rest: b}
+	found := r.Byte()
 	if found > foundHeld {
-		r.fail()
+		r.Fail()
 	}
-	a := Answer{Found: found != 0, Index: r.uvarint()}
-	entries := r.count(1)
-	keys := r.count(1)
+	a := Answer{Found: found != 0, Index: r.Uvarint()}
+	entries := r.Count(1)
+	keys := r.Count(1)
 	// An entry takes at least six bytes. Checking this keeps the allocation proportional to the input.
-	if entries > len(r.b)/6 {
-		r.fail()
+	if entries > len(r.Rest)/6 {
+		r.Fail()
 	}
-	if !r.failed && entries > 0 {
+	if !r.Failed && entries > 0 {
 		a.Entries = make([]Entry, 0, entries)
 		for range entries {
-			a.Entries = append(a.Entries, r.entry())
+			a.Entries = append(a.Entries, readEntry(&r))
 		}
 	}
-	if !r.failed && keys > 0 {
+	if !r.Failed && keys > 0 {
 		a.Keys = make([]string, 0, keys)
 		for range keys {
-			a.Keys = append(a.Keys, string(r.bytes()))
+			a.Keys = append(a.Keys, string(r.Bytes()))
 		}
 	}
 	if found == foundHeld {
-		r.holders(a.Entries)
+		readHolders(&r, a.Entries)
 		if !slices.ContainsFunc(a.Entries, func(e Entry) bool { return e.Session != "" }) {
-			r.fail()
+			r.Fail()
 		}
 	}
-	if r.failed {
+	if r.Failed {
 		return Answer{}, nil, fmt.Errorf("%w: malformed response", ErrCorrupt)
 	}
-	return a, r.b, nil
+	return a, r.Rest, nil
 }
 
 func appendEntry(dst []byte, e *Entry) []byte {
-	dst = appendString(dst, e.Key)
-	dst = appendString(dst, e.Value)
+	dst = wire.AppendString(dst, e.Key)
+	dst = wire.AppendString(dst, e.Value)
 	dst = binary.AppendUvarint(dst, e.Flags)
 	dst = binary.AppendUvarint(dst, e.LockIndex)
 	dst = binary.AppendUvarint(dst, e.CreateIndex)
 	return binary.AppendUvarint(dst, e.ModifyIndex)
 }
 
-func (r *reader) entry() Entry {
-	e := Entry{Key: string(r.bytes())}
-	if v := r.bytes(); len(v) > 0 {
+func readEntry(r *wire.Reader) Entry {
+	e := Entry{Key: string(r.Bytes())}
+	if v := r.Bytes(); len(v) > 0 {
 		e.Value = v
 	}
-	e.Flags = r.uvarint()
-	e.LockIndex = r.uvarint()
-	e.CreateIndex = r.uvarint()
-	e.ModifyIndex = r.uvarint()
+	e.Flags = r.Uvarint()
+	e.LockIndex = r.Uvarint()
+	e.CreateIndex = r.Uvarint()
+	e.ModifyIndex = r.Uvarint()
 	return e
 }

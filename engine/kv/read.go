@@ -3,6 +3,8 @@
 
 package kv
 
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+
 // Read evaluates a query against the last applied entry. It is safe for concurrent use and takes no lock. Use Scan for
 // answers that may be large.
 func (m *StateMachine) Read(q Query) Answer {
@@ -26,7 +28,7 @@ func (v *view) read(q Query) Answer {
 }
 
 func (v *view) get(key string) Answer {
-	it, ok := v.tree.get([]byte(key))
+	it, ok := v.tree.Get([]byte(key))
 	switch {
 	case ok:
 	case key == "": // used to find out the leader's latest index
@@ -40,7 +42,7 @@ func (v *view) get(key string) Answer {
 	default:
 		return Answer{Index: max(v.stone.lastCovering(key), 1)}
 	}
-	return Answer{Found: true, Entries: []Entry{v.entry(key, it)}, Index: v.of(it.modify)}
+	return Answer{Found: true, Entries: []Entry{v.entry(key, it)}, Index: v.of(it.Modify)}
 }
 
 // prefixIndex returns the index of a list, which is the last change under the prefix. If no change is known, it returns 1.
@@ -53,7 +55,7 @@ func (v *view) lastChangeUnder(prefix string) uint64 {
 	if prefix == "" {
 		return v.changed
 	}
-	last, found := v.tree.newestUnder([]byte(prefix))
+	last, found := v.tree.NewestUnder([]byte(prefix))
 	if found {
 		last = v.of(last)
 	}
@@ -63,10 +65,10 @@ func (v *view) lastChangeUnder(prefix string) uint64 {
 // lastChange returns the index of the last change of any key. It is never 0, because ?index=0 disables blocking.
 func (v *view) lastChange() uint64 { return max(v.changed, 1) }
 
-func (v *view) entry(key string, it item) Entry {
-	e := Entry{Key: key, Flags: it.flags, LockIndex: it.lock, CreateIndex: v.of(it.create), ModifyIndex: v.of(it.modify)}
-	if len(it.value) > 0 {
-		e.Value = it.value
+func (v *view) entry(key string, it btree.Item) Entry {
+	e := Entry{Key: key, Flags: it.Flags, LockIndex: it.Lock, CreateIndex: v.of(it.Create), ModifyIndex: v.of(it.Modify)}
+	if len(it.Value) > 0 {
+		e.Value = it.Value
 	}
 	if locks := &v.tables[tableLocks]; locks.rows != nil || locks.txn != nil {
 		e.Session = string(v.holder([]byte(key)))

@@ -11,6 +11,9 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // Restore replaces the whole state with a snapshot, and clears the error of a stopped state machine. If the snapshot
@@ -23,7 +26,7 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	if err := rs.run(); err != nil {
 		return fmt.Errorf("the snapshot cannot be restored: %w", err)
 	}
-	rs.view.tree.freeze()
+	rs.view.tree.Freeze()
 	for i := range rs.view.tables {
 		rs.view.tables[i].commit()
 	}
@@ -77,7 +80,7 @@ func (rs *restorer) run() error {
 		if kind == recordEnd {
 			return rs.end(body)
 		}
-		if err := rs.record(kind, reader{b: body}); err != nil {
+		if err := rs.record(kind, wire.Reader{Rest: body}); err != nil {
 			return err
 		}
 		rs.records++
@@ -104,51 +107,51 @@ func (rs *restorer) next() (recordKind, []byte, error) {
 	return recordKind(payload[0]), payload[1:], nil
 }
 
-func (rs *restorer) record(kind recordKind, r reader) error {
+func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 	if (kind == recordState) != (rs.records == 0) {
 		return fmt.Errorf("%w: record %d is of kind %d", ErrCorrupt, rs.records, kind)
 	}
 	switch kind {
 	case recordLevel:
-		if rs.view.level = r.uvarint(); rs.view.level > LatestLevel() {
+		if rs.view.level = r.Uvarint(); rs.view.level > LatestLevel() {
 			return fmt.Errorf("%w: the cluster uses format level %d, but this binary supports %d", ErrVersion, rs.view.level, LatestLevel())
 		}
 		if rs.view.level >= Level9 {
-			rs.view.settings.Founded = r.uvarint()
+			rs.view.settings.Founded = r.Uvarint()
 		}
 	case recordState:
-		rs.view.index = r.uvarint()
-		rs.view.changed = r.uvarint()
-		rs.view.stone.floor = r.uvarint()
-		rs.view.settings.Index = r.uvarint()
+		rs.view.index = r.Uvarint()
+		rs.view.changed = r.Uvarint()
+		rs.view.stone.floor = r.Uvarint()
+		rs.view.settings.Index = r.Uvarint()
 	case recordSetting:
-		name := string(r.bytes())
-		rs.settings[name] = string(r.bytes())
+		name := string(r.Bytes())
+		rs.settings[name] = string(r.Bytes())
 	case recordOrigin:
-		rs.dedup.origins[r.uint64()] = r.origin()
+		rs.dedup.origins[r.Uint64()] = readOrigin(&r)
 	case recordKey:
-		if it := r.item(); !r.failed {
-			if twice := rs.view.tree.put(it); twice {
-				r.fail()
+		if it := btree.ReadItem(&r); !r.Failed {
+			if twice := rs.view.tree.Put(it); twice {
+				r.Fail()
 			}
 			rs.view.keys++
-			rs.view.bytes += itemBytes(it.key, it.value)
+			rs.view.bytes += btree.ItemBytes(it.Key, it.Value)
 		}
 	case recordStone:
-		s := tombstone{key: string(r.bytes()), index: r.uvarint()}
+		s := tombstone{key: string(r.Bytes()), index: r.Uvarint()}
 		rs.view.stone.restore(s)
 		rs.order = append(rs.order, s)
 	case recordLoad:
-		rs.view.load = &load{name: string(r.bytes()), lastActive: r.uvarint(), sum: r.uint32()}
+		rs.view.load = &load{name: string(r.Bytes()), lastActive: r.Uvarint(), sum: r.Uint32()}
 	case recordLoaded:
 		if rs.view.load == nil {
 			return fmt.Errorf("%w: record %d is a loaded key without a load", ErrCorrupt, rs.records)
 		}
-		if it := r.item(); !r.failed {
+		if it := btree.ReadItem(&r); !r.Failed {
 			rs.view.load.add(it)
 		}
 	case recordTable:
-		t, changed := tableID(r.byte()), r.uvarint()
+		t, changed := tableID(r.Byte()), r.Uvarint()
 		if t == noTable || t >= tables {
 			return fmt.Errorf("%w: unknown table %d", ErrVersion, t)
 		}
@@ -163,7 +166,7 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 			rs.view.load.keys++
 			rs.view.load.rows++
 		}
-		t, name, one, err := r.row()
+		t, name, one, err := readRow(&r)
 		if err != nil {
 			return err
 		}
@@ -171,29 +174,29 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 	default:
 		return fmt.Errorf("%w: record %d is of unknown kind %d", ErrVersion, rs.records, kind)
 	}
-	if r.failed || len(r.b) != 0 {
+	if r.Failed || len(r.Rest) != 0 {
 		return fmt.Errorf("%w: record %d of kind %d is malformed", ErrCorrupt, rs.records, kind)
 	}
 	return nil
 }
 
-func (r *reader) origin() *origin {
-	o := &origin{floor: r.uvarint(), next: r.uvarint(), lastActive: r.uvarint()}
-	if r.failed || o.next < o.floor || o.next > maxSeq+1 || o.next-o.floor > min(dedupWindow, uint64(len(r.b))) {
-		r.fail()
+func readOrigin(r *wire.Reader) *origin {
+	o := &origin{floor: r.Uvarint(), next: r.Uvarint(), lastActive: r.Uvarint()}
+	if r.Failed || o.next < o.floor || o.next > maxSeq+1 || o.next-o.floor > min(dedupWindow, uint64(len(r.Rest))) {
+		r.Fail()
 		return o
 	}
 	o.grow()
 	for seq := o.floor; seq < o.next; seq++ {
-		state := slotState(r.byte())
+		state := slotState(r.Byte())
 		if state == slotEmpty {
 			continue
 		}
 		if state > slotNotOK {
-			r.fail()
+			r.Fail()
 			return o
 		}
-		res := Result{Index: r.uvarint(), OK: state == slotOK, Code: ResultCode(r.byte()), Message: string(r.bytes())}
+		res := Result{Index: r.Uvarint(), OK: state == slotOK, Code: ResultCode(r.Byte()), Message: string(r.Bytes())}
 		heard := o.lastActive
 		o.remember(seq, res)
 		o.lastActive = heard
@@ -203,8 +206,8 @@ func (r *reader) origin() *origin {
 
 // end checks that nothing is missing and nothing follows.
 func (rs *restorer) end(body []byte) error {
-	r := reader{b: body}
-	if n := r.uvarint(); r.failed || len(r.b) != 0 || n != rs.records || n == 0 {
+	r := wire.Reader{Rest: body}
+	if n := r.Uvarint(); r.Failed || len(r.Rest) != 0 || n != rs.records || n == 0 {
 		return fmt.Errorf("%w: the end record does not match the %d records before it", ErrCorrupt, rs.records)
 	}
 	if _, err := rs.r.ReadByte(); err == nil {

@@ -6,6 +6,8 @@ package kv
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // ResultCode classifies a command's outcome. The values are part of the wire protocol and of snapshots, so never
@@ -49,17 +51,17 @@ type Result struct {
 //	uv index │ 1 ok │ 1 code │ str message
 func AppendResult(dst []byte, r *Result) []byte {
 	dst = binary.AppendUvarint(dst, r.Index)
-	dst = appendBool(dst, r.OK)
+	dst = wire.AppendBool(dst, r.OK)
 	dst = append(dst, byte(r.Code))
-	return appendString(dst, r.Message)
+	return wire.AppendString(dst, r.Message)
 }
 
 // DecodeResult decodes the first result of b and returns what follows it.
 func DecodeResult(b []byte) (Result, []byte, error) {
-	r := reader{b: b}
-	res := Result{Index: r.uvarint(), OK: r.bool(), Code: ResultCode(r.byte()), Message: string(r.bytes())}
-	if r.failed {
+	r := wire.Reader{Rest: b}
+	res := Result{Index: r.Uvarint(), OK: r.Bool(), Code: ResultCode(r.Byte()), Message: string(r.Bytes())}
+	if r.Failed {
 		return Result{}, nil, fmt.Errorf("%w: malformed result", ErrCorrupt)
 	}
-	return res, r.b, nil
+	return res, r.Rest, nil
 }

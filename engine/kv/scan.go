@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
 // maxRetained limits the bytes of overwritten or deleted keys that open scans may retain. If the current keys take more
@@ -102,19 +104,19 @@ func (o *scanSet) outrun(now *view) {
 type cursor struct {
 	view *view
 	q    Query
-	keys *walk
+	keys *btree.Walk
 	cut  string // the folder to which the last key was truncated
 	// ahead is the key that did not fit in the previous page.
 	ahead struct {
 		key  string
-		item item
+		item btree.Item
 		ok   bool
 	}
 	index uint64 // index of the whole answer; 0 before the first page
 }
 
 func newCursor(v *view, q Query) *cursor {
-	return &cursor{view: v, q: q, keys: v.tree.walk([]byte(q.Key))}
+	return &cursor{view: v, q: q, keys: v.tree.Walk([]byte(q.Key))}
 }
 
 // The overhead of an entry or key in a page. It is at least the size of the lengths and numbers in the wire encoding.
@@ -133,7 +135,7 @@ func (c *cursor) next(size int) (a Answer, more bool) {
 		}
 		cost := len(key) + keyCost
 		if c.q.Kind == QueryList {
-			cost = len(key) + len(it.value) + entryCost
+			cost = len(key) + len(it.Value) + entryCost
 		}
 		if left -= cost; left < 0 && a.Found {
 			c.ahead.key, c.ahead.item, c.ahead.ok = key, it, true
@@ -155,17 +157,17 @@ func (c *cursor) next(size int) (a Answer, more bool) {
 }
 
 // advance returns the next key of the answer; false after the last.
-func (c *cursor) advance() (string, item, bool) {
+func (c *cursor) advance() (string, btree.Item, bool) {
 	for {
-		it, ok := c.keys.next()
+		it, ok := c.keys.Next()
 		if !ok {
-			return "", item{}, false
+			return "", btree.Item{}, false
 		}
 		// Keys are sorted, so those in one folder are adjacent, and comparing with the last folder is enough.
-		if c.cut != "" && len(it.key) >= len(c.cut) && string(it.key[:len(c.cut)]) == c.cut {
+		if c.cut != "" && len(it.Key) >= len(c.cut) && string(it.Key[:len(c.cut)]) == c.cut {
 			continue
 		}
-		key := string(it.key)
+		key := string(it.Key)
 		if c.q.Kind == QueryKeys && c.q.Separator != "" {
 			if i := strings.Index(key[len(c.q.Key):], c.q.Separator); i >= 0 {
 				key = key[:len(c.q.Key)+i+len(c.q.Separator)]

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
 // inPieces reads an answer page by page, and checks that all pages report the same Index and Found.
@@ -122,7 +124,7 @@ func TestReplacedBytes(t *testing.T) {
 	m := New()
 	value := make([]byte, 1000)
 	held := func() [2]int64 { v := m.view.Load(); return [2]int64{v.bytes, v.replaced} }
-	one := itemBytes([]byte("a/1"), value)
+	one := btree.ItemBytes([]byte("a/1"), value)
 	put(t, m, "a/1", value)
 	put(t, m, "a/2", value)
 	put(t, m, "a/3", value)

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // Limits on a session, checked by Validate.
@@ -39,38 +41,38 @@ type Session struct {
 //
 //	str name │ str node │ uv lock delay in ns │ 1 delete │ str ttl │ uv ttl in ns │ uv n, str check … │ uv n, str check …
 func appendSession(dst []byte, s *Session) []byte {
-	dst = appendString(appendString(dst, s.Name), s.Node)
+	dst = wire.AppendString(wire.AppendString(dst, s.Name), s.Node)
 	dst = binary.AppendUvarint(dst, uint64(max(s.LockDelay, 0)))
-	dst = appendString(appendBool(dst, s.Delete), s.TTL)
+	dst = wire.AppendString(wire.AppendBool(dst, s.Delete), s.TTL)
 	dst = binary.AppendUvarint(dst, uint64(max(s.TTLValue, 0)))
 	for _, checks := range [][]string{s.NodeChecks, s.ServiceChecks} {
 		dst = binary.AppendUvarint(dst, uint64(len(checks)))
 		for _, c := range checks {
-			dst = appendString(dst, c)
+			dst = wire.AppendString(dst, c)
 		}
 	}
 	return dst
 }
 
 func decodeSession(id, b []byte) (Session, error) {
-	r := reader{b: b}
-	s := Session{ID: string(id), Name: string(r.bytes()), Node: string(r.bytes()), LockDelay: r.duration(), Delete: r.bool(),
-		TTL: string(r.bytes()), TTLValue: r.duration()}
+	r := wire.Reader{Rest: b}
+	s := Session{ID: string(id), Name: string(r.Bytes()), Node: string(r.Bytes()), LockDelay: readDuration(&r), Delete: r.Bool(),
+		TTL: string(r.Bytes()), TTLValue: readDuration(&r)}
 	for _, checks := range []*[]string{&s.NodeChecks, &s.ServiceChecks} {
-		for range r.count(1) {
-			*checks = append(*checks, string(r.bytes()))
+		for range r.Count(1) {
+			*checks = append(*checks, string(r.Bytes()))
 		}
 	}
-	if r.failed || len(r.b) != 0 {
+	if r.Failed || len(r.Rest) != 0 {
 		return Session{}, fmt.Errorf("%w: malformed session", ErrCorrupt)
 	}
 	return s, nil
 }
 
-func (r *reader) duration() time.Duration {
-	d := r.uvarint()
+func readDuration(r *wire.Reader) time.Duration {
+	d := r.Uvarint()
 	if d > uint64(24*365*time.Hour) {
-		r.fail()
+		r.Fail()
 		return 0
 	}
 	return time.Duration(d)
@@ -141,8 +143,8 @@ func (t *txn) endSession(id []byte) {
 			t.delete(key)
 			continue
 		}
-		if it, ok := t.tree.get(key); ok {
-			t.put(key, it.value, it.flags)
+		if it, ok := t.tree.Get(key); ok {
+			t.put(key, it.Value, it.Flags)
 		}
 	}
 	t.delayLocks(keys, s.LockDelay)

@@ -6,6 +6,8 @@ package kv
 import (
 	"bytes"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
 // rowBytes is approximately the memory of a row, including its nodes in the radix tree.
@@ -16,7 +18,7 @@ func EntryBytes(e *Entry) int64 {
 	if e.Key == "" {
 		return rowBytes(nil, e.Value)
 	}
-	return int64(len(e.Key)) + itemBytes(nil, e.Value)
+	return int64(len(e.Key)) + btree.ItemBytes(nil, e.Value)
 }
 
 // checkBytes is the size to which the row of an existing check may always grow. It fits the output of any check that a
@@ -81,8 +83,8 @@ func (v *view) grows(o txnOp) bool {
 	case o.verb == VerbLock && !bytes.Equal(v.holder(o.key), o.session):
 		return true
 	case o.verb == VerbSet || o.verb == VerbCAS || o.verb == VerbLock:
-		old, exists := v.tree.get(o.key)
-		return !exists || len(o.value) > len(old.value)
+		old, exists := v.tree.Get(o.key)
+		return !exists || len(o.value) > len(old.Value)
 	}
 	return v.addsData(o)
 }
@@ -131,8 +133,8 @@ func (v *view) addsData(o txnOp) bool {
 		return true
 	case o.verb == VerbUnlock && len(o.session) > 0 && bytes.Equal(v.holder(o.key), o.session):
 		// Lock clients send the value again with the release.
-		it, _ := v.tree.get(o.key)
-		return len(o.value) > max(len(it.value), smallValue)
+		it, _ := v.tree.Get(o.key)
+		return len(o.value) > max(len(it.Value), smallValue)
 	}
 	return len(o.value)+len(o.session) > smallValue
 }

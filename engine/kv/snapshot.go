@@ -10,6 +10,8 @@ import (
 	"io"
 	"maps"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A snapshot is a header followed by records:
@@ -121,15 +123,15 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 		sw.record(recordLevel, b)
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.settings.Set)) {
-		sw.record(recordSetting, appendString(appendString(b[:0], name), v.settings.Set[name]))
+		sw.record(recordSetting, wire.AppendString(wire.AppendString(b[:0], name), v.settings.Set[name]))
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.dedup.origins)) {
 		b = s.dedup.origins[id].append(binary.LittleEndian.AppendUint64(b[:0], id))
 		sw.record(recordOrigin, b)
 	}
 	sw.items(recordKey, v)
-	for it := range v.stone.stones.under(nil) {
-		b = binary.AppendUvarint(appendString(b[:0], it.key), it.modify)
+	for it := range v.stone.stones.Under(nil) {
+		b = binary.AppendUvarint(wire.AppendString(b[:0], it.Key), it.Modify)
 		if sw.record(recordStone, b); sw.err != nil {
 			break
 		}
@@ -156,7 +158,7 @@ func (o *origin) append(b []byte) []byte {
 		if s.state != slotEmpty {
 			b = binary.AppendUvarint(b, s.index)
 			b = append(b, byte(s.code))
-			b = appendString(b, o.messages[seq])
+			b = wire.AppendString(b, o.messages[seq])
 		}
 	}
 	return b
@@ -193,8 +195,8 @@ func (sw *snapshotWriter) record(kind recordKind, body []byte) {
 // items writes a record for each key.
 func (sw *snapshotWriter) items(kind recordKind, v *view) {
 	var b []byte
-	for it := range v.tree.under(nil) {
-		b = v.withIndexes(it).append(b[:0])
+	for it := range v.tree.Under(nil) {
+		b = v.withIndexes(it).Append(b[:0])
 		if sw.record(kind, b); sw.err != nil {
 			return
 		}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // State other than keys is stored in tables of named rows, which have create and modify indexes like keys. Each table's
@@ -140,19 +142,19 @@ func (t *table) walk(prefix []byte, fn func(name []byte, r *row) bool) {
 //
 //	1 table │ str name │ str value │ uv create │ uv modify
 func appendRow(dst []byte, t tableID, name []byte, r *row) []byte {
-	dst = appendString(append(dst, byte(t)), name)
-	dst = appendString(dst, r.value)
+	dst = wire.AppendString(append(dst, byte(t)), name)
+	dst = wire.AppendString(dst, r.value)
 	dst = binary.AppendUvarint(dst, r.create)
 	return binary.AppendUvarint(dst, r.modify)
 }
 
-// row decodes what appendRow wrote. The results alias the reader's buffer.
-func (r *reader) row() (t tableID, name []byte, one *row, err error) {
-	t = tableID(r.byte())
-	name = r.bytes()
-	one = &row{value: r.bytes(), create: r.uvarint(), modify: r.uvarint()}
+// readRow decodes what appendRow wrote. The results alias the reader's buffer.
+func readRow(r *wire.Reader) (t tableID, name []byte, one *row, err error) {
+	t = tableID(r.Byte())
+	name = r.Bytes()
+	one = &row{value: r.Bytes(), create: r.Uvarint(), modify: r.Uvarint()}
 	switch {
-	case r.failed:
+	case r.Failed:
 		return 0, nil, nil, fmt.Errorf("%w: malformed row", ErrCorrupt)
 	case t == noTable || t >= tables:
 		return 0, nil, nil, fmt.Errorf("%w: unknown table %d", ErrVersion, t)

@@ -6,6 +6,8 @@ package kv
 import (
 	"cmp"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
 // maxTombstones limits the number of tombstones. Consul removes its tombstones after 15 minutes, but this state machine has
@@ -21,7 +23,7 @@ const maxTombstones = 65536
 type tombstones struct {
 	// stones has an item per deleted key or prefix. Its modify is the index of the last deletion, and its create is the last
 	// index at which it may have been deleted as a prefix. Snapshots do not store create, so it can differ between replicas.
-	stones tree
+	stones btree.Tree
 	floor  uint64
 	n      int // number of tombstones
 }
@@ -67,12 +69,12 @@ func (q *tombstoneQueue) bury(t *txn) {
 
 // insert adds a tombstone and evicts the oldest if needed. Indexes must not decrease, and the caller must call commit.
 func (g *tombstones) insert(q *tombstoneQueue, added tombstone, asPrefix bool) {
-	it := item{key: []byte(added.key), create: added.index, modify: added.index}
+	it := btree.Item{Key: []byte(added.key), Create: added.index, Modify: added.index}
 	if !asPrefix {
-		old, _ := g.stones.get(it.key)
-		it.create = old.create
+		old, _ := g.stones.Get(it.Key)
+		it.Create = old.Create
 	}
-	if replaced := g.stones.put(it); !replaced {
+	if replaced := g.stones.Put(it); !replaced {
 		g.n++
 	}
 	q.order = append(q.order, added)
@@ -80,7 +82,7 @@ func (g *tombstones) insert(q *tombstoneQueue, added tombstone, asPrefix bool) {
 		s := q.order[0]
 		q.order = q.order[1:]
 		if g.current(s) {
-			g.stones.delete([]byte(s.key))
+			g.stones.Delete([]byte(s.key))
 			g.n--
 			g.floor = s.index
 		}
@@ -98,21 +100,21 @@ func (g *tombstones) insert(q *tombstoneQueue, added tombstone, asPrefix bool) {
 
 // restore adds a tombstone from a snapshot. The caller must call commit.
 func (g *tombstones) restore(s tombstone) {
-	if replaced := g.stones.put(item{key: []byte(s.key), create: s.index, modify: s.index}); !replaced {
+	if replaced := g.stones.Put(btree.Item{Key: []byte(s.key), Create: s.index, Modify: s.index}); !replaced {
 		g.n++
 	}
 }
 
 func (g *tombstones) current(s tombstone) bool {
-	it, ok := g.stones.get([]byte(s.key))
-	return ok && it.modify == s.index
+	it, ok := g.stones.Get([]byte(s.key))
+	return ok && it.Modify == s.index
 }
 
-func (g *tombstones) commit() { g.stones.freeze() }
+func (g *tombstones) commit() { g.stones.Freeze() }
 
 // last returns the index of the last deletion under the prefix, but at least floor.
 func (g *tombstones) last(prefix string) uint64 {
-	last, _ := g.stones.newestUnder([]byte(prefix))
+	last, _ := g.stones.NewestUnder([]byte(prefix))
 	return max(last, g.floor)
 }
 
@@ -120,8 +122,8 @@ func (g *tombstones) last(prefix string) uint64 {
 // that is a prefix of this key counts as such a tree.
 func (g *tombstones) lastCovering(key string) uint64 {
 	last := g.floor
-	for it := range g.stones.prefixesOf([]byte(key)) {
-		last = max(last, it.modify)
+	for it := range g.stones.PrefixesOf([]byte(key)) {
+		last = max(last, it.Modify)
 	}
 	return last
 }

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // Verb is the action of a transaction operation. The values are stored on disk and are part of the wire protocol, so
@@ -138,11 +141,11 @@ type TxnError struct {
 func AppendTxn(dst []byte, ops []TxnOp) []byte {
 	for i := range ops {
 		o := &ops[i]
-		dst = appendString(append(dst, byte(o.Verb)), o.Key)
-		dst = appendString(dst, o.Value)
+		dst = wire.AppendString(append(dst, byte(o.Verb)), o.Key)
+		dst = wire.AppendString(dst, o.Value)
 		dst = binary.AppendUvarint(dst, o.Flags)
 		dst = binary.AppendUvarint(dst, o.Index)
-		dst = appendString(dst, o.Session)
+		dst = wire.AppendString(dst, o.Session)
 	}
 	return dst
 }
@@ -156,21 +159,21 @@ type txnOp struct {
 
 // decodeTxn decodes operations, and rejects verbs above last.
 func decodeTxn(b []byte, last Verb) ([]txnOp, error) {
-	r := reader{b: b}
+	r := wire.Reader{Rest: b}
 	var ops []txnOp
-	for len(r.b) > 0 {
-		o := txnOp{verb: Verb(r.byte()), key: r.bytes(), value: r.bytes(), flags: r.uvarint(), index: r.uvarint(), session: r.bytes()}
-		if !r.failed && (o.verb == 0 || o.verb > last) {
+	for len(r.Rest) > 0 {
+		o := txnOp{verb: Verb(r.Byte()), key: r.Bytes(), value: r.Bytes(), flags: r.Uvarint(), index: r.Uvarint(), session: r.Bytes()}
+		if !r.Failed && (o.verb == 0 || o.verb > last) {
 			return nil, fmt.Errorf("%w: unknown verb %d", ErrVersion, o.verb)
 		}
 		if t, act, ok := o.verb.catalog(); ok && (act == actSet || act == actCAS) {
 			if _, ok := decodeCatalogRow(t, o.value); !ok {
-				r.fail()
+				r.Fail()
 			}
 		}
 		ops = append(ops, o)
 	}
-	if r.failed {
+	if r.Failed {
 		return nil, fmt.Errorf("%w: malformed transaction", ErrCorrupt)
 	}
 	return ops, nil
@@ -254,8 +257,8 @@ func (t *txn) execute(ops []byte, run txnRun) (TxnResult, bool) {
 
 // copy returns a transaction that continues from t without affecting it.
 func (t *txn) copy() *txn {
-	t.tree.freeze()
-	t.links.tree.freeze()
+	t.tree.Freeze()
+	t.links.tree.Freeze()
 	next := *t
 	for i := range next.tables {
 		next.tables[i].fork()
@@ -280,12 +283,12 @@ func (r *txnRun) do(o *txnOp) (why string) {
 	if table, act, ok := o.verb.catalog(); ok {
 		return r.doRow(o, table, act)
 	}
-	it, exists := t.tree.get(o.key)
+	it, exists := t.tree.Get(o.key)
 	switch o.verb {
 	case VerbSet:
 		t.put(o.key, o.value, o.flags)
 	case VerbCAS:
-		if exists != (o.index != 0) || exists && t.of(it.modify) != o.index {
+		if exists != (o.index != 0) || exists && t.of(it.Modify) != o.index {
 			return fmt.Sprintf("failed to set key %q, index is stale", o.key)
 		}
 		t.put(o.key, o.value, o.flags)
@@ -316,7 +319,7 @@ func (r *txnRun) do(o *txnOp) (why string) {
 		t.deleteTree(o.key)
 		return ""
 	case VerbDeleteCAS:
-		if exists && t.of(it.modify) != o.index {
+		if exists && t.of(it.Modify) != o.index {
 			return fmt.Sprintf("failed to delete key %q, index is stale", o.key)
 		}
 		t.delete(o.key)
@@ -326,13 +329,13 @@ func (r *txnRun) do(o *txnOp) (why string) {
 	default:
 		return r.check(o, it, exists)
 	}
-	it, _ = t.tree.get(o.key)
+	it, _ = t.tree.Get(o.key)
 	r.add(it, false)
 	return ""
 }
 
 // check executes the verbs that read or test one key.
-func (r *txnRun) check(o *txnOp, it item, exists bool) string {
+func (r *txnRun) check(o *txnOp, it btree.Item, exists bool) string {
 	t := r.t
 	switch {
 	case o.verb == VerbCheckNotExists && exists:
@@ -348,8 +351,8 @@ func (r *txnRun) check(o *txnOp, it item, exists bool) string {
 		return fmt.Sprintf("failed to check index, key %q doesn't exist", o.key)
 	case o.verb == VerbCheckSession && !exists:
 		return fmt.Sprintf("failed to check session, key %q doesn't exist", o.key)
-	case o.verb == VerbCheckIndex && t.of(it.modify) != o.index:
-		return fmt.Sprintf("failed index check for key %q, current modify index %d != %d", o.key, t.of(it.modify), o.index)
+	case o.verb == VerbCheckIndex && t.of(it.Modify) != o.index:
+		return fmt.Sprintf("failed index check for key %q, current modify index %d != %d", o.key, t.of(it.Modify), o.index)
 	case o.verb == VerbCheckSession && string(t.holder(o.key)) != string(o.session):
 		return fmt.Sprintf("failed session check for key %q, current session %q != %q", o.key, t.holder(o.key), o.session)
 	}
@@ -366,8 +369,8 @@ func (r *txnRun) tree(o *txnOp) string {
 }
 
 // add adds a key to the result.
-func (r *txnRun) add(it item, value bool) string {
-	e := r.t.entry(string(it.key), it)
+func (r *txnRun) add(it btree.Item, value bool) string {
+	e := r.t.entry(string(it.Key), it)
 	if !value {
 		e.Value = nil
 	}
@@ -420,31 +423,31 @@ func AppendTxnResult(dst []byte, r *TxnResult) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(r.Errors)))
 	for _, e := range r.Errors {
-		dst = appendString(binary.AppendUvarint(dst, uint64(e.Op)), e.What) //nolint:gosec // a place in a list
+		dst = wire.AppendString(binary.AppendUvarint(dst, uint64(e.Op)), e.What) //nolint:gosec // a place in a list
 	}
 	return appendHolders(dst, r.Entries)
 }
 
 // DecodeTxnResult decodes the result of OpTxn, which is in the message, or of QueryTxn. Values alias b.
 func DecodeTxnResult(b []byte) (TxnResult, error) {
-	r := reader{b: b}
+	r := wire.Reader{Rest: b}
 	var res TxnResult
 	if len(b) == 0 { // an OpCatalog without entries or errors
 		return res, nil
 	}
-	for range r.count(6) {
-		res.Entries = append(res.Entries, r.entry())
+	for range r.Count(6) {
+		res.Entries = append(res.Entries, readEntry(&r))
 	}
-	for range r.count(2) {
-		op := r.uvarint()
+	for range r.Count(2) {
+		op := r.Uvarint()
 		if op > math.MaxInt32 {
-			r.fail()
+			r.Fail()
 			break
 		}
-		res.Errors = append(res.Errors, TxnError{Op: int(op), What: string(r.bytes())})
+		res.Errors = append(res.Errors, TxnError{Op: int(op), What: string(r.Bytes())})
 	}
-	r.holders(res.Entries)
-	if r.failed || len(r.b) != 0 {
+	readHolders(&r, res.Entries)
+	if r.Failed || len(r.Rest) != 0 {
 		return TxnResult{}, fmt.Errorf("%w: malformed transaction result", ErrCorrupt)
 	}
 	return res, nil
@@ -461,18 +464,18 @@ func appendHolders(dst []byte, entries []Entry) []byte {
 	dst = binary.AppendUvarint(dst, uint64(n)) //nolint:gosec // not negative
 	for i := range entries {
 		if s := entries[i].Session; s != "" {
-			dst = appendString(binary.AppendUvarint(dst, uint64(i)), s) //nolint:gosec // not negative
+			dst = wire.AppendString(binary.AppendUvarint(dst, uint64(i)), s) //nolint:gosec // not negative
 		}
 	}
 	return dst
 }
 
-func (r *reader) holders(entries []Entry) {
+func readHolders(r *wire.Reader, entries []Entry) {
 	next := uint64(0) // positions must increase, so that an answer has only one encoding
-	for range r.count(2) {
-		i, s := r.uvarint(), string(r.bytes())
-		if r.failed || i < next || i >= uint64(len(entries)) || s == "" {
-			r.fail()
+	for range r.Count(2) {
+		i, s := r.Uvarint(), string(r.Bytes())
+		if r.Failed || i < next || i >= uint64(len(entries)) || s == "" {
+			r.Fail()
 			return
 		}
 		entries[i].Session, next = s, i+1

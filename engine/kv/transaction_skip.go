@@ -6,6 +6,9 @@ package kv
 import (
 	"bytes"
 	"iter"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // A KeyRange is the keys from From up to, but excluding, To. If To is empty, it has no end.
@@ -23,26 +26,26 @@ const flagSkips = 1 << 63
 func (o *TxnOp) Skip(ranges []KeyRange) {
 	o.Flags, o.Value = flagSkips, nil
 	for _, r := range ranges {
-		o.Value = appendString(appendString(o.Value, r.From), r.To)
+		o.Value = wire.AppendString(wire.AppendString(o.Value, r.From), r.To)
 	}
 }
 
 // treeItems returns the items of a VerbGetTree, and for each whether it stands for the skipped ones.
-func (v *view) treeItems(o *txnOp, skips bool) iter.Seq2[item, bool] {
-	return func(yield func(item, bool) bool) {
-		var ranges reader // it fails after the last range
+func (v *view) treeItems(o *txnOp, skips bool) iter.Seq2[btree.Item, bool] {
+	return func(yield func(btree.Item, bool) bool) {
+		var ranges wire.Reader // it fails after the last range
 		if skips && o.flags == flagSkips {
-			ranges.b = o.value
+			ranges.Rest = o.value
 		}
-		from, to := ranges.bytes(), ranges.bytes()
+		from, to := ranges.Bytes(), ranges.Bytes()
 		reported := false
 		for start, more := o.key, true; more; {
 			more = false
-			for it := range v.tree.from(start, o.key) {
-				for !ranges.failed && len(to) > 0 && bytes.Compare(it.key, to) >= 0 {
-					from, to = ranges.bytes(), ranges.bytes()
+			for it := range v.tree.From(start, o.key) {
+				for !ranges.Failed && len(to) > 0 && bytes.Compare(it.Key, to) >= 0 {
+					from, to = ranges.Bytes(), ranges.Bytes()
 				}
-				skipped := !ranges.failed && bytes.Compare(it.key, from) >= 0
+				skipped := !ranges.Failed && bytes.Compare(it.Key, from) >= 0
 				if (!skipped || !reported) && !yield(it, skipped) {
 					return
 				}

@@ -36,13 +36,13 @@ func (v *view) work(encoded []byte, skips bool, limit int) (work int) {
 				work += len(r.value)
 			}
 		case o.verb == VerbGet, o.verb == VerbGetOrEmpty:
-			it, _ := v.tree.get(o.key)
-			work += len(it.value)
+			it, _ := v.tree.Get(o.key)
+			work += len(it.Value)
 		case o.verb == VerbGetTree, o.verb == VerbDeleteTree: // a deletion visits its keys even if it is rolled back
 			reads := o.verb == VerbGetTree
 			for it, skipped := range v.treeItems(o, skips && reads) {
 				if work += keyWork; reads && !skipped {
-					work += len(it.key) + len(it.value)
+					work += len(it.Key) + len(it.Value)
 				}
 				if work >= limit {
 					break

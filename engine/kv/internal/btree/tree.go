@@ -1,11 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package kv
+// Package btree holds sorted keys in memory, in a copy-on-write B+ tree. Each node knows the size and the newest index of
+// its subtree, so that questions about a prefix cost two descents instead of a scan. It knows nothing about commands.
+package btree
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 )
 
@@ -13,11 +14,11 @@ import (
 // so a higher fanout means larger copies, and a lower one means more levels.
 const fanout = 24
 
-// A tree is a copy-on-write B+ tree of items, sorted by key. The zero value is empty.
+// A Tree is a copy-on-write B+ tree of items, sorted by key. The zero value is empty.
 //
-// After freeze, a copy of the value is an independent tree: one goroutine may modify either tree while any number read
-// the other. Between two calls of freeze, a node is copied at most once.
-type tree struct {
+// After Freeze, a copy of the value is an independent tree: one goroutine may modify either tree while any number read
+// the other. Between two calls of Freeze, a node is copied at most once.
+type Tree struct {
 	root *node
 	age  uint64 // Invariant: nodes of this age belong to this tree alone, and all others are older
 }
@@ -25,8 +26,8 @@ type tree struct {
 // A node has either items (a leaf) or children. Invariant: no node is empty, and all leaves have the same depth.
 type node struct {
 	age      uint64
-	newest   uint64 // Invariant: the highest modify of the items in the subtree
-	bytes    int64  // Invariant: the sum of itemBytes over the subtree
+	newest   uint64 // Invariant: the highest Modify of the items in the subtree
+	bytes    int64  // Invariant: the sum of ItemBytes over the subtree
 	items    []packed
 	children []*node
 	// Invariant: the keys of children[i] < bounds[i] ≤ those of children[i+1]. Copies of a node
@@ -34,11 +35,11 @@ type node struct {
 	bounds [][]byte
 }
 
-// freeze makes the current nodes immutable, so that later changes copy them.
-func (t *tree) freeze() { t.age++ }
+// Freeze makes the current nodes immutable, so that later changes copy them.
+func (t *Tree) Freeze() { t.age++ }
 
 // own returns n if the tree may modify it, and otherwise a copy.
-func (t *tree) own(n *node) *node {
+func (t *Tree) own(n *node) *node {
 	if n.age == t.age {
 		return n
 	}
@@ -53,7 +54,7 @@ func (n *node) len() int { return len(n.items) + len(n.children) }
 func (n *node) updateNewest() {
 	n.newest = 0
 	for _, p := range n.items {
-		n.newest = max(n.newest, p.item().modify)
+		n.newest = max(n.newest, p.item().Modify)
 	}
 	for _, child := range n.children {
 		n.newest = max(n.newest, child.newest)
@@ -90,10 +91,11 @@ func (n *node) find(key []byte) (at int, found bool) {
 	return low, false
 }
 
-func (t *tree) get(key []byte) (item, bool) {
+// Get returns the item with a key. Its key and value must not be modified.
+func (t *Tree) Get(key []byte) (Item, bool) {
 	n := t.root
 	if n == nil {
-		return item{}, false
+		return Item{}, false
 	}
 	for !n.leaf() {
 		n = n.children[n.child(key)]
@@ -101,11 +103,11 @@ func (t *tree) get(key []byte) (item, bool) {
 	if at, found := n.find(key); found {
 		return n.items[at].item(), true
 	}
-	return item{}, false
+	return Item{}, false
 }
 
-// put inserts a copy of an item, replacing any item with the same key. Its modify must not be lower than that item's.
-func (t *tree) put(it item) (replaced bool) {
+// Put inserts a copy of an item, replacing any item with the same key. Its Modify must not be lower than that item's.
+func (t *Tree) Put(it Item) (replaced bool) {
 	if t.root == nil {
 		t.root = &node{age: t.age}
 	}
@@ -114,21 +116,21 @@ func (t *tree) put(it item) (replaced bool) {
 	}
 	t.root = t.own(t.root)
 	n := t.root
-	n.newest = max(n.newest, it.modify)
+	n.newest = max(n.newest, it.Modify)
 	parents := make([]*node, 0, 8)
 	for !n.leaf() {
 		parents = append(parents, n)
-		i := n.child(it.key)
+		i := n.child(it.Key)
 		if n.children[i].len() == fanout { // split on the way down, so that the parent always has space
 			t.split(n, i)
-			i = n.child(it.key)
+			i = n.child(it.Key)
 		}
 		n.children[i] = t.own(n.children[i])
 		n = n.children[i]
-		n.newest = max(n.newest, it.modify)
+		n.newest = max(n.newest, it.Modify)
 	}
-	at, found := n.find(it.key)
-	added := itemBytes(it.key, it.value)
+	at, found := n.find(it.Key)
+	added := ItemBytes(it.Key, it.Value)
 	if found {
 		added -= n.items[at].bytes()
 		n.items[at] = it.pack()
@@ -143,7 +145,7 @@ func (t *tree) put(it item) (replaced bool) {
 }
 
 // split splits the full child i of n. The tree must own n.
-func (t *tree) split(n *node, i int) {
+func (t *Tree) split(n *node, i int) {
 	const half = fanout / 2
 	full, left, right := n.children[i], &node{age: t.age}, &node{age: t.age}
 	var bound []byte
@@ -162,13 +164,14 @@ func (t *tree) split(n *node, i int) {
 	n.bounds = slices.Concat(n.bounds[:i], [][]byte{bound}, n.bounds[i:])
 }
 
-func (t *tree) delete(key []byte) { t.remove(key, bytes.Equal) }
+// Delete removes a key, if it exists.
+func (t *Tree) Delete(key []byte) { t.remove(key, bytes.Equal) }
 
-// deletePrefix removes all keys with a prefix. It visits only the nodes at the two ends of the range.
-func (t *tree) deletePrefix(prefix []byte) { t.remove(prefix, bytes.HasPrefix) }
+// DeletePrefix removes all keys with a prefix. It visits only the nodes at the two ends of the range.
+func (t *Tree) DeletePrefix(prefix []byte) { t.remove(prefix, bytes.HasPrefix) }
 
 // remove removes consecutive keys, starting at from, for as long as match returns true.
-func (t *tree) remove(from []byte, match func(key, from []byte) bool) {
+func (t *Tree) remove(from []byte, match func(key, from []byte) bool) {
 	if t.root == nil {
 		return
 	}
@@ -182,16 +185,17 @@ func (t *tree) remove(from []byte, match func(key, from []byte) bool) {
 }
 
 // without implements remove for the subtree n. The returned node may be empty.
-func (t *tree) without(n *node, from []byte, match func(key, from []byte) bool) *node {
+func (t *Tree) without(n *node, from []byte, match func(key, from []byte) bool) *node {
 	n = t.own(n)
 	if n.leaf() {
 		first, _ := n.find(from)
 		end, hadNewest := first, false
 		for ; end < len(n.items) && match(n.items[end].key(), from); end++ {
-			hadNewest = hadNewest || n.items[end].item().modify == n.newest
+			hadNewest = hadNewest || n.items[end].item().Modify == n.newest
 		}
 		n.bytes -= bytesOfItems(n.items[first:end])
-		if n.items = slices.Delete(n.items, first, end); hadNewest {
+		n.items = slices.Delete(n.items, first, end)
+		if hadNewest {
 			n.updateNewest()
 		}
 		return n
@@ -205,13 +209,15 @@ func (t *tree) without(n *node, from []byte, match func(key, from []byte) bool) 
 	n.bytes -= bytesOfNodes(n.children[first : last+1])
 	if last > first {
 		n.children[last] = t.without(n.children[last], from, match)
-		if n.bytes += n.children[last].bytes; n.children[last].len() == 0 {
+		n.bytes += n.children[last].bytes
+		if n.children[last].len() == 0 {
 			last++
 		}
 		n.drop(first+1, last)
 	}
 	n.children[first] = t.without(n.children[first], from, match)
-	if n.bytes += n.children[first].bytes; n.children[first].len() == 0 {
+	n.bytes += n.children[first].bytes
+	if n.children[first].len() == 0 {
 		n.drop(first, first+1)
 	}
 	t.merge(n, first)
@@ -233,7 +239,7 @@ func (n *node) drop(first, end int) {
 
 // merge merges the children i and i+1 of n, if both exist and the result is at most three quarters full. The slack
 // keeps repeated inserts and deletes of a key from splitting and merging each time.
-func (t *tree) merge(n *node, i int) {
+func (t *Tree) merge(n *node, i int) {
 	if i < 0 || i+1 >= len(n.children) {
 		return
 	}
@@ -251,49 +257,3 @@ func (t *tree) merge(n *node, i int) {
 	n.children[i] = both
 	n.drop(i+1, i+2)
 }
-
-// An item is a key with its value and metadata.
-type item struct {
-	key, value           []byte
-	flags                uint64
-	lock, create, modify uint64
-}
-
-// packed is the encoding of an item in the tree, in snapshots and in exports:
-//
-//	str key │ str value │ uv flags │ uv lock │ uv create │ uv modify
-//
-// It is immutable, and is one allocation without pointers, which the garbage collector does not scan.
-type packed []byte
-
-// pack copies the item, so that it does not keep its whole log entry or record in memory.
-func (it item) pack() packed { return it.append(make([]byte, 0, it.size())) }
-
-func (it item) append(b []byte) []byte {
-	b = appendString(appendString(b, it.key), it.value)
-	b = binary.AppendUvarint(b, it.flags)
-	b = binary.AppendUvarint(b, it.lock)
-	b = binary.AppendUvarint(b, it.create)
-	return binary.AppendUvarint(b, it.modify)
-}
-
-// size is how many bytes append adds.
-func (it item) size() int {
-	return stringLen(len(it.key)) + stringLen(len(it.value)) +
-		uvarintLen(it.flags) + uvarintLen(it.lock) + uvarintLen(it.create) + uvarintLen(it.modify)
-}
-
-// item reads what append wrote; key and value alias the reader's bytes.
-func (r *reader) item() item {
-	return item{key: r.bytes(), value: r.bytes(), flags: r.uvarint(), lock: r.uvarint(), create: r.uvarint(), modify: r.uvarint()}
-}
-
-func (p packed) item() item { return (&reader{b: p}).item() }
-
-func (p packed) key() []byte {
-	n, at := binary.Uvarint(p)
-	return p[at:][:n]
-}
-
-// itemBytes estimates the memory of a key, including its metadata and its share of the tree.
-func itemBytes(key, value []byte) int64 { return int64(len(key)+len(value)) + 64 }

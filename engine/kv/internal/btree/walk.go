@@ -1,22 +1,23 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package kv
+package btree
 
 import (
 	"bytes"
 	"iter"
 )
 
-// A walk iterates in order over the items with a prefix. The tree must be frozen, or must not change during the walk.
-type walk struct {
+// A Walk iterates in order over the items with a prefix. The tree must be frozen, or must not change during the walk.
+type Walk struct {
 	prefix []byte
 	items  []packed  // remaining items of the current leaf
 	later  [][]*node // remaining nodes of each level above the leaf
 }
 
-func (t *tree) walk(prefix []byte) *walk {
-	w := &walk{prefix: prefix}
+// Walk starts a walk at the first item with a prefix.
+func (t *Tree) Walk(prefix []byte) *Walk {
+	w := &Walk{prefix: prefix}
 	n := t.root
 	if n == nil {
 		return w
@@ -31,12 +32,12 @@ func (t *tree) walk(prefix []byte) *walk {
 	return w
 }
 
-// next returns the next item; false after the last.
-func (w *walk) next() (item, bool) {
+// Next returns the next item; false after the last.
+func (w *Walk) Next() (Item, bool) {
 	for len(w.items) == 0 {
 		level := len(w.later) - 1
 		if level < 0 {
-			return item{}, false
+			return Item{}, false
 		}
 		rest := w.later[level]
 		if len(rest) == 0 {
@@ -47,19 +48,19 @@ func (w *walk) next() (item, bool) {
 		w.items, w.later = rest[0].items, append(w.later, rest[0].children)
 	}
 	it := w.items[0].item()
-	if !bytes.HasPrefix(it.key, w.prefix) {
-		return item{}, false
+	if !bytes.HasPrefix(it.Key, w.prefix) {
+		return Item{}, false
 	}
 	w.items = w.items[1:]
 	return it, true
 }
 
-// under returns the items with a prefix, in order. Unlike a walk, it allocates nothing.
-func (t *tree) under(prefix []byte) iter.Seq[item] { return t.from(prefix, prefix) }
+// Under returns the items with a prefix, in order. Unlike a walk, it allocates nothing.
+func (t *Tree) Under(prefix []byte) iter.Seq[Item] { return t.From(prefix, prefix) }
 
-// from is like under, but starts at a key, which must not sort before the prefix.
-func (t *tree) from(key, prefix []byte) iter.Seq[item] {
-	return func(yield func(item) bool) {
+// From is like Under, but starts at a key, which must not sort before the prefix.
+func (t *Tree) From(key, prefix []byte) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
 		if t.root != nil {
 			t.root.visit(key, prefix, yield)
 		}
@@ -68,14 +69,14 @@ func (t *tree) from(key, prefix []byte) iter.Seq[item] {
 
 // visit yields the items of a subtree from the key from on. It returns false at the first one without the prefix, or
 // when yield does.
-func (n *node) visit(from, prefix []byte, yield func(item) bool) bool {
+func (n *node) visit(from, prefix []byte, yield func(Item) bool) bool {
 	first := 0
 	if n.leaf() {
 		if from != nil {
 			first, _ = n.find(from)
 		}
 		for _, p := range n.items[first:] {
-			if it := p.item(); !bytes.HasPrefix(it.key, prefix) || !yield(it) {
+			if it := p.item(); !bytes.HasPrefix(it.Key, prefix) || !yield(it) {
 				return false
 			}
 		}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package kv
+package btree
 
 import (
 	"bytes"
@@ -17,21 +17,21 @@ import (
 
 // mirrored pairs a tree with a map of the expected flags of each key, which equal its modify.
 type mirrored struct {
-	tree tree
+	tree Tree
 	want map[string]uint64
 }
 
 func (m *mirrored) fork() *mirrored {
-	m.tree.freeze()
+	m.tree.Freeze()
 	return &mirrored{m.tree, maps.Clone(m.want)}
 }
 
 func (m *mirrored) compare(t *testing.T, prefix string) {
 	t.Helper()
 	var got []string
-	for it := range m.tree.under([]byte(prefix)) {
-		if got = append(got, string(it.key)); it.flags != m.want[string(it.key)] {
-			t.Fatalf("%q has %d, want %d", it.key, it.flags, m.want[string(it.key)])
+	for it := range m.tree.Under([]byte(prefix)) {
+		if got = append(got, string(it.Key)); it.Flags != m.want[string(it.Key)] {
+			t.Fatalf("%q has %d, want %d", it.Key, it.Flags, m.want[string(it.Key)])
 		}
 	}
 	want := slices.DeleteFunc(slices.Collect(maps.Keys(m.want)), func(k string) bool { return !strings.HasPrefix(k, prefix) })
@@ -41,18 +41,18 @@ func (m *mirrored) compare(t *testing.T, prefix string) {
 	var newest uint64
 	var size int64
 	for _, key := range want {
-		size += itemBytes([]byte(key), nil)
+		size += ItemBytes([]byte(key), nil)
 		newest = max(newest, m.want[key])
 	}
-	if got := m.tree.bytesUnder([]byte(prefix)); got != size {
+	if got := m.tree.BytesUnder([]byte(prefix)); got != size {
 		t.Fatalf("the keys under %q have %d bytes, want %d", prefix, got, size)
 	}
-	if index, found := m.tree.newestUnder([]byte(prefix)); index != newest || found != (len(want) > 0) {
+	if index, found := m.tree.NewestUnder([]byte(prefix)); index != newest || found != (len(want) > 0) {
 		t.Fatalf("the newest index under %q is %d, %v; want %d", prefix, index, found, newest)
 	}
 	got = nil
-	for it := range m.tree.newerThan([]byte(prefix), newest-newest/8) {
-		got = append(got, string(it.key))
+	for it := range m.tree.NewerThan([]byte(prefix), newest-newest/8) {
+		got = append(got, string(it.Key))
 	}
 	if newer := slices.DeleteFunc(slices.Clone(want), func(k string) bool { return m.want[k] <= newest-newest/8 }); !slices.Equal(got, newer) {
 		t.Fatalf("under %q are %d newer keys, want %d, or others", prefix, len(got), len(newer))
@@ -64,8 +64,8 @@ func (m *mirrored) compare(t *testing.T, prefix string) {
 		}
 	}
 	got = nil
-	for it := range m.tree.prefixesOf([]byte(key)) {
-		got = append(got, string(it.key))
+	for it := range m.tree.PrefixesOf([]byte(key)) {
+		got = append(got, string(it.Key))
 	}
 	if !slices.Equal(got, prefixes) {
 		t.Fatalf("the prefixes of %q are %q, want %q", key, got, prefixes)
@@ -124,13 +124,13 @@ func TestTree(t *testing.T) {
 			for range r.IntN(150 << seed) {
 				key := word(3 + r.IntN(3+2*int(seed)))
 				flags, had := m.want[key]
-				if it, has := m.tree.get([]byte(key)); has != had || it.flags != flags {
-					t.Fatalf("seed %d: %q is %d, %v; want %d, %v", seed, key, it.flags, has, flags, had)
+				if it, has := m.tree.Get([]byte(key)); has != had || it.Flags != flags {
+					t.Fatalf("seed %d: %q is %d, %v; want %d, %v", seed, key, it.Flags, has, flags, had)
 				}
 				if index++; r.IntN(3) >= puts {
-					m.tree.delete([]byte(key))
+					m.tree.Delete([]byte(key))
 					delete(m.want, key)
-				} else if m.want[key] = index; m.tree.put(item{key: []byte(key), flags: index, modify: index}) != had {
+				} else if m.want[key] = index; m.tree.Put(Item{Key: []byte(key), Flags: index, Modify: index}) != had {
 					t.Fatalf("seed %d: put misreports whether %q existed", seed, key)
 				}
 			}
@@ -138,7 +138,7 @@ func TestTree(t *testing.T) {
 				trees = []*mirrored{m, m.fork()}
 			}
 			prefix := word((r.IntN(60) + 5) / 6)
-			m.tree.deletePrefix([]byte(prefix))
+			m.tree.DeletePrefix([]byte(prefix))
 			maps.DeleteFunc(m.want, func(k string, _ uint64) bool { return strings.HasPrefix(k, prefix) })
 			for _, m := range trees {
 				depth, _ := shape(t, m.tree.root, nil, nil)
@@ -157,13 +157,13 @@ func TestTree(t *testing.T) {
 func TestTreeShrinks(t *testing.T) {
 	t.Parallel()
 	const keys, every = 20_000, 50
-	var tr tree
+	var tr Tree
 	for i := range keys {
-		tr.put(item{key: fmt.Appendf(nil, "%06d", i)})
+		tr.Put(Item{Key: fmt.Appendf(nil, "%06d", i)})
 	}
 	for _, i := range rand.New(rand.NewPCG(1, 0)).Perm(keys) {
 		if i%every != 0 {
-			tr.delete(fmt.Appendf(nil, "%06d", i))
+			tr.Delete(fmt.Appendf(nil, "%06d", i))
 		}
 	}
 	if _, nodes := shape(t, tr.root, nil, nil); nodes > keys/every/4 {
@@ -174,16 +174,16 @@ func TestTreeShrinks(t *testing.T) {
 // TestTreeKeepsNoOldValue checks that overwritten values are garbage collected. It fails if a bound aliases an item's
 // key.
 func TestTreeKeepsNoOldValue(t *testing.T) {
-	var tr tree
+	var tr Tree
 	var old []weak.Pointer[byte]
 	for i := range 10 * fanout {
-		tr.put(item{key: fmt.Append(nil, i), value: make([]byte, 100)})
+		tr.Put(Item{Key: fmt.Append(nil, i), Value: make([]byte, 100)})
 	}
 	for i := range 10 * fanout {
-		it, _ := tr.get(fmt.Append(nil, i))
-		old = append(old, weak.Make(&it.value[0]))
-		tr.freeze()
-		tr.put(item{key: fmt.Append(nil, i)})
+		it, _ := tr.Get(fmt.Append(nil, i))
+		old = append(old, weak.Make(&it.Value[0]))
+		tr.Freeze()
+		tr.Put(Item{Key: fmt.Append(nil, i)})
 	}
 	runtime.GC()
 	if i := slices.IndexFunc(old, func(p weak.Pointer[byte]) bool { return p.Value() != nil }); i >= 0 {

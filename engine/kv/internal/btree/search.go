@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package kv
+package btree
 
 import (
 	"bytes"
@@ -17,8 +17,8 @@ func (n *node) span(prefix []byte) (first, last int) {
 	return first, last
 }
 
-// newestUnder returns the highest modify of the items with a prefix. It visits only the nodes at the two ends of their range.
-func (t *tree) newestUnder(prefix []byte) (newest uint64, found bool) {
+// NewestUnder returns the highest Modify of the items with a prefix. It visits only the nodes at the two ends of their range.
+func (t *Tree) NewestUnder(prefix []byte) (newest uint64, found bool) {
 	if t.root == nil {
 		return 0, false
 	}
@@ -31,8 +31,8 @@ func (n *node) newestUnder(prefix []byte, startsInside, endsInside bool) (newest
 		return n.newest, true
 	}
 	if n.leaf() {
-		n.visit(prefix, prefix, func(it item) bool {
-			newest, found = max(newest, it.modify), true
+		n.visit(prefix, prefix, func(it Item) bool {
+			newest, found = max(newest, it.Modify), true
 			return true
 		})
 		return newest, found
@@ -46,24 +46,24 @@ func (n *node) newestUnder(prefix []byte, startsInside, endsInside bool) (newest
 	return newest, found
 }
 
-// newerThan returns the items with a prefix whose modify is above index, in order. It skips the subtrees without one.
-func (t *tree) newerThan(prefix []byte, index uint64) iter.Seq[item] {
-	return func(yield func(item) bool) {
+// NewerThan returns the items with a prefix whose Modify is above index, in order. It skips the subtrees without one.
+func (t *Tree) NewerThan(prefix []byte, index uint64) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
 		if t.root != nil {
 			t.root.visitNewer(prefix, index, yield)
 		}
 	}
 }
 
-// visitNewer implements newerThan. It returns false if yield has.
-func (n *node) visitNewer(prefix []byte, index uint64, yield func(item) bool) bool {
+// visitNewer implements NewerThan. It returns false if yield has.
+func (n *node) visitNewer(prefix []byte, index uint64, yield func(Item) bool) bool {
 	if n.newest <= index {
 		return true
 	}
 	if n.leaf() {
 		more := true
-		n.visit(prefix, prefix, func(it item) bool {
-			more = it.modify <= index || yield(it)
+		n.visit(prefix, prefix, func(it Item) bool {
+			more = it.Modify <= index || yield(it)
 			return more
 		})
 		return more
@@ -77,9 +77,9 @@ func (n *node) visitNewer(prefix []byte, index uint64, yield func(item) bool) bo
 	return true
 }
 
-// prefixesOf returns the items whose keys are prefixes of key, including key itself, from the longest to the shortest.
-func (t *tree) prefixesOf(key []byte) iter.Seq[item] {
-	return func(yield func(item) bool) {
+// PrefixesOf returns the items whose keys are prefixes of key, including key itself, from the longest to the shortest.
+func (t *Tree) PrefixesOf(key []byte) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
 		for rest := key; t.root != nil && len(rest) > 0; {
 			p := t.root.atMost(rest)
 			if p == nil {
