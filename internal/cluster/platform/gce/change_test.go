@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -121,7 +122,7 @@ func TestImpossibleChange(t *testing.T) {
 		want   error
 	}{
 		{"a type that the zone does not have", func(cfg *Config) { cfg.MachineType = "c3-standard-5" }, errMachineType},
-		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, model.ErrDiskUnsupported},
+		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, hardware.ErrDiskUnsupported},
 		{"a missing image", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, model.ErrNotFound},
 		{"another CPU architecture", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, errArch},
 		{"more vCPUs than the quota allows", func(cfg *Config) { cfg.MachineType = "c3-standard-88" }, model.ErrQuota},

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
@@ -55,7 +56,7 @@ func (p *Platform) checkFeasible(ctx context.Context, c platform.Cluster, todo m
 		m := p.cfg.Nodes[n.Name]
 		f.fits(n.Name, image, f.types[m.Zone+"/"+m.MachineType])
 		for _, kind := range p.cfg.DiskTypes(c, n.Name) {
-			if err := model.CheckDiskSupported(kind, m.MachineType); err != nil {
+			if err := hardware.CheckDiskSupported(kind, m.MachineType); err != nil {
 				f.found.Add(model.NodeError{Node: n.Name, Err: err})
 			}
 		}

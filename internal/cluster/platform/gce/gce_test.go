@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hostkeys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
@@ -342,10 +343,10 @@ func TestPreflight(t *testing.T) {
 		{name: "subnetwork", change: func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} }, want: []error{model.ErrNotFound}},
 		{name: "quota", project: emulator.Config{Quota: map[string]float64{"C3_CPUS": 3, "HDB_TOTAL_GB": 50, "FIREWALLS": 1}}, want: []error{model.ErrQuota},
 			says: []string{"C3_CPUS in region us-east4", "HDB_TOTAL_GB in region us-west2", "4 are needed, 3 of 3 are free", "FIREWALLS in the project"}},
-		{name: "limits", cluster: func(c *platform.Cluster) { c.SideDisk.SizeBytes = 20 * model.GiB }, want: []error{model.ErrSideSmall}},
-		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{model.ErrNotProvisionable}},
-		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{model.ErrDiskUnsupported}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
-		{name: "too few vCPUs for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{model.ErrFewCPUs}, says: []string{"88 vCPUs or more"}},
+		{name: "limits", cluster: func(c *platform.Cluster) { c.SideDisk.SizeBytes = 20 * model.GiB }, want: []error{hardware.ErrSideSmall}},
+		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{hardware.ErrNotProvisionable}},
+		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{hardware.ErrDiskUnsupported}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
+		{name: "too few vCPUs for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{hardware.ErrFewCPUs}, says: []string{"88 vCPUs or more"}},
 		{name: "more disks than the machine supports", change: func(c *Config) { c.MachineType, c.SideDisk = "c4d-standard-2", DiskKind{Type: "hyperdisk-balanced"} },
 			cluster: func(c *platform.Cluster) { c.Stores = slices.Repeat(c.Stores, 3) }, want: []error{errManyDisks}, says: []string{"4, but 5 are needed"}},
 		{name: "network card", change: func(c *Config) { c.Image = "projects/old/global/images/old" }, want: []error{errNIC},
@@ -355,7 +356,7 @@ func TestPreflight(t *testing.T) {
 			c.Nodes["a"] = Node{Zone: "us-east9-a"}
 			c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n9-standard-4"}
 			c.SideDisk = DiskKind{Type: "pd-balanced", IOPS: 5}
-		}, want: []error{model.ErrNotFound, errMachineType, model.ErrNotProvisionable}},
+		}, want: []error{model.ErrNotFound, errMachineType, hardware.ErrNotProvisionable}},
 		{name: "API disabled", fault: emulator.Fault{HTTP: emulator.AccessNotConfigured(modeltest.Project)}, want: []error{model.ErrDisabled}, says: []string{"gcloud services enable"}},
 		{name: "no credentials", project: emulator.Config{Token: "secret"}, want: []error{model.ErrCredentials}, says: []string{"gcloud auth application-default login"}},
 		{name: "no project", change: func(c *Config) { c.Project = "nobodys" }, want: []error{model.ErrNotFound}, says: []string{"project nobodys"}},

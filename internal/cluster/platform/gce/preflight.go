@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -370,7 +371,7 @@ func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int6
 		return fmt.Errorf("%w: it is %s", errOldImage, strings.ToLower(state))
 	case !has("UEFI_COMPATIBLE"):
 		return errBoot
-	case kind != nil && model.RequiresGVNIC(kind.GetName()) && !has("GVNIC"):
+	case kind != nil && hardware.RequiresGVNIC(kind.GetName()) && !has("GVNIC"):
 		return fmt.Errorf("%w: %s has no other", errNIC, kind.GetName())
 	case kind != nil && arch(image.GetArchitecture()) != arch(kind.GetArchitecture()):
 		return fmt.Errorf("%w: %s, and %s is %s", errArch, arch(image.GetArchitecture()), kind.GetName(), arch(kind.GetArchitecture()))
@@ -433,7 +434,7 @@ func (f *preflightRun) needs(todo model.Plan) map[string]map[string]float64 {
 				continue
 			}
 			was, cpus := f.have.Instances[k].MachineType, float64(f.types[a.Instance.Zone+"/"+a.Instance.MachineType].GetGuestCpus())
-			if _, had := model.ParseMachineType(was); cpuMetric(was) == cpuMetric(a.Instance.MachineType) {
+			if _, had := hardware.ParseMachineType(was); cpuMetric(was) == cpuMetric(a.Instance.MachineType) {
 				if cpus -= float64(had); had == 0 { // the type's name has no vCPU count
 					cpus = 0
 				}
@@ -448,7 +449,7 @@ func (f *preflightRun) needs(todo model.Plan) map[string]map[string]float64 {
 				switch a.Do {
 				case model.CreateDisk:
 					space(a.Disk.Zone, a.Disk.Kind, a.Disk.SizeGB)
-					if s := model.SpeedOf(a.Disk.Kind, a.Disk.SizeGB, ""); a.Disk.Kind.Type == "hyperdisk-balanced" {
+					if s := hardware.SpeedOf(a.Disk.Kind, a.Disk.SizeGB, ""); a.Disk.Kind.Type == "hyperdisk-balanced" {
 						need(model.RegionOf(a.Disk.Zone), "HDB_TOTAL_IOPS", float64(s.IOPS))
 						need(model.RegionOf(a.Disk.Zone), "HDB_TOTAL_THROUGHPUT", float64(s.Throughput))
 					}
@@ -488,7 +489,7 @@ const ssdMetric = "LOCAL_SSD_TOTAL_GB"
 
 // cpuMetric returns the quota that a machine type's vCPUs count against.
 func cpuMetric(machineType string) string {
-	switch s := model.SeriesOf(machineType); s {
+	switch s := hardware.SeriesOf(machineType); s {
 	case "n1", "e2", "f1", "g1":
 		return "CPUS"
 	default:

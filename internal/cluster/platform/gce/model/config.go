@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -235,7 +236,7 @@ func (c Config) checkNodes(check func(field, value string, ok bool, err error, n
 		if n.DataDisk != "" {
 			check(at+"data disk", n.DataDisk, n.Local(), ErrData, "Use local-ssd, or omit it.")
 		}
-		if _, takes := ssdsToRequest(n.MachineType, len(c.Stores)); n.Local() && n.MachineType != "" {
+		if _, takes := hardware.SSDsToRequest(n.MachineType, len(c.Stores)); n.Local() && n.MachineType != "" {
 			check(at+"machine type", n.MachineType, takes, ErrNoSSD, "Use one that does, such as n2-standard-4 or c3-standard-4-lssd, or keep the node on a persistent disk.")
 		}
 		if n.Subnetwork == "" {
@@ -265,7 +266,7 @@ func (c Config) store(i int) DiskKind { return c.Stores[min(i, len(c.Stores)-1)]
 
 // BootDiskType returns the boot disk type for a machine type.
 func (c Config) BootDiskType(machineType string) string {
-	return cmp.Or(c.BootDisk, bootDisk(machineType))
+	return cmp.Or(c.BootDisk, hardware.BootDisk(machineType))
 }
 
 // RegionOf returns the region of a zone, such as us-east4 for us-east4-a.

@@ -11,4 +11,6 @@
 // Names that would be longer than 63 characters end in a hash (name.go). The first line of a description names the
 // cluster that owns a resource (origin.go). Instances and disks also have labels (labels.go), which are restored if they
 // are lost (identify.go).
+//
+// The limits of Google's machine and disk types are in package hardware.
 package model

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -227,7 +228,7 @@ func onLocalSSD(i Instance, siblings []*candidate) bool {
 	if i.SSDs == 0 || slices.ContainsFunc(i.Disks, func(a Attachment) bool { return storeNumber(a.Device) > 0 }) {
 		return false
 	}
-	return !bundlesSSDs(i.MachineType) || !slices.ContainsFunc(siblings, func(c *candidate) bool {
+	return !hardware.BundlesSSDs(i.MachineType) || !slices.ContainsFunc(siblings, func(c *candidate) bool {
 		return c.Role == BootRole && c.labels[LabelCluster] != "" && c.labels[LabelData] == ""
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -22,51 +22,12 @@ import (
 // The choice between a persistent disk and local SSDs is fixed when the machine is created, so a change replaces the
 // machine. The node's previous persistent disk is kept until the node is healthy without it (Platform.Clean).
 
-// ssds describes how many local SSDs a machine series supports, from Google's documentation. The field counts lists the
-// valid numbers. The field least gives the minimum number for machines with at least a given vCPU count.
-type ssds struct {
-	counts []int
-	least  []struct{ cpus, ssds int64 }
-}
-
-var localSSDs = map[string]ssds{
-	"n1":  {counts: []int{1, 2, 3, 4, 5, 6, 7, 8, 16, 24}},
-	"n2":  {counts: []int{1, 2, 4, 8, 16, 24}, least: []struct{ cpus, ssds int64 }{{12, 2}, {22, 4}, {42, 8}, {82, 16}}},
-	"n2d": {counts: []int{1, 2, 4, 8, 16, 24}, least: []struct{ cpus, ssds int64 }{{32, 2}, {64, 4}, {96, 8}}},
-	"c2":  {counts: []int{1, 2, 4, 8}, least: []struct{ cpus, ssds int64 }{{16, 2}, {30, 4}, {60, 8}}},
-	"c2d": {counts: []int{1, 2, 4, 8}, least: []struct{ cpus, ssds int64 }{{32, 2}, {56, 4}, {112, 8}}},
-}
-
 // These errors explain why a node cannot use local SSDs.
 var (
 	ErrNoSSD   = errors.New("it supports no local SSDs, or fewer than the node has stores")
 	ErrSSDSize = errors.New("a local SSD has 375 GB")
 	ErrData    = errors.New("a node's data disk type must be local-ssd or unset")
 )
-
-// bundlesSSDs reports whether a machine type has bundled local SSDs, such as c3-standard-8-lssd or
-// z3-highmem-14-standardlssd.
-func bundlesSSDs(machineType string) bool { return strings.HasSuffix(machineType, "lssd") }
-
-// ssdsToRequest returns how many local SSDs to request so that a machine has at least n, or 0 if its type bundles them. ok is
-// false if the type does not support that many.
-func ssdsToRequest(machineType string, n int) (ask int, ok bool) {
-	if bundlesSSDs(machineType) {
-		return 0, true
-	}
-	series, cpus := ParseMachineType(machineType)
-	of := localSSDs[series]
-	for _, l := range of.least {
-		if cpus >= l.cpus {
-			n = max(n, int(l.ssds))
-		}
-	}
-	i := slices.IndexFunc(of.counts, func(count int) bool { return count >= n })
-	if i < 0 {
-		return 0, false
-	}
-	return of.counts[i], true
-}
 
 // CheckSSDs rejects stores that do not fit on a local SSD.
 func (c Config) CheckSSDs(p platform.Cluster) Problems {
@@ -130,7 +91,7 @@ func (n *WantedNode) RestoreDataDisks(was Instance, disks []Disk) {
 		delete(n.Instance.Labels, LabelData)
 	}
 	n.Disks, n.Instance.Disks, n.Instance.SSDs = nil, nil, 0
-	if was.Local() && !bundlesSSDs(was.MachineType) {
+	if was.Local() && !hardware.BundlesSSDs(was.MachineType) {
 		n.Instance.SSDs = was.SSDs
 	}
 	for _, a := range was.Disks {

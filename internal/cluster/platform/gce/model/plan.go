@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -258,7 +259,7 @@ func replaced(want, have Instance) string {
 		return "data: " + have.dataOn() + " → " + want.dataOn()
 	case have.Image != "" && want.Image != have.Image:
 		return "image " + have.Image + " → " + want.Image
-	case want.MachineType != have.MachineType && !canChangeType(have, want.MachineType):
+	case want.MachineType != have.MachineType && !hardware.CanChangeType(have.MachineType, want.MachineType, have.SSDs):
 		return "machine type " + have.MachineType + " → " + want.MachineType
 	case want.Recreated.Due(have.Recreated):
 		return "recreate_trigger has changed"

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
 
@@ -249,7 +250,7 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 	ask := 0
 	if n.Local() {
 		labels[LabelData] = machines.LocalSSD
-		ask, _ = ssdsToRequest(n.MachineType, len(p.Stores)) // validate has rejected types without local SSDs
+		ask, _ = hardware.SSDsToRequest(n.MachineType, len(p.Stores)) // validate has rejected types without local SSDs
 	} else {
 		for i, s := range p.Stores {
 			add(DataRole(i), c.store(i), s.SizeBytes)

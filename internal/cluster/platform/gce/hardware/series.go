@@ -1,10 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package model
+// Package hardware records what Google's documentation says about machine series, disk types and local SSDs, which the
+// API does not report. It knows nothing about clusters. Update it when Google adds a series or changes a limit.
+package hardware
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -55,9 +58,9 @@ func supportsDisk(machineType, kind string) bool {
 	return s.disks == "" || slices.Contains(strings.Fields(s.disks), kind)
 }
 
-// bootDisk returns the default boot disk type: pd-balanced for the first three generations, and hyperdisk-balanced for
+// BootDisk returns the default boot disk type: pd-balanced for the first three generations, and hyperdisk-balanced for
 // later ones.
-func bootDisk(machineType string) string {
+func BootDisk(machineType string) string {
 	if s, known := allSeries[SeriesOf(machineType)]; known && s.generation < 4 {
 		return "pd-balanced"
 	}
@@ -70,14 +73,33 @@ func RequiresGVNIC(machineType string) bool {
 	return !known || s.generation >= 3
 }
 
-// canChangeType reports whether a stopped machine can change to another type without being replaced. That is possible within
+// CanChangeType reports whether a stopped machine can change to another type without being replaced. That is possible within
 // a series and between series of the first two generations, but never if the machine has or would get local SSDs.
-func canChangeType(have Instance, to string) bool {
-	from := have.MachineType
-	if have.SSDs > 0 || bundlesSSDs(to) {
+func CanChangeType(from, to string, ssds int) bool {
+	if ssds > 0 || BundlesSSDs(to) {
 		return false
 	}
 	a, b := allSeries[SeriesOf(from)], allSeries[SeriesOf(to)]
 	early := func(s machineSeries) bool { return s.generation > 0 && s.generation <= 2 && !s.unchanging }
-	return SeriesOf(from) == SeriesOf(to) || early(a) && early(b)
+	return SeriesOf(from) == SeriesOf(to) || (early(a) && early(b))
+}
+
+// SeriesOf returns the first part of a machine type, such as c3.
+func SeriesOf(machineType string) string {
+	series, _ := ParseMachineType(machineType)
+	return series
+}
+
+// ParseMachineType returns the series and vCPU count of a machine type such as c3-standard-8-lssd. The count is 0 if the name
+// does not include it.
+func ParseMachineType(machineType string) (series string, cpus int64) {
+	parts := strings.Split(machineType, "-")
+	if len(parts) < 3 {
+		return parts[0], 0
+	}
+	n, err := strconv.ParseInt(parts[2], 10, 32)
+	if err != nil {
+		return parts[0], 0
+	}
+	return parts[0], n
 }
