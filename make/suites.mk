@@ -100,20 +100,19 @@ testkilled-local: build deps terraform $(BIN)/testreport
 testkilled-gce: build deps deps-containers terraform $(BIN)/testreport
 	@$(KILLED) -run '^TestKilledRecovery$$' ./test/gce | $(REPORT)
 
-# Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
+# The race detector runs the short form of every package: these in the full tier, and all others nightly. The packages of
+# RACE_WHOLE have no long form, or one in testsweeps, so the full tier does not run them a second time.
 RACE_SHORT  := ./engine/console/... ./engine/verify/...
-RACE_NEVER  := access/acl backup/% base/checksum features/backups peer/gossip server/dnsserver service/proximity service/prepared
-RACE_WHOLE  := ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
-  $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,$(RACE_NEVER)),$(wildcard ./engine/internal/*/*/)))
+RACE_WHOLE  := ./engine/internal/... ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/...
 RACE         = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
 
 .PHONY: race race-long
-race: deps-race $(BIN)/testreport ## the tests of concurrent packages under the race detector
+race: deps-race $(BIN)/testreport ## the tests of the engine's internals and of other quick, concurrent packages under the race detector
 	@$(RACE) $(RACE_WHOLE) $(RACE_SHORT) | $(REPORT)
 
-# These are too slow for make race, where the clusters of engine/node run the state machine and the logs.
-race-long: deps-race $(BIN)/testreport ## the tests of clusters, the state machine, the logs and Compute Engine under the race detector
-	@$(RACE) ./test/cluster/... $(GCE)/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... | $(REPORT)
+race-long: deps-race $(BIN)/testreport ## the tests of all other packages under the race detector
+	@$(RACE) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(RACE_WHOLE) $(RACE_SHORT) $(ALONE))") | $(REPORT)
+	@$(RACE) $(ALONE) | $(REPORT)
 
 .PHONY: script
 script: ## the command line, feature by feature, as a user runs it (included in make unit)
