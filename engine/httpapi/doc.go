@@ -42,7 +42,7 @@
 //
 // # Implementation
 //
-// This package has the exported names, and connects the packages under engine/internal/endpoint, which serve the requests.
-// They write nothing to disk, and no goroutine outlives the requests that it serves. Forwarding to the leader is the
-// Backend's job.
+// This package has the exported names, and adapts them to the packages under engine/internal/endpoint, which serve the
+// requests. Those write nothing to disk, and no goroutine outlives the requests that it serves. Forwarding to the leader
+// is the Backend's job.
 package httpapi

@@ -6,15 +6,12 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"io"
 	"net/http"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -22,19 +19,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/usage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/aclhttp"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/cataloghttp"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/kvhttp"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -99,98 +88,11 @@ type Config struct {
 	Usage *usage.Meter
 }
 
-// Connection limits.
-const (
-	readHeaderTimeout = 10 * time.Second
-	idleTimeout       = 2 * time.Minute
-	maxHeaderBytes    = 64 << 10
-)
-
 // NewServer returns a server with all limits set, ready for Serve. The caller must close it.
-func NewServer(cfg Config) *http.Server {
-	if cfg.Logger == nil {
-		cfg.Logger = hclog.NewNullLogger()
-	}
-	bodyTimeout := admission.DefaultBodyTimeout
-	if cfg.Admission != nil {
-		bodyTimeout = cfg.Admission.BodyTimeout()
-	}
-	return &http.Server{
-		Handler:           NewHandler(cfg),
-		ReadHeaderTimeout: readHeaderTimeout,
-		ReadTimeout:       bodyTimeout, // covers only the request body, so it does not affect blocking queries
-		WriteTimeout:      request.WriteTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
-	}
-}
+func NewServer(cfg Config) *http.Server { return wiring.NewServer(adapt(cfg)) }
 
 // NewHandler returns the whole API as one handler.
-func NewHandler(cfg Config) http.Handler {
-	node := &request.Node{
-		Status: cfg.Backend, Log: cfg.Logger, Datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), Datacenters: cfg.Datacenters,
-		Relays: cfg.Relay != nil, Times: cfg.Times.WithDefaults(), Stopping: cfg.Stopping, Pool: func() *gossip.Pool { return nil },
-		Budget: cfg.Admission.Ledger(),
-	}
-	if node.Log == nil {
-		node.Log = hclog.NewNullLogger()
-	}
-	if cfg.Cache == nil {
-		cfg.Cache = memo.New(memo.Config{})
-	}
-	if node.Usage = cfg.Usage; node.Usage == nil {
-		node.Usage = usage.New(node.Budget)
-	}
-	var joiner Joiner
-	if gossiper, ok := cfg.Backend.(Gossiper); ok {
-		node.Pool = gossiper.Gossip
-		joiner, _ = gossiper.(Joiner)
-	}
-	guard := authz.New(node, authz.Config{
-		Backend: cfg.Backend, Access: cfg.Access, Restrictions: cfg.Restrictions, Services: cfg.Services, Admission: cfg.Admission, Joiner: joiner,
-	})
-	reader, others := blocking.NewReader(node, guard, cfg.Backend), prepared.NewOthers(cfg.Datacenters)
-	var held cataloghttp.Views
-	if cfg.Views != nil {
-		held = reader.Views(cfg.Views)
-	}
-	endpoints := routes.Endpoints{
-		KV:      kvhttp.New(node, guard, reader, cfg.Backend, cfg.Cache),
-		Catalog: cataloghttp.New(node, guard, reader, held, others, cfg.Cache),
-		ACL:     aclhttp.New(node, guard, reader),
-		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
-			Backend: cfg.Backend, Joiner: joiner, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
-			Addresses: cfg.Addresses, Drainer: cfg.Drainer, Reload: cfg.Reload, Stop: cfg.Stop,
-		}),
-		Operator: operatorhttp.New(node, guard, reader, operatorhttp.Config{
-			Backend: cfg.Backend, Surveyor: cfg.Surveyor, Autopilot: cfg.Autopilot, ServersByNodeID: cfg.ServersByNodeID, Drainer: cfg.Drainer,
-		}),
-	}
-	handler := guard.Limited(routes.New(node, guard, routes.Config{
-		Endpoints: endpoints, Hosts: slices.Clone(cfg.Hosts), Console: cfg.Console, Relay: cfg.Relay, Local: slices.Clone(cfg.Local), ClientNode: cfg.ClientNode,
-		Views: held != nil,
-	}), routes.Traits)
-	if !node.Relays { // the servers count the requests for keys
-		handler = node.Usage.Prefixes().Handler("/v1/kv/", handler)
-	}
-	return withHeaders(handler, cfg.Restrictions.ResponseHeaders)
-}
-
-// withHeaders adds headers to the responses to a node's own clients. A client node adds its own to those that it relays.
-func withHeaders(next http.Handler, headers http.Header) http.Handler {
-	if len(headers) == 0 {
-		return next
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if request.OriginOf(r.Context()) == nil {
-			for name, values := range headers {
-				w.Header()[name] = slices.Clip(values) // all responses share the array
-			}
-		}
-		next.ServeHTTP(w, r)
-	})
-}
+func NewHandler(cfg Config) http.Handler { return wiring.NewHandler(adapt(cfg)) }
 
 // Routes returns every endpoint except the console.
 func Routes() []Route { return routes.All() }

@@ -8,34 +8,15 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Node implements httpapi.Backend and its optional interfaces by delegating to a partition.
-var _ interface {
-	httpapi.Backend
-	httpapi.Archiver
-	httpapi.Cataloger
-	httpapi.Gossiper
-	httpapi.Hoster
-	httpapi.KeyReader
-	httpapi.Leveler
-	httpapi.Lister
-	httpapi.MemberLister
-	httpapi.ReadinessReporter
-	httpapi.Remover
-	httpapi.Replica
-	httpapi.Restorer
-	httpapi.Sessioner
-	httpapi.SetupGate
-	httpapi.Transferrer
-	httpapi.Waiter
-	console.Source
-} = (*Node)(nil)
+// Node implements wiring.Server, which includes httpapi.Backend, mostly by delegating to a partition.
+var _ wiring.Server = (*Node)(nil)
 
 // Apply implements httpapi.Backend. It returns once the leader has applied the command. Across an election it waits and
 // resends the command with the same ID, so that it is applied once.

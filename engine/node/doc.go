@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package node assembles an engine from the packages under engine/internal. It has no logic of its own: it validates the
-// Config, gives each package its options, connects them, and delegates the methods of httpapi.Backend.
+// Config, gives each package its options, connects them, and delegates the methods of wiring.Server.
 //
 // Start runs a server and StartClient a client node. Both have the same front end. partition.go shows how one raft group
 // and its features are connected, and Node.start and Node.shutdown give the order of everything else.

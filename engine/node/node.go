@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/repair"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
@@ -176,18 +177,23 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	if err := n.SetBackup(cfg.Backup); err != nil {
 		return err
 	}
-	api := httpapi.Config{
-		Backend: n, Console: n.console, Services: n.services, Access: n.access, Autopilot: n.autopilot(), Datacenters: frontend.Relays(cfg.Datacenters, cfg.RetryWindow, n.log),
+	api := wiring.Config{
+		Backend:         wiring.ForServer(n),
+		Access:          n.access,
+		Console:         n.console,
+		Services:        n.services,
+		Surveyor:        surveyor,
+		Autopilot:       n.autopilot(),
+		Datacenters:     frontend.Relays(cfg.Datacenters, cfg.RetryWindow, n.log),
 		ServersByNodeID: cfg.ServersByNodeID,
 	}
-	api.Surveyor = surveyor
 	if err := clock.Extend(startCatchUpTimeout, func() error {
 		n.awaitReady(ctx)
 		return n.front.ServeAPI(api)
 	}); err != nil {
 		return err
 	}
-	n.front.ServeRelayed(api, n.views, first.members.Lineage)
+	n.front.ServeRelayed(api, n.views, first.members.Lineage, n.access.Enforcement)
 	n.front.StartDNS(n.front.LocalNames(first, n.closed, n.access, api.Datacenters))
 	close(started)
 	n.log.Info("engine started", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.HTTPAddr(), "https", n.HTTPSAddr(), "stores", len(n.partitions))

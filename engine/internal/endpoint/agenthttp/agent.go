@@ -21,13 +21,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 )
 
-// Backend is the part of a node that the endpoints use. It may also implement Hoster, Leaver and blocking.MemberLister.
-type Backend interface{ Stores() api.NodeStores }
+// Backend is the part of a node that the endpoints use.
+type Backend interface {
+	blocking.MemberLister
+	Hoster
+	Leaver
+	Stores() api.NodeStores
+}
 
 // Config configures the endpoints. httpapi.Config describes the fields of the same names.
 type Config struct {
 	Backend             Backend
-	Joiner              Joiner
+	Joiner              Joiner // nil on a server
 	Others              *prepared.Others
 	Metrics, Prometheus http.Handler
 	Addresses           Addresses

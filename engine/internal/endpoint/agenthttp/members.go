@@ -20,7 +20,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 )
@@ -89,14 +88,10 @@ func (e *Endpoints) Members(w http.ResponseWriter, r *http.Request, p *request.P
 
 // knownServers returns the servers that are known to this node.
 func (e *Endpoints) knownServers(r *http.Request, p *request.Params) ([]contract.Member, error) {
-	lister, ok := e.cfg.Backend.(blocking.MemberLister)
-	if !ok && e.node.Relays {
+	if e.node.Relays && !e.node.Has(request.Members) {
 		return nil, nil // a client node learns them from gossip
 	}
-	if !ok {
-		return nil, blocking.ErrNoMembers
-	}
-	all, _, err := lister.Members(r.Context(), p.Partition, contract.Stale)
+	all, _, err := e.cfg.Backend.Members(r.Context(), p.Partition, contract.Stale)
 	return all.Servers, err
 }
 
@@ -178,13 +173,12 @@ const leaveTime = 15 * time.Second
 // Leave makes the node leave the cluster and exit. The response body describes what the node had to keep; Consul's
 // is always empty.
 func (e *Endpoints) Leave(w http.ResponseWriter, r *http.Request, _ *request.Params) error {
-	leaver, ok := e.cfg.Backend.(Leaver)
-	if !ok || e.cfg.Stop == nil {
-		return request.Error(http.StatusNotImplemented, "this node does not support leave requests: stop its process")
+	if !e.node.Has(request.Leave) || e.cfg.Stop == nil {
+		return request.Leave.Err()
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), leaveTime) // continue even if the client disconnects
 	defer cancel()
-	err := leaver.Leave(ctx)
+	err := e.cfg.Backend.Leave(ctx)
 	w.Header()["Content-Type"], w.Header()["X-Content-Type-Options"] = request.TextType, request.Nosniff
 	if err != nil {
 		_, _ = w.Write([]byte(err.Error())) // fails only if the client disconnected

@@ -220,9 +220,8 @@ type CPU struct {
 }
 
 func (e *Endpoints) Host(w http.ResponseWriter, _ *http.Request, p *request.Params) error {
-	hoster, ok := e.cfg.Backend.(Hoster)
-	if !ok {
-		return request.Error(http.StatusNotImplemented, "this node does not provide host information")
+	if err := e.node.Require(request.HostInfo); err != nil {
+		return err
 	}
-	return request.WriteJSON(w, hoster.Host(), p.Pretty)
+	return request.WriteJSON(w, e.cfg.Backend.Host(), p.Pretty)
 }

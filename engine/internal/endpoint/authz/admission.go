@@ -53,8 +53,8 @@ func (g *Guard) AwaitResults(ctx context.Context, size int) (done func(), _ erro
 	return ticket.Release, err
 }
 
-// tokenVerifier is an Access that can recognize a token without waiting for a leader.
-type tokenVerifier interface {
+// TokenVerifier is an Access that can recognize a token without waiting for a leader.
+type TokenVerifier interface {
 	// Exists reports whether a secret is known to be that of a token. It grants no permission.
 	Exists(ctx context.Context, secret string) bool
 	// Accessor returns the accessor ID of a token that is known to exist, or else the empty string. It does not wait.
@@ -89,16 +89,15 @@ func (g *Guard) client(ctx context.Context, secret string, confirm bool) (admiss
 
 // accessor returns the accessor ID of a token, or the empty string if the token is unknown or ACLs are disabled.
 func (g *Guard) accessor(ctx context.Context, secret string, confirm bool) string {
-	verifier, verifies := g.Access.(tokenVerifier)
-	if secret == "" || !verifies {
+	if secret == "" {
 		return ""
 	}
 	if on, _ := g.Access.On(); !on {
 		return ""
 	}
-	accessor := verifier.Accessor(secret)
-	if accessor == "" && confirm && verifier.Exists(ctx, secret) {
-		return verifier.Accessor(secret)
+	accessor := g.Access.Accessor(secret)
+	if accessor == "" && confirm && g.Access.Exists(ctx, secret) {
+		return g.Access.Accessor(secret)
 	}
 	return accessor
 }

@@ -189,7 +189,7 @@ func (g *Guard) actor(r *http.Request) string {
 	switch id, err := g.Identity(r.Context()); {
 	case err == nil && id != nil:
 		return id.Accessor
-	case g.Setup != nil && g.Setup.IsOwner(request.SecretOf(r)):
+	case g.Setup.IsOwner(request.SecretOf(r)):
 		return acl.OwnerName
 	}
 	return "unauthenticated"

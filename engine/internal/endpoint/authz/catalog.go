@@ -27,19 +27,17 @@ type Cataloger interface {
 	Catalog(ctx context.Context, partition string, c contract.Consistency) (kv.Catalog, contract.Meta, error)
 }
 
-var errNoCatalog = request.Error(http.StatusNotImplemented, "this node has no catalog")
-
 // Catalog returns the caller's view of the catalog. The identity is resolved again after the read, during which a lagging
 // server may have applied a revocation and later changes.
 func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consistency) (acl.View, contract.Meta, error) {
-	if g.cataloger == nil {
-		return acl.View{}, contract.Meta{}, errNoCatalog
+	if err := g.node.Require(request.Catalog); err != nil {
+		return acl.View{}, contract.Meta{}, err
 	}
 	id, err := g.SettledIdentity(ctx, c)
 	if err != nil {
 		return acl.View{}, contract.Meta{}, err
 	}
-	all, m, err := g.cataloger.Catalog(ctx, partition, c)
+	all, m, err := g.backend.Catalog(ctx, partition, c)
 	if err == nil {
 		if id, err = g.Identity(ctx); err != nil {
 			return acl.View{}, contract.Meta{}, err
@@ -51,7 +49,7 @@ func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consis
 // SessionNode reports whether the node of a new session is registered, and returns its checks. As in Consul, that needs no
 // permission on the node, so the checks must not be sent to the client.
 func (g *Guard) SessionNode(ctx context.Context, partition, node string) (registered bool, checks []api.HealthCheck, err error) {
-	if g.cataloger == nil {
+	if !g.node.Has(request.Catalog) {
 		return false, nil, nil
 	}
 	all, err := g.newest(ctx, partition)
@@ -222,8 +220,8 @@ func (g *Guard) RequireLevel7(ctx context.Context, partition string) error {
 	return contract.RequireLevel(state.Level(), kv.Level7)
 }
 
-// nodeAuthorizer is the Access of a server, which checks the tokens that client nodes send with their own writes.
-type nodeAuthorizer interface {
+// NodeAuthorizer is an Access that checks the tokens that client nodes send with their own writes.
+type NodeAuthorizer interface {
 	AuthorizeNode(ctx context.Context, node, secret string, catalog kv.Catalog, ops []kv.TxnOp) error
 }
 
@@ -233,11 +231,7 @@ func (g *Guard) mayWriteAsNode(ctx context.Context, state kv.Catalog, ops []kv.T
 	if origin == nil || !origin.Own {
 		return nil
 	}
-	nodes, ok := g.Access.(nodeAuthorizer)
-	if !ok {
-		return acl.ErrDenied
-	}
-	return nodes.AuthorizeNode(ctx, origin.Node, secretIn(ctx), state, ops)
+	return g.Access.AuthorizeNode(ctx, origin.Node, secretIn(ctx), state, ops)
 }
 
 // The Guard authorizes a command by the entries that it changes. Consul authorizes some requests by the names in their

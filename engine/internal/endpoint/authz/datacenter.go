@@ -37,7 +37,7 @@ func (g *Guard) Forward(w http.ResponseWriter, r *http.Request, there http.Handl
 	case slices.ContainsFunc(r.Header.Values("Via"), func(via string) bool { return strings.Contains(via, viaEntry) }):
 		return request.Error(http.StatusLoopDetected, fmt.Sprintf(
 			"a request for the datacenter %q was forwarded to a node of %q: correct the addresses in other_datacenters", p.Datacenter, g.node.Datacenter))
-	case g.Setup != nil && g.Setup.SetupPending():
+	case g.Setup.SetupPending():
 		return contract.ErrSetupPending
 	}
 	r = g.Identify(w, r)

@@ -11,7 +11,6 @@ package authz
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -25,17 +24,23 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Backend is the part of a node that holds its clients' data. It may also implement Lister, Cataloger, Sessioner, Replica
-// and SetupGate.
+// Backend is the part of a node that holds its clients' data.
 type Backend interface {
+	Cataloger
+	KeyReader
+	Lister
+	Migrator
+	Replica
+	Sessioner
+	SetupGate
 	Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error)
 	Read(ctx context.Context, partition string, q kv.Query, c contract.Consistency) (kv.Answer, contract.Meta, error)
 }
 
-// Config configures a Guard. Only Backend is required.
+// Config configures a Guard. Backend and Access are required.
 type Config struct {
 	Backend      Backend
-	Access       Access
+	Access       NodeAccess
 	Restrictions Restrictions
 	Services     *localstate.Agent
 	Admission    *admission.Controller
@@ -46,13 +51,12 @@ type Config struct {
 // A Guard enforces ACLs between the handlers and the data. It rejects unauthorized writes and filters unreadable entries
 // from lists. Handlers can reach the data only through the Guard, so they cannot forget a check.
 type Guard struct {
-	Access       Access
+	Access       NodeAccess
 	Restrictions Restrictions
-	Setup        SetupGate // nil if the backend does not implement it
+	Setup        SetupGate
 
 	node        *request.Node
 	backend     Backend
-	lister      Lister
 	audit       audit
 	revocations revocation.Watcher[watchKey]
 	authorities map[string]*acl.Authority // by remote datacenter
@@ -61,36 +65,26 @@ type Guard struct {
 	services   *localstate.Agent
 	controller *admission.Controller
 	joiner     interface{ AwaitsJoin() bool }
-	starting   startingAccess
-	cataloger  Cataloger
-	migrator   migrator
-	replica    Replica
-	sessioner  Sessioner
 }
 
 // New returns the Guard of a node.
 func New(node *request.Node, cfg Config) *Guard {
 	cfg.Restrictions.ACL.Start()
-	b := cfg.Backend
 	g := &Guard{
-		Access: cfg.Access, Restrictions: cfg.Restrictions, node: node, backend: b, lister: wholeLists{b}, audit: audit{log: node.Log.Named("audit")},
-		authorities: map[string]*acl.Authority{}, services: cfg.Services, controller: cfg.Admission, joiner: cfg.Joiner,
-	}
-	if g.Access == nil {
-		g.Access = allowAll{}
+		Access:       cfg.Access,
+		Restrictions: cfg.Restrictions,
+		Setup:        cfg.Backend,
+		node:         node,
+		backend:      cfg.Backend,
+		audit:        audit{log: node.Log.Named("audit")},
+		authorities:  map[string]*acl.Authority{},
+		services:     cfg.Services,
+		controller:   cfg.Admission,
+		joiner:       cfg.Joiner,
 	}
 	for name := range node.Datacenters {
 		g.authorities[name] = &acl.Authority{Datacenter: name}
 	}
-	if lister, ok := b.(Lister); ok {
-		g.lister = lister
-	}
-	g.starting, _ = g.Access.(startingAccess)
-	g.Setup, _ = b.(SetupGate)
-	g.cataloger, _ = b.(Cataloger)
-	g.migrator, _ = b.(migrator)
-	g.replica, _ = b.(Replica)
-	g.sessioner, _ = b.(Sessioner)
 	return g
 }
 
@@ -102,17 +96,6 @@ type Lister interface {
 	// result. An error from piece stops the list and is returned unchanged. Any other error after the first part is
 	// ErrCutOff.
 	List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error
-}
-
-// wholeLists adapts a Backend that does not implement Lister. It returns each list as a single piece.
-type wholeLists struct{ Backend }
-
-func (b wholeLists) List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error {
-	a, m, err := b.Read(ctx, partition, q, c)
-	if err != nil {
-		return err
-	}
-	return piece(a, m)
 }
 
 // Sessioner is a Backend that expires sessions that are not renewed.
@@ -132,18 +115,15 @@ type Replica interface {
 // readable must be called before the permission check of a stale read: by catching up, a node may learn that ACLs are
 // enabled.
 func (g *Guard) readable(ctx context.Context) error {
-	if g.replica != nil {
-		return g.replica.Readable(ctx)
-	}
-	return nil
+	return g.backend.Readable(ctx)
 }
 
 // reader is like SettledIdentity, for a read of keys or sessions. It also checks for a migration, which a node that has just
 // started may learn of while it waits.
 func (g *Guard) reader(ctx context.Context, c contract.Consistency) (*acl.Identity, error) {
 	id, err := g.SettledIdentity(ctx, c)
-	if err == nil && g.migrator != nil {
-		err = g.migrator.Migration().Confirmed(ctx)
+	if err == nil && g.node.Has(request.Migrations) {
+		err = g.backend.Migration().Confirmed(ctx)
 	}
 	return id, err
 }
@@ -249,8 +229,8 @@ func (g *Guard) maySession(ctx context.Context, id *acl.Identity, partition, ses
 
 // RenewSession authorizes a renewal and passes it to Sessioner.RenewSession.
 func (g *Guard) RenewSession(ctx context.Context, partition, session string) (kv.Session, error) {
-	if g.sessioner == nil {
-		return kv.Session{}, request.Error(http.StatusNotImplemented, "this node does not support sessions")
+	if err := g.node.Require(request.Sessions); err != nil {
+		return kv.Session{}, err
 	}
 	id, err := g.SettledIdentity(ctx, contract.Default)
 	if err == nil && id != nil {
@@ -259,7 +239,7 @@ func (g *Guard) RenewSession(ctx context.Context, partition, session string) (kv
 	if err != nil {
 		return kv.Session{}, err
 	}
-	return g.sessioner.RenewSession(ctx, partition, session)
+	return g.backend.RenewSession(ctx, partition, session)
 }
 
 // authorizeTxn checks every operation of a transaction and reports all denials. It returns the transaction to execute.
@@ -338,10 +318,7 @@ func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.T
 // newest returns the latest catalog, for resolving IDs to names. A stale catalog could lack an entry that another
 // client already owns.
 func (g *Guard) newest(ctx context.Context, partition string) (kv.Catalog, error) {
-	if g.cataloger == nil {
-		return kv.Catalog{}, errNoCatalog
-	}
-	all, _, err := g.cataloger.Catalog(ctx, partition, contract.Default)
+	all, _, err := g.backend.Catalog(ctx, partition, contract.Default)
 	return all, err
 }
 
@@ -425,14 +402,14 @@ func (g *Guard) List(ctx context.Context, partition string, q kv.Query, c contra
 		return err
 	}
 	if id == nil || id.MayAll(acl.Key, q.Key, acl.Read) {
-		return g.lister.List(ctx, partition, q, c, piece)
+		return g.backend.List(ctx, partition, q, c, piece)
 	}
 	// Apply the separator only after filtering, so that the prefixes of unreadable keys are not revealed either.
 	separator, last := q.Separator, ""
 	q.Separator = ""
 	found := false
 	may := func(key string) bool { return id.May(acl.Key, key, acl.Read) }
-	return g.lister.List(ctx, partition, q, c, func(a kv.Answer, m contract.Meta) error {
+	return g.backend.List(ctx, partition, q, c, func(a kv.Answer, m contract.Meta) error {
 		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool { return may(e.Key) })
 		keys := FilterReadable(ctx, a.Keys, func(k *string) bool { return may(*k) })
 		a.Keys = make([]string, 0, len(keys))

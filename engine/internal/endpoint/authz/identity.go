@@ -31,14 +31,14 @@ type Access interface {
 	Again() (number uint64, forget func())
 }
 
-// allowAll is the Access of a node without ACL support. It allows everything.
-type allowAll struct{}
-
-func (allowAll) Again() (uint64, func())                               { return 0, func() {} }
-func (allowAll) Settled(context.Context) error                         { return nil }
-func (allowAll) Holder(context.Context, string) (*acl.Identity, error) { return nil, nil } //nolint:nilnil // a nil identity has all permissions
-func (allowAll) On() (on, allows bool)                                 { return false, true }
-func (allowAll) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } //nolint:nilnil // a nil identity has all permissions
+// NodeAccess is everything that a Guard needs to know about tokens. Access is released, so new methods are added here.
+type NodeAccess interface {
+	Access
+	CachingAccess
+	NodeAuthorizer
+	StartingAccess
+	TokenVerifier
+}
 
 // caller describes the sender of a request.
 type caller struct {
@@ -56,8 +56,8 @@ func WithIdentity(ctx context.Context, id *acl.Identity) context.Context {
 	return context.WithValue(ctx, callerKey{}, &caller{is: id})
 }
 
-// startingAccess is an Access that does not know the cluster's ACL settings from the start.
-type startingAccess interface {
+// StartingAccess is an Access that does not know the cluster's ACL settings from the start.
+type StartingAccess interface {
 	// Provisional reports whether On returns the strictest possible settings instead of the actual ones.
 	Provisional() bool
 	// Uninformed reports whether ACLs could be enabled although the node has no record of it.
@@ -73,7 +73,7 @@ func (g *Guard) Identify(w http.ResponseWriter, r *http.Request) *http.Request {
 	if !on && secret == "" && !own {
 		return r
 	}
-	if on && strings.HasPrefix(r.URL.Path, "/v1/") && (g.starting == nil || !g.starting.Provisional()) { // client nodes adopt the header
+	if on && strings.HasPrefix(r.URL.Path, "/v1/") && !g.Access.Provisional() { // client nodes adopt the header
 		w.Header()["X-Consul-Default-Acl-Policy"] = policyNames[allows]
 	}
 	c := &caller{secret: secret, answer: w.Header()}

@@ -39,7 +39,7 @@ func (g *Guard) endSession(ctx context.Context, id *acl.Identity, partition stri
 // needsLog reports whether a transaction must enter the log even if it changes nothing. Only the log knows the result of an
 // earlier attempt. During a migration, nodes register their services, but the leader refuses to evaluate transactions.
 func (g *Guard) needsLog(ctx context.Context) bool {
-	return mayBeRetry(ctx) || g.migrator != nil && g.migrator.Migration().Err() != nil
+	return mayBeRetry(ctx) || g.migrating()
 }
 
 // mayBeRetry reports whether an earlier attempt of a request may have been applied. Client nodes of version 0.1.1 do not mark
@@ -67,7 +67,7 @@ func (g *Guard) evaluate(ctx context.Context, partition string, cmd kv.Command) 
 
 // withoutLog returns the result of an authorized command, if it can confirm that the command changes nothing.
 func (g *Guard) withoutLog(ctx context.Context, partition string, cmd *kv.Command) (res kv.Result, done bool, err error) {
-	if cmd.Op != kv.OpCatalog && cmd.Op != kv.OpObjects || g.cataloger == nil || g.needsLog(ctx) {
+	if (cmd.Op != kv.OpCatalog && cmd.Op != kv.OpObjects) || !g.node.Has(request.Catalog) || g.needsLog(ctx) {
 		return res, false, nil
 	}
 	ops, err := kv.TxnOps(cmd.Value)
@@ -77,7 +77,7 @@ func (g *Guard) withoutLog(ctx context.Context, partition string, cmd *kv.Comman
 	if cmd.Op == kv.OpObjects {
 		return g.refuseUnknownSession(ctx, partition, ops)
 	}
-	state, _, unreadable := g.cataloger.Catalog(immediately(ctx), partition, contract.Stale)
+	state, _, unreadable := g.backend.Catalog(immediately(ctx), partition, contract.Stale)
 	if unreadable == nil && state.Inert(ops) {
 		res, err = g.evaluate(ctx, partition, kv.Command{Value: kv.AppendTxn(nil, state.Pin(ops))})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -30,13 +31,12 @@ type KeyReader interface {
 	Lineage(partition string) string
 }
 
-// ErrNoKeyspace means that the backend is not a KeyReader.
+// ErrNoKeyspace means that the node lacks request.Keyspace.
 var ErrNoKeyspace = errors.New("this node has no copy of the keys")
 
 // Keys authorizes a list, and returns what the caller sees under the prefix. See KeyReader.Keyspace.
 func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.Consistency, maxLag time.Duration) (*KeyView, contract.Meta, error) {
-	source, ok := g.backend.(KeyReader)
-	if !ok {
+	if !g.node.Has(request.Keyspace) {
 		return nil, contract.Meta{}, ErrNoKeyspace
 	}
 	authorize := func() (*acl.Identity, error) {
@@ -49,7 +49,7 @@ func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.C
 	if _, err := authorize(); err != nil {
 		return nil, contract.Meta{}, err
 	}
-	all, m, err := source.Keyspace(ctx, partition, prefix, c, maxLag)
+	all, m, err := g.backend.Keyspace(ctx, partition, prefix, c, maxLag)
 	if err != nil {
 		return nil, m, err
 	}
@@ -57,7 +57,7 @@ func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.C
 	if err != nil {
 		return nil, m, err
 	}
-	v := &KeyView{source: source, all: all, partition: partition, prefix: prefix}
+	v := &KeyView{source: g.backend, all: all, partition: partition, prefix: prefix}
 	if !id.MayAll(acl.Key, prefix, acl.Read) {
 		v.id, v.rules = id, id.Fingerprint(acl.Key)
 	}

@@ -12,17 +12,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
 
-// cachingAccess is an Access that caches tokens.
-type cachingAccess interface {
+// CachingAccess is an Access that caches tokens.
+type CachingAccess interface {
 	// Expire makes the next use of a token consult the servers.
 	Expire(secret string)
 }
 
 // ExpireToken makes the next check of the request's token as recent as the servers' state.
 func (g *Guard) ExpireToken(r *http.Request) {
-	if cache, ok := g.Access.(cachingAccess); ok {
-		cache.Expire(request.SecretOf(r))
-	}
+	g.Access.Expire(request.SecretOf(r))
 }
 
 // watchKey identifies requests that remain authorized under the same condition.

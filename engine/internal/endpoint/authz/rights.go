@@ -130,7 +130,7 @@ func (g *Guard) awaitACLs(r *http.Request, await Await, p *request.Params) error
 	case await == AwaitACLState && read && p.Stale, await == AwaitSettings && read:
 		return g.readable(r.Context())
 	case await == AwaitNever, await == AwaitWrites && read, await == AwaitUnlessStale && read && p.Stale,
-		await == AwaitIfUninformed && (read || g.starting == nil || !g.starting.Uninformed()):
+		await == AwaitIfUninformed && (read || !g.Access.Uninformed()):
 		return nil
 	}
 	return g.Access.Settled(r.Context())
@@ -210,26 +210,34 @@ func (g *Guard) AdmitDuringSetup(r *http.Request, traits trait.Set) error {
 	return contract.ErrSetupPending
 }
 
-// migrator is a Backend that holdfast migrate can copy into and out of.
-type migrator interface{ Migration() *importer.Gate }
+// Migrator is a Backend that holdfast migrate can copy into and out of.
+type Migrator interface {
+	// Migration returns nil only if the node lacks request.Migrations.
+	Migration() *importer.Gate
+}
+
+// migrating reports whether this node's state has a migration in progress.
+func (g *Guard) migrating() bool {
+	return g.node.Has(request.Migrations) && g.backend.Migration().Err() != nil
+}
 
 // AdmitDuringMigration refuses requests for replicated data while a migration is in progress.
 func (g *Guard) AdmitDuringMigration(ctx context.Context, traits trait.Set) error {
-	if g.migrator == nil || g.migrator.Migration().Err() == nil || traits.Has(trait.DuringMigration) {
+	if !g.migrating() || traits.Has(trait.DuringMigration) {
 		return nil
 	}
 	if o := request.OriginOf(ctx); o != nil && o.Own {
 		return nil
 	}
-	return g.migrator.Migration().Confirmed(ctx)
+	return g.backend.Migration().Confirmed(ctx)
 }
 
 // Migration returns the cluster's side of a migration, which requires ACL write permission.
 func (g *Guard) Migration(r *http.Request) (*importer.Gate, error) {
-	switch {
-	case g.migrator == nil:
-		return nil, request.Error(http.StatusNotImplemented, "this node does not support migrations")
-	case g.Setup != nil && g.Setup.SetupPending(): // ACLs are not enabled yet
+	if err := g.node.Require(request.Migrations); err != nil {
+		return nil, err
+	}
+	if g.Setup.SetupPending() { // ACLs are not enabled yet
 		return nil, contract.ErrSetupPending
 	}
 	// As for a snapshot: a node that has just started may learn only now that ACLs are enabled.
@@ -237,5 +245,5 @@ func (g *Guard) Migration(r *http.Request) (*importer.Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g.migrator.Migration(), id.Check(acl.ACL, "", acl.Write)
+	return g.backend.Migration(), id.Check(acl.ACL, "", acl.Write)
 }

@@ -50,7 +50,10 @@ const firstRecheck = 5 * time.Millisecond
 
 // Query returns the blocking query state of a request for q, or nil if the request does not block.
 func (rd *Reader) Query(w http.ResponseWriter, p *request.Params, q kv.Query) (*Query, error) {
-	return rd.QueryOn(w, p, rd.waiter, q)
+	if !rd.node.Has(request.BlockingQueries) {
+		return rd.QueryOn(w, p, nil, q)
+	}
+	return rd.QueryOn(w, p, rd.backend, q)
 }
 
 // QueryOn is like Query, but gets its change notifications from waiter. If waiter is nil, the
@@ -80,8 +83,8 @@ func (rd *Reader) QueryOn(w http.ResponseWriter, p *request.Params, waiter Waite
 	until := time.Now().Add(wait)
 	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(request.WriteTimeout)) // fails only for a test's ResponseWriter
 	var replica authz.Replica
-	if p.Consistency() != contract.Stale {
-		replica = rd.replica
+	if p.Consistency() != contract.Stale && rd.node.Has(request.Replication) {
+		replica = rd.backend
 	}
 	return &Query{guard: rd.guard, waiter: waiter, replica: replica, partition: p.Partition, q: q, after: after, seen: after, until: until}, nil
 }

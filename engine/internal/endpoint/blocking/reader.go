@@ -20,23 +20,23 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// A Reader reads a node's data through its Guard. It is safe for concurrent use.
-type Reader struct {
-	node  *request.Node
-	guard *authz.Guard
-	// These are nil if the backend does not implement them.
-	waiter       Waiter
-	replica      authz.Replica
-	memberLister MemberLister
+// Backend is the part of a node that a Reader uses besides the Guard.
+type Backend interface {
+	authz.Replica
+	MemberLister
+	Waiter
 }
 
-// NewReader returns the Reader of a node. Queries block if its backend is a Waiter.
-func NewReader(node *request.Node, guard *authz.Guard, backend request.Status) *Reader {
-	rd := &Reader{node: node, guard: guard}
-	rd.waiter, _ = backend.(Waiter)
-	rd.replica, _ = backend.(authz.Replica)
-	rd.memberLister, _ = backend.(MemberLister)
-	return rd
+// A Reader reads a node's data through its Guard. It is safe for concurrent use.
+type Reader struct {
+	node    *request.Node
+	guard   *authz.Guard
+	backend Backend
+}
+
+// NewReader returns the Reader of a node.
+func NewReader(node *request.Node, guard *authz.Guard, backend Backend) *Reader {
+	return &Reader{node: node, guard: guard, backend: backend}
 }
 
 // Read executes q, as a blocking query if requested, and sets the response headers.
@@ -140,9 +140,6 @@ type MemberLister interface {
 	MembersChanged(ctx context.Context, partition string, after uint64) (seen uint64, err error)
 }
 
-// ErrNoMembers is the response of a node whose backend is not a MemberLister.
-var ErrNoMembers = request.Error(http.StatusNotImplemented, "this node does not know the servers of its cluster")
-
 // membersWaiter is a Waiter that blocks until the members change.
 type membersWaiter struct{ MemberLister }
 
@@ -153,15 +150,15 @@ func (m membersWaiter) Changed(ctx context.Context, partition string, _ kv.Query
 // Members returns the leader's view of the servers. For a blocking query, it waits until that view is newer than the
 // client's index.
 func (rd *Reader) Members(w http.ResponseWriter, r *http.Request, p *request.Params) (*contract.Members, error) {
-	if rd.memberLister == nil {
-		return nil, ErrNoMembers
+	if err := rd.node.Require(request.Members); err != nil {
+		return nil, err
 	}
-	wait, err := rd.QueryOn(w, p, membersWaiter{rd.memberLister}, kv.Query{})
+	wait, err := rd.QueryOn(w, p, membersWaiter{rd.backend}, kv.Query{})
 	if err != nil {
 		return nil, err
 	}
 	for c := p.Consistency(); ; {
-		all, m, err := rd.memberLister.Members(r.Context(), p.Partition, c)
+		all, m, err := rd.backend.Members(r.Context(), p.Partition, c)
 		switch {
 		case err != nil:
 			return nil, err

@@ -21,10 +21,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Backend is the part of a node that the endpoints use. It may also implement blocking.MemberLister and the other
-// interfaces of this package.
+// Backend is the part of a node that the endpoints use.
 type Backend interface {
 	request.Status
+	blocking.MemberLister
+	Archiver
+	Leveler
+	PrefixSizer
+	ReadinessReporter
+	Remover
+	RestoreChecker
+	Restorer
+	Transferrer
 	LeaderAddress(partition string) (string, error)
 	RaftConfiguration(partition string) (api.RaftConfiguration, error)
 }
@@ -65,17 +73,13 @@ type Leveler interface {
 
 // Level reports the partition's format level, or raises it on PUT.
 func (e *Endpoints) Level(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	leveler, ok := e.cfg.Backend.(Leveler)
-	if !ok {
-		return request.Error(http.StatusNotImplemented, "this node does not support format levels")
-	}
 	if r.Method == http.MethodPut {
-		if err := leveler.RaiseLevel(r.Context(), p.Partition); err != nil {
+		if err := e.cfg.Backend.RaiseLevel(r.Context(), p.Partition); err != nil {
 			return err
 		}
 		return request.WriteJSON(w, true, p.Pretty)
 	}
-	level, err := leveler.Level(r.Context(), p.Partition)
+	level, err := e.cfg.Backend.Level(r.Context(), p.Partition)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
@@ -70,8 +69,8 @@ func (e *Endpoints) RaftConfiguration(w http.ResponseWriter, r *http.Request, p 
 	if c.Servers == nil {
 		c.Servers = []api.RaftServer{}
 	}
-	if lister, ok := e.cfg.Backend.(blocking.MemberLister); ok && e.cfg.ServersByNodeID {
-		all, _, err := lister.Members(r.Context(), p.Partition, contract.Stale)
+	if e.node.Has(request.Members) && e.cfg.ServersByNodeID {
+		all, _, err := e.cfg.Backend.Members(r.Context(), p.Partition, contract.Stale)
 		if err != nil {
 			return err
 		}
@@ -94,15 +93,14 @@ func (e *Endpoints) shownID(r *http.Request, servers []contract.Member, id strin
 
 // RemovePeer removes the server that ?id or ?address identifies, as in Consul.
 func (e *Endpoints) RemovePeer(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	remover, ok := e.cfg.Backend.(Remover)
-	if !ok {
-		return request.Error(http.StatusNotImplemented, "this node does not support removing servers")
+	if err := e.node.Require(request.ServerRemoval); err != nil {
+		return err
 	}
 	id, known, err := e.serverID(r, p)
 	if err != nil {
 		return err
 	}
-	if err := remover.RemoveServer(r.Context(), p.Partition, id); err != nil { // the leader may know a server that this node does not
+	if err := e.cfg.Backend.RemoveServer(r.Context(), p.Partition, id); err != nil { // the leader may know a server that this node does not
 		return err
 	}
 	// An earlier attempt may have removed it, and released clients expect that a removal can be repeated.
@@ -133,8 +131,8 @@ func (e *Endpoints) serverID(r *http.Request, p *request.Params) (id string, kno
 	if p.Address != "" {
 		return "", false, request.Failed(fmt.Sprintf("address %q was not found in the Raft configuration", p.Address))
 	}
-	if lister, ok := e.cfg.Backend.(blocking.MemberLister); ok {
-		all, _, err := lister.Members(r.Context(), p.Partition, contract.Stale)
+	if e.node.Has(request.Members) {
+		all, _, err := e.cfg.Backend.Members(r.Context(), p.Partition, contract.Stale)
 		if err != nil {
 			return "", false, err
 		}
@@ -149,9 +147,8 @@ func (e *Endpoints) serverID(r *http.Request, p *request.Params) (id string, kno
 
 // TransferLeader transfers leadership, as in Consul. The target's ?id is optional.
 func (e *Endpoints) TransferLeader(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	transferrer, ok := e.cfg.Backend.(Transferrer)
-	if !ok {
-		return request.Error(http.StatusNotImplemented, "this node does not support leadership transfers")
+	if err := e.node.Require(request.LeaderTransfers); err != nil {
+		return err
 	}
 	id := ""
 	if p.ID != "" || p.Address != "" {
@@ -160,7 +157,7 @@ func (e *Endpoints) TransferLeader(w http.ResponseWriter, r *http.Request, p *re
 			return err
 		}
 	}
-	if err := transferrer.TransferLeader(r.Context(), p.Partition, id); err != nil {
+	if err := e.cfg.Backend.TransferLeader(r.Context(), p.Partition, id); err != nil {
 		return err
 	}
 	return request.WriteJSON(w, api.LeaderTransfer{Success: true}, p.Pretty)

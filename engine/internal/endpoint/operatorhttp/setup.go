@@ -14,8 +14,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
 
-var errNoSetup = request.Error(http.StatusNotImplemented, "this node does not support a setup")
-
 // Setup serves /v1/operator/setup.
 func (e *Endpoints) Setup(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	if r.Method != http.MethodGet {
@@ -23,8 +21,8 @@ func (e *Endpoints) Setup(w http.ResponseWriter, r *http.Request, p *request.Par
 			return err
 		}
 	}
-	if e.guard.Setup == nil {
-		return errNoSetup
+	if err := e.node.Require(request.Setup); err != nil {
+		return err
 	}
 	if r.Method == http.MethodGet {
 		s, err := e.guard.Setup.Setup(r.Context())
@@ -46,8 +44,8 @@ func (e *Endpoints) Setup(w http.ResponseWriter, r *http.Request, p *request.Par
 
 // RestoreBackup serves /v1/operator/setup/restore.
 func (e *Endpoints) RestoreBackup(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	if e.guard.Setup == nil {
-		return errNoSetup
+	if err := e.node.Require(request.Setup); err != nil {
+		return err
 	}
 	var req api.BackupRestore
 	if err := request.ReadJSON(w, r, &req); err != nil {

@@ -52,9 +52,8 @@ func (e *Endpoints) Snapshot(w http.ResponseWriter, r *http.Request, p *request.
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		return e.restore(w, r, p)
 	}
-	archiver, ok := e.cfg.Backend.(Archiver)
-	if !ok {
-		return request.Error(http.StatusNotImplemented, "this node does not support saving snapshots")
+	if err := e.node.Require(request.Snapshots); err != nil {
+		return err
 	}
 	select {
 	case e.archives <- struct{}{}:
@@ -67,11 +66,11 @@ func (e *Endpoints) Snapshot(w http.ResponseWriter, r *http.Request, p *request.
 		partition = ""
 	}
 	c := p.Consistency()
-	a, meta, err := archiver.Archive(r.Context(), partition, c)
+	a, meta, err := e.cfg.Backend.Archive(r.Context(), partition, c)
 	if err == nil && c == contract.Stale && p.MaxStale > 0 && meta.LastContact > p.MaxStale {
 		_ = a.Close() // only releases memory
 		c = contract.Default
-		a, meta, err = archiver.Archive(r.Context(), partition, c)
+		a, meta, err = e.cfg.Backend.Archive(r.Context(), partition, c)
 	}
 	if err != nil {
 		return err
@@ -133,25 +132,24 @@ var restoreParams = []string{
 // restore serves PUT /v1/snapshot, and POST for a dry run. A dry run has its own method because earlier releases ignore the
 // parameter, and would restore the archive.
 func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	restorer, ok := e.cfg.Backend.(Restorer)
-	if !ok {
-		return request.Error(http.StatusNotImplemented, "this node does not support restoring snapshots")
+	if err := e.node.Require(request.Restores); err != nil {
+		return err
 	}
 	for name := range r.URL.Query() {
 		if !slices.Contains(restoreParams, name) {
 			return request.BadRequest("unknown parameter %.80q: a restore accepts dry-run, only-empty, keep-acls, other-cluster and partition", name)
 		}
 	}
-	restore, dryRun := restorer.Restore, r.URL.Query().Has("dry-run")
+	restore := e.cfg.Backend.Restore
+	dryRun := r.URL.Query().Has("dry-run")
 	if dryRun != (r.Method == http.MethodPost) {
 		return errRestoreMethod
 	}
 	if dryRun {
-		checker, ok := restorer.(RestoreChecker)
-		if !ok {
-			return request.Error(http.StatusNotImplemented, "this node does not support a dry run of a restore")
+		if err := e.node.Require(request.RestoreChecks); err != nil {
+			return err
 		}
-		restore = checker.CheckRestore
+		restore = e.cfg.Backend.CheckRestore
 	}
 	if p.Stale {
 		return errStaleRestore

@@ -36,12 +36,12 @@ func (e *Endpoints) Ready(w http.ResponseWriter, _ *http.Request, _ *request.Par
 	if e.cfg.Drainer != nil && e.cfg.Drainer.Draining() {
 		return fmt.Errorf("%w: it is draining", contract.ErrNotReady)
 	}
-	if readiness, ok := e.cfg.Backend.(ReadinessReporter); ok {
-		if err := readiness.Ready(); errors.Is(err, contract.ErrNotReady) {
-			return err
-		} else if err != nil {
-			return fmt.Errorf("%w: %w", contract.ErrNotReady, err)
-		}
+	err := e.cfg.Backend.Ready()
+	if errors.Is(err, contract.ErrNotReady) {
+		return err
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", contract.ErrNotReady, err)
 	}
 	if e.cfg.Backend.Settings().Settings[kv.SettingRefuseLinkLocal] == "true" {
 		w.Header().Set(RefuseLinkLocalHeader, "true")

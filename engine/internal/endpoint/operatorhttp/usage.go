@@ -61,11 +61,8 @@ func (e *Endpoints) nodeUsage(r *http.Request) (usage api.NodeUsage, top int, er
 		return usage, 0, err
 	}
 	// During the setup and during a migration, the keys may be present before the ACLs that protect them.
-	closed := e.guard.Setup != nil && e.guard.Setup.SetupPending() || e.guard.AdmitDuringMigration(r.Context(), 0) != nil
-	var sizes []api.PrefixUsage
-	if sizer, ok := e.cfg.Backend.(PrefixSizer); ok {
-		sizes = sizer.PrefixSizes(maxSized)
-	}
+	closed := e.guard.Setup.SetupPending() || e.guard.AdmitDuringMigration(r.Context(), 0) != nil
+	sizes := e.cfg.Backend.PrefixSizes(maxSized)
 	usage = e.node.Usage.Report(top, sizes, func(prefix string) bool { return !closed && id.May(acl.Key, prefix, acl.Read) })
 	usage.Node = e.node.Name()
 	return usage, top, nil

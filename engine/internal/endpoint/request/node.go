@@ -30,7 +30,9 @@ type Node struct {
 	Datacenters map[string]RemoteDatacenter
 	// Relays is true on a client node, which has no data and relays most requests to the servers.
 	Relays bool
-	Times  Times
+	// Lacks is what the backend cannot do. It is zero on a server.
+	Lacks Capability
+	Times Times
 	// Stopping is closed to end streaming responses.
 	Stopping <-chan struct{}
 	// Budget is the node's ledger. It may be nil.

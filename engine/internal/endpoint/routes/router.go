@@ -94,7 +94,7 @@ func (rt *Router) serve(w http.ResponseWriter, r *http.Request) error {
 		rt.cfg.Relay.ServeHTTP(w, r)
 		return nil
 	}
-	pending := rt.guard.Setup != nil && rt.guard.Setup.SetupPending() // before Identify, which must see the ACL settings that open the cluster
+	pending := rt.guard.Setup.SetupPending() // before Identify, which must see the ACL settings that open the cluster
 	r = rt.guard.Identify(w, r)
 	switch {
 	case rt.cfg.Console != nil && (path == consolePath || strings.HasPrefix(path, consolePath+"/")):

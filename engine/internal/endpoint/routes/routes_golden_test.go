@@ -78,9 +78,7 @@ func TestRouteDecisions(t *testing.T) {
 type tracingNode struct {
 	authz.Backend
 	request.Status
-	authz.Access
-	authz.Replica
-	authz.SetupGate
+	authz.NodeAccess
 	uninformed bool
 	calls      []string
 }

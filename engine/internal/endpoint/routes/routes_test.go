@@ -78,10 +78,11 @@ func TestRoutesHaveForwardRules(t *testing.T) {
 }
 
 // unrestricted has ACLs enabled, and grants every token all permissions.
-type unrestricted struct{ authz.Access }
+type unrestricted struct{ authz.NodeAccess }
 
 func (unrestricted) On() (on, allows bool)         { return true, true }
 func (unrestricted) Settled(context.Context) error { return nil }
+func (unrestricted) Expire(string)                 {}
 func (unrestricted) Who(context.Context, string) (*acl.Identity, error) {
 	return acl.Manager("test"), nil
 }

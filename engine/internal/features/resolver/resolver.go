@@ -206,6 +206,9 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 	return a.authority.Resolve(all, secret, m.allows)
 }
 
+// Expire does nothing, because a server resolves every token from its current state.
+func (a *Resolver) Expire(string) {}
+
 // Exists reports whether the local state has a token with this secret. It does not block.
 func (a *Resolver) Exists(_ context.Context, secret string) bool {
 	_, ok := a.state().Aliased(kv.ACL, acl.HashSecret(secret))

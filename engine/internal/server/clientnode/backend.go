@@ -12,38 +12,31 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// errNoServer never reaches a client, because requests that need a server are relayed.
-var errNoServer = errors.New("this node is not a server")
-
-var (
-	_ httpapi.Backend           = (*Client)(nil)
-	_ httpapi.Gossiper          = (*Client)(nil)
-	_ httpapi.Leaver            = (*Client)(nil)
-	_ httpapi.Hoster            = (*Client)(nil)
-	_ httpapi.ReadinessReporter = (*Client)(nil)
-)
+// The handlers use a Client as a wiring.Client. It is released as node.Client, so it also remains an httpapi.Backend.
+var _ httpapi.Backend = (*Client)(nil)
 
 // Apply implements httpapi.Backend.
 func (c *Client) Apply(context.Context, string, kv.Command) (kv.Result, error) {
-	return kv.Result{}, errNoServer
+	return kv.Result{}, wiring.ErrNotServer
 }
 
 // Read implements httpapi.Backend.
 func (c *Client) Read(context.Context, string, kv.Query, contract.Consistency) (kv.Answer, contract.Meta, error) {
-	return kv.Answer{}, contract.Meta{}, errNoServer
+	return kv.Answer{}, contract.Meta{}, wiring.ErrNotServer
 }
 
 // LeaderAddress implements httpapi.Backend.
-func (c *Client) LeaderAddress(string) (string, error) { return "", errNoServer }
+func (c *Client) LeaderAddress(string) (string, error) { return "", wiring.ErrNotServer }
 
 // RaftConfiguration implements httpapi.Backend.
 func (c *Client) RaftConfiguration(string) (api.RaftConfiguration, error) {
-	return api.RaftConfiguration{}, errNoServer
+	return api.RaftConfiguration{}, wiring.ErrNotServer
 }
 
 // Settings implements httpapi.Backend.

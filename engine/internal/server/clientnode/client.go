@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
@@ -130,7 +131,10 @@ func (c *Client) start() error {
 	if err := c.openServices(started); err != nil {
 		return err
 	}
-	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, ClientNode: true, Services: c.services, Access: c.access, Views: c.views}); err != nil {
+	handlers := wiring.Config{
+		Backend: wiring.ForClient(c), Access: c.access, Relay: c.relay, ClientNode: true, Services: c.services, Views: c.views,
+	}
+	if err := c.front.ServeAPI(handlers); err != nil {
 		return err
 	}
 	c.front.Mux().Serve()

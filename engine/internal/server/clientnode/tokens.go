@@ -20,10 +20,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/turns"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// tokenCache implements httpapi.Access for a client node: the servers resolve tokens. Their responses are cached, and stay in use
+// tokenCache implements authz.NodeAccess for a client node: the servers resolve tokens. Their responses are cached, and stay in use
 // while no server is available.
 //
 // Any server can make the ACL mode stricter. Only a confirmed leader can relax it, because other servers may have outdated settings.
@@ -120,6 +121,17 @@ func (a *tokenCache) Holder(context.Context, string) (*acl.Identity, error) {
 
 // Again implements httpapi.Access.
 func (a *tokenCache) Again() (uint64, func()) { return 0, func() {} }
+
+// Provisional implements authz.StartingAccess. It concerns only servers, which learn the ACL settings from their log.
+func (a *tokenCache) Provisional() bool { return false }
+
+// Uninformed implements authz.StartingAccess. On already reports that ACLs are on while the node does not know.
+func (a *tokenCache) Uninformed() bool { return false }
+
+// AuthorizeNode implements authz.NodeAuthorizer. Only servers accept the writes of other nodes.
+func (a *tokenCache) AuthorizeNode(context.Context, string, string, kv.Catalog, []kv.TxnOp) error {
+	return acl.ErrDenied
+}
 
 // observe adopts a stricter mode from any response of a server.
 func (a *tokenCache) observe(h http.Header) {

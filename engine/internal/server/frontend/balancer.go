@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
 )
@@ -46,7 +46,7 @@ func (f *Frontend) BalancerStatus() *api.LoadBalancer {
 }
 
 // serveBalancer opens HTTPS at the load balancer's address, and then the health port. The API must be served already.
-func (f *Frontend) serveBalancer(cfg httpapi.Config) error {
+func (f *Frontend) serveBalancer(cfg wiring.Config) error {
 	o := &f.opts
 	if o.LoadBalancer.HealthPort == 0 {
 		return nil
@@ -58,8 +58,7 @@ func (f *Frontend) serveBalancer(cfg httpapi.Config) error {
 		}
 		f.serveClients(cfg, f.accept(ln, true), true)
 	}
-	reporter, _ := cfg.Backend.(httpapi.ReadinessReporter)
-	ready := func() bool { return f.Draining().Err() == nil && (reporter == nil || reporter.Ready() == nil) }
+	ready := func() bool { return f.Draining().Err() == nil && cfg.Backend.Ready() == nil }
 	f.Every(time.Second, func(time.Time) { f.balancer.Observe(ready()) })
 
 	host, _, _ := net.SplitHostPort(o.ServerAddress) // validated

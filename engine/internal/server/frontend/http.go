@@ -14,13 +14,14 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // ServeAPI opens the listeners of the HTTP API and serves it. It completes cfg with what all nodes have in common.
 // Call it only when requests can be served: a client whose connection is refused tries another node immediately.
-func (f *Frontend) ServeAPI(cfg httpapi.Config) error {
+func (f *Frontend) ServeAPI(cfg wiring.Config) error {
 	if err := f.listenAPI(cfg); err != nil {
 		return err
 	}
@@ -33,7 +34,7 @@ func (f *Frontend) ServeAPI(cfg httpapi.Config) error {
 }
 
 // serveClients serves the API on a listener that clients connect to directly.
-func (f *Frontend) serveClients(cfg httpapi.Config, ln net.Listener, anyHost bool) {
+func (f *Frontend) serveClients(cfg wiring.Config, ln net.Listener, anyHost bool) {
 	s := f.newHTTP(cfg, anyHost)
 	s.Handler = f.balancer.CloseWhileDraining(s.Handler)
 	f.limiter.attach(s, false)
@@ -50,7 +51,7 @@ func (f *Frontend) HTTPAddr() string { return f.httpAddr }
 // HTTPSAddr returns the address of the first TLS listener, or the empty string.
 func (f *Frontend) HTTPSAddr() string { return f.httpsAddr }
 
-func (f *Frontend) newHTTP(cfg httpapi.Config, anyHost bool) *http.Server {
+func (f *Frontend) newHTTP(cfg wiring.Config, anyHost bool) *http.Server {
 	o, metrics := &f.opts, telemetry.Process()
 	cfg.Logger, cfg.Metrics, cfg.Prometheus = f.log.Named("http"), metrics.JSONWith(o.MetricNames), metrics.PrometheusWith(o.MetricNames)
 	cfg.Datacenter, cfg.Times, cfg.Reload, cfg.Stop, cfg.Stopping = o.Datacenter, o.Times, o.Reload, o.Stop, f.Draining().Done()
@@ -62,7 +63,7 @@ func (f *Frontend) newHTTP(cfg httpapi.Config, anyHost bool) *http.Server {
 	}
 	cfg.Admission, cfg.Drainer, cfg.Cache = f.admit, &f.balancer, f.cache
 	cfg.Usage = f.usage
-	s := httpapi.NewServer(cfg)
+	s := wiring.NewServer(cfg)
 	s.Handler = f.drainer.wrap(timed(metrics, s.Handler))
 	return s
 }

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/pace"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
@@ -86,7 +86,7 @@ func (o *Options) apiAddresses() (all []apiAddress) {
 }
 
 // listenAPI opens all listeners of the HTTP API, and then serves them.
-func (f *Frontend) listenAPI(cfg httpapi.Config) error {
+func (f *Frontend) listenAPI(cfg wiring.Config) error {
 	addresses := f.opts.apiAddresses()
 	var opened []net.Listener
 	for _, a := range addresses {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
@@ -54,12 +55,11 @@ func parseWriteNumber(text string) kv.ID {
 
 // ServeRelayed serves the HTTP API and views to client nodes. Their connections count against the same limit as those of
 // clients. lineageOf returns the lineage of the default partition.
-func (f *Frontend) ServeRelayed(cfg httpapi.Config, views *publisher.Publisher, lineageOf func() lineage.ID) {
+func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, lineageOf func() lineage.ID, enforcement func() acl.Enforcement) {
 	s := f.newHTTP(cfg, true)
 	api := s.Handler
 	s.ConnContext = peernet.ConnContext
 	f.limiter.attach(s, true)
-	acls, _ := cfg.Access.(interface{ Enforcement() acl.Enforcement })
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _ := json.Marshal(lineageOf()) // strings only
 		w.Header().Set(LineageHeader, string(id))
@@ -68,8 +68,8 @@ func (f *Frontend) ServeRelayed(cfg httpapi.Config, views *publisher.Publisher, 
 			return
 		}
 		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
-		if origin.Own && acls != nil {
-			w.Header().Set(EnforcementHeader, string(acls.Enforcement()))
+		if origin.Own {
+			w.Header().Set(EnforcementHeader, string(enforcement()))
 		}
 		relay.AnnounceCapacity(w, r, f.admit.RelayedWatches)
 		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))

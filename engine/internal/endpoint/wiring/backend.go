@@ -1,0 +1,64 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package wiring
+
+import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/kvhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+)
+
+// Server is everything that the handlers call on a server. Each package declares its own part, and receives only that, so
+// a handler cannot bypass the Guard.
+type Server interface {
+	agenthttp.Backend
+	authz.Backend
+	blocking.Backend
+	kvhttp.Backend
+	operatorhttp.Backend
+	Gossip() *gossip.Pool
+}
+
+// Client is everything that the handlers call on a client node. Requests that need more are relayed to a server.
+type Client interface {
+	agenthttp.Hoster
+	agenthttp.Joiner
+	agenthttp.Leaver
+	operatorhttp.ReadinessReporter
+	request.Status
+	Gossip() *gossip.Pool
+}
+
+// A Backend is a node of any kind, as the handlers use it.
+type Backend struct {
+	methods Server
+	joiner  agenthttp.Joiner // nil on a server
+	lacks   request.Capability
+}
+
+// ForServer returns the Backend of a server.
+func ForServer(s Server) Backend { return Backend{methods: s} }
+
+// ForClient returns the Backend of a client node.
+func ForClient(c Client) Backend {
+	const has = request.HostInfo | request.Leave
+	return Partial(clientMethods{Client: c}, c, ^has)
+}
+
+type clientMethods struct {
+	Client
+	Absent
+}
+
+// Partial returns the Backend of a node that lacks capabilities, and has the methods of Absent in their place. joiner may be nil.
+func Partial(methods Server, joiner agenthttp.Joiner, lacks request.Capability) Backend {
+	return Backend{methods: methods, joiner: joiner, lacks: lacks}
+}
+
+// Ready returns nil while the node can serve, and otherwise the reason.
+func (b Backend) Ready() error { return b.methods.Ready() }

@@ -1,0 +1,174 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package wiring connects the packages that serve the HTTP API, and declares what they need from a node: a [Server] or a
+// [Client]. No handler discovers a method by type assertion, so a node that lacks one does not compile.
+//
+// Backends from other modules have optional interfaces instead. Package httpapi adapts them.
+package wiring
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/usage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/aclhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/cataloghttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/kvhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
+)
+
+// Config configures the HTTP API. Backend and Access are required. httpapi.Config describes the other fields.
+type Config struct {
+	Backend Backend
+	Access  authz.NodeAccess
+
+	Logger              hclog.Logger
+	Metrics, Prometheus http.Handler
+	Console             http.Handler
+	Surveyor            *clusterstatus.Surveyor
+	Hosts               []string
+	Datacenter          string
+	Services            *localstate.Agent
+	Autopilot           operatorhttp.Autopilot
+	ServersByNodeID     bool
+	Addresses           agenthttp.Addresses
+	Reload              func(context.Context) error
+	Stop                func()
+	Datacenters         map[string]request.RemoteDatacenter
+	Relay               http.Handler
+	Local               []string
+	ClientNode          bool
+	Views               *views.Store
+	Drainer             agenthttp.Drainer
+	Stopping            <-chan struct{}
+	Restrictions        authz.Restrictions
+	Times               request.Times
+	Admission           *admission.Controller
+	Cache               *memo.Cache
+	Usage               *usage.Meter
+}
+
+// Connection limits.
+const (
+	readHeaderTimeout = 10 * time.Second
+	idleTimeout       = 2 * time.Minute
+	maxHeaderBytes    = 64 << 10
+)
+
+// NewServer returns a server with all limits set, ready for Serve. The caller must close it.
+func NewServer(cfg Config) *http.Server {
+	if cfg.Logger == nil {
+		cfg.Logger = hclog.NewNullLogger()
+	}
+	bodyTimeout := admission.DefaultBodyTimeout
+	if cfg.Admission != nil {
+		bodyTimeout = cfg.Admission.BodyTimeout()
+	}
+	return &http.Server{
+		Handler:           NewHandler(cfg),
+		ReadHeaderTimeout: readHeaderTimeout,
+		ReadTimeout:       bodyTimeout, // covers only the request body, so it does not affect blocking queries
+		WriteTimeout:      request.WriteTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ErrorLog:          cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+	}
+}
+
+// NewHandler returns the whole API as one handler.
+func NewHandler(cfg Config) http.Handler {
+	if cfg.Cache == nil {
+		cfg.Cache = memo.New(memo.Config{})
+	}
+	backend := cfg.Backend.methods
+	joiner := cfg.Backend.joiner
+	node := newNode(&cfg)
+	guard := authz.New(node, authz.Config{
+		Backend: backend, Joiner: joiner, Access: cfg.Access, Restrictions: cfg.Restrictions,
+		Services: cfg.Services, Admission: cfg.Admission,
+	})
+	reader := blocking.NewReader(node, guard, backend)
+	others := prepared.NewOthers(cfg.Datacenters)
+	var held cataloghttp.Views
+	if cfg.Views != nil {
+		held = reader.Views(cfg.Views)
+	}
+	endpoints := routes.Endpoints{
+		KV:      kvhttp.New(node, guard, reader, backend, cfg.Cache),
+		Catalog: cataloghttp.New(node, guard, reader, held, others, cfg.Cache),
+		ACL:     aclhttp.New(node, guard, reader),
+		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
+			Backend: backend, Joiner: joiner, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
+			Addresses: cfg.Addresses, Drainer: cfg.Drainer, Reload: cfg.Reload, Stop: cfg.Stop,
+		}),
+		Operator: operatorhttp.New(node, guard, reader, operatorhttp.Config{
+			Backend: backend, Surveyor: cfg.Surveyor, Autopilot: cfg.Autopilot, ServersByNodeID: cfg.ServersByNodeID, Drainer: cfg.Drainer,
+		}),
+	}
+	router := routes.New(node, guard, routes.Config{
+		Endpoints: endpoints, Hosts: slices.Clone(cfg.Hosts), Console: cfg.Console,
+		Relay: cfg.Relay, Local: slices.Clone(cfg.Local), ClientNode: cfg.ClientNode, Views: held != nil,
+	})
+	handler := guard.Limited(router, routes.Traits)
+	if !node.Relays { // the servers count the requests for keys
+		handler = node.Usage.Prefixes().Handler("/v1/kv/", handler)
+	}
+	return withHeaders(handler, cfg.Restrictions.ResponseHeaders)
+}
+
+// newNode returns the description of the node that all endpoints share.
+func newNode(cfg *Config) *request.Node {
+	node := &request.Node{
+		Status:      cfg.Backend.methods,
+		Pool:        cfg.Backend.methods.Gossip,
+		Lacks:       cfg.Backend.lacks,
+		Log:         cfg.Logger,
+		Datacenter:  strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
+		Datacenters: cfg.Datacenters,
+		Relays:      cfg.Relay != nil,
+		Times:       cfg.Times.WithDefaults(),
+		Stopping:    cfg.Stopping,
+		Budget:      cfg.Admission.Ledger(),
+		Usage:       cfg.Usage,
+	}
+	if node.Log == nil {
+		node.Log = hclog.NewNullLogger()
+	}
+	if node.Usage == nil {
+		node.Usage = usage.New(node.Budget)
+	}
+	return node
+}
+
+// withHeaders adds headers to the responses to a node's own clients. A client node adds its own to those that it relays.
+func withHeaders(next http.Handler, headers http.Header) http.Handler {
+	if len(headers) == 0 {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if request.OriginOf(r.Context()) == nil {
+			for name, values := range headers {
+				w.Header()[name] = slices.Clip(values) // all responses share the array
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
