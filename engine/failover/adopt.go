@@ -59,7 +59,7 @@ func (p *replay) fits(runs []run, sum uint32, room int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return p.log.pLast >= newest[len(newest)-1].lastIndex(), nil
+	return p.log.primary.last >= newest[len(newest)-1].lastIndex(), nil
 }
 
 // adopt makes the records above the fence the queue of a log that has not started.
@@ -74,7 +74,7 @@ func (l *Log) adopt(runs []run, sum uint32) error {
 	// The primary may be ahead of the fence, and even of the journal. Such entries must not reappear at the next start.
 	first := slices.IndexFunc(ops, func(o *op) bool { return o.kind == opAppend || o.shortens() })
 	if first >= 0 && ops[first].kind == opAppend {
-		if err := l.removeFrom(ops[first].firstIndex()); err != nil {
+		if err := l.primary.removeFrom(ops[first].firstIndex()); err != nil {
 			return err
 		}
 	}
@@ -87,7 +87,7 @@ func (l *Log) adopt(runs []run, sum uint32) error {
 	}
 	led := &l.mu.led
 	led.adopt(max(runs[0].first, led.fenced+1), ops[len(ops)-1].seq)
-	l.mu.pinned = led.last
+	l.mu.queue.pinned = led.last
 	l.mu.awaitsSnapshot = true
 	l.mu.mode.since = now
 	l.failOverLocked(now, "the journal does not fit on the primary's disk until a snapshot replaces it")
@@ -158,7 +158,7 @@ func resync(f *journalFile, from, to int64) error {
 func (l *Log) fenceLocked() fence {
 	v := fence{epoch: l.mu.led.epoch, seq: l.mu.led.applied}
 	if v.seq < l.mu.led.adopted {
-		v.epoch = l.mu.queue[0].adoptedFrom
+		v.epoch = l.mu.queue.ops[0].adoptedFrom
 	}
 	return v
 }

@@ -3,15 +3,7 @@
 
 package failover
 
-import (
-	"errors"
-	"fmt"
-	"time"
-
-	"github.com/hashicorp/raft"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-)
+import "time"
 
 // The applier is the only goroutine that writes to the primary. It executes operations in order, and merges consecutive
 // appends. No call overtakes a stalled one, so a write that completes late keeps its position (rule 10). Chores run
@@ -80,7 +72,7 @@ func (l *Log) runApplier() {
 // choreIn returns the time until a failed chore is retried, or 0 if no retry is scheduled.
 func (l *Log) choreIn(now time.Time) time.Duration {
 	var next time.Duration
-	for _, at := range []time.Time{l.compactAfter, l.armAfter} {
+	for _, at := range []time.Time{l.compaction.retryAt, l.armAfter} {
 		if in := at.Sub(now); in > 0 && (next == 0 || in < next) {
 			next = in
 		}
@@ -106,14 +98,14 @@ func (l *Log) step() stepResult {
 		return worked
 	}
 	if obsolete := l.obsoleteLocked(); len(obsolete) > 0 {
-		l.mu.pinned = max(l.mu.pinned, obsolete[len(obsolete)-1].seq)
+		l.mu.queue.pin(obsolete[len(obsolete)-1].seq)
 		l.mu.Unlock()
 		l.skip(obsolete)
 		return worked
 	}
 	l.mu.awaitsSnapshot = l.awaitsSnapshotLocked()
 	if batch := l.batchLocked(); len(batch) > 0 {
-		l.mu.pinned = max(l.mu.pinned, batch[len(batch)-1].seq)
+		l.mu.queue.pin(batch[len(batch)-1].seq)
 		l.mu.Unlock()
 		l.applyBatch(batch)
 		return worked
@@ -127,7 +119,7 @@ func (l *Log) step() stepResult {
 	case arming && !l.clock.now().Before(l.armAfter):
 		l.writeArmed()
 		return worked
-	case compactTo > l.pFirst && l.pFirst != 0 && l.primary != nil && !l.clock.now().Before(l.compactAfter):
+	case compactTo > l.primary.first && l.primary.first != 0 && l.primary.store != nil && !l.clock.now().Before(l.compaction.retryAt):
 		l.compact(compactTo)
 		return worked
 	case open:
@@ -144,10 +136,10 @@ func (l *Log) fenceDueLocked(now time.Time) bool {
 		return false
 	case led.wantsFence(), l.mu.wantsFence:
 		return true
-	case len(l.mu.queue) == 0:
+	case len(l.mu.queue.ops) == 0:
 		return false
 	}
-	head := l.mu.queue[0]
+	head := l.mu.queue.ops[0]
 	return head.kind != opAppend && !led.mayShorten(head.seq) ||
 		led.applied > led.fenced && now.Sub(l.mu.fenced) > max(probeEvery, lateFactor*min(l.mu.calls.sustained(), maxSlow))
 }
@@ -156,19 +148,19 @@ func (l *Log) fenceDueLocked(now time.Time) bool {
 // consecutive appends. While the epoch is closing, the batch stops at the last journaled operation. The fence is
 // therefore written next, and the journal can continue without a gap if the closing is canceled.
 func (l *Log) batchLocked() []*op {
-	if len(l.mu.queue) == 0 || l.mu.awaitsSnapshot {
+	if len(l.mu.queue.ops) == 0 || l.mu.awaitsSnapshot {
 		return nil
 	}
-	head, led, n := l.mu.queue[0], &l.mu.led, 1
+	head, led, n := l.mu.queue.ops[0], &l.mu.led, 1
 	if head.kind == opAppend {
-		n = mergeable(l.mu.queue, maxOp, func(o *op) bool {
+		n = mergeable(l.mu.queue.ops, maxOp, func(o *op) bool {
 			return !led.open || !led.closing || o.seq <= led.closeAt || head.seq > led.closeAt
 		})
 	}
-	for head.lead != 0 && n < len(l.mu.queue) && l.mu.queue[n].lead == head.lead {
+	for head.lead != 0 && n < len(l.mu.queue.ops) && l.mu.queue.ops[n].lead == head.lead {
 		n++
 	}
-	return l.mu.queue[:n:n]
+	return l.mu.queue.ops[:n:n]
 }
 
 // begin records the start of an attempt on the primary, and returns that time.
@@ -237,11 +229,11 @@ func (l *Log) applyBatch(batch []*op) {
 	if !ok {
 		return
 	}
-	start, ok := l.persist(l.lastKept(batch[0]), func() error {
+	start, ok := l.persist(l.primary.lastKept(batch[0]), func() error {
 		if batch[0].lead != 0 && len(batch) > 1 {
-			return l.applySets(batch)
+			return l.primary.applySets(batch)
 		}
-		return l.apply(batch[0], entries)
+		return l.primary.apply(batch[0], entries)
 	})
 	if ok {
 		l.onApplied(batch, start)
@@ -265,71 +257,6 @@ func (l *Log) persist(keep uint64, write func() error) (start time.Time, ok bool
 	}
 }
 
-// apply executes one operation on the primary. Operations are idempotent, so it may be repeated after an error.
-func (l *Log) apply(o *op, entries []*raft.Log) error {
-	if l.primary == nil {
-		return errors.New("the primary is not open")
-	}
-	switch o.kind {
-	case opAppend:
-		if err := l.removeFrom(entries[0].Index); err != nil {
-			return err
-		}
-		// boltdb would silently accept an append that leaves a gap.
-		if l.pLast != 0 && entries[0].Index != l.pLast+1 {
-			return inFile(l.cfg.Dir, damaged("cannot append at %d to a log that ends at %d", entries[0].Index, l.pLast))
-		}
-		if err := l.primary.StoreLogs(entries); err != nil {
-			return err
-		}
-		if l.pFirst == 0 {
-			l.pFirst = entries[0].Index
-		}
-		l.pLast = entries[len(entries)-1].Index
-		return nil
-	case opTruncate:
-		return l.removeFrom(o.index)
-	case opReset:
-		return l.removeFrom(0)
-	case opSet:
-		return l.primary.Set(o.key, o.value)
-	case opSetUint64:
-		return l.primary.SetUint64(o.key, beUint64(o.value))
-	}
-	return fmt.Errorf("operation %d has the unknown kind %d", o.seq, o.kind)
-}
-
-// lastKept returns the last index that the primary must still have if o fails partway.
-func (l *Log) lastKept(o *op) uint64 {
-	switch o.kind {
-	case opAppend:
-		return min(l.pLast, o.firstIndex()-1)
-	case opTruncate:
-		return min(l.pLast, o.index-1)
-	case opReset:
-		return 0
-	case opSet, opSetUint64:
-	}
-	return l.pLast
-}
-
-// removeFrom removes the primary's suffix from index on.
-func (l *Log) removeFrom(index uint64) error {
-	if l.pLast == 0 || index > l.pLast {
-		return nil
-	}
-	low := max(index, l.pFirst)
-	if err := l.primary.DeleteRange(low, l.pLast); err != nil {
-		return err
-	}
-	if low == l.pFirst {
-		l.pFirst, l.pLast = 0, 0
-	} else {
-		l.pLast = low - 1
-	}
-	return nil
-}
-
 // onApplied removes a batch from the queue, decides whether the epoch can close, and acknowledges the operations that
 // are now safe.
 func (l *Log) onApplied(batch []*op, start time.Time) {
@@ -337,18 +264,8 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 	defer l.report()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	size := 0
-	for _, o := range batch {
-		size += o.size
-		l.mu.held -= o.memory()
-	}
-	newest := batch[len(batch)-1].seq
-	clear(l.mu.queue[:len(batch)])
-	l.mu.queue = l.mu.queue[len(batch):]
-	if len(l.mu.queue) == 0 {
-		l.mu.queue = nil
-	}
-	l.mu.bytes -= int64(size)
+	newest := batch[len(batch)-1].seq // before pop clears the batch
+	size := l.mu.queue.pop(batch)
 	l.mu.led.onApplied(newest)
 	l.mu.view.applied(newest)
 	l.endLocked(now)
@@ -390,45 +307,4 @@ func (l *Log) writeFence() {
 	l.mu.led.onFenced(l.fence.effective.seq)
 	l.failbackLocked(now, start, 0)
 	l.ackLocked()
-}
-
-const (
-	// Compaction removes entries in pieces that take a few milliseconds each. The size doubles after a piece that was
-	// faster than quickPiece, and halves after one that was slower than slowPiece.
-	quickPiece = 3 * time.Millisecond
-	slowPiece  = 6 * time.Millisecond
-	minPiece   = 16
-	maxPiece   = 1 << 20
-	// compactRetry is the delay after a failed compaction, which keeps it from reopening the primary repeatedly.
-	compactRetry = 10 * time.Second
-)
-
-// compact removes one piece of the entries below to from the primary. It has no deadline, and runs only when no
-// operation is waiting.
-func (l *Log) compact(to uint64) {
-	high := min(l.pFirst+l.piece-1, to-1, l.pLast)
-	start := l.begin(true)
-	err := l.primary.DeleteRange(l.pFirst, high)
-	took := l.clock.since(start)
-	l.cfg.Metrics.PrimarySync(took)
-	if err != nil {
-		l.compactAfter = start.Add(compactRetry)
-		l.failed(fmt.Errorf("compacting: %w", err))
-		if errors.Is(err, vfs.ErrCorrupt) || l.reopen(l.pLast) { // reopening does not repair a file
-			l.abandonCall() // no caller waits for the piece, which is retried later
-		}
-		return
-	}
-	switch {
-	case took < quickPiece && high == l.pFirst+l.piece-1:
-		l.piece = min(2*l.piece, maxPiece)
-	case took > slowPiece:
-		l.piece = max(l.piece/2, min(minPiece, l.cfg.CompactionPiece))
-	}
-	if l.pFirst = high + 1; high == l.pLast {
-		l.pFirst, l.pLast = 0, 0
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.endLocked(l.clock.now())
 }

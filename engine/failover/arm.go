@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -43,6 +44,14 @@ type armState struct {
 	corrupt    *vfs.CorruptError // the file of journal in which a scrub has found damage
 	unrecorded error             // why the record could not be updated; nil after a successful write
 }
+
+// A latch announces an event that several goroutines may report.
+type latch struct {
+	once sync.Once
+	done chan struct{} // closed by the first call of set
+}
+
+func (l *latch) set() { l.once.Do(func() { close(l.done) }) }
 
 const (
 	// sideCheckInterval is the interval at which the armer checks the side disk.
@@ -216,7 +225,7 @@ func (l *Log) disarmLocked(why error) {
 		l.cfg.Logger.Error("the side disk is unavailable: the log runs without failover until it is healthy", "side", l.side.Dir(), "error", why)
 	}
 	a.armed, a.want, a.err = false, false, why
-	l.settle.Do(func() { close(l.settled) })
+	l.settled.set()
 	l.wakeApplier()
 }
 
@@ -267,7 +276,7 @@ func (l *Log) writeArmed() {
 	a.armed = want
 	if want {
 		a.err = nil
-		l.settle.Do(func() { close(l.settled) })
+		l.settled.set()
 	}
 }
 
@@ -301,5 +310,5 @@ func (l *Log) unrecordedLocked(err error) {
 	now := l.clock.now()
 	a.unrecorded, l.armAfter = err, now.Add(sideCheckInterval)
 	l.mu.choreEnd, l.mu.call = now, call{}
-	l.settle.Do(func() { close(l.settled) })
+	l.settled.set()
 }

@@ -150,11 +150,7 @@ func (l *Log) Settled(index uint64) bool {
 	l.mu.Lock()
 	below := l.mu.view.empty() || index < l.mu.view.base
 	l.mu.Unlock()
-	if !below || !l.primaryM.TryRLock() {
-		return false
-	}
-	defer l.primaryM.RUnlock()
-	return l.primary != nil
+	return below && l.primary.readable()
 }
 
 // Armed returns the side directories that may hold operations which the log in dir lacks. The list is empty after a

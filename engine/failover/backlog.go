@@ -18,7 +18,7 @@ func (l *Log) obsoleteLocked() []*op {
 	}
 	led := &l.mu.led
 	n := 0
-	for _, o := range l.mu.queue {
+	for _, o := range l.mu.queue.ops {
 		if o.kind != opAppend || !led.journaled(o.seq) {
 			break
 		}
@@ -29,13 +29,13 @@ func (l *Log) obsoleteLocked() []*op {
 		}
 		n++
 	}
-	return l.mu.queue[:n:n]
+	return l.mu.queue.ops[:n:n]
 }
 
 // skip removes obsolete appends from the queue. It first empties the primary, whose entries are older still, so that the
 // next append leaves no gap.
 func (l *Log) skip(obsolete []*op) {
-	start, ok := l.persist(0, func() error { return l.apply(&op{kind: opReset}, nil) })
+	start, ok := l.persist(0, func() error { return l.primary.apply(&op{kind: opReset}, nil) })
 	if !ok {
 		return
 	}
@@ -47,11 +47,11 @@ func (l *Log) skip(obsolete []*op) {
 
 // awaitsSnapshotLocked reports whether the head of the queue must stay in the journal, because the backlog does not fit.
 func (l *Log) awaitsSnapshotLocked() bool {
-	if !l.mu.mode.failedOver || len(l.mu.queue) == 0 {
+	if !l.mu.mode.failedOver || len(l.mu.queue.ops) == 0 {
 		return false
 	}
-	head := l.mu.queue[0]
-	return head.kind == opAppend && l.mu.led.journaled(head.seq) && l.mu.bytes > l.cfg.Room()
+	head := l.mu.queue.ops[0]
+	return head.kind == opAppend && l.mu.led.journaled(head.seq) && l.mu.queue.bytes > l.cfg.Room()
 }
 
 // noRoomLocked returns the error for Fatal if writes have waited for MaxSync behind a backlog that does not fit. Raft
@@ -63,5 +63,5 @@ func (l *Log) noRoomLocked(now time.Time) error {
 	}
 	return fmt.Errorf("%w: the side disk %s has accepted no write for %s, and its backlog of %d MB does not fit on the disk of %s. "+
 		"The next start tries to replace the backlog with a snapshot. If that fails too, free up space on either disk",
-		ErrFailing, l.side.Dir(), stalled.Round(time.Second), l.mu.bytes>>20, l.cfg.Dir)
+		ErrFailing, l.side.Dir(), stalled.Round(time.Second), l.mu.queue.bytes>>20, l.cfg.Dir)
 }

@@ -96,17 +96,12 @@ func (l *Log) releaseAll() error {
 	if led.pending() == 0 {
 		errs = append(errs, l.disarm(led))
 	} else {
-		errs = append(errs, l.corruption)
+		errs = append(errs, l.primary.corruption)
 		if led.open {
 			l.cfg.Logger.Warn("the side disk has the only copy of some writes: the next start needs it", "dir", l.cfg.Dir, "side", l.side.Dir())
 		}
 	}
-	l.primaryM.Lock()
-	if l.primary != nil {
-		errs = append(errs, l.primary.Close())
-		l.primary = nil
-	}
-	l.primaryM.Unlock()
+	errs = append(errs, l.primary.close())
 	errs = append(errs, l.fence.Close())
 	if journal != nil {
 		// A stalled side disk must not delay the release of the log's lock.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -35,10 +34,7 @@ type Log struct {
 		led     ledger
 		view    overlay
 		stable  map[string]stableValue // raft's keys, and all values that this process wrote
-		queue   []*op                  // not yet applied, in sequence order
-		bytes   int64                  // total record size of queue
-		held    int64                  // bytes of memory that queue occupies
-		pinned  seq                    // operations up to here are not spilled again: they are spilled, being applied, or not appends
+		queue   queue
 		extents extentCache
 		growth  growth
 		unacked []*op // operations with a waiter, in sequence order
@@ -67,39 +63,33 @@ type Log struct {
 		closed             bool
 	}
 
-	// The primary and its state. Only the applier changes these fields.
-	primary      Store
-	primaryM     sync.RWMutex  // held shared to read from primary, and exclusively to replace it
-	back         chan struct{} // set while primary is nil; closed when it is reopened
-	fence        *fenceFile
-	record       logRecord
-	pFirst       uint64
-	pLast        uint64
-	piece        uint64    // the number of entries that the next compaction call removes
-	compactAfter time.Time // earliest retry of a failed compaction
-	armAfter     time.Time // earliest retry of a failed write of the record
-	backoff      time.Duration
-	release      func() error // releases the log's lock
+	// Between Open and Close, only the applier changes these fields.
+	primary    primaryStore
+	fence      *fenceFile
+	record     logRecord
+	compaction compaction
+	armAfter   time.Time     // earliest retry of a failed write of the record
+	backoff    time.Duration // the next pause after an error of the primary
 
-	corruption error           // why the applier has stopped; set before corrupt is closed
-	corrupt    chan struct{}   // closed by the applier when it gives up the primary
-	broken     chan struct{}   // closed by the applier afterwards, once the log cannot continue without the primary
-	rewrites   chan chan error // RewriteMetadata → applier; depth 1; never closed
+	// Signals between the goroutines, which doc.go lists.
+	wake     chan struct{}   // depth 1, to the applier
+	rewrites chan chan error // RewriteMetadata → applier; depth 1; never closed
+	watching chan struct{}   // depth 1, to the watcher: an operation is late
+	broken   chan struct{}   // closed by the applier once the log cannot continue without its corrupt primary
+	overdue  chan struct{}   // depth 1, watcher → runOutlast: the primary is beyond MaxSync
+	settled  latch           // set when the first attempt to arm has succeeded or failed
 
-	setting  chan struct{} // depth 1: full while a stable value is being written
-	wake     chan struct{} // depth 1, to the applier
-	watching chan struct{} // depth 1, to the watcher: an operation is late
-	overdue  chan struct{} // depth 1, watcher → runOutlast: the primary is beyond MaxSync
-	settled  chan struct{} // closed when the first attempt to arm has succeeded or failed
-	settle   sync.Once
-	stop     chan struct{} // closed by Close
-	halt     sync.Once
-	ended    sync.Once      // guards the call of Fatal
-	gaveUp   atomic.Bool    // Fatal has been called
-	drained  chan struct{}  // closed when the applier returns
-	owned    sync.WaitGroup // the watcher, but not the armer, which a stalled side disk may block
+	setting chan struct{} // depth 1: full while a stable value is being written
+	timers  timerPool
+	fatal   fatalCall
+
+	// Close uses these in the order of their declaration.
+	drained  chan struct{} // closed when the applier returns
+	halt     sync.Once     // closes stop
+	stop     chan struct{}
 	shutdown shutdown
-	timers   sync.Pool // for wait and await
+	owned    sync.WaitGroup // the watcher and runOutlast, but not the armer, which a stalled side disk may block
+	release  func() error   // releases the log's lock
 }
 
 var (
@@ -145,11 +135,11 @@ func (l *Log) GetLog(index uint64, out *raft.Log) error {
 			return err
 		}
 	}
-	primary, err := l.acquirePrimary()
+	primary, err := l.primary.acquire(l.stop)
 	if err != nil {
 		return fmt.Errorf("entry %d: %w", index, err)
 	}
-	defer l.primaryM.RUnlock()
+	defer l.primary.release()
 	return primary.GetLog(index, out)
 }
 
@@ -170,7 +160,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	configures := slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration })
 	err := l.storeLogs(entries, !configures)
 	if err != nil && configures && !errors.Is(err, ErrClosed) {
-		l.fatal(fmt.Errorf("the log of %s failed to store a configuration that raft has already activated: %w", l.cfg.Dir, err))
+		l.fatal.call(fmt.Errorf("the log of %s failed to store a configuration that raft has already activated: %w", l.cfg.Dir, err))
 	}
 	return err
 }
@@ -311,18 +301,16 @@ func (l *Log) pushLocked(o *op) error {
 	case opSet, opSetUint64:
 		l.mu.stable[string(o.key)] = stableValue{value: o.value}
 	}
-	l.mu.queue = append(l.mu.queue, o)
-	l.mu.bytes += int64(o.size)
-	l.mu.held += o.memory()
+	l.mu.queue.push(o)
 	return nil
 }
 
 // dispatchLocked passes new operations to the disks.
 func (l *Log) dispatchLocked(now time.Time) {
 	// If the head of the queue is already late, a new operation is hedged immediately.
-	l.hedgeLocked(l.mu.queue[0], now)
+	l.hedgeLocked(l.mu.queue.ops[0], now)
 	if l.mu.led.closing {
-		l.hedgeLocked(l.mu.queue[len(l.mu.queue)-1], now) // the head may already be acknowledged
+		l.hedgeLocked(l.mu.queue.ops[len(l.mu.queue.ops)-1], now) // the head may already be acknowledged
 	}
 	l.issueLocked()
 	l.wakeApplier()
@@ -345,12 +333,12 @@ func (l *Log) issueLocked() {
 		return
 	}
 	if l.overBudgetLocked() {
-		l.sideFailedLocked(fmt.Errorf("%w: %d bytes are waiting for the primary, and the budget is %d", ErrJournalFull, l.mu.bytes, l.budgetLocked()))
+		l.sideFailedLocked(fmt.Errorf("%w: %d bytes are waiting for the primary, and the budget is %d", ErrJournalFull, l.mu.queue.bytes, l.budgetLocked()))
 		return
 	}
 	// The range is within the queue: the queue holds all operations above applied, and the applier does not pass
 	// closeAt while the epoch is closing.
-	ops := l.mu.queue[l.positionLocked(from) : l.positionLocked(to)+1]
+	ops := l.mu.queue.ops[l.positionLocked(from) : l.positionLocked(to)+1]
 	led.onIssued(to)
 	w := &journalWrite{journal: l.mu.side.journal, epoch: led.epoch, ops: slices.Clone(ops), fenced: led.fenced, result: l.onJournaled}
 	w.durable = led.durableInEpoch()

@@ -46,7 +46,7 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 		case r := <-done:
 			if r.log != nil && r.log.side != nil {
 				select {
-				case <-r.log.settled:
+				case <-r.log.settled.done:
 				case <-time.After(armTimeout): // arming continues in the background
 				case <-ctx.Done():
 				}
@@ -132,7 +132,8 @@ func (o *opening) run() (l *Log, err error) {
 	o.closers = append(o.closers, primary)
 	l = newLog(cfg, id, primary, fenceFile, lock)
 	l.record = rec
-	if l.pFirst, l.pLast, err = bounds(primary); err != nil {
+	l.primary.first, l.primary.last, err = bounds(primary)
+	if err != nil {
 		return nil, err
 	}
 
@@ -146,7 +147,7 @@ func (o *opening) run() (l *Log, err error) {
 	if err := l.readStable(); err != nil {
 		return nil, err
 	}
-	l.mu.view = overlay{first: l.pFirst, last: l.pLast, base: l.pLast + 1}
+	l.mu.view = overlay{first: l.primary.first, last: l.primary.last, base: l.primary.last + 1}
 	if err := l.adopt(o.adopted, sum); err != nil {
 		return nil, err
 	}
@@ -157,7 +158,7 @@ func (o *opening) run() (l *Log, err error) {
 	if l.side != nil {
 		o.setStep("arming the side disk %s", l.side.Dir())
 		select {
-		case <-l.settled:
+		case <-l.settled.done:
 		case <-time.After(armTimeout): // arming continues in the background
 		}
 	}
@@ -166,10 +167,24 @@ func (o *opening) run() (l *Log, err error) {
 
 func newLog(cfg *Config, id Identity, primary Store, f *fenceFile, lock io.Closer) *Log {
 	l := &Log{
-		cfg: *cfg, fs: cfg.FS, id: id, side: cfg.Side, primary: primary, fence: f, release: lock.Close, piece: cfg.CompactionPiece,
-		setting: make(chan struct{}, 1), wake: make(chan struct{}, 1), watching: make(chan struct{}, 1),
-		overdue: make(chan struct{}, 1), corrupt: make(chan struct{}), broken: make(chan struct{}), rewrites: make(chan chan error, 1),
-		settled: make(chan struct{}), stop: make(chan struct{}), drained: make(chan struct{}),
+		cfg:        *cfg,
+		fs:         cfg.FS,
+		id:         id,
+		side:       cfg.Side,
+		primary:    primaryStore{dir: cfg.Dir, store: primary, corrupt: make(chan struct{})},
+		fence:      f,
+		compaction: newCompaction(cfg.CompactionPiece),
+		wake:       make(chan struct{}, 1),
+		rewrites:   make(chan chan error, 1),
+		watching:   make(chan struct{}, 1),
+		broken:     make(chan struct{}),
+		overdue:    make(chan struct{}, 1),
+		settled:    latch{done: make(chan struct{})},
+		setting:    make(chan struct{}, 1),
+		fatal:      fatalCall{fn: cfg.Fatal},
+		drained:    make(chan struct{}),
+		stop:       make(chan struct{}),
+		release:    lock.Close,
 	}
 	l.shutdown.done = make(chan struct{})
 	l.mu.stable = map[string]stableValue{}
@@ -274,7 +289,7 @@ func (o *opening) keepArmed(l *Log, journals []armedJournal) error {
 	for _, j := range journals {
 		if l.side != nil && j.side == l.side.Dir() {
 			l.mu.side = armState{journal: j.journal, mounts: o.mounts, armed: true, want: true}
-			l.settle.Do(func() { close(l.settled) }) // already armed
+			l.settled.set() // already armed
 			rec.arm(j.side, j.journal)
 		}
 	}

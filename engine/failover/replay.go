@@ -123,20 +123,20 @@ func (p *replay) apply(batch []*op) (err error) {
 			return err
 		}
 	}
-	return p.log.apply(batch[0], entries)
+	return p.log.primary.apply(batch[0], entries)
 }
 
 // missing drops the leading entries that the primary already has unchanged. Rewriting them would truncate later
 // entries, which may have been acknowledged (rule 19). For the same reason, an unreadable entry is an error and is not
 // overwritten.
 func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
-	for len(entries) > 0 && entries[0].Index < l.pFirst { // compacted or skipped
+	for len(entries) > 0 && entries[0].Index < l.primary.first { // compacted or skipped
 		entries = entries[1:]
 	}
-	for len(entries) > 0 && l.pLast != 0 && entries[0].Index <= l.pLast {
+	for len(entries) > 0 && l.primary.last != 0 && entries[0].Index <= l.primary.last {
 		var has raft.Log
 		e := entries[0]
-		err := l.primary.GetLog(e.Index, &has)
+		err := l.primary.store.GetLog(e.Index, &has)
 		if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 			return nil, err
 		}

@@ -36,9 +36,7 @@ func (l *Log) Scrub(ctx context.Context, pace func(bytes int) error) error {
 	if err := l.scrubJournal(step); err != nil {
 		return err
 	}
-	l.primaryM.RLock() // not held during the scrub: that would delay reopening the primary, and with it all reads
-	primary := l.primary
-	l.primaryM.RUnlock()
+	primary := l.primary.peek() // acquiring it for the whole scrub would delay a reopening, and with it all reads
 	if primary == nil {
 		return fmt.Errorf("cannot verify the log in %s: it is not open", l.cfg.Dir)
 	}
@@ -136,7 +134,7 @@ func (l *Log) renewJournal() error {
 	case corrupt == nil || !l.mu.side.armed:
 	case !l.mu.led.open:
 		l.sideBrokenLocked(corrupt)
-	case len(l.mu.queue) > 0 && l.clock.since(l.mu.queue[0].since) > l.sideLimitLocked():
+	case len(l.mu.queue.ops) > 0 && l.clock.since(l.mu.queue.ops[0].since) > l.sideLimitLocked():
 		return fmt.Errorf("cannot replace %s until the log in %s has caught up with it", corrupt.Path, l.cfg.Dir)
 	default:
 		l.sideFailedLocked(corrupt)

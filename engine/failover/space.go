@@ -188,8 +188,8 @@ func (g *growth) sample(now time.Time, bytes int64) {
 
 // reportSpaceLocked reports the log's growth and its fence to the side disk, which then releases surplus files.
 func (l *Log) reportSpaceLocked(now time.Time) {
-	if l.mu.mode.failedOver && l.mu.bytes > 0 {
-		l.mu.growth.sample(now, l.mu.bytes)
+	if l.mu.mode.failedOver && l.mu.queue.bytes > 0 {
+		l.mu.growth.sample(now, l.mu.queue.bytes)
 	} else {
 		l.mu.growth = growth{}
 	}
@@ -233,7 +233,7 @@ func (l *Log) capacityLocked() int64 {
 }
 
 func (l *Log) overBudgetLocked() bool {
-	return l.mu.bytes > l.cfg.JournalBudget && l.mu.bytes > l.budgetLocked()
+	return l.mu.queue.bytes > l.cfg.JournalBudget && l.mu.queue.bytes > l.budgetLocked()
 }
 
 // timeLeftLocked estimates when the budget is used up, or returns 0 if the backlog does not grow. Logs that share the

@@ -6,7 +6,6 @@ package failover
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,22 +30,22 @@ type extent struct {
 // positionLocked returns the position of operation s in the queue. The result is valid only if no later operation has been
 // spilled.
 func (l *Log) positionLocked(s seq) int {
-	return len(l.mu.queue) - int(l.mu.led.last+1-s) //nolint:gosec // within the queue
+	return len(l.mu.queue.ops) - int(l.mu.led.last+1-s) //nolint:gosec // within the queue
 }
 
 // spillLocked brings the queue back within the memory budget, as far as the journal has its operations.
 func (l *Log) spillLocked() {
 	budget, led := l.cfg.MemoryBudget, &l.mu.led
-	for budget > 0 && l.mu.held > budget {
-		from := max(l.mu.pinned, led.applied) + 1
+	for budget > 0 && l.mu.queue.held > budget {
+		from := max(l.mu.queue.pinned, led.applied) + 1
 		if from > led.durable {
 			return
 		}
 		at := l.positionLocked(from)
-		durable := l.mu.queue[at : l.positionLocked(led.durable)+1]
+		durable := l.mu.queue.ops[at : l.positionLocked(led.durable)+1]
 		head := durable[0]
 		if head.kind != opAppend {
-			l.mu.pinned = from
+			l.mu.queue.pinned = from
 			continue
 		}
 		n := mergeable(durable, int(min(maxExtent, budget/4)), func(o *op) bool { return o.file == head.file })
@@ -54,11 +53,7 @@ func (l *Log) spillLocked() {
 			return // the extent can still grow, and many small ones would not bound the memory
 		}
 		o := spilledOp(durable[:n], led.epoch)
-		l.mu.held += o.memory()
-		for _, gone := range durable[:n] {
-			l.mu.held -= gone.memory()
-		}
-		l.mu.queue, l.mu.pinned = slices.Replace(l.mu.queue, at, at+n, o), o.seq
+		l.mu.queue.replace(at, n, o)
 		l.mu.view.spill(o)
 	}
 }

@@ -39,10 +39,10 @@ func (l *Log) readStable() error {
 	for _, key := range []string{keyCurrentTerm, keyLastVoteTerm, keyLastVoteCand} {
 		var v stableValue
 		if key == keyLastVoteCand {
-			v.value, v.err = l.primary.Get([]byte(key))
+			v.value, v.err = l.primary.store.Get([]byte(key))
 		} else {
 			var n uint64
-			n, v.err = l.primary.GetUint64([]byte(key))
+			n, v.err = l.primary.store.GetUint64([]byte(key))
 			v.value = binary.BigEndian.AppendUint64(nil, n)
 		}
 		// This error has no sentinel. Raft also recognizes it by its text.
@@ -129,43 +129,16 @@ func (l *Log) submitTogether(ops []*op) error {
 	return nil
 }
 
-// A batchSetter is a Store that writes several keys in one transaction.
-type batchSetter interface {
-	SetAll(values map[string][]byte, numbers map[string]uint64) error
-}
-
-// applySets runs the operations of one SetAll on the primary.
-func (l *Log) applySets(ops []*op) error {
-	primary, ok := l.primary.(batchSetter)
-	if !ok {
-		for _, o := range ops {
-			if err := l.apply(o, nil); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	values, numbers := map[string][]byte{}, map[string]uint64{}
-	for _, o := range ops {
-		if o.kind == opSet {
-			values[string(o.key)] = o.value
-		} else {
-			numbers[string(o.key)] = beUint64(o.value)
-		}
-	}
-	return primary.SetAll(values, numbers)
-}
-
 // Get returns a value, or the primary's error for a missing key.
 func (l *Log) Get(key []byte) ([]byte, error) {
 	if v, ok := l.cached(key); ok {
 		return slices.Clone(v.value), v.err
 	}
-	primary, err := l.acquirePrimary()
+	primary, err := l.primary.acquire(l.stop)
 	if err != nil {
 		return nil, fmt.Errorf("key %q: %w", key, err)
 	}
-	defer l.primaryM.RUnlock()
+	defer l.primary.release()
 	return primary.Get(key)
 }
 
@@ -180,11 +153,11 @@ func (l *Log) GetUint64(key []byte) (uint64, error) {
 		}
 		return beUint64(v.value), nil
 	}
-	primary, err := l.acquirePrimary()
+	primary, err := l.primary.acquire(l.stop)
 	if err != nil {
 		return 0, fmt.Errorf("key %q: %w", key, err)
 	}
-	defer l.primaryM.RUnlock()
+	defer l.primary.release()
 	return primary.GetUint64(key)
 }
 

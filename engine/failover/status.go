@@ -83,9 +83,9 @@ func (l *Log) Status() Status {
 		Hung:  l.mu.call.age(now), Stalled: l.stalledLocked(now),
 		Switches: m.switches, Hedges: m.hedges, EpochOpen: l.mu.led.open,
 		LastSwitch: l.mu.switched, LastReason: m.lastReason,
-		Replayed: l.mu.replayed, Pending: l.mu.led.pending(), Bytes: int(l.mu.bytes), Memory: l.mu.held,
+		Replayed: l.mu.replayed, Pending: l.mu.led.pending(), Bytes: int(l.mu.queue.bytes), Memory: l.mu.queue.held,
 		Outlasting: l.mu.outlasting, AwaitsSnapshot: l.mu.awaitsSnapshot,
-		Budget:     Budget{Bytes: l.capacityLocked(), Used: l.mu.bytes},
+		Budget:     Budget{Bytes: l.capacityLocked(), Used: l.mu.queue.bytes},
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 		PrimaryFull: errors.Is(l.mu.primaryErr, syscall.ENOSPC) || errors.Is(l.mu.primaryErr, syscall.EDQUOT),
 	}

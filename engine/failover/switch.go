@@ -6,6 +6,8 @@ package failover
 import (
 	"context"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
@@ -36,7 +38,7 @@ func (l *Log) failbackLocked(now, start time.Time, size int) {
 	}
 	// The primary is drained if the queue holds only what arrived during the last call. An unusable side disk closes
 	// the epoch regardless, because operations without a durable record can be acknowledged only after the fence.
-	drained := len(l.mu.queue) == 0 || !l.mu.queue[0].since.Before(start)
+	drained := len(l.mu.queue.ops) == 0 || !l.mu.queue.ops[0].since.Before(start)
 	switch {
 	case l.offLocked():
 		l.mu.mode.why = "failover was disabled"
@@ -144,14 +146,14 @@ func (l *Log) runWatcher() {
 		case <-l.watching:
 		case <-t.C:
 		case <-l.broken:
-			l.fatal(l.corruption)
+			l.fatal.call(l.primary.corruption)
 			return
 		case <-l.stop:
 			return
 		}
 		again, err := l.watch(l.clock.now())
 		if err != nil {
-			l.fatal(err)
+			l.fatal.call(err)
 			return
 		}
 		if again {
@@ -160,12 +162,6 @@ func (l *Log) runWatcher() {
 			t.Reset(watchIdle)
 		}
 	}
-}
-
-// fatal calls Config.Fatal, at most once.
-func (l *Log) fatal(err error) {
-	l.gaveUp.Store(true)
-	l.ended.Do(func() { l.cfg.Fatal(err) })
 }
 
 // watch checks the deadlines once. again reports whether the next check should follow soon. An error is fatal.
@@ -183,8 +179,8 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 			l.wakeApplier()
 		}
 	}
-	if len(l.mu.queue) > 0 && l.mu.led.open {
-		l.overdueLocked(l.mu.queue[0], now)
+	if len(l.mu.queue.ops) > 0 && l.mu.led.open {
+		l.overdueLocked(l.mu.queue.ops[0], now)
 	}
 	if err := l.noRoomLocked(now); err != nil {
 		return false, err
@@ -205,7 +201,7 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 
 // pendingLocked reports whether an operation or an epoch is waiting for a disk.
 func (l *Log) pendingLocked() bool {
-	return len(l.mu.queue) > 0 || len(l.mu.unacked) > 0 || l.mu.led.open && !l.restsLocked()
+	return len(l.mu.queue.ops) > 0 || len(l.mu.unacked) > 0 || l.mu.led.open && !l.restsLocked()
 }
 
 // idleLocked reports whether nothing is pending, and the primary has no chore either.
@@ -278,7 +274,7 @@ func (l *Log) runOutlast() {
 			return
 		}
 		if err := l.consult(ctx); err != nil {
-			l.fatal(err)
+			l.fatal.call(err)
 			return
 		}
 		if !retry.Sleep(ctx, outlastEvery) {
@@ -308,3 +304,19 @@ func (l *Log) consult(ctx context.Context) error {
 	}
 	return nil
 }
+
+// A fatalCall calls Config.Fatal at most once.
+type fatalCall struct {
+	fn    func(error)
+	once  sync.Once
+	begun atomic.Bool
+}
+
+// call returns when the first call of Fatal has returned.
+func (f *fatalCall) call(err error) {
+	f.begun.Store(true)
+	f.once.Do(func() { f.fn(err) })
+}
+
+// called reports whether the log has given up. Fatal may still be running.
+func (f *fatalCall) called() bool { return f.begun.Load() }

@@ -7,14 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// timer returns a stopped timer from the pool, so that a wait on a healthy primary does not allocate.
-func (l *Log) timer() *time.Timer {
-	if t, ok := l.timers.Get().(*time.Timer); ok {
+// A timerPool reuses timers, so that a wait on a healthy primary does not allocate.
+type timerPool struct{ pool sync.Pool }
+
+// get returns a stopped timer.
+func (p *timerPool) get() *time.Timer {
+	if t, ok := p.pool.Get().(*time.Timer); ok {
 		return t
 	}
 	t := time.NewTimer(time.Hour)
@@ -22,11 +26,16 @@ func (l *Log) timer() *time.Timer {
 	return t
 }
 
+func (p *timerPool) put(t *time.Timer) {
+	t.Stop()
+	p.pool.Put(t)
+}
+
 // wait blocks until o is acknowledged, and hedges it if it is late. If undo is not 0 and both disks of a leader are
 // stalled, it truncates the log from that index and returns ErrStalled.
 func (l *Log) wait(o *op, undo uint64) error {
-	t := l.timer()
-	defer func() { t.Stop(); l.timers.Put(t) }()
+	t := l.timers.get()
+	defer l.timers.put(t)
 	for next := o.hedge; ; {
 		t.Reset(next - l.clock.since(o.since))
 		select {
@@ -107,7 +116,7 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 
 // backloggedLocked reports whether the primary lacks an operation that was already overdue when o was submitted.
 func (l *Log) backloggedLocked(o *op) bool {
-	return len(l.mu.queue) > 0 && o.since.Sub(l.mu.queue[0].since) > l.thresholdLocked()
+	return len(l.mu.queue.ops) > 0 && o.since.Sub(l.mu.queue.ops[0].since) > l.thresholdLocked()
 }
 
 // takeBack undoes an append that neither disk has completed. It submits a truncation, because the stalled call may
@@ -139,13 +148,13 @@ func (l *Log) stalledLocked(now time.Time) time.Duration {
 	if len(l.mu.unacked) > 0 {
 		oldest = now.Sub(l.mu.unacked[0].since)
 	}
-	if n := len(l.mu.queue); n > 0 {
+	if n := len(l.mu.queue.ops); n > 0 {
 		at := 0
-		if led := &l.mu.led; led.open && led.durable >= l.mu.queue[0].seq {
+		if led := &l.mu.led; led.open && led.durable >= l.mu.queue.ops[0].seq {
 			at = l.positionLocked(led.durable + 1)
 		}
 		if at < n {
-			oldest = max(oldest, now.Sub(l.mu.queue[at].since))
+			oldest = max(oldest, now.Sub(l.mu.queue.ops[at].since))
 		}
 	}
 	return oldest
@@ -173,9 +182,9 @@ func (l *Log) StoreAhead(entries []*raft.Log) error {
 		return err
 	}
 	l.mu.Lock()
-	waiting := l.mu.bytes
+	waiting := l.mu.queue.bytes
 	if l.cfg.MemoryBudget > 0 {
-		waiting = min(waiting, l.mu.held)
+		waiting = min(waiting, l.mu.queue.held)
 	}
 	full := waiting > l.cfg.JournalBudget/aheadShare
 	l.mu.Unlock()
@@ -224,8 +233,8 @@ func (l *Log) pending(index uint64) (*op, error) {
 // await is like wait, but allows any number of concurrent callers: each one that receives the result puts it back into
 // the channel.
 func (l *Log) await(o *op, over <-chan struct{}) error {
-	t := l.timer()
-	defer func() { t.Stop(); l.timers.Put(t) }()
+	t := l.timers.get()
+	defer l.timers.put(t)
 	for next := o.hedge; ; {
 		t.Reset(next - l.clock.since(o.since))
 		select {
