@@ -13,9 +13,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// stallMemory is how long a leader whose disks have stalled stays unfit, so that a short stall is not missed.
-const stallMemory = 3 * time.Second
-
 // Condition returns the verdict on the replica's store. It reads memory only.
 func (r *Replica) Condition() api.Condition { return health.JudgeStore(r.storeFacts()) }
 
@@ -46,15 +43,12 @@ func (r *Replica) withCondition(err error) error {
 // Fitness returns how well this server could lead, and the reason unless it is fit. It does not block.
 func (r *Replica) Fitness() (placement.Fitness, string) {
 	condition := r.Condition()
-	stalledAt := r.stalledAt.Load()
-	steppedDownAt := r.steppedDownAt.Load()
+	trouble := r.troubles.recent()
 	fitness := placement.FitnessOf(condition)
 	switch {
 	case fitness >= placement.AtRisk:
-	case stalledAt != nil && time.Since(*stalledAt) < stallMemory:
-		return placement.AtRisk, "its disks are stalled"
-	case steppedDownAt != nil && time.Since(*steppedDownAt) < placement.ForgetTroubleAfter:
-		return placement.AtRisk, "it recently stepped down because it could not commit"
+	case trouble != "":
+		return placement.AtRisk, trouble
 	case fitness == placement.Fit && r.Ready() != nil && r.view.Load().Addr != "": // without a leader, no server is ready
 		return placement.Impaired, "it is not ready"
 	}

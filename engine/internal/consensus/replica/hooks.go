@@ -48,10 +48,10 @@ func (r *Replica) SetObserver(o Observer) { r.hooks.observer = o }
 func (r *Replica) startHooks() {
 	for _, h := range r.hooks.features {
 		if h.Run != nil {
-			r.wg.Go(func() { h.Run(r.ctx) })
+			r.tasks.start(func() { h.Run(r.ctx) })
 		}
 		if h.Lead != nil {
-			r.wg.Go(func() { r.eachTerm(h.Lead) })
+			r.tasks.start(func() { r.eachTerm(h.Lead) })
 		}
 	}
 }

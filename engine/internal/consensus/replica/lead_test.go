@@ -71,7 +71,7 @@ func newTestLeader(t *testing.T) *testLeader {
 	r.Use(l.sessions.Hooks())
 	r.floor.Set(lineage.Position{}, 0)
 	r.trans = raftnet.New(raftnet.Options{Self: peernet.Peer{ID: "a", Addr: "a"}, Raft: &r.running, Stream: a, VoteFloor: &r.floor, LeaseTime: ledLease,
-		Stalled: func() bool { return false }, OnLeader: r.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: log})
+		Stalled: func() bool { return false }, OnLeader: r.view.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: log})
 	rc := raftConfig(&timing, "a", log)
 	servers := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
 	if err := raft.BootstrapCluster(rc, logs, logs, snaps, r.trans, servers); err != nil {
@@ -170,7 +170,7 @@ func (l *testLeader) stop(t *testing.T) {
 		t.Error(err)
 	}
 	close(l.raftStopped)
-	l.wg.Wait()
+	l.tasks.wg.Wait()
 }
 
 // read starts a read, and returns a channel that reports whether it succeeded.

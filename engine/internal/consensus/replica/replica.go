@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -98,21 +97,15 @@ type Replica struct {
 	quarantined atomic.Bool
 	failure     atomic.Pointer[error]
 
-	view       atomic.Pointer[View]
-	viewMu     sync.Mutex    // serializes the writers of view
-	claimed    chan struct{} // the transport → watchLeader: a server claims a newer term; depth 1; never closed
-	resigning  bool          // no view becomes ready any more; guarded by viewMu
-	catchingUp atomic.Bool   // catchUp is running
+	view     currentView
+	troubles troubles
 
-	transfers     chan *transferRequest      // TransferLeader → the watchdog; unbuffered; never closed
-	deferWrites   atomic.Bool                // a transfer is waiting for its target to catch up or be elected
-	staysFull     atomic.Bool                // this leader is short of space, and has found no successor in time
-	stalledAt     atomic.Pointer[time.Time]  // when the watchdog last saw this server stalled as leader
-	steppedDownAt atomic.Pointer[time.Time]  // when it last stepped down because nothing was committed
-	commitWait    atomic.Pointer[commitWait] // nil unless this server leads and has uncommitted entries
+	transfers   chan *transferRequest // TransferLeader → the watchdog; unbuffered; never closed
+	deferWrites atomic.Bool           // a transfer is waiting for its target to catch up or be elected
 
 	// Shutdown signals these in the order of their declaration.
 	stopping     atomic.Bool
+	tasks        tasks
 	stopped      chan struct{} // fails waiting requests
 	ctx          context.Context
 	cancel       context.CancelFunc
@@ -120,13 +113,6 @@ type Replica struct {
 	starting     chan struct{}   // held by Start, and by Shutdown from then on; depth 1; never closed
 	raftStopping chan struct{}   // raft was told to shut down
 	raftStopped  chan struct{}   // raft has shut down
-
-	mu struct {
-		sync.Mutex
-		links  map[peernet.Peer]*forward.Link
-		closed bool
-	}
-	wg sync.WaitGroup
 }
 
 var _ feature.Replica = (*Replica)(nil)
@@ -139,7 +125,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	}
 	r := &Replica{
 		opts: o, name: name, log: o.Logger.With("partition", name), stats: newStats(telemetry.Process(), name), started: time.Now(),
-		machine: kv.New(), snapshots: snapshots, window: forward.NewWindow(), claimed: make(chan struct{}, 1),
+		machine: kv.New(), snapshots: snapshots, window: forward.NewWindow(),
 		stopped: make(chan struct{}), starting: make(chan struct{}, 1), raftStopping: make(chan struct{}), raftStopped: make(chan struct{}),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -150,8 +136,8 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	r.transfers = make(chan *transferRequest)
 	r.confirmer = &confirmer{r: r}
 	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, newPacing(&o, r.QuorumRoundTrip), r.stats)
-	r.mu.links = make(map[peernet.Peer]*forward.Link)
-	r.view.Store(&View{Changed: make(chan struct{})})
+	r.tasks.init()
+	r.view.init(func(term uint64) feature.Leader { return &leadership{r, term} })
 	return r
 }
 
@@ -201,29 +187,14 @@ func (r *Replica) Checkpoints() *raftlog.Checkpoints { return r.checkpoints }
 
 // link returns the forwarding link to a peer, or nil during shutdown.
 func (r *Replica) link(to peernet.Peer) *forward.Link {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	l := r.mu.links[to]
-	if l == nil && !r.mu.closed {
-		l = forward.NewLink(func(ctx context.Context) (net.Conn, error) {
-			return r.opts.Endpoint.Dial(ctx, to, peernet.KindForward)
-		}, r.log.With("peer", to.Addr))
-		r.mu.links[to] = l
-		r.wg.Go(func() { l.Run(r.ctx) })
-	}
-	return l
+	return r.tasks.link(r.ctx, to, func() *forward.Link {
+		dial := func(ctx context.Context) (net.Conn, error) { return r.opts.Endpoint.Dial(ctx, to, peernet.KindForward) }
+		return forward.NewLink(dial, r.log.With("peer", to.Addr))
+	})
 }
 
 // Spawn runs fn in a goroutine that Shutdown waits for. During shutdown it returns false instead.
-func (r *Replica) Spawn(fn func()) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.mu.closed {
-		return false
-	}
-	r.wg.Go(fn)
-	return true
-}
+func (r *Replica) Spawn(fn func()) bool { return r.tasks.spawn(fn) }
 
 // Fail records the first background failure, which stops the node.
 func (r *Replica) Fail(err error) {
@@ -237,13 +208,6 @@ func (r *Replica) Fail(err error) {
 func (r *Replica) failAndBlock(err error) {
 	r.Fail(err)
 	<-r.raftStopping
-}
-
-func (r *Replica) wakeWatcher() {
-	select {
-	case r.claimed <- struct{}{}:
-	default:
-	}
 }
 
 // checkSettings logs and publishes a change of the cluster's settings.

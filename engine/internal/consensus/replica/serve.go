@@ -64,7 +64,7 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		return
 	}
 	if why := r.compactor.Refuses(r.machine, cmd); why != "" {
-		if r.staysFull.Load() {
+		if r.troubles.staysFull.Load() {
 			to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
 		} else { // the watchdog is looking for a successor with free space, which the retry will reach
 			to.Send(&forward.Reply{Outcome: forward.NotLeader})

@@ -18,26 +18,16 @@ const resignTimeout = 2 * time.Second
 // Resign stops serving reads and, if this server leads and is not the only voter, transfers leadership. Clients of other nodes
 // then wait for milliseconds instead of an election.
 func (r *Replica) Resign(ctx context.Context) {
-	defer r.stopReads()
+	defer r.view.stopReads()
 	if !r.view.Load().Self || len(r.followingVoters()) == 0 || r.failure.Load() != nil {
 		return
 	}
 	err := r.requestTransfer(ctx, Transfer{Why: "this server is stopping", Prepare: func(raft.Server) error {
-		r.stopReads()
+		r.view.stopReads()
 		return nil
 	}})
 	if err != nil && r.leads() {
 		r.log.Warn("could not transfer leadership: an election will follow", "error", err)
-	}
-}
-
-// stopReads keeps this server from serving reads as the leader, in this term and in later ones.
-func (r *Replica) stopReads() {
-	r.viewMu.Lock()
-	defer r.viewMu.Unlock()
-	r.resigning = true
-	if v := r.view.Load(); v.Ready {
-		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true})
 	}
 }
 
@@ -54,9 +44,7 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 	r.Resign(resigning)
 	cancel()
 	r.stopping.Store(true)
-	r.mu.Lock()
-	r.mu.closed = true
-	r.mu.Unlock()
+	r.tasks.close()
 	r.coalescer.close()
 	close(r.stopped)
 	r.cancel()
@@ -72,7 +60,7 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 			err = f.Error()
 		}
 		close(r.raftStopped)
-		r.wg.Wait()
+		r.tasks.wait()
 		done <- errors.Join(err, r.checkpoints.Close(), r.opts.Log.Close(ctx))
 	}()
 	select {

@@ -63,7 +63,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 	r.trans = raftnet.New(raftnet.Options{
 		Self: self, Raft: &r.running, Stream: raftnet.NewStream(o.Endpoint, self), Dial: o.Endpoint.Dial, Log: ahead, VoteFloor: &r.floor,
 		Entry:     func(index uint64, e *raft.Log) error { return r.guard.Load().LogStore.GetLog(index, e) },
-		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
+		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.view.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
 	})
 	r.votes = raftnet.NewVotes(o.Log, r.trans)
 	o.Endpoint.Handle(peernet.KindAppend, id, r.acceptAppends)
@@ -77,15 +77,15 @@ func (r *Replica) Start(id string, peers Peers) error {
 	r.electSoleVoter()
 	o.Endpoint.Handle(peernet.KindForward, id, r.acceptForward)
 	o.Endpoint.Handle(peernet.KindHTTP, id, r.rpc.accept)
-	r.wg.Go(r.rpc.run)
-	r.wg.Go(func() { r.watchLeader(r.raftStopped) })
-	r.wg.Go(func() { r.watchCatchUp(entries) })
-	r.wg.Go(r.watchContact)
-	r.wg.Go(func() { r.trans.WatchLeader(r.raftStopped, r.prepareElection) })
-	r.wg.Go(func() { newWatchdog(r).run(r.raftStopped) })
-	r.wg.Go(func() { r.coalescer.reap(r.raftStopped) })
-	r.wg.Go(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, o.Timing.TrailingLogs, r.Wait) })
-	r.wg.Go(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
+	r.tasks.start(r.rpc.run)
+	r.tasks.start(func() { r.watchLeader(r.raftStopped) })
+	r.tasks.start(func() { r.watchCatchUp(entries) })
+	r.tasks.start(r.watchContact)
+	r.tasks.start(func() { r.trans.WatchLeader(r.raftStopped, r.prepareElection) })
+	r.tasks.start(func() { newWatchdog(r).run(r.raftStopped) })
+	r.tasks.start(func() { r.coalescer.reap(r.raftStopped) })
+	r.tasks.start(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, o.Timing.TrailingLogs, r.Wait) })
+	r.tasks.start(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
 	r.startHooks()
 	return nil
 }

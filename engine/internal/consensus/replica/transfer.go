@@ -44,7 +44,7 @@ func (r *Replica) handOver(ctx context.Context, term uint64, to raft.Server, t T
 		return r.errNotLeading()
 	}
 	r.log.Info("transferring leadership", "to", to.ID, "because", t.Why)
-	r.confirmReads()
+	r.view.confirmReads()
 	start := time.Now()
 	err := r.WaitFor(ctx, func() raft.Future { return r.raft.LeadershipTransferToServer(to.ID, to.Address) })
 	if err == nil {
@@ -82,7 +82,7 @@ func poll(ctx context.Context, met func() bool) bool {
 // It requests a transfer from raft, which then accepts no more entries that other servers might receive and the next leader
 // lack. But raft's main loop may hang too, as in a membership change, so it falls back to forceElection.
 func (r *Replica) forceTransfer(to raft.Server) {
-	r.confirmReads()
+	r.view.confirmReads()
 	done := make(chan error, 1) // buffered: the caller may be gone
 	if !r.Spawn(func() { done <- r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)) }) {
 		return
@@ -103,7 +103,7 @@ func (r *Replica) forceTransfer(to raft.Server) {
 // the others grant it although they receive this leader's heartbeats. Waiting clients have had no response, and retry with
 // the new leader.
 func (r *Replica) forceElection(to raft.Server) {
-	r.confirmReads()
+	r.view.confirmReads()
 	if err := r.trans.ForceElection(to); err != nil {
 		r.log.Warn("the server did not become the leader", "to", to.ID, "error", err)
 	}
@@ -116,15 +116,5 @@ func (r *Replica) forceElectionBetweenHeartbeats(to raft.Server) {
 	poll(r.ctx, func() bool { return r.trans.Ack(to.ID).Sent.After(before) })
 	if r.leads() && r.raft.CurrentTerm() == term {
 		r.forceElection(to)
-	}
-}
-
-// confirmReads makes a majority confirm default reads for the rest of the term. A server that is told to start an election
-// does not wait for the lease to expire, and may receive that request late.
-func (r *Replica) confirmReads() {
-	r.viewMu.Lock()
-	defer r.viewMu.Unlock()
-	if v := r.view.Load(); v.Self && !v.confirm {
-		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true, Ready: v.Ready, confirm: true})
 	}
 }

@@ -20,11 +20,11 @@ type commitWait struct {
 // trackCommit notes which entry the leader is waiting for. Only the watchdog calls it.
 func (r *Replica) trackCommit(now time.Time) {
 	term, next := r.raft.CurrentTerm(), r.raft.CommitIndex()+1
-	switch w := r.commitWait.Load(); {
+	switch w := r.troubles.commitWait.Load(); {
 	case !r.leads() || next > r.raft.LastIndex():
-		r.commitWait.Store(nil)
+		r.troubles.commitWait.Store(nil)
 	case w == nil || w.term != term || w.index != next:
-		r.commitWait.Store(&commitWait{term, next, now})
+		r.troubles.commitWait.Store(&commitWait{term, next, now})
 	}
 }
 
@@ -33,7 +33,7 @@ func (r *Replica) trackCommit(now time.Time) {
 //
 // The cause may be the network or the disks: on slow disks, the duration regularly reaches one or two flushes.
 func (r *Replica) Uncommitted() (wait time.Duration, lacking []raft.Server) {
-	w := r.commitWait.Load()
+	w := r.troubles.commitWait.Load()
 	if w == nil {
 		return 0, nil
 	}

@@ -71,7 +71,7 @@ func (r *Replica) watchLeader(stop <-chan struct{}) {
 		case <-seen:
 		case <-r.raft.LeaderCh():
 		case <-beat.Next(100 * time.Millisecond): // terms change without an observation, and a dropped one must not matter
-		case <-r.claimed:
+		case <-r.view.claimed:
 		case <-stop:
 			return
 		}
@@ -81,8 +81,8 @@ func (r *Replica) watchLeader(stop <-chan struct{}) {
 // refreshView publishes a new view if the leader has changed.
 func (r *Replica) refreshView() {
 	r.trans.RefreshVoters()
-	r.viewMu.Lock()
-	defer r.viewMu.Unlock()
+	r.view.mu.Lock()
+	defer r.view.mu.Unlock()
 	old := r.view.Load()
 	state := r.raft.State()
 	quarantined := r.quarantined.Load()
@@ -107,12 +107,12 @@ func (r *Replica) refreshView() {
 		v.Addr, v.ID = "", "" // it is stepping down, and raft still names it as leader
 	}
 	if old.sameLeader(v) {
-		if v.Self && !old.Ready && !r.resigning {
+		if v.Self && !old.Ready && !r.view.mu.resigning {
 			r.catchUpLocked(old) // an earlier attempt may have failed
 		}
 		return
 	}
-	r.publishLocked(v)
+	r.view.publishLocked(v)
 	if v.Self {
 		r.log.Info("this node is now the partition's leader", "term", v.Term)
 		r.stats.elected()
@@ -122,21 +122,17 @@ func (r *Replica) refreshView() {
 	}
 }
 
-// publishLocked replaces the view with v. The caller holds viewMu.
-func (r *Replica) publishLocked(v *View) {
-	v.Changed = make(chan struct{})
-	if v.Ready {
-		v.leader = &leadership{r, v.Term}
-	}
-	close(r.view.Swap(v).Changed)
-}
-
 // catchUpLocked starts catchUp for v, unless it is already running.
 func (r *Replica) catchUpLocked(v *View) {
-	if r.catchingUp.CompareAndSwap(false, true) {
-		if !r.Spawn(func() { defer r.catchingUp.Store(false); r.catchUp(v) }) {
-			r.catchingUp.Store(false)
-		}
+	if !r.view.catchingUp.CompareAndSwap(false, true) {
+		return
+	}
+	started := r.Spawn(func() {
+		defer r.view.catchingUp.Store(false)
+		r.catchUp(v)
+	})
+	if !started {
+		r.view.catchingUp.Store(false)
 	}
 }
 
@@ -146,11 +142,7 @@ func (r *Replica) catchUp(v *View) {
 		r.log.Debug("the new leader did not become ready to serve reads", "term", v.Term, "error", err)
 		return
 	}
-	r.viewMu.Lock()
-	defer r.viewMu.Unlock()
-	if cur := r.view.Load(); cur == v && !r.resigning {
-		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true, Ready: true, confirm: v.confirm})
-	}
+	r.view.markReady(v)
 }
 
 // Wait waits for a future, or until the replica has stopped: raft never completes futures that are queued at its shutdown.

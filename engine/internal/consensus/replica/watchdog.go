@@ -105,7 +105,7 @@ func (w *watchdog) inspect(now time.Time) (leads bool) {
 	leads = w.r.leads() // before trackCommit, so that the last inspection of a term clears commitWait
 	w.r.trackCommit(now)
 	if !leads {
-		w.r.staysFull.Store(false)
+		w.r.troubles.staysFull.Store(false)
 		w.refuse(w.r.errNotLeading())
 		return false
 	}
@@ -232,7 +232,7 @@ func (w *watchdog) force(now time.Time, to raft.Server, v placement.Verdict) {
 		// election in which it took part.
 		r.log.Warn("the followers respond but do not acknowledge entries: stepping down. Check the network from this server, such as its MTU",
 			"to", to.ID, "because", v.Why)
-		r.steppedDownAt.Store(new(now))
+		r.troubles.steppedDownAt.Store(new(now))
 		r.trans.Abstain(r.uncommittedLimit())
 		election += r.opts.Timing.HeartbeatTimeout / 5 // the longest pause between heartbeats
 		r.Spawn(func() { r.forceElectionBetweenHeartbeats(to) })

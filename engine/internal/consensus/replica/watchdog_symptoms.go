@@ -51,7 +51,7 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 	facts := r.storeFacts()
 	store := health.JudgeStore(facts)
 	if store.Blocked {
-		r.stalledAt.Store(new(now))
+		r.troubles.stalledAt.Store(new(now))
 	}
 	add(placement.Symptom{Trouble: placement.Stalled, For: facts.Wait, Limit: facts.WaitLimit})
 
@@ -63,7 +63,7 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 	}
 
 	full, isFull := w.observe(now, placement.ShortOfSpace, store.Full, 0)
-	r.staysFull.Store(full.For > w.searchTime())
+	r.troubles.staysFull.Store(full.For > w.searchTime())
 	if isFull {
 		full.Cause = "its data disk is nearly full"
 		add(full)
