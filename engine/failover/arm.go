@@ -270,7 +270,8 @@ func (l *Log) writeArmed() {
 	}
 	l.record = rec
 	l.endLocked(l.clock.now())
-	if a.unrecorded = nil; a.want != want || a.journal != journal {
+	a.unrecorded = nil
+	if a.want != want || a.journal != journal {
 		return // the armer's decision has changed during the write
 	}
 	a.armed = want

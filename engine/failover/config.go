@@ -206,3 +206,42 @@ func within(path, dir string) bool {
 	rel, err := filepath.Rel(dir, path)
 	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))
 }
+
+// SetLimits changes Threshold and MaxSync of a running log, and ignores a value that is not positive.
+//
+// A threshold above maxSync disables failover: no further operation is written to the side disk, and an open epoch
+// closes when the primary has caught up. A lower threshold enables it again, also for operations that are already
+// waiting. MaxSync applies in both cases.
+func (l *Log) SetLimits(threshold, maxSync time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if threshold > 0 {
+		l.mu.threshold = threshold
+	}
+	if maxSync > 0 {
+		l.mu.maxSync = maxSync
+	}
+	l.mu.hedge.base = 0
+	if l.offLocked() {
+		l.mu.mode.why = "failover was disabled"
+		l.mu.led.startClosing()
+		if !l.mu.led.open {
+			l.epochEndedLocked(l.clock.now())
+		}
+	}
+	l.wakeApplier()
+	l.watchSoon()
+}
+
+// SetHedge changes Hedge of a running log.
+func (l *Log) SetHedge(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.hedge.fixed == d {
+		return
+	}
+	l.mu.hedge.fixed = d
+	l.mu.hedge.base = 0
+	l.mu.led.either = d != HedgeAuto
+	l.wakeApplier()
+}

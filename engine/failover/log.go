@@ -324,52 +324,6 @@ func (l *Log) wakeApplier() {
 	}
 }
 
-// issueLocked passes the operations that the open epoch's journal lacks to the side disk. Once the budget is exhausted,
-// it treats that disk as failed.
-func (l *Log) issueLocked() {
-	led := &l.mu.led
-	from, to := led.toIssue()
-	if from > to || l.mu.sideErr != nil {
-		return
-	}
-	if l.overBudgetLocked() {
-		l.sideFailedLocked(fmt.Errorf("%w: %d bytes are waiting for the primary, and the budget is %d", ErrJournalFull, l.mu.queue.bytes, l.budgetLocked()))
-		return
-	}
-	// The range is within the queue: the queue holds all operations above applied, and the applier does not pass
-	// closeAt while the epoch is closing.
-	ops := l.mu.queue.ops[l.positionLocked(from) : l.positionLocked(to)+1]
-	led.onIssued(to)
-	w := &journalWrite{journal: l.mu.side.journal, epoch: led.epoch, ops: slices.Clone(ops), fenced: led.fenced, result: l.onJournaled}
-	w.durable = led.durableInEpoch()
-	l.side.write(w)
-}
-
-// onJournaled handles the result of a journal write. Results after a failed write are ignored, because the chain has a
-// gap.
-func (l *Log) onJournaled(epoch uint64, upTo seq, took time.Duration, err error) {
-	l.cfg.Metrics.SideSync(took)
-	defer l.report()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.mu.led.open || epoch != l.mu.led.epoch || l.mu.sideErr != nil {
-		return
-	}
-	if err != nil {
-		l.sideFailedLocked(err)
-		return
-	}
-	l.mu.led.onDurable(epoch, upTo)
-	l.ackLocked()
-	l.spillLocked()
-}
-
-// sideFailedLocked stops using the journal for the rest of the epoch.
-func (l *Log) sideFailedLocked(err error) {
-	l.mu.sideErr = err
-	l.cfg.Logger.Error("cannot write to the side disk: writes wait for the primary", "side", l.side.Dir(), "error", err)
-}
-
 // ackableLocked reports whether o may be acknowledged. The records of one SetAll have different keys, so replaying some of
 // them over a primary that has all changes nothing.
 func (l *Log) ackableLocked(o *op) bool {

@@ -44,8 +44,9 @@ func (l *Log) wait(o *op, undo uint64) error {
 			return err
 		case <-t.C:
 		}
-		stalled := false
-		if next, stalled = l.late(o); stalled && undo != 0 && l.cfg.Leader() && l.takeBack(o, undo) {
+		var stalled bool
+		next, stalled = l.late(o)
+		if stalled && undo != 0 && l.cfg.Leader() && l.takeBack(o, undo) {
 			return ErrStalled
 		}
 	}
@@ -60,10 +61,7 @@ func stalledAfter(threshold time.Duration, size int) time.Duration {
 // written to the side disk, and the first durable copy acknowledges it. late returns the age at which to check the
 // operation again, and whether both disks are stalled. The watcher monitors it in between.
 func (l *Log) late(o *op) (next time.Duration, stalled bool) {
-	select {
-	case l.watching <- struct{}{}:
-	default:
-	}
+	l.watchSoon()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.clock.now()
@@ -73,17 +71,6 @@ func (l *Log) late(o *op) (next time.Duration, stalled bool) {
 		return limit, false
 	}
 	return waited + l.mu.threshold, l.side != nil && !l.offLocked() && !l.canFailOverLocked()
-}
-
-// hedgeLocked opens an epoch, or cancels its closing, if o is late and the side disk is usable.
-func (l *Log) hedgeLocked(o *op, now time.Time) {
-	led := &l.mu.led
-	if led.open && !led.closing || led.ackable(o.seq) || !l.lateLocked(o, now) || !l.canFailOverLocked() {
-		return
-	}
-	l.mu.hedging = l.mu.hedging || !led.open
-	led.openEpoch()
-	l.issueLocked()
 }
 
 // lateLocked reports whether an unacknowledged operation has waited longer than a healthy primary needs.

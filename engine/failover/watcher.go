@@ -13,114 +13,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// offLocked reports whether failover is disabled, by a threshold above MaxSync. That takes effect only once the
-// backlog fits on the primary, because the snapshot that replaces it needs a writable log.
-func (l *Log) offLocked() bool { return l.mu.threshold > l.mu.maxSync && !l.mu.awaitsSnapshot }
-
-// canFailOverLocked reports whether the side disk may be written: it is armed and usable, and failover is enabled.
-func (l *Log) canFailOverLocked() bool {
-	return l.side != nil && l.mu.side.armed && !l.offLocked() && !l.sideDownLocked()
-}
-
-// sideDownLocked reports whether the journal is unusable, because a write failed, the budget is exhausted or the side
-// disk is stalled.
-func (l *Log) sideDownLocked() bool {
-	return l.mu.sideErr != nil || l.overBudgetLocked() || l.side.stalled(l.sideLimitLocked())
-}
-
-// failbackLocked starts closing the epoch if the conditions for a failback are met. The applier calls it after each
-// call on the primary, with that call's start time and size in bytes.
-func (l *Log) failbackLocked(now, start time.Time, size int) {
-	led := &l.mu.led
-	if !led.open {
-		l.epochEndedLocked(now)
-		return
-	}
-	// The primary is drained if the queue holds only what arrived during the last call. An unusable side disk closes
-	// the epoch regardless, because operations without a durable record can be acknowledged only after the fence.
-	drained := len(l.mu.queue.ops) == 0 || !l.mu.queue.ops[0].since.Before(start)
-	switch {
-	case l.offLocked():
-		l.mu.mode.why = "failover was disabled"
-	case l.sideDownLocked():
-		l.mu.mode.why = "the side disk no longer accepts writes"
-	case !drained:
-		return
-	case l.mu.mode.failedOver && l.mu.mode.healthyFor(now, l.holdLocked(now)):
-		l.mu.mode.why = "the primary has been healthy for " + l.holdLocked(now).Round(time.Millisecond).String()
-	case !l.mu.mode.failedOver && !l.mu.hedge.concurrent() && now.Sub(start) <= l.hedgeAfterLocked(now, size):
-		// A hedge ends with a call that was not late. Otherwise the next one would wait for the fence, and be hedged too.
-	default:
-		return
-	}
-	led.startClosing()
-	if !led.open {
-		l.epochEndedLocked(now)
-	}
-}
-
-// restsLocked reports whether an epoch of HedgeAtOnce, which stays open indefinitely, is idle because the fence has
-// passed all its operations.
-func (l *Log) restsLocked() bool {
-	led := &l.mu.led
-	return l.mu.hedge.concurrent() && !l.mu.mode.failedOver && !led.closing && led.fenced == led.last && l.mu.sideErr == nil
-}
-
-// epochEndedLocked updates the state after an epoch has closed. No journal record is needed from then on.
-func (l *Log) epochEndedLocked(now time.Time) {
-	l.mu.wantsFence, l.mu.extents = false, extentCache{}
-	if l.mu.hedging {
-		l.mu.hedging = false
-		l.mu.mode.hedges++
-	}
-	if l.mu.sideErr != nil {
-		l.sideBrokenLocked(l.mu.sideErr)
-		l.mu.sideErr = nil
-	}
-	if l.mu.mode.failedOver {
-		l.mu.mode.failBack(now)
-		l.mu.switched = time.Now()
-		l.cfg.Logger.Info("failing back: writes go to the primary", "dir", l.cfg.Dir)
-	}
-}
-
-// SetLimits changes Threshold and MaxSync of a running log, and ignores a value that is not positive.
-//
-// A threshold above maxSync disables failover: no further operation is written to the side disk, and an open epoch
-// closes when the primary has caught up. A lower threshold enables it again, also for operations that are already
-// waiting. MaxSync applies in both cases.
-func (l *Log) SetLimits(threshold, maxSync time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if threshold > 0 {
-		l.mu.threshold = threshold
-	}
-	if maxSync > 0 {
-		l.mu.maxSync = maxSync
-	}
-	l.mu.hedge.base = 0
-	if l.offLocked() {
-		l.mu.mode.why = "failover was disabled"
-		if l.mu.led.startClosing(); !l.mu.led.open {
-			l.epochEndedLocked(l.clock.now())
-		}
-	}
-	l.wakeApplier()
-	l.watchSoon()
-}
-
-// SetHedge changes Hedge of a running log.
-func (l *Log) SetHedge(d time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.hedge.fixed == d {
-		return
-	}
-	l.mu.hedge.fixed, l.mu.hedge.base = d, 0
-	l.mu.led.either = d != HedgeAuto
-	l.wakeApplier()
-}
-
 // watchSoon wakes the watcher, which then polls frequently while any operation is pending.
 func (l *Log) watchSoon() {
 	select {
@@ -201,31 +93,18 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 
 // pendingLocked reports whether an operation or an epoch is waiting for a disk.
 func (l *Log) pendingLocked() bool {
-	return len(l.mu.queue.ops) > 0 || len(l.mu.unacked) > 0 || l.mu.led.open && !l.restsLocked()
+	return len(l.mu.queue.ops) > 0 || len(l.mu.unacked) > 0 || (l.mu.led.open && !l.restsLocked())
+}
+
+// restsLocked reports whether an epoch of HedgeAtOnce, which stays open indefinitely, is idle because the fence has
+// passed all its operations.
+func (l *Log) restsLocked() bool {
+	led := &l.mu.led
+	return l.mu.hedge.concurrent() && !l.mu.mode.failedOver && !led.closing && led.fenced == led.last && l.mu.sideErr == nil
 }
 
 // idleLocked reports whether nothing is pending, and the primary has no chore either.
 func (l *Log) idleLocked() bool { return !l.pendingLocked() && l.mu.call.since.IsZero() }
-
-// overdueLocked fails over if the head of the queue has waited longer than the threshold.
-func (l *Log) overdueLocked(head *op, now time.Time) {
-	waited := now.Sub(head.since)
-	if waited <= l.thresholdLocked() {
-		return
-	}
-	reason := fmt.Sprintf("the primary has not completed an operation for %s", waited.Round(time.Millisecond))
-	if err := l.mu.call.err; err != nil {
-		reason = fmt.Sprintf("the primary has been failing for %s: %v", waited.Round(time.Millisecond), err)
-	}
-	l.failOverLocked(now, reason)
-}
-
-func (l *Log) failOverLocked(now time.Time, reason string) {
-	if l.mu.mode.failOver(now, reason) {
-		l.mu.hedging, l.mu.switched = false, time.Now()
-		l.cfg.Logger.Warn("failing over: writes go to the side disk", "dir", l.cfg.Dir, "side", l.side.Dir(), "reason", reason)
-	}
-}
 
 // outlastEvery is how often Config.Outlast is called during a stall.
 const outlastEvery = time.Second
