@@ -31,9 +31,69 @@
 //
 // The log fails over to its side disk without raft noticing. Condition returns the verdict on the store, which all decisions
 // about disks read. The watchdog (watchdog.go) owns every leadership transfer, whether a caller requests it or the leader has
-// trouble with its store or its links.
+// trouble with its store or its links. transfer.go follows a transfer step by step.
+//
+// # Parts
+//
+// These parts of a Replica own their state:
+//
+//	currentView  who leads, and whether this server may serve reads   has its own lock
+//	tasks        the goroutines and the forwarding links              has its own lock
+//	coalescer    the commands that wait for a log entry               has its own lock
+//	confirmer    the reads that wait for a majority                   has its own lock
+//	watchdog     the transfer in progress and earlier attempts        used by its goroutine only
+//	troubles     what the watchdog has observed about this server     atomics
+//	freshness    how current the local state is                       atomics, and a lock for Options.OnSettings
+//
+// The rest stays in Replica. Raft, its transport and the state machine do not change after Start, and nearly every path uses
+// them. The signals of the shutdown form one sequence with stopping raft, which Shutdown shows in one place. transfers and
+// deferWrites connect requests with the watchdog, and belong to neither.
 //
 // # Goroutines
 //
-// The replica owns all goroutines that Start and Spawn create. Shutdown documents the order in which they stop.
+// Shutdown refuses further calls of Spawn, cancels the context, closes the connections, stops raft, and then waits for the
+// goroutines of the next three lists. Start starts these, which end with the context:
+//
+//	leaderRPC.run        serves the calls of other servers
+//	watchCatchUp         ends earlier, once the state has caught up
+//	watchContact         tracks the contact with the leader; ends earlier after a failure or a quarantine
+//	watchForwarding      probes the leader; started through watchContact
+//	Hooks.Run, eachTerm  one for each feature that has the hook Run or Lead
+//
+// Start also starts these, which end when raft has stopped:
+//
+//	watchLeader            maintains the view
+//	watchdog.run           moves leadership
+//	coalescer.reap         fails the entries that are in flight at the end
+//	Transport.WatchLeader  notices a silent leader
+//	Compactor.Run          keeps the log short
+//	Checkpoints.Run        verifies the log
+//
+// These start on demand. They end with their work, which one of Shutdown's steps cuts short:
+//
+//	Link.Run                        by link, for each peer; runs until the context is canceled
+//	one per accepted connection     by acceptForward, acceptAppends and leaderRPC.accept
+//	catchUp                         by refreshView on a new leader; at most one
+//	confirmer.run                   by the first waiting read; at most one
+//	a large read, a route call      by respond and serveShortcut
+//	a follower's check, a transfer  by the watchdog; forceTransfer starts another for its call of raft
+//	a dial, a raft operation        by prepareElection and WaitFor
+//	those of other packages         by Spawn, which package raftnet also receives
+//
+// Shutdown does not wait for the following. coalescer.listen, which reap starts, and the helper of Wait block on futures that
+// raft may never complete. The helper of while ends with its context. The coalescer's timer and the callbacks of
+// context.AfterFunc run once. Shutdown abandons its own helper if a disk hangs.
+//
+// # Lock order
+//
+//	Replica.starting → any other lock
+//	currentView.mu → tasks.mu
+//
+// Replica.starting is a channel that Start holds while it runs, and that Shutdown takes and keeps. No other locks of this
+// package nest. Some are held during calls out of the package, which must not lead back to them:
+//
+//	currentView.mu        raft's getters, Transport.Leader and Options.OnFail
+//	coalescer.mu          raft.Apply; replies are sent without it
+//	freshness.settingsMu  the state machine's Settings, and Options.OnSettings
+//	largeReads.turn       Hooks.AdmitRead, the state machine's read, and the reply
 package replica

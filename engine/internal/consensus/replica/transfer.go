@@ -6,12 +6,30 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 )
 
-// This file has the three ways to move leadership. Only the watchdog uses them.
+// This file has the steps of a leadership transfer, in order:
+//
+//  1. A reason arises: a caller's request (TransferLeader, or Resign at a shutdown), or a trouble of this leader.
+//  2. The followers test their disks, and the watchdog chooses one of them (seekSuccessor).
+//  3. It records the attempt, and chooses between steps 4 and 5 (giveWay).
+//  4. A leader that can still commit makes an orderly transfer (handOver):
+//     a. It defers new writes.
+//     b. It waits until the successor has the whole log.
+//     c. It stops using its lease for reads.
+//     d. Raft tells the successor to start an election.
+//  5. A leader that cannot commit forces the election without waiting for the log (force). That cancels step 4.
+//
+// The successor's higher term deposes this server. watchLeader then publishes a new view, and waiting requests are sent to
+// the new leader. If the transfer fails, this server accepts writes again, but a lease that it gave up stays unused
+// in this term. A caller receives the error, while a trouble that persists leads back to step 2.
 
 const (
 	// transferStep limits each wait of a transfer.
@@ -21,6 +39,123 @@ const (
 	// transferTimeout is how long raft may take to transfer before the follower is told directly.
 	transferTimeout = 150 * time.Millisecond
 )
+
+// Step 1 passes a caller's request to the watchdog. Troubles need no request: the watchdog looks for them at every tick. They
+// are stalled, slow, damaged or full disks, failing links, and entries that stay uncommitted.
+
+// TransferLeader transfers leadership, and returns when this server no longer leads. Concurrent requests take turns.
+//
+// It returns contract.ErrRefused, without having delayed a write, if no successor responds and catches up within transferStep.
+func (r *Replica) TransferLeader(ctx context.Context, t Transfer) error {
+	if !r.view.Load().Ready {
+		return r.errNotLeading()
+	}
+	if t.To == r.id {
+		return fmt.Errorf("%w: server %q is already the leader", contract.ErrRefused, t.To)
+	}
+	named := func(s raft.Server) bool { return string(s.ID) == t.To }
+	if t.To != "" && !slices.ContainsFunc(r.followingVoters(), named) {
+		return fmt.Errorf("%w: no voter is named %q", contract.ErrRefused, t.To)
+	}
+	return r.requestTransfer(ctx, t)
+}
+
+// requestTransfer waits for its turn, and then for the result.
+func (r *Replica) requestTransfer(ctx context.Context, t Transfer) error {
+	request := &transferRequest{Transfer: t, ctx: ctx, term: r.view.Load().Term, done: make(chan error, 1)}
+	select {
+	case r.transfers <- request:
+		return <-request.done // the watchdog observes ctx from here on, so that Prepare never outlives this call
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-r.ctx.Done():
+		return contract.ErrStopping
+	}
+}
+
+// accept makes a request one of the reasons to move. The watchdog takes no other until this one has its result.
+func (w *watchdog) accept(q *transferRequest) {
+	w.request = q
+	q.accepted = time.Now()
+	q.commit = w.r.raft.CommitIndex()
+}
+
+// Step 2 runs on the watchdog whenever it wakes on a leader.
+
+// seekSuccessor gives way if there is both a reason and a suitable follower. That usually takes several calls: the first
+// starts the followers' checks in the background, and a later one finds their results.
+func (w *watchdog) seekSuccessor(now time.Time) {
+	symptoms := w.symptoms(now)
+	if w.preempt != nil { // only a forced transfer may interrupt an orderly one
+		symptoms = slices.DeleteFunc(symptoms, func(s placement.Symptom) bool { return !s.Trouble.Forced() })
+	}
+	if len(symptoms) == 0 || now.Before(w.forcedUntil) {
+		return
+	}
+	if now.Sub(w.triedAt) >= retryAllAfter {
+		w.tried = nil // they may have been unreachable only briefly
+	}
+	voters := w.r.followingVoters()
+	health := placement.Health{Symptoms: symptoms, Followers: w.followers(now, voters)}
+	v := health.Decide()
+	for _, s := range voters {
+		switch {
+		case string(s.ID) == v.To:
+			w.giveWay(now, s, v)
+			return
+		case slices.Contains(v.Check, string(s.ID)):
+			w.check(now, s, v.IfFit)
+		}
+	}
+	if v.Why != "" && now.Sub(w.loggedAt) >= stayLogInterval && len(voters) > 0 {
+		w.loggedAt = now
+		w.r.log.Warn("this server remains the leader, because no other is known to be healthier and able to win an election",
+			"although", v.Why)
+	}
+}
+
+// Step 3 also runs on the watchdog, which must not block. Steps 4 and 5 therefore wait in goroutines of their own.
+
+// giveWay starts to move leadership to a follower.
+func (w *watchdog) giveWay(now time.Time, to raft.Server, v placement.Verdict) {
+	w.recordAttempt(now, to, v.Trouble)
+	switch {
+	case v.Trouble.Forced():
+		w.force(now, to, v)
+	case v.Trouble == placement.Requested:
+		q := w.request
+		w.request = nil
+		w.startHandOver(q.ctx, to, q.Transfer, func(err error) { q.done <- err })
+	default:
+		w.r.log.Warn("transferring leadership to another server", "to", to.ID, "because", v.Why)
+		w.startHandOver(w.r.ctx, to, Transfer{Why: v.Why}, func(err error) {
+			if err != nil {
+				w.r.log.Warn("leadership transfer failed: the server did not become the leader", "to", to.ID, "error", err)
+			}
+		})
+	}
+}
+
+// Step 4 is the orderly transfer. At most one runs at a time.
+
+// startHandOver starts an orderly transfer, which passes its result to report.
+func (w *watchdog) startHandOver(ctx context.Context, to raft.Server, t Transfer, report func(error)) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	w.preempt = cancel
+	finish := func(err error) {
+		cancel(nil)
+		report(err)
+		w.finished <- struct{}{}
+	}
+	term := w.term
+	started := w.r.Spawn(func() {
+		err := w.r.handOver(ctx, term, to, t)
+		finish(err)
+	})
+	if !started {
+		finish(contract.ErrStopping)
+	}
+}
 
 // handOver transfers leadership in order, and returns when this server no longer leads. Under load a distant follower always
 // lacks the latest entries, so new writes are deferred until it has them: their nodes retry, and reach the new leader.
@@ -32,10 +167,12 @@ func (r *Replica) handOver(ctx context.Context, term uint64, to raft.Server, t T
 	}
 	deposed := func() bool { return !r.leads() || r.raft.CurrentTerm() != term }
 
+	// 4a. Until this function returns, new writes are told that this server does not lead.
 	r.deferWrites.Store(true)
 	defer r.deferWrites.Store(false)
-	// Wait until the target has all entries. Raft would also wait for this, but within the one election timeout that it
-	// allows for the whole transfer.
+
+	// 4b. Wait until the target has all entries. Raft would also wait for this, but within the one election timeout that it
+	// allows for the whole transfer. After transferStep, the rest is left to raft.
 	poll(ctx, func() bool { return r.trans.Ack(to.ID).Last >= r.raft.LastIndex() || deposed() })
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -44,7 +181,11 @@ func (r *Replica) handOver(ctx context.Context, term uint64, to raft.Server, t T
 		return r.errNotLeading()
 	}
 	r.log.Info("transferring leadership", "to", to.ID, "because", t.Why)
+
+	// 4c. The target may be elected before the lease expires, so a majority must confirm reads from now on.
 	r.view.confirmReads()
+
+	// 4d. Raft tells the target to start an election.
 	start := time.Now()
 	err := r.WaitFor(ctx, func() raft.Future { return r.raft.LeadershipTransferToServer(to.ID, to.Address) })
 	if err == nil {
@@ -61,20 +202,32 @@ func (r *Replica) handOver(ctx context.Context, term uint64, to raft.Server, t T
 	return err
 }
 
-// poll reports whether met returns true within transferStep, and before ctx is done.
-func poll(ctx context.Context, met func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, transferStep)
-	defer cancel()
-	tick := time.NewTicker(transferPoll)
-	defer tick.Stop()
-	for !met() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return false
-		}
+// Step 5 is the forced transfer, for a leader whose disks are all stalled or whose entries do not reach the followers.
+
+// force starts a transfer that needs neither this server's disks nor the replication of its entries. Its calls may block for
+// long, so the next follower is tried after a fixed time.
+func (w *watchdog) force(now time.Time, to raft.Server, v placement.Verdict) {
+	r := w.r
+	if w.preempt != nil {
+		w.preempt(errPreempted)
 	}
-	return true
+	election := nextCandidateAfter + electionTrips*r.QuorumRoundTrip()
+	election += 3 * w.checks[to.ID].result.Took() // two votes and an append
+	if v.Trouble == placement.Stalled {
+		r.log.Warn("all disks of the log are stalled: transferring leadership to another server", "to", to.ID, "because", v.Why)
+		r.Spawn(func() { r.forceTransfer(to) })
+	} else {
+		// Raft's transfer would wait for the follower to catch up. This server has the longest log, so it would win any
+		// election in which it took part.
+		r.log.Warn("the followers respond but do not acknowledge entries: stepping down. Check the network from this server, such as its MTU",
+			"to", to.ID, "because", v.Why)
+		r.troubles.steppedDownAt.Store(new(now))
+		r.trans.Abstain(r.uncommittedLimit())
+		election += r.opts.Timing.HeartbeatTimeout / 5 // the longest pause between heartbeats
+		r.Spawn(func() { r.forceElectionBetweenHeartbeats(to) })
+	}
+	w.forcedUntil = now.Add(election)
+	w.triedAt = w.forcedUntil
 }
 
 // forceTransfer makes a follower start an election immediately.
@@ -84,7 +237,11 @@ func poll(ctx context.Context, met func() bool) bool {
 func (r *Replica) forceTransfer(to raft.Server) {
 	r.view.confirmReads()
 	done := make(chan error, 1) // buffered: the caller may be gone
-	if !r.Spawn(func() { done <- r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)) }) {
+	started := r.Spawn(func() {
+		future := r.raft.LeadershipTransferToServer(to.ID, to.Address)
+		done <- r.Wait(future)
+	})
+	if !started {
 		return
 	}
 	select {
@@ -112,9 +269,26 @@ func (r *Replica) forceElection(to raft.Server) {
 // forceElectionBetweenHeartbeats calls forceElection once a heartbeat has returned, so that the request finds its
 // connection idle. A path that drops large packets may not let the handshake of a new connection pass.
 func (r *Replica) forceElectionBetweenHeartbeats(to raft.Server) {
-	term, before := r.raft.CurrentTerm(), r.trans.Ack(to.ID).Sent
+	term := r.raft.CurrentTerm()
+	before := r.trans.Ack(to.ID).Sent
 	poll(r.ctx, func() bool { return r.trans.Ack(to.ID).Sent.After(before) })
 	if r.leads() && r.raft.CurrentTerm() == term {
 		r.forceElection(to)
 	}
+}
+
+// poll reports whether met returns true within transferStep, and before ctx is done.
+func poll(ctx context.Context, met func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, transferStep)
+	defer cancel()
+	tick := time.NewTicker(transferPoll)
+	defer tick.Stop()
+	for !met() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }

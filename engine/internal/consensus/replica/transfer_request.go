@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -42,35 +41,6 @@ type transferRequest struct {
 	// The watchdog sets these when it accepts the request.
 	accepted time.Time
 	commit   uint64 // the commit index, which the successor must reach
-}
-
-// TransferLeader transfers leadership, and returns when this server no longer leads. Concurrent requests take turns.
-//
-// It returns contract.ErrRefused, without having delayed a write, if no successor responds and catches up within transferStep.
-func (r *Replica) TransferLeader(ctx context.Context, t Transfer) error {
-	if !r.view.Load().Ready {
-		return r.errNotLeading()
-	}
-	if t.To == r.id {
-		return fmt.Errorf("%w: server %q is already the leader", contract.ErrRefused, t.To)
-	}
-	named := func(s raft.Server) bool { return string(s.ID) == t.To }
-	if t.To != "" && !slices.ContainsFunc(r.followingVoters(), named) {
-		return fmt.Errorf("%w: no voter is named %q", contract.ErrRefused, t.To)
-	}
-	return r.requestTransfer(ctx, t)
-}
-
-func (r *Replica) requestTransfer(ctx context.Context, t Transfer) error {
-	request := &transferRequest{Transfer: t, ctx: ctx, term: r.view.Load().Term, done: make(chan error, 1)}
-	select {
-	case r.transfers <- request:
-		return <-request.done // the watchdog observes ctx from here on, so that Prepare never outlives this call
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-r.ctx.Done():
-		return contract.ErrStopping
-	}
 }
 
 func (r *Replica) errNotLeading() error {

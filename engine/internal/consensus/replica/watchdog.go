@@ -5,7 +5,6 @@ package replica
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,12 +27,8 @@ const (
 	stayLogInterval = time.Minute
 )
 
-// The watchdog owns all leadership transfers. While this server leads, it repeats these steps:
-//
-//  1. It collects the reasons to move: the troubles of this server, and a caller's request (watchdog_symptoms.go).
-//  2. It collects what is known about the followers (watchdog_followers.go).
-//  3. placement.Health.Decide names a successor, or the followers that must first test their disks.
-//  4. It starts the transfer (transfer.go), and records the attempt for the backoff.
+// The watchdog owns all leadership transfers. While this server leads, it collects the reasons to move
+// (watchdog_symptoms.go) and what is known about the followers (watchdog_followers.go), and acts on them (transfer.go).
 //
 // It never waits for a disk, the network or raft's main loop. Only its own goroutine uses its fields.
 type watchdog struct {
@@ -88,9 +83,8 @@ func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads
 		case <-changed:
 		case c := <-w.results:
 			w.checks[c.id] = c
-		case w.request = <-requests:
-			w.request.accepted = time.Now()
-			w.request.commit = w.r.raft.CommitIndex()
+		case q := <-requests:
+			w.accept(q)
 		case <-w.finished:
 			w.preempt = nil
 			w.triedAt = time.Now()
@@ -113,7 +107,7 @@ func (w *watchdog) inspect(now time.Time) (leads bool) {
 		w.tenure = tenure{term: term, spells: map[placement.Trouble]spell{}, checks: map[raft.ServerID]checked{}}
 	}
 	w.expireRequest(now)
-	w.watch(now)
+	w.seekSuccessor(now)
 	return true
 }
 
@@ -138,55 +132,7 @@ func (w *watchdog) refuse(err error) {
 	}
 }
 
-func (w *watchdog) watch(now time.Time) {
-	symptoms := w.symptoms(now)
-	if w.preempt != nil { // only a forced transfer may interrupt an orderly one
-		symptoms = slices.DeleteFunc(symptoms, func(s placement.Symptom) bool { return !s.Trouble.Forced() })
-	}
-	if len(symptoms) == 0 || now.Before(w.forcedUntil) {
-		return
-	}
-	if now.Sub(w.triedAt) >= retryAllAfter {
-		w.tried = nil // they may have been unreachable only briefly
-	}
-	voters := w.r.followingVoters()
-	health := placement.Health{Symptoms: symptoms, Followers: w.followers(now, voters)}
-	v := health.Decide()
-	for _, s := range voters {
-		switch {
-		case string(s.ID) == v.To:
-			w.giveWay(now, s, v)
-			return
-		case slices.Contains(v.Check, string(s.ID)):
-			w.check(now, s, v.IfFit)
-		}
-	}
-	if v.Why != "" && now.Sub(w.loggedAt) >= stayLogInterval && len(voters) > 0 {
-		w.loggedAt = now
-		w.r.log.Warn("this server remains the leader, because no other is known to be healthier and able to win an election", "although", v.Why)
-	}
-}
-
-// giveWay starts to move leadership to a follower.
-func (w *watchdog) giveWay(now time.Time, to raft.Server, v placement.Verdict) {
-	w.recordAttempt(now, to, v.Trouble)
-	switch {
-	case v.Trouble.Forced():
-		w.force(now, to, v)
-	case v.Trouble == placement.Requested:
-		q := w.request
-		w.request = nil
-		w.handOver(q.ctx, to, q.Transfer, func(err error) { q.done <- err })
-	default:
-		w.r.log.Warn("transferring leadership to another server", "to", to.ID, "because", v.Why)
-		w.handOver(w.r.ctx, to, Transfer{Why: v.Why}, func(err error) {
-			if err != nil {
-				w.r.log.Warn("leadership transfer failed: the server did not become the leader", "to", to.ID, "error", err)
-			}
-		})
-	}
-}
-
+// recordAttempt notes an attempt for the backoff, and marks the follower as tried.
 func (w *watchdog) recordAttempt(now time.Time, to raft.Server, t placement.Trouble) {
 	a := w.attempts[t]
 	if now.Sub(a.at) >= placement.ForgetTroubleAfter {
@@ -198,45 +144,4 @@ func (w *watchdog) recordAttempt(now time.Time, to raft.Server, t placement.Trou
 	w.attempts[t] = attempts{count: a.count, at: now, term: w.term}
 	w.tried = append(w.tried, to.ID)
 	w.triedAt = now
-}
-
-// handOver starts an orderly transfer, which passes its result to report.
-func (w *watchdog) handOver(ctx context.Context, to raft.Server, t Transfer, report func(error)) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	w.preempt = cancel
-	finish := func(err error) {
-		cancel(nil)
-		report(err)
-		w.finished <- struct{}{}
-	}
-	term := w.term
-	if !w.r.Spawn(func() { finish(w.r.handOver(ctx, term, to, t)) }) {
-		finish(contract.ErrStopping)
-	}
-}
-
-// force starts a transfer that needs neither this server's disks nor the replication of its entries. Its calls may block for
-// long, so the next follower is tried after a fixed time.
-func (w *watchdog) force(now time.Time, to raft.Server, v placement.Verdict) {
-	r := w.r
-	if w.preempt != nil {
-		w.preempt(errPreempted)
-	}
-	election := nextCandidateAfter + electionTrips*r.QuorumRoundTrip()
-	election += 3 * w.checks[to.ID].result.Took() // two votes and an append
-	if v.Trouble == placement.Stalled {
-		r.log.Warn("all disks of the log are stalled: transferring leadership to another server", "to", to.ID, "because", v.Why)
-		r.Spawn(func() { r.forceTransfer(to) })
-	} else {
-		// Raft's transfer would wait for the follower to catch up. This server has the longest log, so it would win any
-		// election in which it took part.
-		r.log.Warn("the followers respond but do not acknowledge entries: stepping down. Check the network from this server, such as its MTU",
-			"to", to.ID, "because", v.Why)
-		r.troubles.steppedDownAt.Store(new(now))
-		r.trans.Abstain(r.uncommittedLimit())
-		election += r.opts.Timing.HeartbeatTimeout / 5 // the longest pause between heartbeats
-		r.Spawn(func() { r.forceElectionBetweenHeartbeats(to) })
-	}
-	w.forcedUntil = now.Add(election)
-	w.triedAt = w.forcedUntil
 }
