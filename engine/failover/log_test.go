@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // A fakePrimary is a log store that can be set to hang or fail. Every write is durable when it returns, and the
@@ -303,12 +305,8 @@ func (r *rig) wantLog(want ...string) {
 
 func (r *rig) until(what string, ok func(Status) bool) {
 	r.t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for !ok(r.log.Status()) {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("waited for %s: %+v", what, r.log.Status())
-		}
-		time.Sleep(time.Millisecond)
+	if !wait.Until(time.Millisecond, 20*time.Second, func() bool { return ok(r.log.Status()) }) {
+		r.t.Fatalf("waited for %s: %+v", what, r.log.Status())
 	}
 }
 

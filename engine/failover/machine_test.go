@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // A machine is a log over a real raft-wal, with an in-memory data disk and side disk that can stall, fail and lose
@@ -252,10 +253,8 @@ func logOf(t *testing.T, l *Log) (got []string) {
 // until waits in virtual time for ok to return true.
 func (m *machine) until(what string, ok func(Status) bool) {
 	m.t.Helper()
-	for deadline := time.Now().Add(5 * time.Minute); !ok(m.log.Status()); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			m.t.Fatalf("waited for %s: %+v", what, m.log.Status())
-		}
+	if !wait.Until(time.Millisecond, 5*time.Minute, func() bool { return ok(m.log.Status()) }) {
+		m.t.Fatalf("waited for %s: %+v", what, m.log.Status())
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 	scratchdir "github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // The test binary doubles as the real engine that the agents start. All files are in one directory per test process,
@@ -179,21 +180,22 @@ func (n *node) status() agentapi.Status {
 // until waits until the status satisfies ok.
 func (n *node) until(what string, ok func(agentapi.Status) bool) agentapi.Status {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), bound)
-	defer cancel()
 	var last agentapi.Status // the last successful response
-	for ; ; time.Sleep(10 * time.Millisecond) {
+	_, err := wait.Poll(n.t.Context(), 10*time.Millisecond, bound, func(ctx context.Context) error {
 		st, err := n.client.Status(ctx)
-		if err == nil {
-			last = st
+		if err != nil {
+			return err
 		}
-		if err == nil && ok(st) {
-			return st
+		last = st
+		if !ok(st) {
+			return errors.New("the condition is not met")
 		}
-		if ctx.Err() != nil {
-			n.t.Fatalf("%s: timed out; %+v %v", what, last, err)
-		}
+		return nil
+	})
+	if err != nil {
+		n.t.Fatalf("%s: timed out; %+v %v", what, last, err)
 	}
+	return last
 }
 
 func (n *node) running() agentapi.Status {

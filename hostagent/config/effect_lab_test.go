@@ -29,6 +29,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // TestMain runs the test binary as holdfast, so that each engine has its own signals, metrics and log.
@@ -167,11 +168,11 @@ func (e *engine) await(v view, pattern string) {
 
 func (e *engine) poll(v view, pattern string) (got string, ok bool) {
 	want := regexp.MustCompile("(?s)" + e.expand(pattern))
-	for end := time.Now().Add(patience); ; time.Sleep(25 * time.Millisecond) {
-		if got = v(); want.MatchString(got) || time.Now().After(end) {
-			return got, want.MatchString(got)
-		}
-	}
+	ok = wait.Until(25*time.Millisecond, patience, func() bool {
+		got = v()
+		return want.MatchString(got)
+	})
+	return got, ok
 }
 
 // shows checks that holdfast validate reports the keys as obeyed, and waits until the view that they affect matches the

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	testwait "github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 func shell(script string) *Step { return &Step{Name: "s", Shell: &Shell{Script: script}} }
@@ -109,26 +111,12 @@ func TestTimeoutEndsTheGroup(t *testing.T) {
 			if !errors.Is(err, ErrTimeout) {
 				t.Errorf("got %v, want ErrTimeout", err)
 			}
-			if !eventually(t, func() bool { return gone(child) }) {
+			if !testwait.Until(time.Millisecond, 30*time.Second, func() bool { return gone(child) }) {
 				t.Errorf("the grandchild %d is still running", child)
 				end(t, child)
 			}
 		})
 	}
-}
-
-// eventually polls until done returns true, for at least 30 seconds.
-func eventually(t *testing.T, done func() bool) bool {
-	for range 30000 {
-		if done() {
-			return true
-		}
-		if t.Context().Err() != nil {
-			break
-		}
-		time.Sleep(time.Millisecond)
-	}
-	return false
 }
 
 // end kills the group of a process that runShell should have killed.
@@ -149,7 +137,8 @@ func TestNothingIsLeft(t *testing.T) {
 	if err := runShell(t.Context(), "n1", s, runInputs{}); err != nil {
 		t.Fatal(err)
 	}
-	if child := pidFile(t, filepath.Join(dir, "child")); !eventually(t, func() bool { return gone(child) }) {
+	child := pidFile(t, filepath.Join(dir, "child"))
+	if !testwait.Until(time.Millisecond, 30*time.Second, func() bool { return gone(child) }) {
 		t.Errorf("process %d is still running", child)
 		end(t, child)
 	}

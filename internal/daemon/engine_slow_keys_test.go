@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // The configuration keys in these tests normally take minutes or hours to show their effect. The tests shorten the durations
@@ -106,10 +107,8 @@ func (c *hastyCluster) members() int { return len(c.nodes[0].Gossip().Members())
 
 func (c *hastyCluster) await(what string, met func() bool) {
 	c.Helper()
-	for end := time.Now().Add(time.Minute); !met(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.Fatalf("still waiting for %s: %d voters, %d members", what, c.voters(), c.members())
-		}
+	if !wait.Until(10*time.Millisecond, time.Minute, met) {
+		c.Fatalf("still waiting for %s: %d voters, %d members", what, c.voters(), c.members())
 	}
 }
 

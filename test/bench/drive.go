@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 var errFailed = errors.New("failed")
@@ -269,23 +270,22 @@ func (s *system) awaitArmed(ctx context.Context) error {
 	if !s.withSides {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	for i, e := range s.endpoints {
-		for {
+	_, err := wait.Poll(ctx, 100*time.Millisecond, 30*time.Second, func(ctx context.Context) error {
+		for i, e := range s.endpoints {
 			st, err := storesOf(ctx, e)
 			for _, store := range st.Stores {
 				if f := store.Failover; f.Off != "" || len(f.Sides) == 0 || !f.Sides[0].Armed {
 					err = fmt.Errorf("its log does not fail over: mode %s, off %q, sides %+v", f.Mode, f.Off, f.Sides)
 				}
 			}
-			if err == nil {
-				break
-			}
-			if pause(ctx, 100*time.Millisecond) != nil {
-				return fmt.Errorf("%s %s: %w\n%s", s.name, nodeName(i), err, s.logs())
+			if err != nil {
+				return fmt.Errorf("%s %s: %w", s.name, nodeName(i), err)
 			}
 		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, s.logs())
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // job is a write workload for one node.
@@ -135,20 +136,20 @@ func (s *system) awaitValue(ctx context.Context, key string, size int) error {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
-	for {
+	_, err = wait.Poll(ctx, 20*time.Millisecond, 10*time.Minute, func(ctx context.Context) error {
 		value, err := c.GetValue(ctx, key, api.Read{})
 		switch {
 		case err == nil && len(value) == size:
 			return nil
 		case err == nil || errors.Is(err, api.ErrNotFound):
-			return fmt.Errorf("after a restart %s has %d bytes, and not %d", key, len(value), size)
+			return wait.Permanent(fmt.Errorf("after a restart %s has %d bytes, and not %d", key, len(value), size))
 		}
-		if over := errors.Join(s.check(), pause(ctx, 20*time.Millisecond)); over != nil {
-			return errors.Join(err, over)
+		if exited := s.check(); exited != nil {
+			return wait.Permanent(errors.Join(err, exited))
 		}
-	}
+		return err
+	})
+	return err
 }
 
 func bytesIn(dir string) (n int64, err error) {

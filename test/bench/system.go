@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // system is a cluster of one kind.
@@ -97,26 +98,19 @@ func (s *system) launch(o options, work string) error {
 
 // awaitLeader waits for a leader. It fails early if a node exits.
 func (s *system) awaitLeader(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		once, cancel := context.WithTimeout(ctx, 2*time.Second)
-		_, err := s.leader(once, s.endpoints)
-		cancel()
-		if err == nil {
-			return nil
+	_, err := wait.Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
+		if err := s.check(); err != nil {
+			return wait.Permanent(err)
 		}
-		if down := s.check(); down != nil {
-			return down
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s has no leader: %w\n%s", s.name, err, s.logs())
-		case <-tick.C:
-		}
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		_, err := s.leader(ctx, s.endpoints)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%s has no leader: %w\n%s", s.name, err, s.logs())
 	}
+	return nil
 }
 
 // check returns an error if a node has exited.

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // Options configures a cluster. The zero value gives three servers that elect a leader within a second.
@@ -395,17 +396,7 @@ func (c *Cluster) Get(name, key string, consistency httpapi.Consistency) string 
 // error if that takes too long.
 func Eventually(tb testing.TB, what string, check func() error) {
 	tb.Helper()
-	deadline := time.Now().Add(waitTimeout)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			tb.Fatalf("waited %v for %s: %v", waitTimeout, what, err)
-		}
-		<-tick.C
+	if err := wait.Retry(5*time.Millisecond, waitTimeout, check); err != nil {
+		tb.Fatalf("waited %v for %s: %v", waitTimeout, what, err)
 	}
 }

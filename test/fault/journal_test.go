@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // journal records the events of a history in order, and its findings, which are violations of a guarantee.
@@ -62,19 +64,17 @@ func (j *journal) count(what string) {
 // until polls check until it succeeds, and records a finding if that takes longer than bound. The parameter ask is the
 // timeout of each attempt.
 func (j *journal) until(what string, bound, ask time.Duration, check func(context.Context) error) {
-	for began := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+	began := time.Now()
+	err := wait.Retry(250*time.Millisecond, bound, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), ask)
-		err := check(ctx)
-		cancel()
-		if err == nil {
-			j.note("%s: after %v", what, time.Since(began))
-			return
-		}
-		if time.Since(began) > bound {
-			j.fail("%s: not after %v: %v", what, bound, err)
-			return
-		}
+		defer cancel()
+		return check(ctx)
+	})
+	if err != nil {
+		j.fail("%s: not after %v: %v", what, bound, err)
+		return
 	}
+	j.note("%s: after %v", what, time.Since(began))
 }
 
 // found returns the findings since the previous call, followed by the journal lines, or "" if there are no findings. It

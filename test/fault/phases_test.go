@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // runPhases runs random phases until the time is over or one has a finding. Each phase has its own random
@@ -85,10 +87,5 @@ func (w *world) restart(rnd *rand.Rand, s *server) {
 
 // poll polls a condition, and reports whether it became true in time.
 func poll(limit time.Duration, condition func() bool) bool {
-	for end := time.Now().Add(limit); !condition(); time.Sleep(250 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
+	return wait.Until(250*time.Millisecond, limit, condition)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 const (
@@ -144,18 +145,9 @@ func (m *monitor) failedBack() bool {
 
 // retry calls f until it succeeds, and returns its last error after the timeout.
 func retry(ctx context.Context, timeout, interval time.Duration, f func() error) error {
-	for deadline := time.Now().Add(timeout); ; {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("after %v: %w", timeout, err)
-		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	_, err := wait.Poll(ctx, interval, timeout, func(context.Context) error { return f() })
+	if err == nil {
+		return nil
 	}
+	return cmp.Or(ctx.Err(), fmt.Errorf("after %v: %w", timeout, err))
 }

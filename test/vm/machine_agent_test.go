@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // mib is 1<<20 bytes.
@@ -110,13 +111,8 @@ func (g *guest) unit(property string) string {
 func (g *guest) until(what string, yes func() bool) {
 	g.t.Helper()
 	began := time.Now()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for !yes() {
-		if time.Since(began) > bootMax/3 {
-			g.t.Fatalf("%s: timed out\n%s", what, g.diagnosis())
-		}
-		<-tick.C
+	if !wait.Until(time.Second, bootMax/3, yes) {
+		g.t.Fatalf("%s: timed out\n%s", what, g.diagnosis())
 	}
 	g.t.Logf("%s: after %s", what, time.Since(began).Round(100*time.Millisecond))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 var firstSegment = types.SegmentInfo{BaseIndex: 1, MinIndex: 1, Codec: wal.CodecBinaryV1}
@@ -305,15 +306,8 @@ func awaitSpare(t *testing.T, s *Store) {
 
 func await(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	deadline := time.After(30 * time.Second)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-deadline:
-			t.Fatalf("%s: not after 30 s", what)
-		case <-tick.C:
-		}
+	if !wait.Until(time.Millisecond, 30*time.Second, done) {
+		t.Fatalf("%s: not after 30 s", what)
 	}
 }
 

@@ -20,9 +20,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 const (
@@ -236,14 +236,13 @@ func (b *testbed) exited() error {
 
 // await calls try until it succeeds, a node exits or the timeout expires.
 func (b *testbed) await(ctx context.Context, what string, try func(context.Context) error) error {
-	var exited error
-	_, err := cluster.Poll(ctx, 20*time.Millisecond, b.timeout, func(ctx context.Context) error {
-		if exited = b.exited(); exited != nil {
-			return nil //nolint:nilerr // this ends the polling, and the error is returned below
+	_, err := wait.Poll(ctx, 20*time.Millisecond, b.timeout, func(ctx context.Context) error {
+		if err := b.exited(); err != nil {
+			return wait.Permanent(err)
 		}
 		return try(ctx)
 	})
-	if err = errors.Join(err, exited); err != nil {
+	if err != nil {
 		return fmt.Errorf("waiting for %s: %w", what, err)
 	}
 	return nil

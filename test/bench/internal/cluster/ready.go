@@ -9,28 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // Marker is a key that exists in every new cluster.
 const Marker = "marker"
-
-// Poll calls try until it succeeds, and returns how long that took. After limit, it returns the last error.
-func Poll(ctx context.Context, interval, limit time.Duration, try func(context.Context) error) (time.Duration, error) {
-	start := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		err := try(ctx)
-		if err == nil {
-			return time.Since(start), nil
-		}
-		select {
-		case <-ctx.Done():
-			return limit, err
-		case <-time.After(interval):
-		}
-	}
-}
 
 // Leader returns the server that reports being the leader in the highest term. All servers must be running.
 func (c *Cluster) Leader(ctx context.Context) (leader int, status Status, err error) {
@@ -59,7 +43,7 @@ func (c *Cluster) Visible(ctx context.Context, through, at int, limit time.Durat
 		return limit, err
 	}
 	interval := max(c.Topology.AC/10, 250*time.Microsecond)
-	return Poll(ctx, interval, limit, func(ctx context.Context) error {
+	return wait.Poll(ctx, interval, limit, func(ctx context.Context) error {
 		got, err := c.Client(at).Local(ctx, Marker)
 		if err == nil && got != want {
 			err = fmt.Errorf("server %s has not applied the write", Name(at))
@@ -69,7 +53,7 @@ func (c *Cluster) Visible(ctx context.Context, through, at int, limit time.Durat
 }
 
 func (c *Cluster) awaitReady(ctx context.Context) error {
-	_, err := Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
+	_, err := wait.Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		leader, _, err := c.Leader(ctx)
@@ -94,7 +78,7 @@ func (c *Cluster) awaitReady(ctx context.Context) error {
 
 // PlaceLeader makes A the leader, unless the cluster has Options.AnyLeader.
 func (c *Cluster) PlaceLeader(ctx context.Context) error {
-	_, err := Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
+	_, err := wait.Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		leader, _, err := c.Leader(ctx)

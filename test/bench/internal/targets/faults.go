@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // The measurements of faults.
@@ -19,7 +20,7 @@ import (
 // patience is how long a measurement waits for something that may never happen.
 const patience = 20 * time.Second
 
-// timed converts the results of cluster.Poll to a sample.
+// timed converts the results of wait.Poll to a sample.
 func timed(d time.Duration, err error) Sample {
 	if err != nil {
 		return Sample{Value: d.Seconds(), Failure: fmt.Sprintf("not within %v: %v", d, err)}
@@ -39,7 +40,7 @@ func killLeader(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error
 	}
 	c.Kill(cluster.A)
 	killed := time.Now()
-	s := timed(cluster.Poll(ctx, 50*time.Millisecond, patience, func(context.Context) error {
+	s := timed(wait.Poll(ctx, 50*time.Millisecond, patience, func(context.Context) error {
 		for _, op := range w.since(killed) {
 			if op.Err == nil && op.Sent.After(killed) {
 				return nil
@@ -65,7 +66,7 @@ func followerReturns(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, 
 	if err := c.Start(cluster.C); err != nil {
 		return Sample{}, err
 	}
-	if d, err := cluster.Poll(ctx, 50*time.Millisecond, patience, func(ctx context.Context) error {
+	if d, err := wait.Poll(ctx, 50*time.Millisecond, patience, func(ctx context.Context) error {
 		return c.Client(cluster.C).Get(ctx, cluster.Marker, load.Default)
 	}); err != nil {
 		return timed(d, err), nil
@@ -73,7 +74,7 @@ func followerReturns(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, 
 	sleep(ctx, time.Second)
 	w.stop(writeTimeout)
 	c.Kill(cluster.B)
-	return timed(cluster.Poll(ctx, 10*time.Millisecond, patience, func(ctx context.Context) error {
+	return timed(wait.Poll(ctx, 10*time.Millisecond, patience, func(ctx context.Context) error {
 		return c.Client(cluster.A).Put(ctx, cluster.Marker, nil)
 	})), nil
 }
@@ -103,7 +104,7 @@ func slowLeader(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error
 	}
 	c.Shape(c.Topology.Slower(slow, 200*time.Millisecond))
 	stays := fmt.Errorf("server %s is still the leader", cluster.Name(slow))
-	return timed(cluster.Poll(ctx, 100*time.Millisecond, patience, func(ctx context.Context) error {
+	return timed(wait.Poll(ctx, 100*time.Millisecond, patience, func(ctx context.Context) error {
 		if leader, _, err := c.Leader(ctx); err != nil || leader == slow {
 			return stays
 		}
@@ -146,7 +147,7 @@ func elections(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error)
 	sleep(ctx, p.Soak)
 	w.stop(writeTimeout)
 	after := before
-	_, err = cluster.Poll(ctx, 100*time.Millisecond, patience, func(ctx context.Context) (err error) {
+	_, err = wait.Poll(ctx, 100*time.Millisecond, patience, func(ctx context.Context) (err error) {
 		_, after, err = c.Leader(ctx)
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // The measurements on disks that all become slow at the same moment, side disks included.
@@ -72,7 +73,7 @@ func killOnSlowDisks(flush time.Duration) func(context.Context, *Plan, *cluster.
 		}
 		sleep(ctx, p.Warmup+5*flush)
 		var leader int
-		if d, err := cluster.Poll(ctx, 50*time.Millisecond, patience, func(ctx context.Context) (err error) {
+		if d, err := wait.Poll(ctx, 50*time.Millisecond, patience, func(ctx context.Context) (err error) {
 			leader, _, err = c.Leader(ctx)
 			return err
 		}); err != nil {
@@ -81,7 +82,7 @@ func killOnSlowDisks(flush time.Duration) func(context.Context, *Plan, *cluster.
 		killed := time.Now()
 		c.Kill(leader)
 		var first time.Duration
-		if d, err := cluster.Poll(ctx, 50*time.Millisecond, 2*patience, func(context.Context) error {
+		if d, err := wait.Poll(ctx, 50*time.Millisecond, 2*patience, func(context.Context) error {
 			for _, op := range w.since(killed) { // in the order of their completion
 				if op.Err == nil && op.Sent.After(killed) {
 					first = op.Ended.Sub(killed)

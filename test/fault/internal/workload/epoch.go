@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // A workload sends requests until its epoch is interrupted or the run stops. The other interfaces are optional.
@@ -158,15 +159,8 @@ func (e *epoch) retry(try func() error) bool {
 // eventually repeats the function try, and reports a finding unless it succeeds in time. It is for use after the last fault.
 func (e *epoch) eventually(what string, try func() error) {
 	bound := convergenceTime + e.cfg.Slack
-	for began := time.Now(); ; time.Sleep(retryInterval) {
-		err := try()
-		if err == nil {
-			return
-		}
-		if time.Since(began) > bound {
-			e.fail(what, fmt.Errorf("not within %v: %w", bound, err))
-			return
-		}
+	if err := wait.Retry(retryInterval, bound, try); err != nil {
+		e.fail(what, fmt.Errorf("not within %v: %w", bound, err))
 	}
 }
 

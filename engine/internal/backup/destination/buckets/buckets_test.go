@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination/destinationtest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 func open(t *testing.T, b options.Backup) destination.Store {
@@ -44,14 +45,12 @@ func TestBuckets(t *testing.T) {
 
 func awaitServer(t *testing.T, s destination.Store) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	err := wait.Retry(20*time.Millisecond, 20*time.Second, func() error {
 		_, err := s.List(t.Context())
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
