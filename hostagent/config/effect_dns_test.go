@@ -6,8 +6,8 @@ package config_test
 import (
 	"fmt"
 	"net"
-	"os"
 	"strings"
+	"syscall"
 
 	"github.com/miekg/dns"
 )
@@ -101,7 +101,7 @@ func observeViews(l *lab) {
 		bounded.get(path)()
 		return bounded.get("/_status/stores")()
 	}, `"views":\{"held":1,"bytes":\d`)
-	s.stop(os.Kill)
+	s.stop(syscall.SIGKILL)
 	bounded.await(bounded.get(path), `^200.*"Node":"s"`)
 	bounded.shows("dns_config.cache_max_age", bounded.ask("consul.service.consul. A"), "SERVFAIL")
 }

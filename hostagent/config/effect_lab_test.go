@@ -14,7 +14,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -29,6 +29,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -92,8 +93,7 @@ type engine struct {
 	ip, dir string
 	consul  bool         // it runs as consul agent
 	keys    []config.Key // with the verdicts of holdfast validate
-	process *os.Process
-	exited  chan struct{}
+	process *cluster.Process
 }
 
 func (l *lab) newEngine() *engine {
@@ -130,29 +130,22 @@ func (e *engine) start(hcl string) *engine {
 	e.must(json.Unmarshal([]byte(text), &report))
 	e.keys = report.Keys
 
-	log, err := os.Create(filepath.Join(e.dir, "log"))
-	e.must(err)
-	defer func() { _ = log.Close() }()
 	self, err := os.Executable()
 	e.must(err)
-	program, command := "holdfast", "engine"
+	argv := cluster.Holdfast{self, "holdfast"}.Engine("-config-dir", e.dir)
 	if e.consul {
-		program, command = "consul", "agent"
+		argv = []string{self, "consul", "agent", "-config-dir", e.dir}
 	}
-	cmd, exited := exec.CommandContext(e.Context(), self, program, command, "-config-dir", e.dir), make(chan struct{})
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}
-	e.must(cmd.Start())
-	e.process, e.exited = cmd.Process, exited
-	go func() { _ = cmd.Wait(); close(exited) }()
-	e.Cleanup(func() { <-exited })
+	env := []string{"PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}
+	e.process = cluster.StartProcess(e.T, argv, env, filepath.Join(e.dir, "log"))
 	return e
 }
 
-func (e *engine) stop(signal os.Signal) {
+func (e *engine) stop(signal syscall.Signal) {
 	e.Helper()
-	e.must(e.process.Signal(signal))
-	<-e.exited
+	e.must(e.process.Exited())
+	e.process.Signal(signal)
+	<-e.process.Done()
 }
 
 // A view returns something that a user of a running engine can see.

@@ -36,7 +36,7 @@ func observeServer(l *lab) {
 	e.shows("bind_addr ports.http ports.server", e.get("/v1/status/leader"), `"$IP:$SERVER"`)
 	e.shows("node_name node_id datacenter node_meta", e.get("/v1/catalog/nodes?dc=east&node-meta=rack:r1"), `"ID":"`+id+`","Node":"alpha"`)
 	e.shows("data_dir cluster.name cluster.id", e.file("data/holdfast-store.json"), `"orders".*"`+clusterID+`"`)
-	e.shows("pid_file", e.file("pid"), fmt.Sprint("^", e.process.Pid))
+	e.shows("pid_file", e.file("pid"), fmt.Sprint("^", e.process.PID()))
 	e.shows("log_config_file", e.files("logs/*"), `all\S*\.log [1-9]`)
 	e.shows("log_level", e.file("logs/holdfast-all.log"), `DEBUG`)
 	e.shows("http_hosts", e.send(request{url: "/v1/kv/k", host: "kv.example"}), "^200")
@@ -90,7 +90,7 @@ func observeClient(l *lab) {
 		c.shows("unix_sockets.user unix_sockets.group", stat, owner+" "+owner)
 	} else {
 		for _, key := range []string{"user", "group"} {
-			<-c.start(rejoin + `unix_sockets { ` + key + ` = "` + owner + `" }`).exited
+			<-c.start(rejoin + `unix_sockets { ` + key + ` = "` + owner + `" }`).process.Done()
 			c.shows("unix_sockets."+key, c.log, "operation not permitted")
 		}
 		c.start(rejoin)
@@ -151,7 +151,7 @@ func observeWithoutLeader(l *lab) {
 	for _, e := range []*engine{strict, bounded} {
 		e.await(e.ask("v.node.consul. A"), voter.ip)
 	}
-	voter.stop(os.Kill)
+	voter.stop(syscall.SIGKILL)
 	strict.shows("dns_config.allow_stale", strict.ask("v.node.consul. A"), "SERVFAIL")
 	bounded.shows("dns_config.max_stale", bounded.ask("v.node.consul. A"), "SERVFAIL")
 	strict.shows("performance.rpc_hold_timeout", strict.send(request{method: http.MethodPut, url: "/v1/kv/k", timeout: 3 * time.Second}), "^500") // by default after 7s

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -155,6 +155,6 @@ func observeSecurity(l *lab) {
 	s.await(lacks(asRoot(http.MethodGet, "/v1/agent/members", ""), `"Name":"c"`, `"Name":"keyless"`), "^true")
 
 	c.await(c.get("/v1/agent/self"), "^200")
-	s.stop(os.Kill)
+	s.stop(syscall.SIGKILL)
 	c.shows("acl.down_policy", c.get("/v1/agent/self"), "^500")
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"filippo.io/age"
@@ -27,7 +28,7 @@ func observeStorage(l *lab) {
 	e.shows("raft_snapshot_threshold raft_snapshot_interval", writing(e.files("store/raft/default/snapshots/*/*")), "meta.json")
 	e.shows("raft_trailing_logs", writing(e.log), "compacting logs")
 	e.shows("raft_logstore.verification.enabled raft_logstore.verification.interval", writing(e.status), `"ranges_verified":([3-9]|\d\d)`)
-	e.stop(os.Interrupt)
+	e.stop(syscall.SIGINT)
 	const freelistOfMetaPage = 48
 	e.shows("raft_logstore.boltdb.no_freelist_sync", func() string {
 		return fmt.Sprintf("%x", e.file("store/raft/default/raft.db")()[freelistOfMetaPage:][:8])
@@ -35,7 +36,7 @@ func observeStorage(l *lab) {
 
 	e.start(store + `convert_log = true raft_logstore { backend = "wal" wal { segment_size_mb = 1 } }`).ready()
 	e.shows("convert_log raft_logstore.wal.segment_size_mb", e.files("store/raft/default/wal/*.wal"), fmt.Sprint(" ", 1<<20, "\n"))
-	e.stop(os.Kill)
+	e.stop(syscall.SIGKILL)
 
 	e.start(`stores { path = "$DIR/store" id = "0c1e2b6a-5d0f-4d8e-9d52-1f6f4c3b2a19" }`)
 	e.shows("stores.id", e.log, "does not belong to this store")
@@ -55,7 +56,7 @@ func observeBackups(l *lab) {
 	l.must(os.Mkdir(e.expand("$DIR/backups"), 0o700))
 	toFiles := `backup { destination = "file://$DIR/backups" recipients = ["` + identity.Recipient().String() + `"] interval = "10m" retain_count = 1 retain_age = "40m" }`
 	e.start(toFiles).shows("backup.destination backup.recipients", e.files("backups/*.age"), `Z\.snap\.age`)
-	e.stop(os.Interrupt)
+	e.stop(syscall.SIGINT)
 
 	// The backup is replaced by three older ones.
 	const layout = "20060102T150405Z"
@@ -71,7 +72,7 @@ func observeBackups(l *lab) {
 	l.must(os.Remove(first[0]))
 	e.start(toFiles).shows("backup.interval", e.log, "backup completed")
 	e.shows("backup.retain_count backup.retain_age", lacks(e.files("backups/*"), stamps[1], stamps[0]), "^true")
-	e.stop(os.Kill)
+	e.stop(syscall.SIGKILL)
 
 	e.write("credentials", "[default]\naws_access_key_id = FROMFILE\naws_secret_access_key = secret\n")
 	e.start(`backup { destination = "s3://bucket/prefix?region=test&endpoint=` + bucket.URL + `" credentials_file = "$DIR/credentials" }`)

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 func TestParse(t *testing.T) {
@@ -133,7 +133,7 @@ func TestProcesses(t *testing.T) {
 	dir := t.TempDir()
 	s := &system{name: "shell"}
 	start := func(script string) {
-		p, err := process.Start([]string{"sh", "-c", script}, filepath.Join(dir, nodeName(len(s.processes))+".log"), false)
+		p, err := harness.Start([]string{"sh", "-c", script}, harness.Options{Log: filepath.Join(dir, nodeName(len(s.processes))+".log")})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -152,20 +152,8 @@ func TestProcesses(t *testing.T) {
 	default:
 		t.Error("stop left a process running")
 	}
-	if _, err := process.Start([]string{filepath.Join(dir, "missing")}, filepath.Join(dir, "x.log"), true); err == nil {
+	if _, err := harness.Start([]string{filepath.Join(dir, "missing")}, harness.Options{Log: filepath.Join(dir, "x.log"), Restart: true}); err == nil {
 		t.Error("launching a missing binary succeeded")
-	}
-}
-
-func TestPosition(t *testing.T) {
-	endpoints := []string{"127.0.35.1:8500", "127.0.35.2:8500"}
-	if i, err := position(endpoints, "127.0.35.2:8300"); i != 1 || err != nil {
-		t.Errorf("%d, %v; want 1", i, err)
-	}
-	for _, bad := range []string{"", "127.0.35.3:8300"} {
-		if _, err := position(endpoints, bad); err == nil {
-			t.Errorf("position(%q) succeeded, want an error", bad)
-		}
 	}
 }
 

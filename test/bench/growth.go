@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -107,7 +107,7 @@ func grow(ctx context.Context, o options, work string, j job) (g grown, err erro
 	if g.Write.Errors > 0 {
 		return g, fmt.Errorf("%d writes failed, first: %s\n%s", g.Write.Errors, g.Write.FirstError, s.logs())
 	}
-	used, err := process.Total(s.processes...)
+	used, err := harness.Total(s.processes...)
 	if err != nil {
 		return g, err
 	}
@@ -124,7 +124,7 @@ func grow(ctx context.Context, o options, work string, j job) (g grown, err erro
 		return g, err
 	}
 	g.Start = time.Since(began)
-	used, err = process.Total(s.processes...)
+	used, err = harness.Total(s.processes...)
 	g.StartMemory = used.Peak
 	return g, err
 }

@@ -5,8 +5,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 const holdfastServer, holdfastHTTP = 8300, 8500
@@ -80,15 +79,7 @@ func engines(o options, name string, first int, failover bool) *system {
 			"wal_failover":  walFailover,
 			"log_level":     "warn",
 		}
-		data, err := json.MarshalIndent(config, "", "  ")
-		if err != nil {
-			return nil, err
-		}
-		file := filepath.Join(work, name+"-"+nodeName(i)+".json")
-		if err := os.WriteFile(file, data, 0o600); err != nil {
-			return nil, err
-		}
-		return []string{o.holdfast, "engine", "-config-file", file}, nil
+		return harness.Holdfast{o.holdfast}.Configure(filepath.Join(work, name+"-"+nodeName(i)+".json"), config)
 	}
 	s.loader = func() ([]string, error) {
 		self, err := os.Executable()
@@ -108,25 +99,15 @@ func holdfastLeader(ctx context.Context, endpoints []string) (int, error) {
 		return 0, err
 	}
 	defer c.Close()
-	leader, err := c.StatusLeader(ctx, "")
-	if err != nil {
-		return 0, err
-	}
-	return position(endpoints, leader)
-}
-
-// position returns the index of the endpoint that has the same host as address.
-func position(endpoints []string, address string) (int, error) {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return 0, fmt.Errorf("no leader: %q is not an address", address)
-	}
-	for i, e := range endpoints {
-		if h, _, err := net.SplitHostPort(e); err == nil && h == host {
-			return i, nil
+	var servers []string
+	for _, endpoint := range endpoints {
+		host, _, err := net.SplitHostPort(endpoint)
+		if err != nil {
+			return 0, err
 		}
+		servers = append(servers, net.JoinHostPort(host, strconv.Itoa(holdfastServer)))
 	}
-	return 0, fmt.Errorf("the leader %s is not one of %v", address, endpoints)
+	return harness.AskLeader(ctx, c, servers)
 }
 
 // kv is one load client for Holdfast. Like etcd's client, it sends operations to the nodes round-robin.

@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -40,7 +40,7 @@ type system struct {
 
 	disks     []string
 	sides     []string // empty unless withSides is set
-	processes []*process.Process
+	processes []*harness.Process
 }
 
 // sideSize is plenty for the journals of one log.
@@ -50,12 +50,8 @@ const sideSize = 1 << 30
 func (s *system) start(ctx context.Context, o options, work string) error {
 	for _, a := range s.addresses {
 		for _, p := range s.ports {
-			l, err := net.Listen("tcp", net.JoinHostPort(a, strconv.Itoa(p)))
-			if err != nil {
+			if err := harness.CheckUnused(net.JoinHostPort(a, strconv.Itoa(p))); err != nil {
 				return fmt.Errorf("%s cannot use its address: %w: name another network with -net", s.name, err)
-			}
-			if err := l.Close(); err != nil {
-				return err
 			}
 		}
 	}
@@ -87,7 +83,8 @@ func (s *system) launch(o options, work string) error {
 		if err != nil {
 			return err
 		}
-		p, err := process.Start(argv, filepath.Join(work, s.name+"-"+nodeName(i)+".log"), len(o.scenarios) > 0)
+		log := filepath.Join(work, s.name+"-"+nodeName(i)+".log")
+		p, err := harness.Start(argv, harness.Options{Log: log, Restart: len(o.scenarios) > 0})
 		if err != nil {
 			return fmt.Errorf("starting %s %s: %w", s.name, nodeName(i), err)
 		}
@@ -176,7 +173,7 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 	if err != nil {
 		return cell{}, err
 	}
-	before, err := process.Total(s.processes...)
+	before, err := harness.Total(s.processes...)
 	if err != nil {
 		return cell{}, err
 	}
@@ -190,7 +187,7 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 	if err := s.check(); err != nil {
 		return cell{}, err
 	}
-	after, err := process.Total(s.processes...)
+	after, err := harness.Total(s.processes...)
 	if err != nil {
 		return cell{}, err
 	}

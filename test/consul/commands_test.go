@@ -235,7 +235,7 @@ encrypt = %q
 retry_join = ["127.0.0.1:%d"]
 ports { server = %[6]d, http = %d }
 `, role, name, host, t.TempDir(), gossipKey, p[0], p[1]))
-		sh.client = &server{process: background(t, command(program(t, "holdfast"), "engine", "-config-file", config)), http: fmt.Sprint(host, ":", p[1])}
+		sh.client = &server{process: startEngine(t, config), http: fmt.Sprint(host, ":", p[1])}
 	}
 	wait.Within(t, patience, "all nodes are in the catalog", func() bool {
 		r, err := sh.client.try(http.MethodGet, "/v1/health/state/passing", rootToken, "")
@@ -285,7 +285,7 @@ func (sh *shell) run(t *testing.T, s step) {
 		p := background(t, consul())
 		wait.Within(t, patience, what, func() bool {
 			sh.client.must(t, http.MethodPut, "/v1/agent/reload", rootToken, "") // writes to the log
-			return want.MatchString(p.output())
+			return want.MatchString(p.Output())
 		})
 		p.stop(syscall.SIGINT)
 	case repeated:

@@ -98,16 +98,16 @@ func (g *guide) await(p *process) string {
 	g.t.Helper()
 	wait.Within(g.t, patience, "the command exits", func() bool {
 		select {
-		case <-p.exited:
+		case <-p.Done():
 			return true
 		default:
 			return false
 		}
 	})
-	if !p.cmd.ProcessState.Success() {
-		g.t.Fatalf("%v:\n%s", p.cmd.ProcessState, p.output())
+	if err := p.Wait(); err != nil {
+		g.t.Fatalf("%v:\n%s", err, p.Output())
 	}
-	return p.output()
+	return p.Output()
 }
 
 // run runs commands to their end, and returns their output.
@@ -307,7 +307,7 @@ func TestMigrationGuide(t *testing.T) {
 	servers[0].awaitHealthy(t, rootToken, "consul", 3)
 	expectText(t, g.run(nil, g.block("migrate -dry-run")...), "consul_acl_token_secret_id", "stored_token", "nothing was written")
 	follow, keyboard := g.start(nil, g.block("-follow")[0])
-	wait.Within(t, patience, "the migration follows changes", func() bool { return strings.Contains(follow.output(), "press Enter") })
+	wait.Within(t, patience, "the migration follows changes", func() bool { return strings.Contains(follow.Output(), "press Enter") })
 	clients[1].must(t, http.MethodPut, "/v1/kv/web/state", web.SecretID, "during the copy")
 	fmt.Fprintln(keyboard)
 	expectText(t, g.await(follow), "The migration is complete")

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hashicorp/consul/sdk/freeport"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -65,7 +66,7 @@ func startConsulTLS(t *testing.T) (*server, []string) {
 		mustRun(t, dir, "consul", strings.Fields(args)...)
 	}
 	file := func(name string) string { return filepath.Join(dir, name+".pem") }
-	s := startServer(t, "consul", "agent", fmt.Sprintf("serf_lan = %d\nserf_wan = %d\nhttps = %d", p[0], p[1], p[2]), aclConfig+fmt.Sprintf(
+	s := startServer(t, "consul", fmt.Sprintf("serf_lan = %d\nserf_wan = %d\nhttps = %d", p[0], p[1], p[2]), aclConfig+fmt.Sprintf(
 		"disable_update_check = true\nverify_incoming_https = true\nca_file = %q\ncert_file = %q\nkey_file = %q\n",
 		file("consul-agent-ca"), file("dc1-server-consul-0"), file("dc1-server-consul-0-key")))
 	return s, []string{
@@ -78,20 +79,19 @@ func startConsulTLS(t *testing.T) (*server, []string) {
 func startHoldfastTLS(t *testing.T) (*server, []string) {
 	t.Helper()
 	dir, p := t.TempDir(), freeport.GetN(t, 4)
-	cert := func(args ...string) {
-		mustRun(t, dir, "holdfast", append(append([]string{"cert"}, args...), "--certs-dir", "certs", "--ca-key", "private/ca.key")...)
+	ca := harness.CA{Holdfast: harness.Holdfast{program(t, "holdfast")}, Dir: filepath.Join(dir, "certs")}
+	if err := ca.Create(t.Context(), ""); err != nil {
+		t.Fatal(err)
 	}
-	cert("create-ca")
-	cert("create-client", "operator")
+	if _, err := ca.IssueClient(t.Context(), "operator"); err != nil {
+		t.Fatal(err)
+	}
 	var servers []*server
 	var https []string
 	for i := 1; i <= 3; i++ {
 		name, host := fmt.Sprintf("n%d", i), fmt.Sprintf("127.0.0.%d", i)
-		cert("create-node", name, host)
-		for _, kind := range []string{".crt", ".key"} {
-			if err := os.Rename(filepath.Join(dir, "certs", "node"+kind), filepath.Join(dir, name+kind)); err != nil {
-				t.Fatal(err)
-			}
+		if err := ca.IssueNode(t.Context(), harness.Node{Name: name, Host: host}, filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
 		}
 		config := writeFile(t, "server.hcl", aclConfig+fmt.Sprintf(`
 server = true
@@ -102,12 +102,12 @@ client_addr = %[2]q
 retry_join = ["127.0.0.1:%d"]
 data_dir = %q
 ca_file = "%[5]s/certs/ca.crt"
-cert_file = "%[5]s/%[1]s.crt"
-key_file = "%[5]s/%[1]s.key"
+cert_file = "%[5]s/%[1]s/node.crt"
+key_file = "%[5]s/%[1]s/node.key"
 ports { server = %[3]d, http = %[6]d, https = %d, dns = %d }
 `, name, host, p[0], t.TempDir(), dir, p[1], p[2], p[3]))
 		servers = append(servers, &server{
-			process: background(t, command(program(t, "holdfast"), "engine", "-config-file", config)), http: fmt.Sprintf("%s:%d", host, p[1]), dns: fmt.Sprintf("%s:%d", host, p[3]),
+			process: startEngine(t, config), http: fmt.Sprintf("%s:%d", host, p[1]), dns: fmt.Sprintf("%s:%d", host, p[3]),
 		})
 		https = append(https, fmt.Sprintf("%s:%d", host, p[2]))
 	}
@@ -325,11 +325,11 @@ func TestMigrate(t *testing.T) {
 		p := background(t, command(program(t, "holdfast"), migrate("-skip-unsupported", "-cutover-file", cutover)...))
 		wait.Within(t, 5*patience, until, func() bool {
 			select {
-			case <-p.exited:
+			case <-p.Done():
 				t.Fatal("holdfast migrate exited")
 			default:
 			}
-			return strings.Contains(p.output(), until)
+			return strings.Contains(p.Output(), until)
 		})
 		holdfast.expectStatus(t, "/v1/kv/missing", rootToken, http.StatusServiceUnavailable)
 		return p
@@ -343,10 +343,10 @@ func TestMigrate(t *testing.T) {
 	if err := os.WriteFile(cutover, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	<-p.exited
+	<-p.Done()
 	holdfast.must(t, http.MethodPut, "/v1/kv/app/1/first", late.SecretID, "v")
-	t.Logf("%d keys at %.0f writes/s: writes were paused for %.2f s\n%s", keys, rate, time.Since(paused).Seconds(), p.output())
-	expectText(t, p.output(), "Resuming the migration", "The migration is complete", "2 not copied")
+	t.Logf("%d keys at %.0f writes/s: writes were paused for %.2f s\n%s", keys, rate, time.Since(paused).Seconds(), p.Output())
+	expectText(t, p.Output(), "Resuming the migration", "The migration is complete", "2 not copied")
 	holdfast.must(t, http.MethodDelete, "/v1/kv/app/1/first", late.SecretID, "")
 	expectSameKeys(t, consul, holdfast, true, longKey, "ephemeral")
 	app.expectWorking(t, holdfast)

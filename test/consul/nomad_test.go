@@ -194,7 +194,7 @@ service_prefix "" { policy = "write" }`})
 	s.await(t, "/v1/catalog/service/orders", rootToken, `^\[\]$`)
 	s.await(t, logins, rootToken, `^\[\]$`)
 
-	log := nomad.output()
+	log := nomad.Output()
 	skipped := regexp.MustCompile(`skipped_fingerprinters=.*`).FindString(log)
 	for _, name := range []string{"env_aws", "env_gce", "env_azure", "env_digitalocean"} {
 		if !strings.Contains(skipped, name) || strings.Contains(log, "fingerprint_mgr."+name) {

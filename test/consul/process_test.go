@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 // program returns the path of an installed program. It skips the test unless make testconsul runs it.
@@ -38,51 +40,36 @@ func command(path string, args ...string) *exec.Cmd {
 }
 
 // A process is a program that runs in the background.
-type process struct {
-	cmd    *exec.Cmd
-	log    string
-	exited chan struct{}
-}
+type process struct{ *harness.Process }
 
 // background starts a command and kills it when the test ends. A failed test prints the end of its output.
 func background(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
-	out, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	started, err := harness.StartCommand(cmd, filepath.Join(t.TempDir(), "output"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer out.Close()
-	cmd.Stdout, cmd.Stderr = out, out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	p := &process{cmd: cmd, log: out.Name(), exited: make(chan struct{})}
-	go func() {
-		_ = cmd.Wait() // the tests check what the program did, not its exit status
-		close(p.exited)
-	}()
+	p := &process{started}
 	t.Cleanup(func() {
 		p.stop(syscall.SIGKILL)
-		if text := p.output(); t.Failed() {
+		if text := p.Output(); t.Failed() {
 			t.Logf("output of %s:\n%s", filepath.Base(cmd.Path), text[max(0, len(text)-3000):])
 		}
 	})
 	return p
 }
 
-// stop sends a signal and waits until the process has exited.
-func (p *process) stop(signal syscall.Signal) {
-	_ = p.cmd.Process.Signal(signal) // fails if it has exited already
-	<-p.exited
+// startEngine runs Holdfast in the background with a configuration file.
+func startEngine(t *testing.T, file string) *process {
+	t.Helper()
+	argv := harness.Holdfast{program(t, "holdfast")}.Engine("-config-file", file)
+	return background(t, command(argv[0], argv[1:]...))
 }
 
-// output returns what the process has written so far.
-func (p *process) output() string {
-	text, err := os.ReadFile(p.log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text)
+// stop sends a signal and waits until the process has exited.
+func (p *process) stop(signal syscall.Signal) {
+	p.Signal(signal)
+	<-p.Done()
 }
 
 // writeFile writes a file in a new temporary directory, and returns its path.

@@ -50,16 +50,16 @@ func startConsul(t *testing.T, config string) *server {
 	t.Helper()
 	p := freeport.GetN(t, 2)
 	ports := fmt.Sprintf("serf_lan = %d\nserf_wan = %d", p[0], p[1])
-	return startServer(t, "consul", "agent", ports, "disable_update_check = true\n"+config)
+	return startServer(t, "consul", ports, "disable_update_check = true\n"+config)
 }
 
 // startHoldfast is like startConsul, for Holdfast.
 func startHoldfast(t *testing.T, config string) *server {
 	t.Helper()
-	return startServer(t, "holdfast", "engine", fmt.Sprintf("serf_lan = %d", freeport.GetOne(t)), config)
+	return startServer(t, "holdfast", fmt.Sprintf("serf_lan = %d", freeport.GetOne(t)), config)
 }
 
-func startServer(t *testing.T, name, subcommand, ports, config string) *server {
+func startServer(t *testing.T, name, ports, config string) *server {
 	t.Helper()
 	path, p := program(t, name), freeport.GetN(t, 3)
 	if name == "consul" && !isOldConsul(t) {
@@ -79,9 +79,11 @@ server = %d
 %s
 }
 %s`, t.TempDir(), p[0], p[1], p[2], ports, config))
-	s := &server{
-		process: background(t, command(path, subcommand, "-config-file", file)),
-		http:    fmt.Sprintf("127.0.0.1:%d", p[0]), dns: fmt.Sprintf("127.0.0.1:%d", p[1]),
+	s := &server{http: fmt.Sprintf("127.0.0.1:%d", p[0]), dns: fmt.Sprintf("127.0.0.1:%d", p[1])}
+	if name == "consul" {
+		s.process = background(t, command(path, "agent", "-config-file", file))
+	} else {
+		s.process = startEngine(t, file)
 	}
 	token := ""
 	if strings.Contains(config, rootToken) {
@@ -89,7 +91,7 @@ server = %d
 	}
 	wait.Within(t, patience, name+" is ready", func() bool {
 		select {
-		case <-s.exited:
+		case <-s.Done():
 			t.Fatalf("%s exited", name)
 		default:
 		}

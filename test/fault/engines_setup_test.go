@@ -5,22 +5,16 @@ package fault
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 // engineOptions can change between two starts of a node.
@@ -39,9 +33,7 @@ func (e *engine) reconfigure(change func(*engineOptions)) {
 
 func (es *engines) backupDir() string { return filepath.Join(es.dir, "backups") }
 
-func (es *engines) certsDir(name string) pki.Dir {
-	return pki.Dir(filepath.Join(es.dir, name+"-certs"))
-}
+func (es *engines) certsDir(name string) string { return filepath.Join(es.dir, name+"-certs") }
 
 // storeDir puts a second store on the side disk, so that each store fails over to the other.
 func (e *engine) storeDir(partition string) string {
@@ -57,10 +49,11 @@ func (e *engine) raftDir(partition string) string {
 
 const snapshotThreshold = 200
 
-// writeConfig writes the configuration. Segments and snapshot thresholds are small, so that there are many of both.
-func (e *engine) writeConfig(o engineOptions) error {
+// configuration returns the content of the configuration file. Segments and snapshot thresholds are small, so that there
+// are many of both.
+func (e *engine) configuration(o engineOptions) config.File {
 	f := config.File{
-		NodeName: e.name, Cluster: config.Cluster{Name: "fault", ID: clusterID}, BindAddr: e.host, CertsDir: string(e.in.certsDir(e.name)),
+		NodeName: e.name, Cluster: config.Cluster{Name: "fault", ID: clusterID}, BindAddr: e.host, CertsDir: e.in.certsDir(e.name),
 		Performance: config.Performance{RaftMultiplier: o.multiplier},
 	}
 	for _, s := range e.in.servers() {
@@ -89,40 +82,24 @@ func (e *engine) writeConfig(o engineOptions) error {
 		}
 		f.Backup = &options.Backup{Destination: "file://" + e.in.backupDir(), Interval: "1m", RetainCount: 3}
 	}
-	b, err := json.Marshal(f)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(e.config, b, 0o600)
+	return f
 }
 
 // issueCertificates creates a CA and certificates for the nodes and the workload.
 func (es *engines) issueCertificates() error {
-	ca, err := pki.NewCA(clusterID, time.Now(), pki.CALifetime)
+	ctx := context.Background()
+	ca := harness.CA{Holdfast: holdfast(), Dir: es.certsDir("ca")}
+	err := ca.Create(ctx, clusterID)
 	if err != nil {
 		return err
 	}
-	issue := func(role pki.Role, name string, hosts ...string) error {
-		key, err := pki.NewKey()
-		if err != nil {
-			return err
-		}
-		cert, err := ca.Sign(key.Public(), pki.Identity{Cluster: clusterID, Role: role, Name: name}, hosts, time.Now(), 365*24*time.Hour)
-		if err != nil {
-			return err
-		}
-		if role == pki.Client {
-			es.tls = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}}
-			es.tls.RootCAs.AddCert(ca.Cert)
-			return nil
-		}
-		dir := es.certsDir(name)
-		return errors.Join(dir.Make(), pki.WriteCerts(dir.CA(), ca.Cert), pki.WriteKey(dir.Node().Key, key), pki.WriteCerts(dir.Node().Cert, cert))
-	}
 	for _, e := range es.all {
-		err = errors.Join(err, issue(pki.Node, e.name, e.host))
+		if err := ca.IssueNode(ctx, harness.Node{Name: e.name, Host: e.host}, es.certsDir(e.name)); err != nil {
+			return err
+		}
 	}
-	return errors.Join(err, issue(pki.Client, "workload"))
+	es.tls, err = ca.IssueClient(ctx, "workload")
+	return err
 }
 
 // dnsHost is the loopback address on which the client node serves DNS.
@@ -144,9 +121,6 @@ func (e *engine) endpoint() api.Config {
 
 func (e *engine) connect() (err error) {
 	cfg := e.endpoint()
-	if e.anonymous, err = api.New(cfg); err != nil {
-		return err
-	}
 	cfg.Header = http.Header{"X-Consul-Token": {managementToken}}
 	e.api, err = api.New(cfg)
 	return err
@@ -158,20 +132,16 @@ func (es *engines) setUp() {
 	if es.released == "" {
 		es.raiseLevel()
 	}
-	es.set("acl.enabled", "true")
-	es.await("ACLs are bootstrapped", processWriteTime, func(ctx context.Context) error {
-		_, err := es.all[0].anonymous.BootstrapACLs(ctx, managementToken)
-		return err
-	})
-	es.set("acl.default_policy", "deny")
+	if es.stuck.Load() {
+		return
+	}
+	var nodes []api.Config
 	for _, e := range es.all {
-		es.await(e.name+" denies by default", processWriteTime, func(ctx context.Context) error {
-			_, _, err := e.anonymous.Get(ctx, historyKey, api.Read{Consistency: api.Stale})
-			if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusForbidden {
-				return nil
-			}
-			return errors.Join(errors.New("an anonymous read is not denied"), err)
-		})
+		nodes = append(nodes, e.endpoint())
+	}
+	if err := harness.EnableACLs(context.Background(), nodes, managementToken, processWriteTime); err != nil {
+		es.fail("%v", err)
+		es.stuck.Store(true)
 	}
 }
 

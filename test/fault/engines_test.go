@@ -170,7 +170,7 @@ func (es *engines) start(t *testing.T, seed uint64, servers int) {
 		t.Fatal(err)
 	}
 	for _, e := range es.all {
-		t.Cleanup(both(e.api.Close, e.anonymous.Close))
+		t.Cleanup(e.api.Close)
 		running.Go(func() { e.supervise(t.Context()) })
 	}
 	es.setUp()

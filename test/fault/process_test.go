@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
@@ -56,14 +56,14 @@ type engine struct {
 	log        string      // its log file
 	namespace  *netns.Host // nil without root
 
-	api, anonymous *api.Client
+	api *api.Client
 
 	mu struct {
 		sync.Mutex
 		options  engineOptions
-		process  *os.Process // nil while not running
-		killed   bool        // by a fault
-		down     int         // number of faults that keep it down
+		process  *harness.Process // nil while not running
+		killed   bool             // by a fault
+		down     int              // number of faults that keep it down
 		paused   int
 		lastExit string    // its error, unless a fault has ended the last process
 		damaged  damages   // until the server has recovered
@@ -194,7 +194,6 @@ func (es *engines) endpoints() (nodes []workload.Node) {
 
 // supervise runs the engine and restarts it after every exit, until ctx is done.
 func (e *engine) supervise(ctx context.Context) {
-	runtime.LockOSThread() // Pdeathsig watches the thread that starts a process
 	delay := minDelay
 	for e.awaitStartAllowed(ctx) {
 		began := time.Now()
@@ -253,57 +252,51 @@ func (e *engine) awaitStartAllowed(ctx context.Context) bool {
 
 // run runs one engine process until it exits. The process is killed if the test binary exits.
 func (e *engine) run(ctx context.Context) error {
-	out, err := os.OpenFile(e.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = out.Close() }() // the child has its own descriptor
 	if load := e.in.load.Load(); load != nil {
 		if e.isDamaged() { // it may set its data aside
 			load.Wiped(e.name)
 		}
 		load.Restarted(e.name)
 	}
-	cmd, err := e.start(out)
+	p, err := e.start()
 	if err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { e.signal(syscall.SIGKILL) })
 	defer stop()
-	return cmd.Wait()
+	return p.Wait()
 }
 
-func (e *engine) start(log *os.File) (*exec.Cmd, error) {
+func (e *engine) start() (*harness.Process, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	o := e.mu.options
-	if err := e.writeConfig(o); err != nil {
+	program := harness.Holdfast(holdfast())
+	if o.binary != "" {
+		program = harness.Holdfast{o.binary}
+	}
+	argv, err := program.Configure(e.config, e.configuration(o))
+	if err != nil {
 		return nil, err
 	}
-	argv := holdfast()
-	if o.binary != "" {
-		argv = []string{o.binary}
-	}
-	cmd := exec.Command(argv[0], append(argv[1:], "engine", "-config-file", e.config)...)
-	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, "/"
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	start := cmd.Start
+	how := harness.Options{Log: e.log, Append: true, Dir: "/"}
 	if e.namespace != nil {
-		start = func() error { return e.namespace.Do(cmd.Start) }
+		how.Enter = e.namespace.Do
 	}
-	if err := start(); err != nil {
+	p, err := harness.Start(argv, how)
+	if err != nil {
 		return nil, err
 	}
 	e.in.note("%s: started with %+v", e.name, o)
-	e.mu.process = cmd.Process
+	e.mu.process = p
 	if e.mu.paused > 0 {
-		_ = cmd.Process.Signal(syscall.SIGSTOP) // it may have exited
+		p.Signal(syscall.SIGSTOP)
 	}
-	return cmd, nil
+	return p, nil
 }
 
 // current returns the node's process, or nil.
-func (e *engine) current() *os.Process {
+func (e *engine) current() *harness.Process {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.mu.process
@@ -350,7 +343,7 @@ func (e *engine) signal(s syscall.Signal) {
 	if s == syscall.SIGKILL || s == syscall.SIGTERM || s == syscall.SIGINT {
 		e.mu.killed = true
 	}
-	_ = e.mu.process.Signal(s) // it may have exited
+	e.mu.process.Signal(s)
 }
 
 // addDownFaults adds down to the number of faults that keep the engine down.

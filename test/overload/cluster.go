@@ -6,8 +6,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -16,12 +14,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 const servers = 3
@@ -44,10 +45,8 @@ type cluster struct {
 
 // An engine is the process of a node.
 type engine struct {
-	cmd    *exec.Cmd
-	log    string
-	exited chan struct{} // closed by the goroutine that waits for it
-	killed bool          // on purpose
+	*harness.Process
+	killed bool // on purpose
 }
 
 func (c *cluster) ip(node int) string      { return fmt.Sprint("127.0.77.", c.first+node) }
@@ -87,7 +86,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return c.enableACLs(ctx, anonymous)
+	return c.enableACLs(ctx)
 }
 
 func (c *cluster) launch(ctx context.Context, wrapper []string, config map[string]any) error {
@@ -102,58 +101,36 @@ func (c *cluster) launch(ctx context.Context, wrapper []string, config map[strin
 			return err
 		}
 	}
-	text, err := json.Marshal(config)
+	program := append(harness.Holdfast(slices.Clone(wrapper)), c.binary)
+	argv, err := program.Configure(base+".json", config)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(base+".json", text, 0o600); err != nil {
-		return err
-	}
-	log, err := os.Create(base + ".log")
+	p, err := harness.Start(argv, harness.Options{Log: base + ".log", Env: []string{}})
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // the process has its own descriptor
-	argv := append(wrapper[:len(wrapper):len(wrapper)], c.binary, "engine", "-config-file", base+".json")
-	e := &engine{cmd: exec.Command(argv[0], argv[1:]...), log: log.Name(), exited: make(chan struct{})}
-	e.cmd.Stdout, e.cmd.Stderr, e.cmd.Env = log, log, []string{}
-	e.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := e.cmd.Start(); err != nil {
-		return err
-	}
-	go func() { _ = e.cmd.Wait(); close(e.exited) }() // alive reports the exit
-	c.nodes = append(c.nodes, e)
+	c.nodes = append(c.nodes, &engine{Process: p})
 	return nil
 }
 
-func (c *cluster) enableACLs(ctx context.Context, anonymous *client) error {
-	at := c.address(0)
-	var root, other struct{ SecretID string }
-	err := c.await(ctx, func() error {
-		return anonymous.call(ctx, http.MethodPut, at+"/v1/operator/settings", `{"settings": {"acl.enabled": "true", "acl.default_policy": "deny"}}`, nil)
-	})
-	if err == nil {
-		err = c.await(ctx, func() error { return anonymous.call(ctx, http.MethodPut, at+"/v1/acl/bootstrap", "", &root) })
+// enableACLs also creates the two clients.
+func (c *cluster) enableACLs(ctx context.Context) error {
+	var nodes []api.Config
+	for i := range c.nodes {
+		nodes = append(nodes, api.Config{Addresses: []string{c.address(i)}})
 	}
-	if err != nil {
-		return err
+	root := uuid.NewString()
+	if err := harness.EnableACLs(ctx, nodes, root, time.Minute); err != nil {
+		return errors.Join(err, c.alive())
 	}
-	c.flooder = newClient(root.SecretID, nil, flooderDialer)
-	if err := c.flooder.call(ctx, http.MethodPut, at+"/v1/acl/token", `{"Policies": [{"Name": "global-management"}]}`, &other); err != nil {
+	c.flooder = newClient(root, nil, flooderDialer)
+	const management = `{"Policies": [{"Name": "global-management"}]}`
+	var other struct{ SecretID string }
+	if err := c.flooder.call(ctx, http.MethodPut, c.address(0)+"/v1/acl/token", management, &other); err != nil {
 		return err
 	}
 	c.second = newClient(other.SecretID, c.tls, new(net.Dialer))
-	for i := range c.nodes {
-		err := c.await(ctx, func() error {
-			if r := anonymous.try(ctx, http.MethodGet, c.address(i)+"/v1/kv/second", ""); r.status != http.StatusForbidden {
-				return fmt.Errorf("node %d responds to a read without a token with status %d", i, r.status)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
@@ -163,63 +140,48 @@ func checkUnused(ip string) error {
 		if l.Network != "tcp" {
 			continue
 		}
-		free, err := net.Listen(l.Network, l.address(ip))
-		if err != nil {
+		if err := harness.CheckUnused(l.address(ip)); err != nil {
 			return fmt.Errorf("%w: stop the other run of this benchmark, or the process that uses the address", err)
 		}
-		_ = free.Close() // it was never used
 	}
 	return nil
 }
 
-func (c *cluster) cert(ctx context.Context, args ...string) error {
-	cmd := exec.CommandContext(ctx, c.binary, slices.Concat([]string{"cert"}, args, []string{"--certs-dir=" + c.certs("")})...)
-	cmd.Env = []string{}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("holdfast cert %s: %w: %s", args[0], err, out)
-	}
-	return nil
+func (c *cluster) ca() harness.CA {
+	return harness.CA{Holdfast: harness.Holdfast{c.binary}, Dir: filepath.Join(c.dir, "ca")}
 }
-
-func (c *cluster) certs(file string) string { return filepath.Join(c.dir, "ca", file) }
 
 // createCA creates the CA, and the certificate that all clients share.
 func (c *cluster) createCA(ctx context.Context) error {
-	if err := errors.Join(c.cert(ctx, "create-ca"), c.cert(ctx, "create-client", "app")); err != nil {
-		return err
-	}
-	pair, err := tls.LoadX509KeyPair(c.certs("client.app.crt"), c.certs("client.app.key"))
+	err := c.ca().Create(ctx, "")
 	if err != nil {
 		return err
 	}
-	ca, err := os.ReadFile(c.certs("ca.crt"))
-	c.tls = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13}
-	c.tls.RootCAs.AppendCertsFromPEM(ca)
+	c.tls, err = c.ca().IssueClient(ctx, "app")
 	return err
 }
 
 // secure issues the certificate of the next node, and adds it and all listeners to the node's configuration.
 func (c *cluster) secure(ctx context.Context, name string, config map[string]any) error {
-	ip, dir, server := c.ip(len(c.nodes)), filepath.Join(c.dir, name+"-certs"), len(c.nodes) < servers
-	config["certs_dir"], config["addresses"] = dir, map[string]any{"http": ip}
+	node := harness.Node{Name: name, Host: c.ip(len(c.nodes)), Client: len(c.nodes) >= servers}
+	dir := filepath.Join(c.dir, name+"-certs")
+	config["certs_dir"] = dir
+	config["addresses"] = map[string]any{"http": node.Host}
 	for _, l := range listeners() {
 		l.enable(config)
 	}
-	return errors.Join(c.cert(ctx, "create-node", name, ip, fmt.Sprint("--client-node=", !server)), os.Mkdir(dir, 0o700),
-		os.Link(c.certs("ca.crt"), filepath.Join(dir, "ca.crt")),
-		os.Rename(c.certs("node.crt"), filepath.Join(dir, "node.crt")), os.Rename(c.certs("node.key"), filepath.Join(dir, "node.key")))
+	return c.ca().IssueNode(ctx, node, dir)
 }
 
 // await retries a startup step for up to a minute, until it succeeds.
 func (c *cluster) await(ctx context.Context, step func() error) error {
-	for deadline := time.Now().Add(time.Minute); ; pause(ctx, 50*time.Millisecond) {
+	_, err := wait.Poll(ctx, 50*time.Millisecond, time.Minute, func(context.Context) error {
 		if err := c.alive(); err != nil {
-			return err
+			return wait.Permanent(err)
 		}
-		if err := step(); err == nil || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
-	}
+		return step()
+	})
+	return err
 }
 
 // alive returns an error if a node has exited.
@@ -228,12 +190,8 @@ func (c *cluster) alive() error {
 		if e.killed {
 			continue
 		}
-		select {
-		case <-e.exited:
-			log, _ := os.ReadFile(e.log) // the exit is reported even without a log
-			text, _, _ := strings.Cut(string(log), "\ngoroutine ")
-			return fmt.Errorf("node %d exited (%v):\n%s", i, e.cmd.ProcessState, text[max(0, len(text)-2000):])
-		default:
+		if err := e.Exited(); err != nil {
+			return fmt.Errorf("node %d: %w", i, err)
 		}
 	}
 	return nil
@@ -241,8 +199,7 @@ func (c *cluster) alive() error {
 
 func (c *cluster) stop() {
 	for _, e := range c.nodes {
-		_ = e.cmd.Process.Kill() // it may have exited
-		<-e.exited
+		e.Kill()
 	}
 	for _, cl := range []*client{c.flooder, c.second} {
 		if cl != nil {
@@ -256,37 +213,42 @@ func (c *cluster) stop() {
 func (c *cluster) leader(ctx context.Context) (leader int, term uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	leader = -1
+	var all []harness.Status
 	for i := range servers {
 		var status api.NodeStores
 		if err := c.second.call(ctx, http.MethodGet, c.secureAddress(i)+"/_status/stores", "", &status); err != nil {
 			return 0, 0, err
 		}
-		if len(status.Stores) == 0 || len(status.Stores[0].Partitions) == 0 {
-			return 0, 0, fmt.Errorf("server %d reports no partition", i)
+		own, err := harness.StatusOf(status)
+		if err != nil {
+			return 0, 0, err
 		}
-		p := status.Stores[0].Partitions[0]
-		if term = max(term, p.Term); p.State == "Leader" {
-			leader = i
-		}
+		all = append(all, own)
+		term = max(term, own.Term)
 	}
-	if leader < 0 {
-		return 0, 0, errors.New("no server leads")
+	leader, err = harness.Leader(all)
+	if err != nil {
+		return 0, 0, err
 	}
 	return leader, term, nil
 }
 
+// kill does not wait for the exit. It fails if the node has exited by itself.
 func (c *cluster) kill(node int) error {
-	c.nodes[node].killed = true
-	return c.nodes[node].cmd.Process.Kill()
+	e := c.nodes[node]
+	err := e.Exited()
+	e.killed = true
+	e.Signal(syscall.SIGKILL)
+	return err
 }
 
 // status runs holdfast status, which opens new connections.
 func (c *cluster) status(ctx context.Context, node int) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, c.binary, "status", "-http-addr", "https://"+c.secureAddress(node), "-ca-file", c.certs("ca.crt"),
-		"-client-cert", c.certs("client.app.crt"), "-client-key", c.certs("client.app.key"), "-agent-socket", filepath.Join(c.dir, "no-agent.sock"))
+	cmd := exec.CommandContext(ctx, c.binary, "status", "-http-addr", "https://"+c.secureAddress(node), "-ca-file", c.ca().File("ca.crt"),
+		"-client-cert", c.ca().File("client.app.crt"), "-client-key", c.ca().File("client.app.key"),
+		"-agent-socket", filepath.Join(c.dir, "no-agent.sock"))
 	cmd.Env = []string{"HOLDFAST_HTTP_TOKEN=" + c.second.token}
 	out, err := cmd.CombinedOutput()
 	if err == nil && strings.Contains(string(out), "could not be observed") {
@@ -301,11 +263,7 @@ func (c *cluster) status(ctx context.Context, node int) error {
 // peakMiB returns the highest peak resident memory of any server.
 func (c *cluster) peakMiB() (peak int) {
 	for _, e := range c.nodes[:servers] {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", e.cmd.Process.Pid)) // alive reports an exit
-		_, rest, _ := strings.Cut(string(text), "VmHWM:")
-		number, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
-		kib, _ := strconv.Atoi(number)
-		peak = max(peak, kib>>10)
+		peak = max(peak, int(e.Peak()>>20))
 	}
 	return peak
 }

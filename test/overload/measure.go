@@ -128,7 +128,7 @@ func (c *cluster) failover(ctx context.Context, leader int) (millis, error) {
 	if err := c.kill(leader); err != nil {
 		return 0, err
 	}
-	<-c.nodes[leader].exited // so that it cannot commit the write
+	<-c.nodes[leader].Done() // so that it cannot commit the write
 	for {
 		if err := c.write(ctx, (leader+1)%servers); err == nil || ctx.Err() != nil {
 			return millis(time.Since(start)), err

@@ -32,6 +32,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 type options struct {
@@ -132,20 +134,16 @@ func (o *options) report(r result) error {
 
 // restart kills an engine, and measures the time from its start until it has caught up. No client writes meanwhile.
 func (c *cluster) restart(ctx context.Context, i int) (err error) {
-	old := c.engines[i]
-	_, _ = old.Process.Kill(), old.Wait() // the exit status is the signal
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
-	defer cancel()
+	c.engines[i].Kill()
 	begun := time.Now()
 	started, err := c.launch(i)
 	if err != nil {
 		return err
 	}
 	c.engines[i] = started
-	for !ready(ctx, c.http[i]) {
-		if err := pause(ctx, 20*time.Millisecond); err != nil {
-			return fmt.Errorf("the restarted engine did not become ready: %w", err)
-		}
+	_, err = wait.Poll(ctx, 20*time.Millisecond, 10*time.Minute, func(ctx context.Context) error { return ready(ctx, c.http[i]) })
+	if err != nil {
+		return fmt.Errorf("the restarted engine did not become ready: %w", err)
 	}
 	r := result{Step: "start", Took: time.Since(begun)}
 	if r.Memory, err = peakMemory(started); err != nil {
@@ -154,17 +152,20 @@ func (c *cluster) restart(ctx context.Context, i int) (err error) {
 	return c.report(r)
 }
 
-func ready(ctx context.Context, address string) bool {
+func ready(ctx context.Context, address string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/_status/ready", nil)
 	if err != nil {
-		return false
+		return err
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return false
+		return err
 	}
 	defer resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
+	if resp.StatusCode != http.StatusOK {
+		return errors.New(resp.Status)
+	}
+	return nil
 }
 
 // measure calls do while clients write. It also reports the slowest sync of another file on the same disk.
@@ -227,7 +228,7 @@ func pause(ctx context.Context, d time.Duration) error {
 type cluster struct {
 	*options
 	dir              string
-	engines          []*exec.Cmd
+	engines          []*harness.Process
 	join, http       []string
 	api              []*api.Client // each prefers a different engine
 	leader, follower int
@@ -239,50 +240,39 @@ func (c *cluster) start(ctx context.Context) error {
 		c.http = append(c.http, fmt.Sprintf("127.0.0.1:%d", c.port+100+i))
 	}
 	for i := range 3 {
-		cmd, err := c.launch(i)
+		p, err := c.launch(i)
 		if err != nil {
 			return err
 		}
-		c.engines = append(c.engines, cmd)
+		c.engines = append(c.engines, p)
 		client, err := api.New(api.Config{Addresses: append([]string{c.http[i]}, c.http...)})
 		if err != nil {
 			return err
 		}
 		c.api = append(c.api, client)
 	}
-	bound, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
-		leader, err := c.api[0].StatusLeader(bound, "")
-		for i, addr := range c.join {
-			if err == nil && addr == leader {
-				c.leader, c.follower = i, (i+1)%3
-				return nil
-			}
-		}
-		if err := pause(bound, 100*time.Millisecond); err != nil {
-			return fmt.Errorf("no leader: %w", err)
-		}
+	_, err := wait.Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) (err error) {
+		c.leader, err = harness.AskLeader(ctx, c.api[0], c.join)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("waiting for a leader: %w", err)
 	}
+	c.follower = (c.leader + 1) % 3
+	return nil
 }
 
-func (c *cluster) launch(i int) (*exec.Cmd, error) {
-	log, err := os.OpenFile(filepath.Join(c.dir, fmt.Sprintf("log%d", i)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()                                                                                                                 // the engine has its own descriptor
-	cmd := exec.Command(c.holdfast, "start", "--store=path="+filepath.Join(c.dir, fmt.Sprint("store", i)), "--wal-failover=disabled", //nolint:gosec // the binary under test
+func (c *cluster) launch(i int) (*harness.Process, error) {
+	store := filepath.Join(c.dir, fmt.Sprint("store", i))
+	argv := harness.Holdfast{c.holdfast}.CockroachStyle("--store=path="+store, "--wal-failover=disabled",
 		"--listen-addr="+c.join[i], "--http-addr="+c.http[i], "--join="+strings.Join(c.join, ","))
-	cmd.Stdout, cmd.Stderr = log, log
-	return cmd, cmd.Start()
+	return harness.Start(argv, harness.Options{Log: filepath.Join(c.dir, fmt.Sprint("log", i)), Append: true})
 }
 
 // stop kills the engines.
 func (c *cluster) stop() {
 	for _, e := range c.engines {
-		_ = e.Process.Kill() // it may have exited already
-		_ = e.Wait()
+		e.Kill()
 	}
 }
 

@@ -5,15 +5,14 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 // resetPeakMemory sets the peak of each engine's resident memory to its current value.
-func resetPeakMemory(engines ...*exec.Cmd) error {
+func resetPeakMemory(engines ...*harness.Process) error {
 	for _, e := range engines {
-		if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", e.Process.Pid), []byte("5"), 0); err != nil {
+		if err := e.ResetPeak(); err != nil {
 			return err
 		}
 	}
@@ -21,18 +20,13 @@ func resetPeakMemory(engines ...*exec.Cmd) error {
 }
 
 // peakMemory returns the highest peak of resident memory among the engines, in bytes.
-func peakMemory(engines ...*exec.Cmd) (most int64, err error) {
+func peakMemory(engines ...*harness.Process) (most int64, err error) {
 	for _, e := range engines {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", e.Process.Pid))
-		if err != nil {
-			return 0, err
+		peak := e.Peak()
+		if peak == 0 {
+			return 0, fmt.Errorf("process %d reports no peak memory, so it has probably exited:\n%s", e.PID(), e.Tail())
 		}
-		var kibibytes int64
-		_, rest, _ := strings.Cut(string(status), "VmHWM:")
-		if _, err := fmt.Sscan(rest, &kibibytes); err != nil {
-			return 0, fmt.Errorf("process %d reports no peak memory, so it has probably exited: %w", e.Process.Pid, err)
-		}
-		most = max(most, kibibytes<<10)
+		most = max(most, peak)
 	}
 	return most, nil
 }

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/targets"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 // A cost is CPU time in milliseconds, and bytes written to TCP connections and files.
@@ -149,7 +149,7 @@ func (b *testbed) rest(ctx context.Context) error {
 // memory returns the highest resident and peak memory among nodes, in megabytes.
 func memory(nodes ...*node) (resident, peak float64) {
 	for _, n := range nodes {
-		u, _ := process.Total(n.Process) // testbed.exited reports a node that has exited
+		u, _ := harness.Total(n.Process) // testbed.exited reports a node that has exited
 		resident, peak = max(resident, float64(u.Resident)/1e6), max(peak, float64(u.Peak)/1e6)
 	}
 	return resident, peak

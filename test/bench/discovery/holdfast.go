@@ -5,12 +5,10 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 // holdfast runs engines with their default settings.
@@ -18,9 +16,12 @@ type holdfast struct{ program }
 
 func (holdfast) name() string { return holdfastName }
 
+func (h holdfast) ca(dir string) harness.CA {
+	return harness.CA{Holdfast: harness.Holdfast{h.path}, Dir: filepath.Join(dir, "ca")}
+}
+
 func (h holdfast) createCA(ctx context.Context, dir string) error {
-	_, err := h.run(ctx, dir, "cert", "create-ca", "--certs-dir=ca")
-	return err
+	return h.ca(dir).Create(ctx, "")
 }
 
 func (h holdfast) configure(ctx context.Context, b *testbed, n *node, config *nodeConfig) error {
@@ -28,15 +29,11 @@ func (h holdfast) configure(ctx context.Context, b *testbed, n *node, config *no
 	if n.server {
 		config.tokens["initial_management"] = b.rootToken
 	}
-	if _, err := h.run(ctx, b.dir.Path, "cert", "create-node", n.name, n.ip, "--certs-dir=ca", fmt.Sprint("--client-node=", !n.server)); err != nil {
-		return err
-	}
-	ca := filepath.Join(b.dir.Path, "ca")
-	return errors.Join(os.Link(ca+"/ca.crt", n.dir+"/ca.crt"), os.Rename(ca+"/node.crt", n.dir+"/node.crt"), os.Rename(ca+"/node.key", n.dir+"/node.key"))
+	return h.ca(b.dir.Path).IssueNode(ctx, harness.Node{Name: n.name, Host: n.ip, Client: !n.server}, n.dir)
 }
 
 func (h holdfast) command(configFile string) []string {
-	return []string{h.path, "engine", "-config-file", configFile}
+	return harness.Holdfast{h.path}.Engine("-config-file", configFile)
 }
 
 func (holdfast) term(ctx context.Context, server caller) (uint64, error) {
@@ -44,10 +41,8 @@ func (holdfast) term(ctx context.Context, server caller) (uint64, error) {
 	if err := server.get(ctx, "/_status/stores", &status); err != nil {
 		return 0, err
 	}
-	if len(status.Stores) == 0 || len(status.Stores[0].Partitions) == 0 {
-		return 0, errors.New("the server has no partition yet")
-	}
-	return status.Stores[0].Partitions[0].Term, nil
+	own, err := harness.StatusOf(status)
+	return own.Term, err
 }
 
 func (holdfast) ready(ctx context.Context, server caller, _ uint64) error {

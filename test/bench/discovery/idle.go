@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
 // A role selects a node.
@@ -29,10 +29,10 @@ func idle(roles ...role) measurement {
 			return err
 		}
 		nodes := map[role]*node{leaderRole: leader, followerRole: follower, clientRole: t.plainClient()}
-		usage := func() map[role]process.Usage {
-			all := map[role]process.Usage{}
+		usage := func() map[role]harness.Usage {
+			all := map[role]harness.Usage{}
 			for _, r := range roles {
-				all[r], _ = process.Total(nodes[r].Process) // exited reports a node that has exited
+				all[r], _ = harness.Total(nodes[r].Process) // exited reports a node that has exited
 			}
 			return all
 		}

@@ -14,13 +14,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/process"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -66,7 +65,7 @@ type testbed struct {
 type node struct {
 	name, ip, dir string
 	server        bool
-	*process.Process
+	*harness.Process
 }
 
 func newTestbed(s system, o options, logf func(string, ...any)) *testbed {
@@ -145,11 +144,7 @@ func (b *testbed) add(ctx context.Context, n *node, top object) error {
 	if err := b.system.configure(ctx, b, n, config); err != nil {
 		return err
 	}
-	text, err := json.Marshal(top)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(n.configFile(), text, 0o600); err != nil {
+	if err := harness.WriteConfig(n.configFile(), top); err != nil {
 		return err
 	}
 	if err := b.launch(n); err != nil {
@@ -166,11 +161,9 @@ func (b *testbed) add(ctx context.Context, n *node, top object) error {
 // checkPorts keeps the load away from a program that listens on all addresses, such as a developer's own cluster.
 func checkPorts(ip string) error {
 	for _, port := range []string{serverPort, httpPort, dnsPort} {
-		l, err := net.Listen("tcp", net.JoinHostPort(ip, port))
-		if err != nil {
+		if err := harness.CheckUnused(net.JoinHostPort(ip, port)); err != nil {
 			return fmt.Errorf("%w: stop the program that uses the port, or run the benchmark in a network namespace", err)
 		}
-		_ = l.Close() // it has no connections
 	}
 	return nil
 }
@@ -179,7 +172,7 @@ func (n *node) dataDir() string    { return filepath.Join(n.dir, "data") }
 func (n *node) configFile() string { return filepath.Join(n.dir, "config.json") }
 
 func (b *testbed) launch(n *node) error {
-	p, err := process.Start(b.system.command(n.configFile()), filepath.Join(n.dir, "log"), false)
+	p, err := harness.Start(b.system.command(n.configFile()), harness.Options{Log: filepath.Join(n.dir, "log")})
 	if err != nil {
 		return fmt.Errorf("starting node %s: %w", n.name, err)
 	}
@@ -255,14 +248,18 @@ func (b *testbed) setUp(ctx context.Context, n *node, path string, body any) err
 
 // roles returns the leader and one follower.
 func (b *testbed) roles(ctx context.Context) (leader, follower *node, err error) {
+	var servers []string
+	for _, n := range b.servers {
+		servers = append(servers, net.JoinHostPort(n.ip, serverPort))
+	}
 	err = b.await(ctx, "a leader", func(ctx context.Context) error {
 		var address string
 		if err := b.root(b.servers[0]).get(ctx, "/v1/status/leader", &address); err != nil {
 			return err
 		}
-		i := slices.IndexFunc(b.servers, func(n *node) bool { return strings.HasPrefix(address, n.ip+":") })
-		if i < 0 {
-			return errors.New("the cluster has no leader")
+		i, err := harness.LeaderAt(servers, address)
+		if err != nil {
+			return err
 		}
 		leader, follower = b.servers[i], b.servers[(i+1)%serverCount]
 		return nil

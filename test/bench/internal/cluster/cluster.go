@@ -4,8 +4,7 @@
 // Package cluster runs three servers of Holdfast or etcd on a simulated network, with mutual TLS between servers and
 // to clients. It needs root.
 //
-// Each server has an anonymous network namespace, so clusters never collide. Run it as the first process of a PID
-// namespace: nothing else stops the servers if the process is killed.
+// Each server has an anonymous network namespace, so clusters never collide.
 package cluster
 
 import (
@@ -194,4 +193,11 @@ func (c *Cluster) Profile(ctx context.Context, d time.Duration) error {
 		return fmt.Errorf("no CPU profile: %w", err)
 	}
 	return os.WriteFile(filepath.Join(c.env.Artifacts, c.name+".pprof"), profile, 0o600)
+}
+
+func run(cmd *exec.Cmd) error {
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", cmd, err, out)
+	}
+	return nil
 }

@@ -8,16 +8,15 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
@@ -54,16 +53,11 @@ func (h Holdfast) command(s *server) ([]string, error) {
 	if s.side != "" {
 		config["wal_failover"] = "path=" + s.side
 	}
-	text, err := json.Marshal(config)
-	if err != nil {
-		return nil, err
-	}
-	file := filepath.Join(s.dir, "engine.json")
-	argv := []string{h.Binary, "engine", "-config-file", file}
+	argv, err := harness.Holdfast{h.Binary}.Configure(filepath.Join(s.dir, "engine.json"), config)
 	if h.ConfigFile != "" {
 		argv = append(argv, "-config-file", h.ConfigFile)
 	}
-	return argv, os.WriteFile(file, text, 0o600)
+	return argv, err
 }
 
 func (Holdfast) connect(host *netns.Host, config *tls.Config) (Client, error) { //nolint:unparam // etcd's can fail
@@ -120,11 +114,7 @@ func (c httpClient) Status(ctx context.Context) (Status, error) {
 	if err := json.Unmarshal(body, &node); err != nil {
 		return Status{}, err
 	}
-	if len(node.Stores) == 0 || len(node.Stores[0].Partitions) == 0 {
-		return Status{}, errors.New("the server has no partition yet")
-	}
-	p, sides := node.Stores[0].Partitions[0], node.Stores[0].Failover.Sides
-	return Status{ID: node.Node, Leader: p.State == "Leader", Term: p.Term, Armed: len(sides) > 0 && sides[0].Armed}, nil
+	return harness.StatusOf(node)
 }
 
 func (c httpClient) Transfer(ctx context.Context, to Status) error {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -18,19 +19,19 @@ const Marker = "marker"
 
 // Leader returns the server that reports being the leader in the highest term. All servers must be running.
 func (c *Cluster) Leader(ctx context.Context) (leader int, status Status, err error) {
-	for i, s := range c.servers {
+	var all []Status
+	for _, s := range c.servers {
 		own, err := s.client.Status(ctx)
 		if err != nil {
 			return 0, Status{}, err
 		}
-		if own.Leader && own.Term >= status.Term {
-			leader, status = i, own
-		}
+		all = append(all, own)
 	}
-	if !status.Leader {
-		return 0, Status{}, errors.New("the cluster has no leader")
+	leader, err = harness.Leader(all)
+	if err != nil {
+		return 0, Status{}, err
 	}
-	return leader, status, nil
+	return leader, all[leader], nil
 }
 
 // Visible writes through one server, and returns the time from the response until another server has the value.

@@ -6,10 +6,9 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/slowsync"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
@@ -20,8 +19,9 @@ type server struct {
 	certs      string
 	data, side string // side is empty without a side disk
 
-	client Client
-	kill   func() // nil while the server is down
+	process *harness.Process
+	client  Client
+	kill    func() // nil while the server is down
 }
 
 // Start starts a server that is down, and gives it a new client.
@@ -31,19 +31,17 @@ func (c *Cluster) Start(i int) error {
 	if err != nil {
 		return err
 	}
-	log, err := os.OpenFile(s.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
+	var release func()
+	enter := func(start func() error) (err error) {
+		release, err = slowsync.Start(c.Topology.Sync, func() error { return s.host.Do(start) })
 		return err
 	}
-	defer log.Close()
-	cmd := exec.Command(argv[0], argv[1:]...) //nolint:gosec // the program to measure
-	cmd.Stdout, cmd.Stderr = log, log
-	release, err := slowsync.Start(c.Topology.Sync, func() error { return s.host.Do(cmd.Start) })
+	s.process, err = harness.Start(argv, harness.Options{Log: s.log, Append: true, Enter: enter})
 	if err != nil {
 		return fmt.Errorf("starting server %s: %w", s.name, err)
 	}
 	s.kill = func() {
-		_, _ = cmd.Process.Kill(), cmd.Wait() // the exit status is the signal
+		s.process.Kill()
 		release()
 	}
 	client, err := c.system.connect(s.host, c.env.Certs.client.Clone())
@@ -68,8 +66,7 @@ func (c *Cluster) Kill(i int) {
 // withLogs adds the end of each server's log to an error.
 func (c *Cluster) withLogs(err error) error {
 	for _, s := range c.servers {
-		text, failed := os.ReadFile(s.log)
-		err = errors.Join(err, failed, fmt.Errorf("log of server %s:\n%s", s.name, text[max(0, len(text)-1500):]))
+		err = errors.Join(err, fmt.Errorf("log of server %s:\n%s", s.name, s.process.Tail()))
 	}
 	return err
 }

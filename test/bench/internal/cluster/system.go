@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
@@ -34,13 +35,7 @@ type Client interface {
 }
 
 // Status is what a server reports about itself.
-type Status struct {
-	ID     string
-	Leader bool
-	Term   uint64
-	// Armed means that the log can fail over to a side disk.
-	Armed bool
-}
+type Status = harness.Status
 
 // Disks creates file systems that can hang. Each is identified by its mount point.
 type Disks interface {

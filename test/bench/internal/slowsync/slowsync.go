@@ -37,6 +37,13 @@ func Start(d time.Duration, start func() error) (release func(), err error) {
 	if d == 0 {
 		return func() {}, start()
 	}
+	// The thread stays until release, because its exit kills the processes that have a parent-death signal.
+	released := make(chan struct{})
+	defer func() {
+		if err != nil {
+			close(released)
+		}
+	}()
 	var fd int
 	started := make(chan error) // from the goroutine below, once
 	go func() {
@@ -48,6 +55,7 @@ func Start(d time.Duration, start func() error) (release func(), err error) {
 			}
 		}
 		started <- err
+		<-released
 	}()
 	if err := <-started; err != nil {
 		return nil, err
@@ -78,6 +86,7 @@ func Start(d time.Duration, start func() error) (release func(), err error) {
 		})
 	}()
 	return func() {
+		close(released)
 		waiting.Close()
 		_ = listener.Close() // it has no data to flush
 		<-done

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package process
+package harness
 
 import (
 	"fmt"
@@ -30,7 +30,7 @@ func Total(processes ...*Process) (u Usage, err error) {
 		}
 		u.CPU += cpu
 		u.Resident += field(p.path("status"), "VmRSS") << 10
-		u.Peak += field(p.path("status"), "VmHWM") << 10
+		u.Peak += p.Peak()
 		threads, _ := filepath.Glob(p.path("task/*/status")) // the pattern is valid
 		for _, thread := range threads {
 			u.Sleeps += field(thread, "voluntary_ctxt_switches")
@@ -43,14 +43,17 @@ func Total(processes ...*Process) (u Usage, err error) {
 func (p *Process) CPU() (time.Duration, error) {
 	const scheduled = 2 // CPUCLOCK_SCHED; see clock_getcpuclockid(3)
 	var t unix.Timespec
-	if err := unix.ClockGettime(int32(^p.pid()<<3|scheduled), &t); err != nil {
-		return 0, fmt.Errorf("reading the CPU clock of %s: %w", p.argv[0], err)
+	if err := unix.ClockGettime(int32(^p.PID()<<3|scheduled), &t); err != nil {
+		return 0, fmt.Errorf("reading the CPU clock of process %d: %w", p.PID(), err)
 	}
 	return time.Duration(t.Nano()), nil
 }
 
 // Written returns the bytes that the process has written to files and TCP connections, or 0 if it has exited.
 func (p *Process) Written() int64 { return field(p.path("io"), "wchar") }
+
+// Peak returns the peak resident memory of the process in bytes, or 0 if it has exited.
+func (p *Process) Peak() int64 { return field(p.path("status"), "VmHWM") << 10 }
 
 // ResetPeak sets the peak memory of the process to its resident memory.
 func (p *Process) ResetPeak() error { return os.WriteFile(p.path("clear_refs"), []byte("5"), 0) }
@@ -66,7 +69,7 @@ func (p *Process) Sockets() (n int) {
 	return n
 }
 
-func (p *Process) path(name string) string { return fmt.Sprintf("/proc/%d/%s", p.pid(), name) }
+func (p *Process) path(name string) string { return fmt.Sprintf("/proc/%d/%s", p.PID(), name) }
 
 // field returns a numeric field of a file in /proc, or 0 if its process or thread has exited.
 func field(file, name string) (n int64) {
