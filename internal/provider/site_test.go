@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // runsDir is the parent directory of all acceptance test clusters. Each run has a subdirectory, which it keeps locked.
@@ -353,18 +354,7 @@ func (s *site) serves(bound time.Duration) {
 // eventually retries ask until it succeeds, and fails the test after bound.
 func (s *site) eventually(bound time.Duration, ask func() error) {
 	s.t.Helper()
-	end := time.After(bound)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := ask()
-		if err == nil {
-			return
-		}
-		select {
-		case <-end:
-			s.t.Fatalf("timed out after %v: %v", bound, err)
-		case <-tick.C:
-		}
+	if err := wait.Retry(20*time.Millisecond, bound, ask); err != nil {
+		s.t.Fatalf("timed out after %v: %v", bound, err)
 	}
 }

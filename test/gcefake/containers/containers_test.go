@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/world"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // here is the world that all tests share. It is nil if the host lacks a prerequisite, and missing then holds the
@@ -210,19 +211,8 @@ func (c *cloud) sh(address string, key ssh.PublicKey, as sshdtest.Key, command s
 
 func (c *cloud) eventually(ask func() error) {
 	c.Helper()
-	end := time.After(90 * time.Second)
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := ask()
-		if err == nil {
-			return
-		}
-		select {
-		case <-end:
-			c.Fatalf("%v\n%s", err, c.console())
-		case <-tick.C:
-		}
+	if err := wait.Retry(200*time.Millisecond, 90*time.Second, ask); err != nil {
+		c.Fatalf("%v\n%s", err, c.console())
 	}
 }
 
