@@ -44,7 +44,7 @@ bench-overload: build ## three servers with 512 MiB and 1,024 descriptors while 
 
 .PHONY: bench-refresh
 bench-refresh: build terraform ## how long terraform plan takes for a local cluster of 50 nodes (BENCH_ARGS="-nodes 20")
-	@$(GO) test ./test/terraform -run '^$$' -bench Refresh -benchtime 5x -timeout 20m $(BENCH_ARGS)
+	@$(GO) test ./test/terraform -run '^$$' -bench '$(call suite,bench-refresh,./test/terraform)' -benchtime 5x -timeout 20m $(BENCH_ARGS)
 
 .PHONY: bench-conversion
 bench-conversion: build deps ## errors and latency of a plain HTTP client while logs are converted from wal to boltdb and back (BENCH_ARGS=…)

@@ -35,10 +35,10 @@ $(BIN)/tfplugindocs: tools/go.mod tools/go.sum
 
 .PHONY: generate
 generate: build terraform $(BIN)/tfplugindocs ### generate docs/ from the schema, templates, examples and command help, the fields of new options, and the modules' variables
-	@$(GO) test -count=1 -run Generated ./internal/resources/cluster/model -update
-	@$(GO) test -count=1 -run Generated ./examples/modules -update
+	@$(GO) test -count=1 -run '$(call suite,generate,./internal/resources/cluster/model)' ./internal/resources/cluster/model -update
+	@$(GO) test -count=1 -run '$(call suite,generate,./examples/modules)' ./examples/modules -update
 	@scripts/docs.sh "$(TERRAFORM)" $(BIN)/tfplugindocs
-	@$(GO) test -count=1 -run Generated ./docs/reference -update
+	@$(GO) test -count=1 -run '$(call suite,generate,./docs/reference)' ./docs/reference -update
 
 .PHONY: docs-check
 docs-check: build $(BIN)/dev.tfrc $(BIN)/tfplugindocs ## check that the generated docs are up to date

@@ -12,6 +12,10 @@ REPORT   = $(BIN)/testreport $(SKIPPED)
 CPUS    := $(shell getconf _NPROCESSORS_ONLN)
 JOBS    ?= $(shell echo $$((2 * $(CPUS))))
 
+# $(call suite,NAME,DIR) is the pattern for the tests in DIR that declare "//holdfast:suite NAME". A suite without tests
+# is an error, because an empty pattern would select all of them.
+suite = $(or $(shell scripts/suite.sh $(1) $(2)),$(error No test in $(2) declares //holdfast:suite $(1)))
+
 # These commands print the path of a program: the one on PATH, or the pinned version, which they install if necessary.
 TOOL                 := scripts/tool.sh $(BIN)/tools
 FIND_CONSUL          := $(TOOL) consul 1.7.3
@@ -40,13 +44,13 @@ testsweeps-short: $(BIN)/testreport
 # The full tier runs replica only under the race detector, and therefore only in its short form.
 testsweeps: $(BIN)/testreport ## the long form of the tests of clusters, the state machine and the log store, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
 	@$(UNIT) $(SWEEPS) ./engine/internal/consensus/replica | $(REPORT)
-	@$(UNIT) ./test/cluster -run '^TestAllDataDisksStall$$' -stall 1h | $(REPORT)
+	@$(UNIT) ./test/cluster -run '$(call suite,long-stall,./test/cluster)' -stall 1h | $(REPORT)
 
 .PHONY: testbaddisk testbaddisk-processes
 testbaddisk: $(BIN)/testreport ## every disk fault in every place and situation, judged by four rules; CELLS=truncated/journal selects cells
-	@HOLDFAST_SWEEP=all GOGC=400 $(UNIT) -count=1 -timeout 90m ./test/cluster -run '^TestDiskSweep$$/$(CELLS)' | $(REPORT)
+	@HOLDFAST_SWEEP=all GOGC=400 $(UNIT) -count=1 -timeout 90m ./test/cluster -run '$(call suite,testbaddisk,./test/cluster)/$(CELLS)' | $(REPORT)
 testbaddisk-processes: deps $(BIN)/testreport ## as root: one random cell for each fault, or CELLS, with real processes and file systems
-	@HOLDFAST_SWEEP=$(if $(CELLS),all,sample) HOLDFAST_FAULT_LOGS=$(BIN) $(TEST) -count=1 -timeout 90m ./test/fault -run '^TestDiskSample$$/$(CELLS)' | $(REPORT)
+	@HOLDFAST_SWEEP=$(if $(CELLS),all,sample) HOLDFAST_FAULT_LOGS=$(BIN) $(TEST) -count=1 -timeout 90m ./test/fault -run '$(call suite,testbaddisk-processes,./test/fault)/$(CELLS)' | $(REPORT)
 
 .PHONY: check
 check: ## quick check: the short engine and agent tests that need neither root nor Terraform
@@ -85,7 +89,7 @@ compat: build terraform ## check that released interfaces and data formats are s
 .PHONY: testupgrade
 testupgrade: build deps $(addprefix $(BIN)/released/,$(RELEASES)) ## a cluster of each release is upgraded under writes; needs a clone that has the releases
 	for r in $(RELEASES); do \
-	  HOLDFAST_TEST_COMPAT=1 HOLDFAST_RELEASED_BINARY=$(BIN)/released/$$r $(GO) test -count=1 -v -run '^TestUpgrade$$' ./test/released -release $$r; done
+	  HOLDFAST_TEST_COMPAT=1 HOLDFAST_RELEASED_BINARY=$(BIN)/released/$$r $(GO) test -count=1 -v -run '$(call suite,testupgrade,./test/released)' ./test/released -release $$r; done
 
 # The holdfast binary of a commit.
 $(BIN)/released/%:
@@ -96,9 +100,9 @@ $(BIN)/released/%:
 KILLED = HOLDFAST_TEST_KILLED=1 $(ACC) -timeout 60m
 testkilled: testkilled-local testkilled-gce ## applies that change or restore a cluster are killed at each of their steps
 testkilled-local: build deps terraform $(BIN)/testreport
-	@$(KILLED) $(ISOLATED) -parallel $(JOBS) -run '^TestAcc(KilledSteps|KilledRecovery|TotalLoss)$$' ./internal/provider | $(REPORT)
+	@$(KILLED) $(ISOLATED) -parallel $(JOBS) -run '$(call suite,testkilled-local,./internal/provider)' ./internal/provider | $(REPORT)
 testkilled-gce: build deps deps-containers terraform $(BIN)/testreport
-	@$(KILLED) -run '^TestKilledRecovery$$' ./test/gce | $(REPORT)
+	@$(KILLED) -run '$(call suite,testkilled-gce,./test/gce)' ./test/gce | $(REPORT)
 
 # The race detector runs the short form of every package: these in the full tier, and all others nightly. The packages of
 # RACE_WHOLE have no long form, or one in testsweeps, so the full tier does not run them a second time.
@@ -120,7 +124,7 @@ script: ## the command line, feature by feature, as a user runs it (included in 
 
 .PHONY: browser
 browser: deps-browser ## test the console in headless Chromium; screenshots in bin/screenshots
-	HOLDFAST_SCREENSHOTS=$(BIN)/screenshots $(GO) test -count=1 -timeout 10m -run Browser -v ./engine/console/
+	HOLDFAST_SCREENSHOTS=$(BIN)/screenshots $(GO) test -count=1 -timeout 10m -run '$(call suite,browser,./engine/console)' -v ./engine/console/
 
 .PHONY: uplot
 uplot: ## copy the pinned uPlot version into the console (npm)
@@ -134,17 +138,17 @@ fault: export HOLDFAST_RELEASED_BINARY = $(FAULT_RELEASE)
 # A seed fixes the faults and the clients but not the order of goroutines, so a history is repeated five times.
 fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, network partitions, kills and power failures, for FAULT_TIME=10m or FAULT_VIRTUAL=24h; FAULT_SEED=N repeats a history
 ifeq ($(FAULT_TIME)$(FAULT_VIRTUAL),)
-	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '^TestHistories$$' ./test/fault
+	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '$(call suite,fault-replay,./test/fault)' ./test/fault
 else
 	@mkdir -p $(BIN)
-	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_VIRTUAL=$(FAULT_VIRTUAL) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -count=1 -timeout 0 -v -run '^Test(ForLong|Processes)$$' ./test/fault
+	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_VIRTUAL=$(FAULT_VIRTUAL) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -count=1 -timeout 0 -v -run '$(call suite,fault,./test/fault)' ./test/fault
 endif
 
 .PHONY: testacc testacc-short testacc-main testacc-long
 ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 25m -count=1
-ACC_SHORT := ^TestAccLifePlain
+ACC_SHORT = $(call suite,testacc-short,./internal/provider)
 # Pull requests do not run these: variations, and applies that fail or are interrupted.
-ACC_LONG  := ^TestAcc(AmongStores|AuthMethod|Backend|BrokenNode|CreateFailsOnceOpen|CreateFailsOnMachines|CreateRefused|CredentialsExternalCA|CredentialsLifecycle|DamagedStore|Drain|DriftCheck|Drifted|FailedCreationIsReplaced|FailedCreationIsResumed|FailedCreationKeepsData|FailedCreationOfFile|KeyOfTheSameApply|Killed|KilledApply|Life|LostDisk|MachinesFail|MachinesInTheWay|OnePlace|QuarantinedStore|RefusedBinary|Replaced|RestoreFrom|SideDisk|TokenAfterLostState|TwoStates|WayOut)$$
+ACC_LONG  = $(call suite,testacc-long,./internal/provider)
 testacc: build deps deps-tests terraform $(BIN)/testreport ## acceptance tests with a real terraform
 	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 
@@ -178,14 +182,14 @@ testdocs: build deps terraform $(BIN)/testreport $(LATEST_RELEASE) ## run the co
 
 .PHONY: testvault
 testvault: ## test Vault's Consul storage backend with a token; the first build takes several minutes
-	cd test/clients && HOLDFAST_TEST_VAULT=1 $(GO) test -count=1 -timeout 15m -run TestVault .
+	cd test/clients && HOLDFAST_TEST_VAULT=1 $(GO) test -count=1 -timeout 15m -run '$(call suite,testvault,./test/clients)' .
 
 .PHONY: testpackage
 testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## install the .deb and .rpm, and test a cluster's lifecycle with only the release files
 	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -count=1 -timeout 10m ./test/packages/ | $(REPORT)
 
 .PHONY: testgce
-# TestNewRunners needs 0.3.0, and is skipped in a clone that lacks it.
+# One test needs 0.3.0, and is skipped in a clone that lacks it.
 PINNED_RELEASE := $(if $(SHORT),,$(shell git cat-file -e 99c45a1f 2>/dev/null && echo $(BIN)/released/99c45a1f))
 testgce: export HOLDFAST_RELEASED_BINARY = $(PINNED_RELEASE)
 testgce: $(PINNED_RELEASE) build deps deps-containers terraform $(BIN)/testreport ## as root: a cluster's lifecycle on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path; GCE_TESTS=Grow)
@@ -199,20 +203,20 @@ endif
 
 .PHONY: testedits testedits-terraform
 testedits: $(BIN)/testreport ## random sequences of changes by Terraform, with faults, on a model (SHAPE=gce, ssh or foreign; SEED=1 SEEDS=50)
-	@$(UNIT) -count=1 -timeout 90m ./test/internal/edits/model -run '^TestEdits$$/$(SHAPE)' -seed $(or $(SEED),1) -seeds $(or $(SEEDS),50) | $(REPORT)
+	@$(UNIT) -count=1 -timeout 90m ./test/internal/edits/model -run '$(call suite,testedits,./test/internal/edits/model)/$(SHAPE)' -seed $(or $(SEED),1) -seeds $(or $(SEEDS),50) | $(REPORT)
 testedits-terraform: build deps deps-containers terraform $(BIN)/testreport ## as root: one such sequence with Terraform and containers (SEED and SHAPE follow from the date by default)
-	@HOLDFAST_TEST_EDITS=$(or $(SEED),$$(date +%Y%m%d)) HOLDFAST_TEST_EDITS_SHAPE=$(SHAPE) $(ACC) ./test/gce -run '^TestEdits$$' | $(REPORT)
+	@HOLDFAST_TEST_EDITS=$(or $(SEED),$$(date +%Y%m%d)) HOLDFAST_TEST_EDITS_SHAPE=$(SHAPE) $(ACC) ./test/gce -run '$(call suite,testedits-terraform,./test/gce)' | $(REPORT)
 
 .PHONY: testgce-project sweep-gce
 GCE_PROJECT_TEST = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -vet=off -count=1 -v -timeout 3h ./test/gce
 need = $(if $($(1)),,$(error Set $(1) to $(2); see docs/guides/gce.md))
-testgce-project: build terraform ## the same tests in the Google Cloud project HOLDFAST_ACC_GCE_PROJECT, which is billed (SHORT=1; GCE_ARGS="-run TestGrow")
+testgce-project: build terraform ## the same tests in the Google Cloud project HOLDFAST_ACC_GCE_PROJECT, which is billed (SHORT=1; GCE_ARGS="-run Grow")
 	@$(call need,HOLDFAST_ACC_GCE_PROJECT,the ID of a project for tests)$(call need,HOLDFAST_ACC_GCE_SSH_RANGE,this machine's public address with /32)
 	$(GCE_PROJECT_TEST) $(if $(SHORT),-short) $(GCE_ARGS)
 
 sweep-gce: build terraform ## delete what killed runs of testgce-project left: only labelled resources older than HOLDFAST_ACC_GCE_SWEEP_AGE (4h)
 	@$(call need,HOLDFAST_ACC_GCE_PROJECT,the ID of a project for tests)
-	$(GCE_PROJECT_TEST) -run '^TestSweep$$'
+	$(GCE_PROJECT_TEST) -run '$(call suite,sweep-gce,./test/gce)'
 
 .PHONY: testmodule
 testmodule: build terraform ## validate examples/modules against the clouds' providers, and run their tests with mocks (CLOUDS="gce aws azure", PROVIDER_DIR=)
@@ -235,11 +239,11 @@ endif
 
 .PHONY: testvm-short
 testvm-short: build deps-vm ## as root: the part of testvm that runs every night, one machine at a time
-	HOLDFAST_TEST_VM=1 $(GO) test -count=1 -timeout 20m -v -run '^Test(Failover|MachineAgent)$$/^(short|outlasted|long|refused|provision|kill_-9|reboot)$$' ./test/vm/
+	HOLDFAST_TEST_VM=1 $(GO) test -count=1 -timeout 20m -v -short -run '$(call suite,testvm-short,./test/vm)' ./test/vm/
 
 .PHONY: testvm-gce
 testvm-gce: build deps-vm deps-containers terraform ## as root: examples/gce on an emulated Compute Engine whose machines are QEMU guests, and a disk that stalls
-	HOLDFAST_TEST_VM=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 30m -v -run '^TestGuests$$' ./test/gce/
+	HOLDFAST_TEST_VM=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 30m -v -run '$(call suite,testvm-gce,./test/gce)' ./test/gce/
 
 .PHONY: monitoring
 monitoring: $(BIN)/promtool ## alert rules and dashboard against promtool, which is built once

@@ -29,6 +29,8 @@ var update = flag.Bool("update", false, "write the generated parts of the pages"
 
 // TestGenerated checks that the generated parts of the pages are up to date. It fails if a setting's default changes or
 // a generated part is edited.
+//
+//holdfast:suite generate
 func TestGenerated(t *testing.T) {
 	for _, part := range []struct {
 		page, name string

@@ -237,6 +237,8 @@ var looks = []struct {
 
 // TestBrowserNode views a real node under load, and then while its data disk hangs. It fails without the policy's
 // style-src, without charts.js, and with a table that is too wide.
+//
+//holdfast:suite browser
 func TestBrowserNode(t *testing.T) {
 	ctx := browser(t)
 	// The load of the browser must not cause an election.
@@ -304,6 +306,8 @@ func TestBrowserNode(t *testing.T) {
 }
 
 // TestBrowserNoData checks that a chart without data explains why.
+//
+//holdfast:suite browser
 func TestBrowserNoData(t *testing.T) {
 	ctx := browser(t)
 	url := serve(t, console.StartFixture(t, "disabled"))
@@ -316,6 +320,8 @@ func TestBrowserNoData(t *testing.T) {
 }
 
 // TestBrowserStates renders states that a healthy cluster does not reach.
+//
+//holdfast:suite browser
 func TestBrowserStates(t *testing.T) {
 	ctx := browser(t)
 	for _, state := range []string{"failed-over", "two-stores", "no-leader", "healthy-follower", "side-nearly-full"} {
@@ -343,6 +349,8 @@ func TestBrowserStates(t *testing.T) {
 }
 
 // TestBrowserText compares the text of the node's section in every state with testdata/pages.
+//
+//holdfast:suite browser
 func TestBrowserText(t *testing.T) {
 	ctx := browser(t)
 	var h switchable
@@ -385,6 +393,8 @@ const pageText = `[document.title, ...[...document.querySelectorAll(".title, .ve
 
 // TestBrowserUnreachable checks that the page reports when its state is outdated, recovers when the node returns, and
 // discards its samples if the engine has restarted.
+//
+//holdfast:suite browser
 func TestBrowserUnreachable(t *testing.T) {
 	ctx := browser(t)
 	var h switchable

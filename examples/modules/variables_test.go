@@ -44,6 +44,8 @@ var defaults = map[string]string{
 }
 
 // TestGeneratedVariables checks that each variable that a module only passes to its cluster has the attribute's type.
+//
+//holdfast:suite generate
 func TestGeneratedVariables(t *testing.T) {
 	attributes := model.Schema(t.Context()).Attributes
 	for _, name := range modules {

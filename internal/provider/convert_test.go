@@ -15,6 +15,8 @@ import (
 
 // TestAccBackend changes the log backend under write load: first on a canary node, then on all nodes, then back. Each
 // plan shows the old and new backend, and the plan after each apply is empty.
+//
+//holdfast:suite testacc-long
 func TestAccBackend(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)

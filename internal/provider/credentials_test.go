@@ -239,6 +239,8 @@ resource "holdfast_acl_token" "t" {
 
 // TestAccCredentialsLifecycle covers what follows the first apply: drift, imports, renewal, ephemeral certificates,
 // and a token that expires.
+//
+//holdfast:suite testacc-long
 func TestAccCredentialsLifecycle(t *testing.T) {
 	t.Parallel()
 	a := newApplication(t)
@@ -364,6 +366,8 @@ output "read" {
 }
 
 // TestAccCredentialsExternalCA: after a move to an external CA, ca_certificate is that CA, and the cluster signs nothing.
+//
+//holdfast:suite testacc-long
 func TestAccCredentialsExternalCA(t *testing.T) {
 	t.Parallel()
 	tf := newWorkdir(newSite(t, true))

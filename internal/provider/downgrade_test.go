@@ -15,6 +15,8 @@ import (
 
 // TestAccRefusedBinary replaces the configured binary with a file that cannot be checked. The plan fails, but the
 // cluster can still be destroyed.
+//
+//holdfast:suite testacc-long
 func TestAccRefusedBinary(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)

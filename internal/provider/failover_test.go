@@ -30,6 +30,8 @@ import (
 // TestAccSideDisk disables and re-enables side-disk failover in a cluster that holds data. Nodes restart one at a time,
 // no data is lost, the user never has to set prev_path, and the plan after every apply is empty. As root, the test uses
 // separate loop devices.
+//
+//holdfast:suite testacc-long
 func TestAccSideDisk(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -124,6 +126,8 @@ func TestAccSideDisk(t *testing.T) {
 
 // TestAccAmongStores uses two stores per node, with one partition each, whose logs fail over to each other. It disables
 // and re-enables failover without specifying any paths.
+//
+//holdfast:suite testacc-long
 func TestAccAmongStores(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)

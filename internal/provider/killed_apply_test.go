@@ -244,6 +244,8 @@ func (tf *workdir) killOrphansAtCleanup(group int) {
 
 // TestAccKilledApply kills Terraform at various points while it creates, updates and destroys a cluster. Each following
 // command resumes the work on the same cluster, and nothing is left at the end.
+//
+//holdfast:suite testacc-long
 func TestAccKilledApply(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices

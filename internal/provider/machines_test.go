@@ -188,6 +188,8 @@ resource "holdfast_cluster" "c" {
 
 // TestAccDrifted checks that an agent's pending operations appear in the plan and that an apply performs them. It also
 // covers a node that does not respond and a reinstalled machine.
+//
+//holdfast:suite testacc-long
 func TestAccDrifted(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -249,6 +251,8 @@ func TestAccDrifted(t *testing.T) {
 
 // TestAccMachinesFail checks that a failed apply records the actual state, so that the next plan shows the remaining
 // work.
+//
+//holdfast:suite testacc-long
 func TestAccMachinesFail(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -326,6 +330,8 @@ func TestAccMachinesFail(t *testing.T) {
 
 // TestAccCreateFailsOnceOpen uses agents that cannot keep a cluster closed, so clients may have written before the creation
 // failed. The cluster is not tainted, and the next apply adopts it.
+//
+//holdfast:suite testacc-long
 func TestAccCreateFailsOnceOpen(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -354,6 +360,8 @@ func TestAccCreateFailsOnceOpen(t *testing.T) {
 }
 
 // TestAccCreateFailsOnMachines: a creation that fails before any agent responds is an error, and the next apply replaces it.
+//
+//holdfast:suite testacc-long
 func TestAccCreateFailsOnMachines(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -584,6 +592,8 @@ func seenIn(dir, text string) error {
 
 // TestAccMachinesInTheWay checks that the plan of a new cluster reports definite problems as errors and inconclusive
 // checks as warnings.
+//
+//holdfast:suite testacc-long
 func TestAccMachinesInTheWay(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -661,6 +671,8 @@ func TestAccExampleSSH(t *testing.T) {
 
 // TestAccKeyOfTheSameApply creates the SSH key in the same apply as the cluster, so the plan cannot reach any machine.
 // The first plan reports nothing about the machines, and later plans keep the prior state.
+//
+//holdfast:suite testacc-long
 func TestAccKeyOfTheSameApply(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)

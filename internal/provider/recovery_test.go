@@ -279,6 +279,8 @@ resource "holdfast_acl_token" "admin" {
 }
 
 // TestAccKilledRecovery repeats a recovery once for each of its steps, and kills the first apply there.
+//
+//holdfast:suite testkilled-local
 func TestAccKilledRecovery(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("HOLDFAST_TEST_KILLED") == "" {

@@ -89,6 +89,8 @@ func (tf *workdir) testSavedPlans() {
 // TestAccKilledSteps changes a cluster under write load, and kills each apply at the first planned step that has not
 // been interrupted yet. In rotation, it also kills the agent or the engine of that step's node. The next apply resumes
 // the work. Requests to a killed engine may have an unknown outcome, but no write is lost or refused.
+//
+//holdfast:suite testkilled-local
 func TestAccKilledSteps(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("HOLDFAST_TEST_KILLED") == "" {

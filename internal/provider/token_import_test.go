@@ -11,6 +11,8 @@ import (
 )
 
 // TestAccTokenAfterLostState follows the advice for a token whose secret already exists.
+//
+//holdfast:suite testacc-long
 func TestAccTokenAfterLostState(t *testing.T) {
 	t.Parallel()
 	tf := newWorkdir(newSite(t, os.Geteuid() != 0))

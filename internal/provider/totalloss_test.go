@@ -16,6 +16,8 @@ import (
 
 // TestAccTotalLoss deletes the processes and disks of a protected cluster. Without restore_from an apply fails. With it,
 // an apply that is killed and run again restores the cluster under its ID. The nightly form kills it at each step.
+//
+//holdfast:suite testkilled-local
 func TestAccTotalLoss(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

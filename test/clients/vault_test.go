@@ -11,6 +11,8 @@ import (
 
 // TestVault runs Vault's storage backend tests against two nodes, using Vault's Consul backend and a token with only
 // the permissions that Vault needs. The build is large, so the test runs only with "make testvault".
+//
+//holdfast:suite testvault
 func TestVault(t *testing.T) {
 	if os.Getenv("HOLDFAST_TEST_VAULT") == "" {
 		t.Skip("HOLDFAST_TEST_VAULT is not set: make testvault runs this")

@@ -13,6 +13,8 @@ import (
 
 // TestDiskSweep judges one bad disk by the four rules of guarantees.md. It runs cells that cover every value, or all cells
 // with HOLDFAST_SWEEP=all (`make testbaddisk`).
+//
+//holdfast:suite testbaddisk
 func TestDiskSweep(t *testing.T) {
 	t.Parallel()
 	cells := baddisk.Cells()

@@ -27,6 +27,8 @@ var sampleLimits = baddisk.Limits{Outage: 30 * time.Second, Naming: processWrite
 
 // TestDiskSample runs cells of cluster.TestDiskSweep with real processes, TLS and ext4. HOLDFAST_SWEEP=sample draws one
 // cell for each fault, and HOLDFAST_SWEEP=all leaves the selection to -run.
+//
+//holdfast:suite testbaddisk-processes
 func TestDiskSample(t *testing.T) {
 	selection := os.Getenv("HOLDFAST_SWEEP")
 	if selection == "" {

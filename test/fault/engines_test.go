@@ -101,6 +101,8 @@ const (
 
 // TestProcesses runs clusters of real processes for HOLDFAST_FAULT_TIME. If HOLDFAST_RELEASED_BINARY is set, every
 // other cluster starts on that binary and is upgraded during its first history.
+//
+//holdfast:suite fault
 func TestProcesses(t *testing.T) {
 	long := duration(t)
 	t.Parallel()

@@ -54,6 +54,8 @@ func number(t *testing.T, name string, def uint64) uint64 {
 
 // TestHistories runs random five-minute histories of a cluster in virtual time. It runs HOLDFAST_FAULT_COUNT histories
 // (default 2, or 1 with -short), with consecutive seeds starting at HOLDFAST_FAULT_SEED.
+//
+//holdfast:suite fault-replay
 func TestHistories(t *testing.T) {
 	few := uint64(2)
 	if testing.Short() {

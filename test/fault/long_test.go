@@ -21,6 +21,8 @@ import (
 
 // TestForLong runs histories until they add up to HOLDFAST_FAULT_VIRTUAL of virtual time, or else for HOLDFAST_FAULT_TIME.
 // Each has its own process, so one that fails, panics or stops virtual time does not affect the others.
+//
+//holdfast:suite fault
 func TestForLong(t *testing.T) {
 	r := &runner{t: t, next: number(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))}
 	if os.Getenv("HOLDFAST_FAULT_VIRTUAL") != "" {

@@ -27,6 +27,8 @@ import (
 const editsVariable = "HOLDFAST_TEST_EDITS"
 
 // TestEdits is the property test of package edits, with Terraform and containers.
+//
+//holdfast:suite testedits-terraform
 func TestEdits(t *testing.T) {
 	emulatedOnly(t)
 	if os.Getenv(editsVariable) == "" {

@@ -26,6 +26,8 @@ resource "holdfast_cluster" "this" {
 
 // TestGuests creates a cluster of virtual machines, and stalls the leader's data disk as in the WAL failover
 // walkthrough, through the engine's systemd control group.
+//
+//holdfast:suite testvm-gce
 func TestGuests(t *testing.T) {
 	if os.Getenv(guestsVariable) == "" {
 		t.Skip("requires virtual machines: run make testvm (" + guestsVariable + "=1)")

@@ -162,6 +162,8 @@ func (c *cloud) testDisaster(t *testing.T) {
 
 // TestKilledRecovery kills the apply that restores a lost cluster at each of its steps, and runs it again. The machine boots
 // from a baked image, which must stay.
+//
+//holdfast:suite testkilled-gce
 func TestKilledRecovery(t *testing.T) {
 	if os.Getenv("HOLDFAST_TEST_KILLED") == "" || os.Getenv(projectVariable) != "" {
 		t.Skip("it takes about 15 minutes and needs the emulator: set HOLDFAST_TEST_KILLED=1")

@@ -31,6 +31,8 @@ const testLabel = "holdfast_acceptance_test"
 const sweepAge = 4 * time.Hour
 
 // TestSweep removes what killed runs left in the project. In an emulated project, it checks what is removed.
+//
+//holdfast:suite sweep-gce
 func TestSweep(t *testing.T) {
 	t.Parallel() // it runs no machines
 	c := newCloud(t, records(emulator.Config{}))

@@ -127,6 +127,8 @@ func (s *server) knowsServers(t *testing.T) {
 // TestUpgrade upgrades a cluster from the released binary under write load, one server at a time, and rolls one server
 // back and forward again. Until the level is raised, every server can read what the others write and can be rolled
 // back.
+//
+//holdfast:suite testupgrade
 func TestUpgrade(t *testing.T) {
 	before, now := os.Getenv("HOLDFAST_RELEASED_BINARY"), os.Getenv("HOLDFAST_BINARY")
 	switch {

@@ -16,6 +16,8 @@ var refreshNodes = flag.Int("nodes", 50, "size of the cluster that BenchmarkRefr
 
 // BenchmarkRefresh measures a whole terraform plan, which includes the refresh, of a healthy local cluster with three
 // voters, two non-voters, and clients.
+//
+//holdfast:suite bench-refresh
 func BenchmarkRefresh(b *testing.B) {
 	tf := New(b, "drift-check")
 	nodes := map[string]any{}

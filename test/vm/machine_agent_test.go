@@ -118,6 +118,8 @@ func (g *guest) until(what string, yes func() bool) {
 }
 
 // TestMachineAgent provisions a machine as a node without Terraform, and removes the node again.
+//
+//holdfast:suite testvm-short
 func TestMachineAgent(t *testing.T) {
 	t.Parallel() // with TestMachine: each machine uses one CPU, and neither test is sensitive to timing
 	g := &guest{start(t, Config{Image: image(t), Name: "node", CPUs: 1, Disks: []Disk{
@@ -132,17 +134,22 @@ func TestMachineAgent(t *testing.T) {
 			t.Run(name, func(t *testing.T) { f(&guest{g.Machine, t}) })
 		}
 	}
+	longStory := func(name string, f func(*guest)) {
+		if !testing.Short() {
+			story(name, f)
+		}
+	}
 	story("refused", testRefused)
 	story("provision", testProvision)
 	story("kill -9", testAgentKilled)
-	story("replugged", testReplugged)
-	story("stop is remembered", testStopped)
-	story("another number", testChangedUID)
-	story("another binary", testOtherBinary)
-	story("grow", testGrow)
-	story("held", testHeld)
+	longStory("replugged", testReplugged)
+	longStory("stop is remembered", testStopped)
+	longStory("another number", testChangedUID)
+	longStory("another binary", testOtherBinary)
+	longStory("grow", testGrow)
+	longStory("held", testHeld)
 	story("reboot", testReboot)
-	story("remove", testRemove)
+	longStory("remove", testRemove)
 }
 
 // testRefused assigns foreign disks to a store. Nothing may be written to them, and nothing may be installed.

@@ -33,6 +33,8 @@ type optionValues struct {
 `
 
 // TestGeneratedOptionValues checks that optionValues has a field of the right type for each option.
+//
+//holdfast:suite generate
 func TestGeneratedOptionValues(t *testing.T) {
 	const file = "options_generated.go"
 	text := generatedHead

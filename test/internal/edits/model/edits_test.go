@@ -20,6 +20,7 @@ var (
 	history = flag.Bool("history", false, "also print the histories that pass")
 )
 
+//holdfast:suite testedits
 func TestEdits(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the plugin framework copies its schema for every attribute
 	const short, long = 2, 6                          // edits
