@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
@@ -34,62 +33,51 @@ const publicBind = "Use an address in 127.0.0.0/8; or enable TLS with certs_dir,
 
 func (f *File) isClient() bool { return f.Server != nil && !*f.Server }
 
-// client builds the configuration of a client node. Keys for stores and raft logs are ignored.
-func (f *File) client() (*Config, error) {
-	c := &Config{Datacenter: f.Datacenter, LogConfigFile: f.LogConfigFile, Client: &Client{Stay: f.StaysOnTerminate}}
+func (f *File) checkClientBootstrap(*Config) error {
 	if f.likeConsul() && (f.Bootstrap || f.BootstrapExpect > 0) {
-		return nil, refuse("server", "false", "only a server can use bootstrap or bootstrap_expect", "Set server = true, or remove those keys.")
+		return refuse("server", "false", "only a server can use bootstrap or bootstrap_expect", "Set server = true, or remove those keys.")
 	}
-	if err := f.common(c); err != nil {
-		return nil, err
-	}
-	c.ignore("this node is not a server", serverKeys...)
-	c.ignore(usedByServers, sharedKeys...)
+	return nil
+}
+
+// clientSpec sets the spec and the identity of a client node.
+func (f *File) clientSpec(c *Config) error {
 	name, err := f.nodeName()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	c.Client.Dir = f.DataDir
-	c.Spec = (&agentapi.Spec{
-		Cluster: agentapi.Cluster{Name: f.Cluster.Name, ID: f.Cluster.ID}, Node: name, BindAddress: f.BindAddr, HTTPHosts: f.HTTPHosts,
-		Ports: agentapi.Ports{Server: f.Ports.Server, HTTP: max(f.Ports.HTTP, 0)}, Log: agentapi.Log{Level: logLevel(f.LogLevel)},
-		ServerRules: agentapi.ServerRules{SkipLeaveOnInterrupt: f.SkipLeaveOnInterrupt, RejoinAfterLeave: f.RejoinAfterLeave},
-	}).WithDefaults()
+	s := f.nodeSpec()
+	s.Node = name
+	c.Spec = s.WithDefaults()
+	c.Client = &Client{Dir: f.DataDir, Stay: f.StaysOnTerminate}
 	if err := nodename.Check(name); err != nil {
-		return nil, refuse("node_name", name, err.Error(), nodename.Rule)
+		return refuse("node_name", name, err.Error(), nodename.Rule)
 	}
 	if !f.secured() && !f.allowsPlaintext() && !loopback(c.BindAddress) {
-		return nil, refusePlaintext("bind_addr", c.BindAddress, "not a loopback address, and TLS is not enabled", publicBind)
+		return refusePlaintext("bind_addr", c.BindAddress, "not a loopback address, and TLS is not enabled", publicBind)
 	}
 	c.NodeID = cmp.Or(f.NodeID, uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:client:"+name)).String())
 	c.Client.Advertise = net.JoinHostPort(cmp.Or(f.AdvertiseAddr, c.BindAddress), strconv.Itoa(c.Ports.Server))
-	if c.Client.Join, err = f.seeds(c); err != nil {
-		return nil, err
+	return nil
+}
+
+// clientJoin sets the servers that a client node joins.
+func (f *File) clientJoin(c *Config) (err error) {
+	c.Client.Join, err = f.seeds(c)
+	if err != nil {
+		return err
 	}
 	for _, s := range f.Servers {
 		c.Client.Join = append(c.Client.Join, s.Address)
 	}
-	if c.Client.AwaitJoin = len(f.RetryJoin)+len(f.Servers) == 0; !c.Client.AwaitJoin {
+	c.Client.AwaitJoin = len(f.RetryJoin)+len(f.Servers) == 0
+	if !c.Client.AwaitJoin {
 		c.ignore("a client node with retry_join always rejoins", "rejoin_after_leave")
 	}
 	if c.Client.AwaitJoin && !f.likeConsul() { // with Consul's defaults, the node waits for `consul join`
-		return nil, refuse("retry_join", "", "required on a client node", "Specify one or more servers of the cluster, as host or as host:port with the server RPC port.")
+		return refuse("retry_join", "", "required on a client node", "Specify one or more servers of the cluster, as host or as host:port with the server RPC port.")
 	}
-	if err := f.listeners(c); err != nil {
-		return nil, err
-	}
-	c.DisableHTTPFastPath = f.Performance.HTTPFastPath != nil && !*f.Performance.HTTPFastPath
-	if c.Times, err = f.times(); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(f.limits(c), f.dnsOptions(c), f.loadBalancer(c), f.applyOptions(c)); err != nil {
-		return nil, err
-	}
-	c.Gossip = f.gossip(c)
-	if err := f.security(c); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return nil
 }
 
 // Leaves reports whether the node leaves its cluster on SIGINT (if interrupted is true) or SIGTERM. As in Consul,

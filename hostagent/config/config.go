@@ -7,6 +7,9 @@
 // Every source results in a Config, which contains a node spec. Defaults and validation are therefore defined once, in
 // package agentapi. Errors name the key as the user wrote it.
 //
+// table.go has one row for each key. The decoder (decode.go) merges each source into a File by those rows, and reports all
+// keys that it cannot decode. File.Config (build.go) then builds the Config of a server or a client node.
+//
 // The package never writes files.
 package config
 
@@ -148,99 +151,6 @@ func (c *Config) Hash() string {
 // Deprecated: such a configuration now describes a client node.
 var ErrClientMode = errors.New("clients are not supported")
 
-// Config applies the defaults to f and validates the result.
-func (f *File) Config() (*Config, error) {
-	c := &Config{Datacenter: f.Datacenter, Datacenters: f.OtherDatacenters, ConvertLog: f.ConvertLog, LogConfigFile: f.LogConfigFile}
-	if f.isClient() {
-		return f.client()
-	}
-	if err := f.common(c); err != nil {
-		return nil, err
-	}
-	failover, side, err := ParseFailover(f.WALFailover)
-	if err != nil {
-		return nil, err
-	}
-	s := &agentapi.Spec{
-		Cluster:      agentapi.Cluster{Name: cmp.Or(f.Cluster.Name, clusterName(f.Datacenter), "holdfast"), ID: f.Cluster.ID},
-		Node:         f.NodeName,
-		BindAddress:  f.BindAddr,
-		Ports:        agentapi.Ports{Server: f.Ports.Server, HTTP: max(f.Ports.HTTP, 0)},
-		HTTPHosts:    f.HTTPHosts,
-		SideDisk:     side,
-		RaftLogStore: f.RaftLogStore,
-		Backup:       f.Backup,
-		WALFailover:  failover,
-		Log:          agentapi.Log{Level: logLevel(f.LogLevel)},
-		ServerRules: agentapi.ServerRules{LeaveOnTerminate: f.LeaveOnTerminate, SkipLeaveOnInterrupt: f.SkipLeaveOnInterrupt, RejoinAfterLeave: f.RejoinAfterLeave,
-			LeaveOnInterrupt: f.LeaveOnInterrupt},
-	}
-	c.StoreIDs = map[string]string{}
-	for _, st := range f.Stores {
-		s.Stores = append(s.Stores, agentapi.StoreSpec{Path: st.Path, Attrs: st.Attrs})
-		if st.ID != "" {
-			c.StoreIDs[st.Path] = st.ID
-		}
-	}
-	if len(s.Stores) > 0 {
-		c.ignore("stores is set", "data_dir")
-	} else if f.DataDir != "" {
-		s.Stores = []agentapi.StoreSpec{{Path: f.DataDir}}
-	}
-	c.Spec = s.WithDefaults()
-	if err := f.servers(c); err != nil {
-		return nil, err
-	}
-	if c.Cluster.ID == "" {
-		c.Cluster.ID, c.DerivedID = derivedID(c.Spec), true
-	}
-	validate := c.Validate
-	if f.secured() || f.allowsPlaintext() {
-		validate = c.ValidateSecured
-	}
-	if err := validate(); err != nil {
-		return nil, f.withConfigKeys(err)
-	}
-	c.NodeID = cmp.Or(f.NodeID, NodeID(c.Cluster.ID, c.Node))
-	if err := f.listeners(c); err != nil {
-		return nil, err
-	}
-	if c.Snapshots, err = f.snapshots(); err != nil {
-		return nil, err
-	}
-	c.DisableHTTPFastPath = f.Performance.HTTPFastPath != nil && !*f.Performance.HTTPFastPath
-	if c.Times, err = f.times(); err != nil {
-		return nil, err
-	}
-	if c.Locality, err = f.locality(); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(f.limits(c), f.dnsOptions(c), f.loadBalancer(c), f.checkDatacenters()); err != nil {
-		return nil, err
-	}
-	c.LeaderPlacement = f.LeaderPlacement
-	if err := f.applyOptions(c); err != nil {
-		return nil, err
-	}
-	c.Gossip = f.gossip(c)
-	c.ignore("it applies only to client nodes", clientKeys...)
-	f.warnAboutDeadServers(c)
-	if err := f.security(c); err != nil {
-		return nil, err
-	}
-	return c, nil
-}
-
-// common fills in the settings that servers and client nodes share. It must run before the node's addresses are used.
-func (f *File) common(c *Config) error {
-	c.Definitions, c.NodeMeta, c.PIDFile, c.Defaults = f.Definitions, f.NodeMeta, f.PIDFile, f.Defaults
-	c.ScriptChecks, c.LocalScriptChecks = f.EnableScriptChecks, f.EnableLocalScriptChecks
-	if err := f.findAddresses(); err != nil {
-		return err
-	}
-	return f.consulDefaults(c)
-}
-
 // servers fills in the servers from servers, from retry_join, or with this node alone.
 func (f *File) servers(c *Config) error {
 	advertise := net.JoinHostPort(cmp.Or(f.AdvertiseAddr, c.BindAddress), strconv.Itoa(c.Ports.Server))
@@ -362,18 +272,7 @@ func (f *File) withConfigKeys(err error) error {
 	if !ok {
 		return err
 	}
-	key := e.Field
-	for _, r := range [][2]string{
-		{"node", "node_name"}, {"bind_address", "bind_addr"}, {"log.level", "log_level"}, {"stores", "stores or data_dir"},
-		{"wal_failover.mode", "wal_failover"}, {"wal_failover.prev_path", "wal_failover"}, {"side_disk.path", "wal_failover path"},
-	} {
-		if key == r[0] {
-			key = r[1]
-		}
-	}
-	if len(f.Stores) == 0 && key == "stores.0.path" {
-		key = "data_dir"
-	}
+	key := f.keyOf(e.Field)
 	next, cause := e.Next, error(nil)
 	if e.Field == "bind_address" {
 		next = strings.TrimSuffix(next, ".") + ", or enable TLS with certs_dir."
@@ -381,8 +280,27 @@ func (f *File) withConfigKeys(err error) error {
 			next, cause = publicBind, errPlaintext
 		}
 	}
-	if key == "cluster.name" && f.Cluster.Name == "" {
-		key = "datacenter"
-	}
 	return &agentapi.Error{What: "the configuration is refused", Why: key + strings.TrimPrefix(e.Why, e.Field), Next: next, Field: key, Err: cause}
+}
+
+// keyOf returns the configuration key that an attribute of the spec was built from.
+func (f *File) keyOf(attribute string) string {
+	switch {
+	case attribute == "stores":
+		return "stores or data_dir"
+	case attribute == "stores.0.path" && len(f.Stores) == 0:
+		return "data_dir"
+	case attribute == "cluster.name" && f.Cluster.Name == "":
+		return "datacenter"
+	case attribute == "wal_failover.mode", attribute == "wal_failover.prev_path":
+		return "wal_failover"
+	case attribute == "side_disk.path":
+		return "wal_failover path"
+	}
+	for _, r := range table.rows {
+		if r.attribute != "" && r.attribute == attribute {
+			return r.name
+		}
+	}
+	return attribute
 }

@@ -31,24 +31,9 @@ func (d *Definition) Refuse(why error) error {
 	}
 }
 
-// definitionKeys are the keys of definitions, in the order in which those of one file are added.
-var definitionKeys = []string{"service", "services", "check", "checks", "watches"}
-
-// take moves the definitions from tree to d. As in Consul, those of several files add up.
-func (d *Definitions) take(tree map[string]any, source string) error {
-	lists := []*[]Definition{&d.Services, &d.Services, &d.Checks, &d.Checks, &d.Watches}
-	for i, key := range definitionKeys {
-		blocks, ok := blocksOf(tree[key])
-		if !ok {
-			return &agentapi.Error{Why: key + " has to be a block, or a list of blocks", Field: key}
-		}
-		for _, block := range blocks {
-			*lists[i] = append(*lists[i], Definition{Key: key, Source: source, Block: block})
-		}
-		delete(tree, key)
-	}
-	return nil
-}
+func (d *Definitions) services() *[]Definition { return &d.Services }
+func (d *Definitions) checks() *[]Definition   { return &d.Checks }
+func (d *Definitions) watches() *[]Definition  { return &d.Watches }
 
 // blocksOf returns the blocks in a value of HCL or JSON. ok is false if it contains anything else.
 func blocksOf(value any) (blocks []map[string]any, ok bool) {

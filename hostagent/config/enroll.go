@@ -6,7 +6,6 @@ package config
 import (
 	"cmp"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -49,26 +48,6 @@ func (t *TLS) Enrolls() bool { return t != nil && t.Enrollment.Dir != "" }
 
 // enrolledReconnectTimeout is the default of advertise_reconnect_timeout on nodes that enroll: their machines rarely return.
 const enrolledReconnectTimeout = 5 * time.Minute
-
-// set sets a key of the block, and reports whether the key is known and its value has the right type.
-func (a *AutoEncrypt) set(key, text string) bool {
-	on, err := strconv.ParseBool(text)
-	switch {
-	case key == "auto_encrypt.tls" && err == nil:
-		a.TLS = on
-	case key == "auto_encrypt.allow_tls" && err == nil:
-		a.AllowTLS = &on
-	case key == "auto_encrypt.token_file":
-		a.TokenFile = text
-	case key == "auto_encrypt.cert_ttl":
-		a.CertTTL = text
-	case key == "auto_encrypt.ca_key_file":
-		a.CAKeyFile = text
-	default:
-		return false
-	}
-	return true
-}
 
 // enrolls reports whether the node obtains its certificate from the servers. A configured certificate with its key
 // takes precedence.

@@ -3,8 +3,8 @@
 
 package config
 
-// The configuration keys that have an effect, and their aliases.
-var (
-	EffectiveKeys = effectiveKeys
-	Aliases       = aliases
-)
+// EffectiveKeys returns the configuration keys that have an effect.
+func EffectiveKeys() []string { return table.obeyed }
+
+// Aliases returns the former names of keys, with their current names.
+func Aliases() map[string]string { return table.current }

@@ -22,7 +22,8 @@ type Gossip struct {
 const minReconnectTimeout = 8 * time.Hour
 
 // gossip reads the keys. Invalid durations are ignored with a warning, because releases without gossip accepted them.
-func (f *File) gossip(c *Config) (g Gossip) {
+func (f *File) gossip(c *Config) {
+	g := &c.Gossip
 	warn := func(key, why string) {
 		c.Warnings = append(c.Warnings, key+" is ignored: "+why)
 		c.ignore(why, key)
@@ -56,5 +57,4 @@ func (f *File) gossip(c *Config) (g Gossip) {
 		g.AdvertiseReconnectTimeout = 0
 		warn("advertise_reconnect_timeout", "it applies only to client nodes")
 	}
-	return g
 }

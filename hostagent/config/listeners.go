@@ -279,7 +279,7 @@ func unspecified(host string) bool {
 
 // findAddresses resolves Consul's address templates, such as {{ GetPrivateIP }} and {{ GetInterfaceIP "eth0" }}, to
 // addresses of this machine.
-func (f *File) findAddresses() error {
+func (f *File) findAddresses(*Config) error {
 	type templated struct {
 		key     string
 		address *string
@@ -338,17 +338,18 @@ func (f *File) findRecursors() error {
 // maxLocality limits the length of a locality, because each server sends it to the leader repeatedly.
 const maxLocality = 256
 
-// locality validates and returns the server's locality.
-func (f *File) locality() (string, error) {
+// locality validates and sets the server's locality.
+func (f *File) locality(c *Config) error {
 	if f.Locality == "" {
-		return "", nil
+		return nil
 	}
 	for part := range strings.SplitSeq(f.Locality, ",") {
 		if key, value, ok := strings.Cut(part, "="); !ok || key == "" || value == "" || len(f.Locality) > maxLocality {
-			return "", refuse("locality", f.Locality, "not a comma-separated list of KEY=VALUE pairs", "Use a value such as region=us-east4,zone=us-east4-a, with the widest scope first.")
+			return refuse("locality", f.Locality, "not a comma-separated list of KEY=VALUE pairs", "Use a value such as region=us-east4,zone=us-east4-a, with the widest scope first.")
 		}
 	}
-	return f.Locality, nil
+	c.Locality = f.Locality
+	return nil
 }
 
 // LoadBalancer is the block load_balancer.

@@ -32,9 +32,19 @@ type Source struct {
 	getenv func(string) string
 	// keys lists the keys of all sources. dropped lists the keys that are treated as unset.
 	keys, dropped []Key
+	// faults are the errors of reading and decoding, in the order of the sources. If there are any, File is incomplete.
+	faults []fault
 	// values holds the attributes of the sources merged so far. sources maps an attribute to the file that set it,
 	// unless that is the first file.
 	values, sources map[string]string
+}
+
+// A fault is an error in one source.
+type fault struct {
+	// placed is err with its position.
+	err, placed *agentapi.Error
+	// keys are those that it refers to, marked as refused.
+	keys []Key
 }
 
 type places struct {
@@ -63,32 +73,64 @@ const (
 	standInSource  = "stand-in"
 )
 
+// Read merges the files in order, followed by the *.hcl and *.json files of each directory, sorted by name. Later files
+// override earlier ones. It also returns the unknown keys, sorted.
+func Read(files, dirs []string) (f *File, unknown []string, err error) {
+	s, err := Load(files, dirs)
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.File, s.Unknown, nil
+}
+
 // Load reads files and directories as Read does. more holds additional keys, which override the files.
 func Load(files, dirs []string, more ...map[string]any) (*Source, error) {
 	return Input{Files: files, Dirs: dirs, Flags: more}.Load()
 }
 
-// Load reads and merges all sources.
+// Load reads and merges all sources. Its error describes every key that cannot be decoded, with its position.
 func (in Input) Load() (*Source, error) {
-	s, err := in.load(nil, nil)
-	if err != nil {
-		return nil, s.Placed(err)
+	s := in.load(nil, nil)
+	if len(s.faults) == 0 {
+		return s, nil
 	}
-	return s, nil
+	var errs []*agentapi.Error
+	for _, f := range s.faults {
+		errs = append(errs, f.placed)
+	}
+	return nil, combine(errs)
 }
 
-// load reads and merges all sources, without the dropped keys and with the texts in assumed, whose keys it does not list. On
-// error, it also returns the partial Source.
-func (in Input) load(dropped []Key, assumed []string) (*Source, error) {
+// load reads and merges all sources, without the dropped keys and with the stand-ins of the assumed ones.
+func (in Input) load(dropped []Key, assumed []string) *Source {
 	s := &Source{File: in.Defaults.file(), dropped: dropped, getenv: in.Getenv}
 	if s.getenv == nil {
 		s.getenv = os.Getenv
 	}
+	if err := s.addTexts(in); err != nil {
+		s.faults = append(s.faults, fault{err: err, placed: err})
+		return s
+	}
+	listed := len(s.keys)
+	for _, key := range assumed {
+		s.merge(places{name: standInSource}, treeOf(key, table.row(key).standIn), correctFile)
+	}
+	s.keys = s.keys[:listed] // stand-ins get no verdict
+	for _, tree := range in.Flags {
+		s.merge(places{name: flagSource}, cloneTree(tree), "Correct the flag; `holdfast engine -help` lists them.")
+	}
+	slices.Sort(s.Unknown)
+	s.Unknown = slices.Compact(s.Unknown)
+	return s
+}
+
+// addTexts merges the files and fragments. It stops at one that cannot be read or parsed.
+func (s *Source) addTexts(in Input) *agentapi.Error {
 	files := slices.Clone(in.Files)
 	for _, dir := range in.Dirs {
 		entries, err := os.ReadDir(dir)
 		if err != nil {
-			return s, unreadable(dir, err)
+			return unreadable(dir, err)
 		}
 		for _, e := range entries { // sorted by name
 			if ext := filepath.Ext(e.Name()); !e.IsDir() && (in.AnyExtension || ext == ".hcl" || ext == ".json") {
@@ -97,44 +139,37 @@ func (in Input) load(dropped []Key, assumed []string) (*Source, error) {
 		}
 	}
 	if len(files)+len(in.Fragments) == 0 && in.Defaults != DevDefaults && !slices.ContainsFunc(in.Flags, func(m map[string]any) bool { return len(m) > 0 }) {
-		return s, &agentapi.Error{What: "no configuration was found", Why: "no file was specified, and no directory contains one",
+		return &agentapi.Error{What: "no configuration was found", Why: "no file was specified, and no directory contains one",
 			Next: "Specify -config-file FILE, or -config-dir DIR with *.hcl or *.json files."}
 	}
 	for _, name := range files {
 		text, err := textfile.Read(name, maxFile)
 		if _, wrong := errors.AsType[*textfile.Error](err); wrong {
-			return s, refusedFile(name, err)
+			return refusedFile(name, err)
 		}
 		if err != nil {
-			return s, unreadable(name, err)
+			return unreadable(name, err)
 		}
 		if err := s.add(name, text); err != nil {
-			return s, err
+			return err
 		}
 		s.record(name)
 	}
 	for _, text := range in.Fragments {
 		if err := s.add(fragmentSource, []byte(text)); err != nil {
-			return s, err
+			return err
 		}
 	}
-	listed := len(s.keys)
-	for _, text := range assumed {
-		if err := s.add(standInSource, []byte(text)); err != nil {
-			return s, err
-		}
+	return nil
+}
+
+// treeOf returns a tree that has one key.
+func treeOf(key string, value any) map[string]any {
+	name, rest, nested := strings.Cut(key, ".")
+	if nested {
+		value = treeOf(rest, value)
 	}
-	s.keys = s.keys[:listed]
-	for _, tree := range in.Flags {
-		unknown, err := s.merge(places{name: flagSource}, cloneTree(tree), "Correct the flag; `holdfast engine -help` lists them.")
-		if err != nil {
-			return s, err
-		}
-		s.Unknown = append(s.Unknown, unknown...)
-	}
-	slices.Sort(s.Unknown)
-	s.Unknown = slices.Compact(s.Unknown)
-	return s, nil
+	return map[string]any{name: value}
 }
 
 // cloneTree copies the blocks of a tree, which decoding changes.
@@ -150,12 +185,12 @@ func cloneTree(tree map[string]any) map[string]any {
 
 const correctFile = "Correct the file; `holdfast engine -help` lists the keys."
 
-func refusedFile(name string, err error) error {
+func refusedFile(name string, err error) *agentapi.Error {
 	return &agentapi.Error{What: "the configuration is refused", Why: textfile.In(name, err).Error(), Next: correctFile}
 }
 
 // merge lists the keys of one source and decodes them. next is the remedy for a value of the wrong type.
-func (s *Source) merge(source places, tree map[string]any, next string) (unknown []string, err error) {
+func (s *Source) merge(source places, tree map[string]any, next string) (unknown []string) {
 	for _, k := range listKeys(tree, "", func(key string) bool {
 		return slices.ContainsFunc(s.dropped, func(k Key) bool { return (k.Source == "" || k.Source == source.name) && k.Name == key })
 	}) {
@@ -163,34 +198,51 @@ func (s *Source) merge(source places, tree map[string]any, next string) (unknown
 		k.Source, k.Line = source.name, at.Line
 		s.keys = append(s.keys, k)
 	}
-	if err = readSecrets(tree, "", s.getenv); err == nil {
-		unknown, err = decodeTree(s.File, tree, source.name)
+	d := decoder{file: s.File, source: source.name}
+	d.readSecrets("", tree, s.getenv)
+	d.decode(tree)
+	slices.SortStableFunc(d.errs, func(a, b *agentapi.Error) int {
+		first := source.find(a.Field)
+		second := source.find(b.Field)
+		return cmp.Or(cmp.Compare(first.Line, second.Line), cmp.Compare(first.Column, second.Column))
+	})
+	for _, e := range d.errs {
+		e.What = "the configuration is refused"
+		e.Next = cmp.Or(e.Next, next)
+		e.Err = &textfile.Error{File: source.name}
+		placed := *e
+		if at := source.find(e.Field); at.Line > 0 {
+			placed.Why = (&textfile.Error{File: source.name, Line: at.Line, Column: at.Column, What: e.Why}).Error()
+		}
+		// The keys must be found now, because later fragments have the same name.
+		s.faults = append(s.faults, fault{err: e, placed: &placed, keys: s.blame(e)})
 	}
-	if err == nil {
-		return unknown, nil
-	}
-	e, ok := errors.AsType[*agentapi.Error](err)
-	if !ok {
-		e = &agentapi.Error{Why: textfile.In(source.name, err).Error()}
-	}
-	return nil, &agentapi.Error{What: "the configuration is refused", Why: e.Why, Next: cmp.Or(e.Next, next), Field: e.Field, Err: &textfile.Error{File: source.name}}
+	s.Unknown = append(s.Unknown, d.unknown...)
+	return d.unknown
 }
 
-func (s *Source) add(name string, text []byte) error {
+// find returns the position of a key, which may be written under a former name. It is zero if the source does not have it.
+func (p places) find(key string) textfile.Value {
+	top := blockOf(key)
+	for _, name := range slices.Concat([]string{top}, table.row(top).former) {
+		if _, ok := p.keys.Find(name); ok {
+			at, _ := p.keys.Find(name + strings.TrimPrefix(key, top))
+			return at
+		}
+	}
+	return textfile.Value{}
+}
+
+func (s *Source) add(name string, text []byte) *agentapi.Error {
 	tree, keys, err := parse(text)
 	if err != nil {
 		return refusedFile(name, err)
 	}
 	s.files = append(s.files, places{name, keys})
-	unknown, err := s.merge(places{name, keys}, tree, correctFile)
-	if err != nil {
-		return err
-	}
-	s.Unknown = append(s.Unknown, unknown...)
+	unknown := s.merge(places{name, keys}, tree, correctFile)
 	if err := keys.CheckUniqueKeys(); err != nil && textfile.IsJSON(text) { // HCL allows repeated blocks
 		s.Warnings = append(s.Warnings, textfile.In(name, err).Error()+": the last value is used")
 	}
-	slices.Sort(unknown)
 	for _, key := range unknown {
 		key = dotted(key)
 		if near := meant(key); near != "" && s.File.whyUnknown(key, "") == notKnown {
@@ -206,7 +258,7 @@ func isIndex(name string) bool {
 	return err == nil
 }
 
-func unreadable(name string, err error) error {
+func unreadable(name string, err error) *agentapi.Error {
 	return &agentapi.Error{What: "the configuration cannot be read", Why: err.Error(), Next: "Check the path " + name + " and its permissions."}
 }
 

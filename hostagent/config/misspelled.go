@@ -4,29 +4,26 @@
 package config
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nearest"
 )
 
-// protectingKeys are the blocks and keys that protect data or restrict access, besides the securityGroups. If one of
-// them is misspelled, the engine silently runs without that protection.
-var protectingKeys = []string{
-	"backup", "limits", "unix_sockets", "other_datacenters", "certs_dir", "ca_file", "cert_file", "key_file", "http_hosts",
-}
-
 // misspelledKeys fills in Misspelled.
 func (f *File) misspelledKeys(c *Config) {
 	for _, key := range f.UnknownKeys {
 		key = withoutIndexes(key)
 		block, _, _ := strings.Cut(key, ".")
-		protects := func(name string) bool { return slices.Contains(protectingKeys, name) || inGroup(name, securityGroups) }
-		if f.whyUnknown(key, "") == notKnown && (protects(block) || protects(meant(block))) {
+		if f.whyUnknown(key, "") == notKnown && (isGuarded(block) || isGuarded(meant(block))) {
 			c.misspelled(key)
 		}
 	}
+}
+
+// isGuarded reports whether a top-level key protects data or restricts access.
+func isGuarded(name string) bool {
+	return table.row(name).guard == protects || hasGuard(name, restricts)
 }
 
 func (c *Config) misspelled(key string) {
@@ -49,7 +46,7 @@ func meant(key string) string {
 	key = withoutIndexes(key)
 	block := key[:strings.LastIndexByte(key, '.')+1]
 	var names []string
-	for _, known := range slices.Concat(effectiveKeys(), slices.Sorted(maps.Keys(aliases())), otherKeysOfConsul) {
+	for _, known := range table.suggested {
 		if rest, ok := strings.CutPrefix(known, block); ok {
 			name, _, _ := strings.Cut(rest, ".")
 			names = append(names, name)
@@ -60,8 +57,3 @@ func meant(key string) string {
 	}
 	return ""
 }
-
-// otherKeysOfConsul are names to suggest besides the effectiveKeys and their aliases.
-var otherKeysOfConsul = slices.Concat(satisfiedKeys, ignoredKeys, ignoredLimits, auditKeys, []string{
-	"acl.token_ttl", "acl.policy_ttl", "acl.role_ttl", "auto_config.enabled", "ca_path", "serf_lan_allowed_cidrs",
-})

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // This file derives configuration keys from agentapi.Options. Released options also have a field in File, which takes
@@ -37,6 +38,24 @@ var (
 	fileKeys = fieldKeys(reflect.TypeFor[File](), "")
 )
 
+// fieldKeys returns the keys of a type's fields, nested under the given key.
+func fieldKeys(t reflect.Type, key string) (all []string) {
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct {
+		return []string{key}
+	}
+	if key != "" {
+		key += "."
+	}
+	names, fields := textfile.Fields(t, "json")
+	for _, name := range names {
+		all = append(all, fieldKeys(fields[name].Type, key+name)...)
+	}
+	return all
+}
+
 // isWithin reports whether key is block or a key in it. Neither may have indexes. Unlike overlap, it does not allocate,
 // which matters because every process calls it thousands of times as it starts.
 func isWithin(key, block string) bool {
@@ -54,22 +73,6 @@ func optionsOf(t reflect.Type, prefix string, index []int) (all []option) {
 	}
 	return all
 }
-
-// optionKeys returns the keys of the options that match, apart from the given ones.
-func optionKeys(match func(reflect.StructField) bool, except ...string) (keys []string) {
-	for _, o := range allOptions {
-		if match(o.field) && !slices.Contains(except, o.key) {
-			keys = append(keys, o.key)
-		}
-	}
-	return keys
-}
-
-func isBlock(f reflect.StructField) bool {
-	return f.Type.Kind() == reflect.Struct || f.Type.Kind() == reflect.Map
-}
-
-func isForServers(f reflect.StructField) bool { return f.Tag.Get("on") == "servers" }
 
 // copyPlainOptions copies the plain options, and leaves the destination's other options unchanged.
 func copyPlainOptions(to *agentapi.Options, from agentapi.Options) {

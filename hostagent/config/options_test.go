@@ -18,11 +18,14 @@ import (
 // host agent stand in for new ones.
 func TestPlainOptions(t *testing.T) {
 	original := plainOptions
-	t.Cleanup(func() { plainOptions = original })
-	effectiveKeys() // computed once, so it must not see the stand-ins
+	t.Cleanup(func() {
+		plainOptions = original
+		table = newKeyTable()
+	})
 	plainOptions = slices.DeleteFunc(slices.Clone(allOptions), func(o option) bool {
 		return o.key != "gossip_key_version" && o.key != "load_balancer.drain_time"
 	})
+	table = newKeyTable()
 
 	want := agentapi.Options{GossipKeyVersion: "2", LoadBalancer: agentapi.LoadBalancer{HealthPort: 8502, DrainTime: "3s"}}
 	written := &File{DataDir: "/data"}

@@ -142,6 +142,9 @@ func (s *Source) blame(err error) (keys []Key) {
 	if !ok || e.Field == "" {
 		return nil
 	}
+	if i := slices.IndexFunc(s.faults, func(f fault) bool { return f.err == e }); i >= 0 {
+		return s.faults[i].keys
+	}
 	field, _, _ := strings.Cut(e.Field, " ") // some errors name two keys
 	source := ""
 	if at, ok := errors.AsType[*textfile.Error](e.Err); ok {
@@ -177,7 +180,7 @@ func (s *Source) verdicts(c *Config, d *detour) []Key {
 		k.Verdict, k.Reason = Obeyed, c.whyIgnored(name)
 		if unknown {
 			k.Reason = s.File.whyUnknown(name, k.value)
-		} else if k.Reason == "" && !slices.Contains(effectiveKeys(), name) {
+		} else if k.Reason == "" && !table.row(name).obeyed {
 			k.Reason = notKnown
 			if _, secures := s.File.OtherSecurityKeys[name]; secures {
 				k.Reason = alwaysSo
@@ -188,8 +191,10 @@ func (s *Source) verdicts(c *Config, d *detour) []Key {
 		} else if !built {
 			k.Verdict, k.Reason = Unchecked, notChecked
 		}
-		if near := meant(name); k.Reason == notKnown && near != "" {
-			k.Next = "Did you mean " + near + "?"
+		if k.Reason == notKnown {
+			if near := meant(name); near != "" {
+				k.Next = "Did you mean " + near + "?"
+			}
 		}
 		if i := slices.IndexFunc(c.Unenforced, func(u Unenforced) bool { return overlap(name, u.Key) }); i >= 0 {
 			u := c.Unenforced[i]
@@ -239,14 +244,11 @@ func withoutIndexes(key string) string {
 // currentName returns the name that a key is decoded under.
 func currentName(key string) string {
 	key = cmp.Or(secretOf(key), key)
-	if lower := strings.ToLower(key); inGroup(lower, securityGroups) {
+	if lower := strings.ToLower(key); hasGuard(lower, restricts) {
 		key = lower
 	}
-	return cmp.Or(aliases()[key], key)
+	return cmp.Or(table.current[key], key)
 }
-
-// wholeKeys are reported as one key, because their content is the user's or has its own validation.
-var wholeKeys = append([]string{"node_meta", "dns_config.service_ttl", "http_config.response_headers"}, definitionKeys...)
 
 // listKeys removes the keys for which drop returns true from a tree, and returns the remaining keys that are set.
 func listKeys(tree map[string]any, prefix string, drop func(key string) bool) (keys []Key) {
@@ -257,7 +259,7 @@ func listKeys(tree map[string]any, prefix string, drop func(key string) bool) (k
 		case drop(key):
 			delete(tree, name)
 		case nested && len(blocks) == 0:
-		case !nested || slices.Contains(wholeKeys, key):
+		case !nested || table.row(key).isWhole():
 			keys = append(keys, Key{Name: key, value: fmt.Sprint(value)})
 		default:
 			for _, block := range blocks {

@@ -25,18 +25,10 @@ const (
 	maxSecretFile = 4 << 10
 )
 
-// secretKeys are the keys with secrets, under their current names.
-var secretKeys = []string{
-	"encrypt", "acl.tokens.initial_management", "acl.tokens.default", "acl.tokens.dns", "acl.tokens.agent", "acl.tokens.agent_recovery",
-	"acl.tokens.config_file_service_registration", "acl.tokens.replication",
-	"service.token", "services.token", "check.token", "checks.token", "watches.token",
-	"service.check.token", "service.checks.token", "services.check.token", "services.checks.token",
-}
-
 // secretOf returns the key of the secret that a key refers to, or the empty string.
 func secretOf(key string) string {
 	for _, suffix := range []string{fileSuffix, envSuffix} {
-		if secret, ok := strings.CutSuffix(key, suffix); ok && slices.Contains(secretKeys, cmp.Or(formerKeys[secret], secret)) {
+		if secret, ok := strings.CutSuffix(key, suffix); ok && table.row(cmp.Or(table.current[secret], secret)).secret {
 			return secret
 		}
 	}
@@ -44,31 +36,32 @@ func secretOf(key string) string {
 }
 
 // readSecrets replaces the references to secrets in a tree with the secrets. Its errors contain no secret.
-func readSecrets(tree map[string]any, prefix string, getenv func(string) string) error {
+func (d *decoder) readSecrets(prefix string, tree map[string]any, getenv func(string) string) {
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
 		key := prefix + name
+		value := tree[name]
 		if secretOf(key) == "" {
-			blocks, _ := blocksOf(tree[name])
+			blocks, _ := blocksOf(value)
 			for _, block := range blocks {
-				if err := readSecrets(block, key+".", getenv); err != nil {
-					return err
-				}
+				d.readSecrets(key+".", block, getenv)
 			}
 			continue
 		}
+		delete(tree, name)
 		target := strings.TrimPrefix(secretOf(key), prefix)
 		if _, set := tree[target]; set {
-			return &agentapi.Error{Why: key + ": the secret is set twice", Field: key,
-				Next: fmt.Sprintf("Keep one of %[1]s, %[1]s%[2]s and %[1]s%[3]s.", target, fileSuffix, envSuffix)}
+			d.errs = append(d.errs, &agentapi.Error{Why: key + ": the secret is set twice", Field: key,
+				Next: fmt.Sprintf("Keep one of %[1]s, %[1]s%[2]s and %[1]s%[3]s.", target, fileSuffix, envSuffix)})
+			continue
 		}
-		secret, err := readSecret(tree[name], strings.HasSuffix(name, fileSuffix), getenv)
+		secret, err := readSecret(value, strings.HasSuffix(name, fileSuffix), getenv)
 		if err != nil {
-			return &agentapi.Error{Why: fmt.Sprintf("%s: %v", key, err), Field: key, Next: "Provide the secret to the engine's process, or correct the key."}
+			d.errs = append(d.errs, &agentapi.Error{Why: fmt.Sprintf("%s: %v", key, err), Field: key,
+				Next: "Provide the secret to the engine's process, or correct the key."})
+			continue
 		}
 		tree[target] = secret
-		delete(tree, name)
 	}
-	return nil
 }
 
 // readSecret reads a file or a variable. An error does not repeat the reference, which may be a secret that was written by mistake.

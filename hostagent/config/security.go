@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
@@ -61,9 +60,7 @@ func (f *File) security(c *Config) error {
 	f.ignoreSecurityKeys(c)
 	f.misspelledKeys(c)
 	for _, key := range slices.Sorted(maps.Keys(f.OtherSecurityKeys)) {
-		if why, next := f.obstacle(c, key, f.OtherSecurityKeys[key]); why != "" {
-			c.unenforced(key, why, next)
-		}
+		f.enforce(c, key)
 	}
 	address := c.publicAddress()
 	if len(c.Unenforced) == 0 || address == "" {
@@ -158,29 +155,8 @@ const (
 	addCertificates = "Set certs_dir, or ca_file, cert_file and key_file"
 )
 
-// satisfiedKeys have no value that would make Consul stricter than the engine is.
-var satisfiedKeys = []string{
-	"acl.tokens.agent", "acl.tokens.config_file_service_registration", "acl.tokens.replication",
-	"acl.enable_token_persistence", "acl.enable_token_replication", "acl.disabled_ttl", "acl_enforce_version_8",
-	"encrypt_verify_incoming", "encrypt_verify_outgoing", // always verified
-	"tls.grpc", // there is no such listener
-	"auto_encrypt.allow_tls", "auto_encrypt.dns_san", "auto_encrypt.ip_san",
-}
-
-// autoConfigKeys are those of Consul's auto_config block, besides enabled.
-var autoConfigKeys = []string{"auto_config.authorization", "auto_config.intro_token", "auto_config.server_addresses", "auto_config.dns_sans", "auto_config.ip_sans"}
-
-// auditKeys are those of Consul's audit block.
-var auditKeys = []string{"audit.enabled", "audit.sink", "audit.rpc_enabled"}
-
-// ignoreSecurityKeys records the security keys that are satisfied without having an effect.
+// ignoreSecurityKeys records the switches that have no effect with the value that they have.
 func (f *File) ignoreSecurityKeys(c *Config) {
-	c.ignore("tokens are not replicated between datacenters", "acl.tokens.replication", "acl.enable_token_replication")
-	c.ignore("nodes learn of ACL changes immediately", "acl.disabled_ttl")
-	c.ignore("servers cache nothing, and client nodes cache tokens for 1s", "acl.token_ttl", "acl.policy_ttl", "acl.role_ttl")
-	c.ignore("an issued certificate has only the node's name and address", "auto_encrypt.dns_san", "auto_encrypt.ip_san")
-	c.ignore("servers do not send configuration to nodes that join", "auto_config.enabled")
-	c.ignore("the engine has no gRPC listener", "tls.grpc")
 	for key, value := range f.OtherSecurityKeys {
 		name := key[strings.LastIndexByte(key, '.')+1:]
 		switch on, err := strconv.ParseBool(value); {
@@ -193,64 +169,4 @@ func (f *File) ignoreSecurityKeys(c *Config) {
 			c.ignore("nodes with certificates always verify each other", key)
 		}
 	}
-}
-
-// tokenCacheTime is how long a client node uses a token without consulting a server.
-const tokenCacheTime = time.Second
-
-// obstacle returns why the engine does not do what a key of File.OtherSecurityKeys requires, and the remedy. why is empty if it does.
-func (f *File) obstacle(c *Config, key, value string) (why, next string) {
-	if inGroup(key, satisfiedKeys) {
-		if !slices.Contains(satisfiedKeys, key) && !strings.HasPrefix(key, "tls.grpc.") { // it only starts like one
-			c.misspelled(key)
-		}
-		return "", ""
-	}
-	name := key
-	for _, block := range []string{tlsDefaults, tlsHTTPS, tlsRPC} {
-		name = strings.TrimPrefix(name, block)
-	}
-	on, err := strconv.ParseBool(value)
-	off := value == "" || err == nil && !on
-	unless := func(satisfied bool, why, next string) (string, string) {
-		if satisfied {
-			return "", ""
-		}
-		return why, next
-	}
-	switch {
-	case name == "verify_outgoing", name == "verify_server_hostname", name == "verify_incoming_rpc", key == "tls.internal_rpc.verify_incoming":
-		return unless(off || c.TLS != nil, noCertificates, addCertificates) // nodes with certificates always verify each other
-	case name == "tls_min_version", name == "tls_cipher_suites", name == "tls_prefer_server_cipher_suites":
-		return "", "" // see tlsProtocol
-	case name != key && (name == "ca_file" || name == "cert_file" || name == "key_file"):
-		used := !strings.HasPrefix(key, tlsDefaults) && (c.TLS != nil || f.httpsOnly()) // those of tls.defaults are here only if misspelled
-		return unless(value == "" || used, "the certificates are incomplete", "Set cert_file and key_file and, to verify clients, ca_file")
-	case name == "ca_path":
-		return unless(value == "", "directories of CA certificates are not supported", "Concatenate the certificates into ca_file, and remove ca_path")
-	case key == "auto_encrypt.tls": // it is not a boolean
-		return unless(off || c.TLS != nil, invalidValue, "Use true or false")
-	case inGroup(key, autoConfigKeys):
-		return "servers do not send configuration to nodes that join", "Remove the auto_config block, and use auto_encrypt"
-	case key == "auto_config.enabled":
-		return unless(off || c.TLS != nil, "servers do not send configuration to nodes that join", "Use auto_encrypt.tls, or configure certificates")
-	case key == "acl.token_ttl", key == "acl.policy_ttl", key == "acl.role_ttl":
-		ttl, err := time.ParseDuration(value)
-		return unless(c.Client == nil || err == nil && ttl >= tokenCacheTime, "a client node caches tokens for 1s", "Use 1s or more")
-	case key == "acl.enable_key_list_policy":
-		return unless(value == "" || err == nil, invalidValue, "Use true or false")
-	case key == "audit.enabled":
-		return unless(off, "the audit log is configured differently", "Remove the key, and add a sink with channels = audit to log_config_file")
-	case inGroup(key, []string{"audit"}):
-		c.ignore("the audit log is configured in log_config_file", key)
-		if !inGroup(key, auditKeys) {
-			c.misspelled(key)
-		}
-		return "", ""
-	case key == "serf_lan_allowed_cidrs":
-		return "nodes are authenticated by certificates, not by address", "Restrict the server port with a firewall, and remove the key"
-	case key == "acl.enabled":
-		return invalidValue, "Use true or false"
-	}
-	return "the key is not supported", correctSpelling(key)
 }

@@ -29,11 +29,11 @@ type Times struct {
 // maxMultiplier is Consul's limit for raft_multiplier.
 const maxMultiplier = 10
 
-func (f *File) times() (Times, error) {
+func (f *File) times(c *Config) error {
 	clean := f.Autopilot.CleanupDeadServers
 	t := Times{Raft: f.Performance.RaftMultiplier, KeepDeadServers: clean != nil && !*clean}
 	if t.Raft < 0 || t.Raft > maxMultiplier {
-		return Times{}, refuse("performance.raft_multiplier", strconv.Itoa(t.Raft), fmt.Sprintf("not between 1 and %d", maxMultiplier), "Omit it for the default of 1, which suits servers with low latency between them.")
+		return refuse("performance.raft_multiplier", strconv.Itoa(t.Raft), fmt.Sprintf("not between 1 and %d", maxMultiplier), "Omit it for the default of 1, which suits servers with low latency between them.")
 	}
 	for _, d := range []struct {
 		key, value string
@@ -51,11 +51,12 @@ func (f *File) times() (Times, error) {
 			v = time.Nanosecond // Consul allows 0s, which would select the default here
 		}
 		if err != nil || v <= 0 {
-			return Times{}, refuse(d.key, d.value, "not a positive duration", "Use a number and a unit, such as 10s, or omit it.")
+			return refuse(d.key, d.value, "not a positive duration", "Use a number and a unit, such as 10s, or omit it.")
 		}
 		*d.to = v
 	}
-	return t, nil
+	c.Times = t
+	return nil
 }
 
 // warnAboutDeadServers warns that an explicit cleanup_dead_servers = true demotes servers instead of removing them.
@@ -76,9 +77,9 @@ type Snapshots struct {
 // minSnapshotInterval is the shortest snapshot interval that raft accepts.
 const minSnapshotInterval = 5 * time.Millisecond
 
-func (f *File) snapshots() (Snapshots, error) {
-	refuse := func(key string, value any, next string) (Snapshots, error) {
-		return Snapshots{}, &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("%s = %v", key, value), Next: next, Field: key}
+func (f *File) snapshots(c *Config) error {
+	refuse := func(key string, value any, next string) error {
+		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("%s = %v", key, value), Next: next, Field: key}
 	}
 	if f.RaftSnapshotThreshold < 0 {
 		return refuse("raft_snapshot_threshold", f.RaftSnapshotThreshold, "Specify a number of log entries, such as 16384, or omit it.")
@@ -94,7 +95,8 @@ func (f *File) snapshots() (Snapshots, error) {
 		}
 		s.Interval = d
 	}
-	return s, nil
+	c.Snapshots = s
+	return nil
 }
 
 // largestValue is kv.LargestValueBytes.

@@ -13,13 +13,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// attributeOf maps configuration keys to their attribute names in a node spec, where the two differ.
-var attributeOf = map[string]string{
-	"node_name": "node", "bind_addr": "bind_address", "encrypt": "gossip_key", "log_level": "log.level", "log_config_file": "log.config_file",
-	"leave_on_terminate": "server.leave_on_terminate", "leave_on_interrupt": "server.leave_on_interrupt",
-	"skip_leave_on_interrupt": "server.skip_leave_on_interrupt", "rejoin_after_leave": "server.rejoin_after_leave",
-}
-
 // Values returns every key that is set, under the name that it has in a node spec, for agentapi.Compare. The gossip
 // key is replaced by a fingerprint, and an invalid entry of retry_join by a placeholder. Keys that only affect the start of
 // an engine are omitted.
@@ -40,10 +33,10 @@ func (f *File) Values() map[string]string {
 		g.Encrypt = hex.EncodeToString(sum[:8])
 	}
 	values := agentapi.Flatten(&g)
-	for key, attribute := range attributeOf {
-		if v, ok := values[key]; ok {
-			values[attribute] = v
-			delete(values, key)
+	for _, r := range table.rows {
+		if v, ok := values[r.name]; ok && r.attribute != "" {
+			values[r.attribute] = v
+			delete(values, r.name)
 		}
 	}
 	values["wal_failover.mode"] = agentapi.DisabledMode

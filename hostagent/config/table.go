@@ -1,0 +1,277 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package config
+
+// declaredRows is the table of configuration keys; row describes its columns. The name and type of a key with a field come from
+// the tags of File and agentapi.Options, so such a key is listed here only if there is more to know about it.
+//
+// The addresses of stand-ins are reserved for documentation.
+func declaredRows() []row {
+	return []row{
+		// The node and its cluster.
+		{name: "node_name", former: []string{"node"}, attribute: "node", needs: []string{"servers"}},
+		{name: "server", standIn: true},
+		{name: "bootstrap", role: serversOnly},
+		{name: "bootstrap_expect", role: serversOnly, needs: []string{"retry_join", "servers", "bind_addr", "advertise_addr", "ports.server"}},
+		{name: "retry_join", former: []string{"start_join"}, merge: appends, standIn: "192.0.2.2"},
+		{name: "servers", merge: replaces, needs: []string{"servers", "node_name", "bind_addr", "advertise_addr", "ports.server"}},
+		{name: "servers.name", role: serversQuietly},
+		{name: "servers.voter", role: serversQuietly},
+		{name: "locality", role: serversOnly, block: true, adapt: joinLocality},
+		{name: "locality.region", obeyed: true},
+		{name: "locality.zone", obeyed: true},
+		{name: "autopilot", role: serversOnly, unsupported: notSupported},
+		{name: "other_datacenters", guard: protects,
+			needs: []string{"datacenter", "other_datacenters.ca_file", "other_datacenters.cert_file", "other_datacenters.key_file"}},
+		{name: "leave_on_terminate", attribute: "server.leave_on_terminate", adapt: noteStaying},
+		{name: "leave_on_interrupt", attribute: "server.leave_on_interrupt", role: serversQuietly},
+		{name: "skip_leave_on_interrupt", attribute: "server.skip_leave_on_interrupt", adapt: noteLeaving},
+		{name: "rejoin_after_leave", attribute: "server.rejoin_after_leave"},
+
+		// Listeners.
+		{name: "bind_addr", former: []string{"bind_address"}, attribute: "bind_address", standIn: "192.0.2.1"},
+		{name: "advertise_addr", standIn: "192.0.2.1"},
+		{name: "allow_plaintext", standIn: true},
+		{name: "ports.https", needs: []string{"ports.server", "ports.http", "addresses", "client_addr"}},
+		{name: "http_hosts", guard: protects},
+		{name: "unix_sockets", guard: protects},
+		{name: "unix_sockets.mode", adapt: requireQuotedMode},
+		{name: "recursors", merge: appends},
+		{name: "load_balancer", role: allNodes}, // the host agent gives it only to servers, but a client node's own file may set it
+
+		// Storage.
+		{name: "data_dir", standIn: "/nonexistent/holdfast"},
+		{name: "stores", role: serversOnly, merge: replaces},
+		{name: "raft_logstore", role: serversOnly},
+		{name: "convert_log", role: serversOnly},
+		{name: "wal_failover", role: serversOnly, needs: []string{"stores", "data_dir"}},
+		{name: "backup", role: serversOnly, guard: protects},
+		{name: "backup.destination", standIn: "file:///nonexistent/backups"},
+		{name: "backup.recipients", adapt: joinRecipients},
+
+		// Limits.
+		{name: "session_ttl_min", role: serversQuietly},
+		{name: "limits", guard: protects},
+		{name: "limits.https_handshake_timeout", unsupported: notSupported, suggest: true},
+		{name: "limits.rpc_client_timeout", unsupported: notSupported, suggest: true},
+		{name: "limits.rpc_handshake_timeout", unsupported: notSupported, suggest: true},
+		{name: "limits.rpc_max_burst", unsupported: notSupported, suggest: true},
+		{name: "limits.rpc_max_conns_per_client", unsupported: notSupported, suggest: true},
+		{name: "limits.rpc_rate", unsupported: notSupported, suggest: true},
+
+		// Logs and metrics.
+		{name: "log_level", attribute: "log.level"},
+		{name: "log_config_file", attribute: "log.config_file"},
+		{name: "telemetry", unsupported: "metrics are served at /v1/agent/metrics, and not pushed"},
+		{name: "telemetry.prefix_filter", merge: appends},
+		{name: "telemetry.prometheus_retention_time",
+			unsupported: `Prometheus's format is always served; telemetry.metrics_prefix = "consul" selects Consul's names`},
+
+		// Definitions.
+		{name: "service", definitions: (*Definitions).services},
+		{name: "service.token", secret: true},
+		{name: "service.check.token", secret: true},
+		{name: "service.checks.token", secret: true},
+		{name: "services", definitions: (*Definitions).services},
+		{name: "services.token", secret: true},
+		{name: "services.check.token", secret: true},
+		{name: "services.checks.token", secret: true},
+		{name: "check", definitions: (*Definitions).checks},
+		{name: "check.token", secret: true},
+		{name: "checks", definitions: (*Definitions).checks},
+		{name: "checks.token", secret: true},
+		{name: "watches", definitions: (*Definitions).watches},
+		{name: "watches.token", secret: true},
+
+		// ACLs.
+		{name: "acl", guard: restricts},
+		{name: "acl.enabled", check: never(invalidValue, useBoolean)},
+		{name: "acl_datacenter", obeyed: true},
+		{name: "acl.default_policy", former: []string{"acl_default_policy"}},
+		{name: "acl.down_policy", former: []string{"acl_down_policy"}, role: clientsOnly},
+		{name: "acl.enable_key_list_policy", former: []string{"acl_enable_key_list_policy"}, role: serversOnly, obeyed: true, check: boolean},
+		{name: "acl.tokens.initial_management", former: []string{"acl_master_token", "acl.tokens.master"}, role: serversOnly, secret: true},
+		{name: "acl.tokens.default", former: []string{"acl_token"}, secret: true},
+		{name: "acl.tokens.dns", secret: true},
+		{name: "acl.tokens.agent_recovery", former: []string{"acl_agent_master_token", "acl.tokens.agent_master"}, secret: true},
+		{name: "acl.tokens.agent", former: []string{"acl_agent_token"}, secret: true, obeyed: true, check: satisfied, checkRest: misspelling},
+		{name: "acl.tokens.config_file_service_registration", secret: true, obeyed: true, check: satisfied, checkRest: misspelling},
+		{name: "acl.tokens.replication", former: []string{"acl_replication_token"}, secret: true,
+			ignored: notReplicated, suggest: true, check: satisfied, checkRest: misspelling},
+		{name: "acl.enable_token_persistence", obeyed: true, check: satisfied, checkRest: misspelling},
+		{name: "acl.enable_token_replication", ignored: notReplicated, suggest: true, check: satisfied, checkRest: misspelling},
+		{name: "acl.disabled_ttl", ignored: "nodes learn of ACL changes immediately", suggest: true, check: satisfied, checkRest: misspelling},
+		{name: "acl_enforce_version_8", suggest: true, check: satisfied, checkRest: misspelling},
+		{name: "acl.token_ttl", former: []string{"acl_ttl"}, ignored: fixedCache, suggest: true, check: cacheTime},
+		{name: "acl.policy_ttl", ignored: fixedCache, suggest: true, check: cacheTime},
+		{name: "acl.role_ttl", ignored: fixedCache, suggest: true, check: cacheTime},
+
+		// Gossip.
+		{name: "encrypt", attribute: "gossip_key", secret: true, guard: restricts},
+		{name: "encrypt_verify_incoming", obeyed: true, check: satisfied, checkRest: misspelling},
+		{name: "encrypt_verify_outgoing", obeyed: true, check: satisfied, checkRest: misspelling},
+		{name: "serf_lan_allowed_cidrs", guard: restricts, suggest: true,
+			check: never("nodes are authenticated by certificates, not by address", "Restrict the server port with a firewall, and remove the key")},
+
+		// TLS. File.tlsProtocol checks the versions and cipher suites.
+		{name: "certs_dir", guard: protects, enablesTLS: true},
+		{name: "ca_file", former: []string{"tls.defaults.ca_file"}, guard: protects,
+			check: fileInUse, perListener: true, enablesTLS: true, standIn: "ca"},
+		{name: "cert_file", former: []string{"tls.defaults.cert_file"}, guard: protects,
+			check: fileInUse, perListener: true, enablesTLS: true, standIn: "cert"},
+		{name: "key_file", former: []string{"tls.defaults.key_file"}, guard: protects,
+			check: fileInUse, perListener: true, enablesTLS: true, standIn: "key"},
+		{name: "ca_path", guard: restricts, suggest: true, check: noCADirectory, perListener: true},
+		{name: "verify", guard: restricts},
+		{name: "verify_incoming", former: []string{"tls.defaults.verify_incoming"}},
+		{name: "verify_incoming_https", former: []string{"tls.https.verify_incoming"}},
+		{name: "verify_incoming_rpc", obeyed: true, check: verified, perListener: true},
+		{name: "verify_outgoing", obeyed: true, check: verified, perListener: true},
+		{name: "verify_server_hostname", obeyed: true, check: verified, perListener: true},
+		{name: "tls_min_version", check: satisfied, perListener: true},
+		{name: "tls_cipher_suites", obeyed: true, check: satisfied, perListener: true},
+		{name: "tls_prefer_server_cipher_suites", check: satisfied, perListener: true},
+		{name: "tls", guard: restricts, block: true},
+		{name: "tls.defaults", block: true},
+		{name: "tls.defaults.verify_outgoing", obeyed: true},
+		{name: "tls.defaults.verify_server_hostname", obeyed: true},
+		{name: "tls.defaults.tls_min_version", obeyed: true},
+		{name: "tls.defaults.tls_cipher_suites", obeyed: true},
+		{name: "tls.https", block: true},
+		{name: "tls.https.ca_file", obeyed: true},
+		{name: "tls.https.cert_file", obeyed: true, enablesTLS: true},
+		{name: "tls.https.key_file", obeyed: true, enablesTLS: true},
+		{name: "tls.https.tls_min_version", obeyed: true},
+		{name: "tls.https.tls_cipher_suites", obeyed: true},
+		{name: "tls.internal_rpc", block: true},
+		{name: "tls.internal_rpc.ca_file", obeyed: true, enablesTLS: true},
+		{name: "tls.internal_rpc.cert_file", obeyed: true, enablesTLS: true},
+		{name: "tls.internal_rpc.key_file", obeyed: true, enablesTLS: true},
+		{name: "tls.internal_rpc.verify_incoming", obeyed: true, check: verified},
+		{name: "tls.internal_rpc.verify_outgoing", obeyed: true},
+		{name: "tls.internal_rpc.verify_server_hostname", obeyed: true},
+		{name: "tls.internal_rpc.tls_min_version", obeyed: true},
+		{name: "tls.grpc", ignored: "the engine has no gRPC listener", suggest: true, check: satisfied, checkRest: inGRPCBlock},
+
+		// Enrollment.
+		{name: "auto_encrypt", role: allNodes, guard: restricts, needs: []string{"server"}},
+		{name: "auto_encrypt.tls", check: offOrTLS(invalidValue, useBoolean), enablesTLS: true},
+		{name: "auto_encrypt.token_file", standIn: "token"},
+		{name: "auto_encrypt.allow_tls", check: satisfied, checkRest: misspelling},
+		{name: "auto_encrypt.dns_san", ignored: fixedNames, suggest: true, check: satisfied, checkRest: misspelling},
+		{name: "auto_encrypt.ip_san", ignored: fixedNames, suggest: true, check: satisfied, checkRest: misspelling},
+		{name: "auto_config", guard: restricts},
+		{name: "auto_config.enabled", ignored: noAutoConfig, suggest: true,
+			check: offOrTLS(noAutoConfig, "Use auto_encrypt.tls, or configure certificates")},
+		{name: "auto_config.authorization", check: autoConfig, checkRest: autoConfig},
+		{name: "auto_config.intro_token", check: autoConfig, checkRest: autoConfig},
+		{name: "auto_config.server_addresses", check: autoConfig, checkRest: autoConfig},
+		{name: "auto_config.dns_sans", check: autoConfig, checkRest: autoConfig},
+		{name: "auto_config.ip_sans", check: autoConfig, checkRest: autoConfig},
+
+		// The HTTP API and its audit log.
+		{name: "http_config", guard: restricts, unsupported: notSupported},
+		{name: "http_config.response_headers", guard: harmless},
+		{name: "http_config.max_header_bytes", guard: harmless, suggest: true},
+		{name: "block_endpoints", guard: restricts},
+		{name: "audit", guard: restricts, check: unknownAuditKey, checkRest: unknownAuditKey},
+		{name: "audit.enabled", suggest: true, check: auditOff, checkRest: auditKey},
+		{name: "audit.sink", suggest: true, check: auditKey, checkRest: auditKey},
+		{name: "audit.rpc_enabled", suggest: true, check: auditKey, checkRest: auditKey},
+
+		// Consul's other keys.
+		{name: "connect", unsupported: noMesh},
+		{name: "connect.enabled", unsupported: noMesh, always: "false"},
+		{name: "peering", unsupported: noMesh},
+		{name: "peering.enabled", unsupported: noMesh, always: "false"},
+		{name: "config_entries", unsupported: noMesh},
+		{name: "enable_central_service_config", unsupported: noMesh, always: "false"},
+		{name: "default_intention_policy", unsupported: noMesh},
+		{name: "xds", unsupported: noMesh},
+		{name: "primary_gateways", unsupported: noMesh},
+		{name: "addresses.grpc", unsupported: noMesh},
+		{name: "ports.grpc", unsupported: noMesh, always: "-1"},
+		{name: "ports.grpc_tls", unsupported: noMesh, always: "-1"},
+		{name: "ports.sidecar", unsupported: noMesh},
+		{name: "ports.expose", unsupported: noMesh},
+		{name: "ports.proxy", unsupported: noMesh},
+		{name: "primary_datacenter", unsupported: noWAN},
+		{name: "retry_join_wan", unsupported: noWAN},
+		{name: "start_join_wan", unsupported: noWAN},
+		{name: "retry_interval_wan", unsupported: noWAN},
+		{name: "retry_max_wan", unsupported: noWAN},
+		{name: "reconnect_timeout_wan", unsupported: noWAN},
+		{name: "advertise_addr_wan", unsupported: noWAN},
+		{name: "serf_wan", unsupported: noWAN},
+		{name: "ports.serf_wan", unsupported: noWAN, always: "-1"},
+		{name: "gossip_wan", unsupported: noWAN},
+		{name: "translate_wan_addrs", unsupported: noWAN, always: "false"},
+		{name: "log_file", unsupported: logsElsewhere},
+		{name: "log_json", unsupported: logsElsewhere, always: "false"},
+		{name: "log_rotate", unsupported: logsElsewhere},
+		{name: "enable_syslog", unsupported: logsElsewhere, always: "false"},
+		{name: "syslog_facility", unsupported: logsElsewhere},
+		{name: "ui", unsupported: consoleServed, always: "true"},
+		{name: "ui_config.enabled", unsupported: consoleServed, always: "true"},
+		{name: "serf_lan", unsupported: fixedGossip},
+		{name: "gossip_lan", unsupported: fixedGossip},
+		{name: "advertise_addr_ipv4", unsupported: fixedGossip},
+		{name: "advertise_addr_ipv6", unsupported: fixedGossip},
+		{name: "disable_coordinates", unsupported: fixedGossip, always: "false"},
+		{name: "retry_max", unsupported: joinsForever, always: "0"},
+		{name: "disable_update_check", unsupported: noRemoteCalls, always: "true"},
+		{name: "disable_anonymous_signature", unsupported: noRemoteCalls, always: "true"},
+		{name: "disable_remote_exec", unsupported: noRemoteCalls, always: "true"},
+		{name: "auto_reload_config", unsupported: reloadOnRequest, always: "false"},
+		{name: "partition", unsupported: enterprise},
+		{name: "segment", unsupported: enterprise},
+		{name: "segments", unsupported: enterprise},
+		{name: "license_path", unsupported: enterprise},
+		{name: "reporting", unsupported: enterprise},
+		{name: "non_voting_server", unsupported: enterprise, always: "false"},
+		{name: "read_replica", unsupported: enterprise, always: "false"},
+		{name: "cache", unsupported: notSupported},
+		{name: "check_output_max_size", unsupported: notSupported},
+		{name: "check_update_interval", unsupported: notSupported},
+		{name: "cloud", unsupported: notSupported},
+		{name: "disable_host_node_id", unsupported: notSupported, always: "true"},
+		{name: "disable_http_unprintable_char_filter", unsupported: notSupported},
+		{name: "disable_keyring_file", unsupported: notSupported},
+		{name: "discard_check_output", unsupported: notSupported, always: "false"},
+		{name: "discovery_max_stale", unsupported: notSupported},
+		{name: "experiments", unsupported: notSupported},
+		{name: "performance.leave_drain_time", unsupported: notSupported},
+		{name: "performance.grpc_keepalive", unsupported: notSupported},
+		{name: "performance.enable_xds_load_balancing", unsupported: notSupported},
+		{name: "raft_prevote_disabled", unsupported: notSupported},
+		{name: "snapshot_agent", unsupported: notSupported},
+		{name: "tagged_addresses", unsupported: notSupported},
+		{name: "dns_config.prefer_namespace", unsupported: notSupported},
+		{name: "protocol", unsupported: notSupported},
+		{name: "raft_boltdb", unsupported: notSupported},
+		{name: "raft_protocol", unsupported: notSupported, always: "3"},
+		{name: "rpc", unsupported: notSupported},
+		{name: "server_name", unsupported: notSupported},
+		{name: "server_rejoin_age_max", unsupported: notSupported},
+		{name: "use_streaming_backend", unsupported: notSupported},
+		{name: "version", unsupported: notSupported},
+	}
+}
+
+// Reasons in the columns ignored and unsupported.
+const (
+	notReplicated   = "tokens are not replicated between datacenters"
+	fixedCache      = "servers cache nothing, and client nodes cache tokens for 1s"
+	fixedNames      = "an issued certificate has only the node's name and address"
+	noAutoConfig    = "servers do not send configuration to nodes that join"
+	noMesh          = "Holdfast has no service mesh"
+	noWAN           = "datacenters share neither gossip nor tokens: use other_datacenters"
+	logsElsewhere   = "log sinks are configured in log_config_file"
+	consoleServed   = "the console is always served at /ui, unless http_config.block_endpoints blocks it"
+	fixedGossip     = "gossip uses bind_addr, advertise_addr and fixed timing"
+	joinsForever    = "a node never stops trying to join"
+	noRemoteCalls   = "Holdfast neither checks for updates nor runs remote commands"
+	reloadOnRequest = "reload with SIGHUP or PUT /v1/agent/reload"
+	enterprise      = "it is a key of Consul Enterprise"
+)
