@@ -55,7 +55,7 @@ var layers = []string{
 	"engine/internal/backup/...",
 	"engine/...",
 	"engine/internal/base/...",
-	"engine/kv",
+	"engine/kv/...",
 	"internal/shared/...",
 }
 
