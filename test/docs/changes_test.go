@@ -8,6 +8,7 @@ package docs
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 )
 
@@ -89,6 +90,12 @@ func downgrade(o *operator) {
 	o.apply(threeServers + old)
 	o.allRun("holdfast node status", o.release())
 	o.recovered()
+
+	o.owner.run("echo '#!/bin/sh' >script && chmod +x script")
+	o.configure(threeServers + fmt.Sprintf("binary = %q\n", filepath.Join(o.owner.dir, "script")))
+	o.owner.fails("terraform plan")
+	o.owner.run(o.quoted("terraform destroy -refresh=false"))
+	o.owner.run("test ! -e " + o.path("a", ""))
 }
 
 func changeNodes(o *operator) {
