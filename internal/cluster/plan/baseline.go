@@ -62,7 +62,7 @@ type Observation struct {
 	Machines    map[string]platform.Machine
 	MachinesErr error
 	Nodes       observe.Nodes
-	// Members are the nodes in the raft configuration. They are observed only if Update.Untracked returns any.
+	// Members are the nodes in the raft configuration. They are observed only if Update.NeedsMembers.
 	Members []string
 	// Pending is what the agents would do, and Rejected has the errors of those that refuse their spec in a dry run.
 	Pending  observe.Pending

@@ -67,12 +67,28 @@ type foreignChange struct {
 	down              []string // before the change
 }
 
-func (u Update) foreignChange() foreignChange {
+// mayHaveRecovered reports whether servers are to be deleted from a cluster that serves although too few of its nodes are
+// ready. Only raft can tell whether a recovery has removed the others, or whether just their agents are silent.
+func (u Update) mayHaveRecovered() bool {
+	if u.Recorded == nil || u.Old.Location.Machines == nil || len(u.Ready) == 0 {
+		return false
+	}
+	c := u.foreignChange(nil)
+	return len(c.deleted)+len(c.replaced) > 0 && !servesWithout(c.members, c.down)
+}
+
+// NeedsMembers reports whether the plan depends on the raft configuration.
+func (u Update) NeedsMembers() bool { return len(u.Untracked()) > 0 || u.mayHaveRecovered() }
+
+// foreignChange takes the nodes in the raft configuration, or nil if they were not observed.
+func (u Update) foreignChange(members []string) foreignChange {
 	c := foreignChange{members: u.Old, deleted: u.deletedFirst(), replaced: u.replacedFirst()}
 	c.erased = slices.DeleteFunc(slices.Clone(c.replaced), u.keepsData)
 	// After a failed apply, the state also has nodes that never joined.
 	c.members.Nodes = maps.Clone(c.members.Nodes)
-	maps.DeleteFunc(c.members.Nodes, func(name string, _ spec.Node) bool { return !u.Known[name].HoldsData() })
+	maps.DeleteFunc(c.members.Nodes, func(name string, _ spec.Node) bool {
+		return !u.Known[name].HoldsData() || (members != nil && !slices.Contains(members, name))
+	})
 	// A cluster that the refresh could not observe may well be serving.
 	if len(u.Ready) > 0 || slices.ContainsFunc(c.members.Servers(), u.responded) {
 		c.down = slices.DeleteFunc(c.members.Servers(), func(name string) bool { return slices.Contains(u.Ready, name) })
@@ -90,11 +106,11 @@ func (c foreignChange) plansOutage(newMachines []string) bool {
 }
 
 // checkDeletedFirst refuses a change in which other providers would take the quorum or the data from a cluster.
-func (u Update) checkDeletedFirst() *problem.Error {
+func (u Update) checkDeletedFirst(members []string) *problem.Error {
 	if u.Recorded == nil || u.Old.Location.Machines == nil || u.Unknown.Any("nodes.#") {
 		return nil
 	}
-	c := u.foreignChange()
+	c := u.foreignChange(members)
 	lost := slices.Concat(c.deleted, c.erased)
 	serves := servesWithout(c.members, c.down)
 	switch {
@@ -102,7 +118,6 @@ func (u Update) checkDeletedFirst() *problem.Error {
 	case len(c.erased) > 0 && !servesWithout(c.members, lost),
 		!serves && slices.ContainsFunc(lost, u.responded): // a recovery needs the survivors
 		return c.refusal("This change could lose data")
-	case len(u.Ready) > 0 && !slices.ContainsFunc(slices.Concat(c.deleted, c.replaced), c.mayServe): // it serves without them, as after a recovery
 	case !serves && servesWithout(c.members, c.deleted): // new machines may be the repair
 	case c.plansOutage(Replaced(u.Old, u.Want)):
 	case !servesWithout(c.members, slices.Concat(c.deleted, c.replaced, c.down)):
@@ -110,8 +125,6 @@ func (u Update) checkDeletedFirst() *problem.Error {
 	}
 	return nil
 }
-
-func (c foreignChange) mayServe(name string) bool { return !slices.Contains(c.down, name) }
 
 func (c foreignChange) refusal(what string) *problem.Error {
 	p := problem.Error{Field: "nodes", What: what, Next: "Remove or replace one server per apply, starting with any that is down. "}

@@ -17,7 +17,7 @@ func TestDeletedFirst(t *testing.T) {
 	for name, tc := range map[string]struct {
 		old, want                                      string
 		unknown, down, nonVoters, ephemeral, uncreated string
-		silent, newIDs, disks                          string
+		silent, newIDs, disks, members                 string
 		withoutIDs                                     bool
 		refusal                                        string
 	}{
@@ -46,7 +46,9 @@ func TestDeletedFirst(t *testing.T) {
 		"replace two disks":              {old: "abc", want: "abc", disks: "ab", refusal: "data"},
 		"replace all with their disks":   {old: "abc", want: "abc", unknown: "abc", disks: "abc", refusal: "data"},
 		"remove the survivor":            {old: "abc", want: "ab", down: "abc", silent: "ab", refusal: "data"},
-		"remove two after a recovery":    {old: "abc", want: "c", down: "ab", silent: "ab"},
+		"remove two after a recovery":    {old: "abc", want: "c", down: "ab", silent: "ab", members: "c"},
+		"remove two with silent agents":  {old: "abc", want: "c", down: "ab", silent: "ab", members: "a b c", refusal: "quorum"},
+		"remove two without evidence":    {old: "abc", want: "c", down: "ab", silent: "ab", refusal: "quorum"},
 		"replace all":                    {old: "abc", want: "abc", unknown: "abc"},
 		"replace one ephemeral":          {old: "abc", want: "abc", unknown: "a", ephemeral: "abc"},
 		"replace all ephemeral":          {old: "abc", want: "abc", unknown: "abc", ephemeral: "abc", refusal: "data"},
@@ -81,7 +83,11 @@ func TestDeletedFirst(t *testing.T) {
 		for n := range strings.SplitSeq(tc.unknown, "") {
 			u.Unknown = append(u.Unknown, "nodes."+n+".instance_id")
 		}
-		p := u.checkDeletedFirst()
+		var members []string
+		if tc.members != "" && u.NeedsMembers() {
+			members = strings.Fields(tc.members)
+		}
+		p := u.checkDeletedFirst(members)
 		if (p == nil) != (tc.refusal == "") || (p != nil && !strings.Contains(p.What, tc.refusal)) {
 			t.Errorf("%s: got %v, want a refusal with %q", name, p, tc.refusal)
 		}

@@ -150,7 +150,7 @@ func (u Update) Refusals(seen Observation) (f Findings) {
 	if seen.MachinesErr != nil && otherMachines && !u.MachinesUnknown() {
 		f.Errors = append(f.Errors, problem.From("The machines cannot be used for the cluster", seen.MachinesErr, "Nothing was changed."))
 	}
-	f.Errors = append(f.Errors, present(u.checkUntracked(seen.Members), u.checkDeletedFirst(), u.checkForeignMachines(seen.Machines))...)
+	f.Errors = append(f.Errors, present(u.checkUntracked(seen.Members), u.checkDeletedFirst(seen.Members), u.checkForeignMachines(seen.Machines))...)
 	return f
 }
 

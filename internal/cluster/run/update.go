@@ -47,16 +47,16 @@ func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Obser
 			}
 		}
 	}
+	if t.Location != nil && u.NeedsMembers() {
+		servers, _ := raftServers(ctx, t.Location, observe.Agents(ctx, t.Location, want.Servers())) // an apply may be the repair
+		for _, s := range servers {
+			seen.Members = append(seen.Members, s.Node)
+		}
+	}
 	if t.Location != nil && seen.Machines == nil && !refused() {
 		seen.Machines, seen.MachinesErr = existingMachines(ctx, t.Location, u.ID)
 		if errors.Is(seen.MachinesErr, sshhost.ErrAuth) && len(plan.Replaced(u.Old, u.Want)) > 0 {
 			seen.MachinesErr = nil // a new machine may not have created its user yet, and the apply waits for that
-		}
-	}
-	if t.Location != nil && len(u.Untracked()) > 0 {
-		servers, _ := raftServers(ctx, t.Location, observe.Agents(ctx, t.Location, want.Servers())) // an apply may be the repair
-		for _, s := range servers {
-			seen.Members = append(seen.Members, s.Node)
 		}
 	}
 	if refused() {

@@ -123,7 +123,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 		c.Obstacles = append(c.Obstacles, problem.From("The holdfast binary is missing", err, ""))
 	}
 	var t run.Target // the location of a refused change is not opened, unless the refusal depends on the nodes
-	if c.NeedsNodes() || len(c.Refusals(plan.Observation{}).Errors) == 0 {
+	if c.NeedsNodes() || c.NeedsMembers() || len(c.Refusals(plan.Observation{}).Errors) == 0 {
 		t = r.target(c.ID, c.Observable())
 	}
 	t.Binary, t.ReadOnly = binary, r.env.ReadOnly
