@@ -112,7 +112,10 @@ func (w *Apply) ensureOthers(ctx context.Context, stop platform.Stop) error {
 		return err
 	}
 	// The machine to be stopped may have no agent. The others get the CA regardless, and a rotation resumes in its own stage.
-	if err := w.certify(ctx); err != nil && !errors.Is(err, rotation.ErrSilent) {
+	// An external CA's certificates are not installed in that case, so a new machine could not rejoin.
+	err = w.certify(ctx)
+	resumesLater := errors.Is(err, rotation.ErrSilent) && w.Want.HasOwnCA()
+	if err != nil && !resumesLater {
 		return err
 	}
 	err = each(ctx, others, func(ctx context.Context, name string) error {
