@@ -4,6 +4,10 @@ locals {
   servers = { for name, node in var.nodes : name => node if node.server }
 
   voter_zones = [for node in local.servers : node.zone if node.voter != false]
+
+  # These are unknown while a disk is being replaced, so that the cluster's plan can refuse to lose too many.
+  data_luns = { for name, disk in azurerm_virtual_machine_data_disk_attachment.data : name => disk.managed_disk_id != "" ? disk.lun : null }
+  side_luns = { for name, disk in azurerm_virtual_machine_data_disk_attachment.side : name => disk.managed_disk_id != "" ? disk.lun : null }
 }
 
 # This is only a warning, because a recovery from a lost quorum continues with the surviving servers.
@@ -26,8 +30,8 @@ resource "holdfast_cluster" "this" {
       host_keys   = node.host_keys == null && var.read_host_keys ? terraform_data.host_keys[name].output : node.host_keys
 
       # The kernel's device names depend on the order of attachment, and can change at boot.
-      stores    = node.server ? [{ match = { azure_lun = azurerm_virtual_machine_data_disk_attachment.data[name].lun } }] : null
-      side_disk = node.server ? { match = { azure_lun = azurerm_virtual_machine_data_disk_attachment.side[name].lun } } : null
+      stores    = node.server ? [{ match = { azure_lun = local.data_luns[name] } }] : null
+      side_disk = node.server ? { match = { azure_lun = local.side_luns[name] } } : null
       locality  = node.server ? "region=${lower(replace(var.location, " ", ""))},zone=${node.zone}" : null
 
       server         = node.server
