@@ -124,6 +124,10 @@ func (c *Config) Hash() string {
 	s := *c.Spec
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil
 	s.WALFailover.PrevPaths, s.LeaderPlacement = nil, options.LeaderPlacement{}
+	// An engine gets these from its agent. They are not encoded, but would keep an empty Access from being omitted.
+	access := c.Access
+	access.PersistTokens = false
+	access.DeclaredDNSToken = ""
 	b, err := json.Marshal(struct {
 		Spec       agentapi.Spec
 		HTTP       string
@@ -138,7 +142,7 @@ func (c *Config) Hash() string {
 		Gossip                  Gossip            `json:",omitzero"`
 		Access                  Access            `json:",omitzero"`
 		Listeners               Listeners         `json:",omitzero"`
-	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.DisableHTTPFastPath, c.Datacenter, c.DNSAddress, c.Domain, c.Datacenters, c.Gossip, c.Access, c.Listeners})
+	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.DisableHTTPFastPath, c.Datacenter, c.DNSAddress, c.Domain, c.Datacenters, c.Gossip, access, c.Listeners})
 	if err != nil {
 		panic(fmt.Sprintf("config: a spec does not encode: %v", err)) // strings, numbers and booleans only
 	}
