@@ -74,7 +74,7 @@ func TestAccDrift(t *testing.T) {
 	tf := newWorkdir(newSite(t, !root))
 	backups := filepath.Join(tf.dir, "backups")
 	tf.check(os.Mkdir(backups, 0o700))
-	body := fmt.Sprintf(`backup = { destination = "file://%s", interval = "1m" }
+	body := fmt.Sprintf(`backup = { destination = "file://%s", interval = "1m", allow_unencrypted = true }
 settings = { %q = "300s", "acl.enabled" = "true", "acl.default_policy" = "deny", "quota.prefix.team/" = "1MiB" }`, backups, maxSync)
 	if root {
 		body += "\n" + `wal_failover = { mode = "side-disk" }`

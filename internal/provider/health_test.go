@@ -65,7 +65,7 @@ func TestAccDriftCheck(t *testing.T) {
 
 	missing := filepath.Join(tf.dir, "missing")
 	tf.file("backup_override.tf", `resource "holdfast_cluster" "this" {
-  backup = { destination = "file://`+missing+`" }
+  backup = { destination = "file://`+missing+`", allow_unencrypted = true }
 }`)
 	tf.must(0, "apply", "-auto-approve")
 	s.eventually(30*time.Second, func() error {
