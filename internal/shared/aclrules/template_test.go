@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 func templated(template, name string, datacenters ...string) api.ACLTemplatedPolicy {
@@ -83,7 +84,7 @@ func TestRulesOfOtherEditions(t *testing.T) {
 		{text: `key "a" { policy = "write" sentinel { code = "main = rule { false }" } }`, want: `key "a" write`, warns: true, forEnterprise: true},
 	} {
 		rules, err := Parse(tc.text)
-		if err != nil || Validate(tc.text) != nil || format(rules) != tc.want || RulesLevel(tc.text) != level11 || (len(Warnings(tc.text)) > 0) != tc.warns || ForEnterprise(tc.text) != tc.forEnterprise {
+		if err != nil || Validate(tc.text) != nil || format(rules) != tc.want || RulesLevel(tc.text) != formatlevel.V11 || (len(Warnings(tc.text)) > 0) != tc.warns || ForEnterprise(tc.text) != tc.forEnterprise {
 			t.Errorf("%s: %s, %v, %v, level %d, warnings %q", tc.text, format(rules), err, Validate(tc.text), RulesLevel(tc.text), Warnings(tc.text))
 		}
 	}
