@@ -88,8 +88,11 @@ func TestImage(t *testing.T) {
 	const readCA = "sudo cat /var/lib/holdfast/pki/ca.crt"
 	ca := c.output(t, "a", readCA)
 	c.configure("content", "second")
-	if out := c.plan(); !strings.Contains(out, "must be replaced") || !strings.Contains(out, "# forces replacement") || !strings.Contains(out, "All machines may be replaced") {
-		t.Errorf("the plan for another content:\n%s", out)
+	planned := c.plan()
+	for _, want := range []string{"must be replaced", "# forces replacement", "nodes.a.image: may stop or replace its machine"} {
+		if !strings.Contains(planned, want) {
+			t.Errorf("the plan for another content lacks %q:\n%s", want, planned)
+		}
 	}
 	c.tf.Apply(t)
 	c.tf.AwaitEmptyPlan(t)
