@@ -7,9 +7,12 @@
 // thread that needs such a page blocks. Go cannot preempt a goroutine in a page fault, so the next garbage collection then
 // stops every other goroutine too.
 //
-// [Program] locks the program's file mappings with mlock(2). An unprivileged process may lock only RLIMIT_MEMLOCK bytes,
-// typically 8 MiB, so it replaces the remaining mappings with identical copies that no file on a disk backs. Unlike
-// locked pages, copies are not shared between processes, and can be swapped. The heap and the stacks are not locked.
+// [Program] replaces the program's file mappings with identical copies that no file on a disk backs. Unlike the file's pages,
+// copies are not shared between processes. But mlock(2) alone is not enough: Linux has been seen to unmap a few pages of a
+// locked file mapping while it compacts memory, and to evict them afterwards.
+//
+// It then locks the mappings, as far as RLIMIT_MEMLOCK allows. That keeps the copies out of swap space, and is the next best
+// protection where a security policy forbids them. The heap and the stacks are not locked.
 package memlock
 
 import (
@@ -21,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// Result divides the bytes of the program's file mappings by how they are kept in memory.
+// Result counts the bytes of the program's file mappings by how they are kept in memory. They are usually both copied and locked.
 type Result struct {
 	Locked, Copied int64
 	// Unlocked bytes may still be read from the disk, and Err is the reason.

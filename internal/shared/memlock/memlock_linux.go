@@ -30,19 +30,20 @@ func lockProgram() (r Result) {
 	// is used up.
 	slices.SortFunc(mappings, func(a, b mapping) int { return cmp.Compare(a.size, b.size) })
 	for _, m := range mappings {
+		copyErr := m.replaceWithCopy()
+		if copyErr == nil {
+			r.Copied += int64(m.size)
+		}
 		_, _, lockErr := unix.Syscall(unix.SYS_MLOCK, m.start, m.size, 0)
 		if lockErr == 0 {
 			r.Locked += int64(m.size)
-			continue
 		}
-		err := m.replaceWithCopy()
-		if err == nil {
-			r.Copied += int64(m.size)
+		if copyErr == nil || lockErr == 0 {
 			continue
 		}
 		_ = m.advise(unix.MADV_POPULATE_READ) // best effort: the kernel evicts mapped pages last
 		r.Unlocked += int64(m.size)
-		r.Err = fmt.Errorf("mlock with a limit of %d KiB: %w; copying it instead: %w", limit.Cur>>10, lockErr, err)
+		r.Err = fmt.Errorf("mlock with a limit of %d KiB: %w; copying it: %w", limit.Cur>>10, lockErr, copyErr)
 	}
 	return r
 }

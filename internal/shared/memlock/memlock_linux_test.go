@@ -51,6 +51,7 @@ func TestProgram(t *testing.T) {
 		copied   bool
 		unlocked bool
 	}{
+		"large limit": {limit: 8 << 20, locked: true, copied: true},
 		"small limit": {limit: 512 << 10, locked: true, copied: true},
 		"zero limit":  {copied: true},
 		"MemoryDenyWriteExecute": {copied: true, prepare: func() error {
@@ -95,7 +96,7 @@ func TestProgram(t *testing.T) {
 	}
 }
 
-// onDisk lists the file mappings that the kernel reports as neither locked nor in anonymous memory.
+// onDisk lists the file mappings whose pages are in a disk's cache. A lock does not exempt them.
 func onDisk(t *testing.T) (found []string) {
 	t.Helper()
 	smaps, err := os.ReadFile("/proc/self/smaps")
@@ -111,7 +112,7 @@ func onDisk(t *testing.T) (found []string) {
 		case fields[0] != "VmFlags:":
 			sizes[fields[0]], _ = strconv.Atoi(fields[1])
 		case strings.Contains(header, " /") && !strings.Contains(header, "/memfd:") && strings.Contains(line, " rd ") &&
-			!strings.Contains(line, " lo ") && sizes["Anonymous:"] < sizes["Size:"]:
+			sizes["Anonymous:"] < sizes["Size:"]:
 			found = append(found, fmt.Sprint(header, line))
 		}
 	}
