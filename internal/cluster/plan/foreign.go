@@ -118,7 +118,7 @@ func (u Update) checkDeletedFirst(members []string) *problem.Error {
 	case len(c.erased) > 0 && !servesWithout(c.members, lost),
 		!serves && slices.ContainsFunc(lost, u.responded): // a recovery needs the survivors
 		return c.refusal("This change could lose data")
-	case !serves && servesWithout(c.members, c.deleted): // new machines may be the repair
+	case !serves && len(u.Ready) == 0 && servesWithout(c.members, c.deleted): // no node has a leader, so new machines may be the repair
 	case c.plansOutage(Replaced(u.Old, u.Want)):
 	case !servesWithout(c.members, slices.Concat(c.deleted, c.replaced, c.down)):
 		return c.refusal("This change would lose the quorum")
