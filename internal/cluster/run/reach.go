@@ -99,6 +99,12 @@ func (w *Apply) survey(ctx context.Context) {
 	}
 }
 
+// stillSilent reports whether the agent of a node responded neither at the start of the apply nor now. The apply may have made
+// it reachable meanwhile, for example by a firewall rule.
+func (w *Apply) stillSilent(ctx context.Context, name string) bool {
+	return slices.Contains(w.members.silent, name) && !observe.Agents(ctx, w.cluster(), []string{name})[name].Reachable()
+}
+
 // listedIn returns the servers and client nodes of a spec, which may be nil.
 func listedIn(s *agentapi.Spec) map[string]agentapi.Server {
 	if s == nil {

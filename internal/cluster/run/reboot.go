@@ -16,13 +16,16 @@ type reboots struct{ held, released bool }
 
 // holdReboots returns the stops that are not held back. The reboot of a hung machine is not, because it may
 // be the repair, and the apply would otherwise skip the node.
-func (w *Apply) holdReboots(stops []platform.Stop) []platform.Stop {
+func (w *Apply) holdReboots(ctx context.Context, stops []platform.Stop) []platform.Stop {
 	if w.reboots.released {
 		return stops
 	}
 	now := slices.DeleteFunc(slices.Clone(stops), func(s platform.Stop) bool {
-		mayRepair := s.MayRevive && slices.Contains(w.members.silent, s.Node)
-		return s.Reboots && !mayRepair
+		if !s.Reboots {
+			return false
+		}
+		mayRepair := s.MayRevive && w.stillSilent(ctx, s.Node)
+		return !mayRepair
 	})
 	w.reboots.held = w.reboots.held || len(now) < len(stops)
 	return now
