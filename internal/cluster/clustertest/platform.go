@@ -68,6 +68,8 @@ type Agent struct {
 	Rejection error
 	// OnSpec, if set, is called with each spec, excluding dry runs.
 	OnSpec func(*agentapi.Spec)
+	// OtherCAs is the response to certificates of an external CA, and Certified is set once they are installed.
+	OtherCAs, Certified bool
 	// Applying is the apply in progress, and heard is the time of its last heartbeat.
 	Applying agentapi.Applying
 	heard    time.Time
@@ -105,6 +107,14 @@ func (a *Agent) PKI(context.Context) (agentapi.PKI, error) {
 	defer a.mu.Unlock()
 	a.PKIRequests++
 	return agentapi.PKI{}, &agentapi.Error{What: "no certificates here"}
+}
+
+// SetExternalCertificates implements agentapi.ExternalCA.
+func (a *Agent) SetExternalCertificates(_ context.Context, e agentapi.ExternalCertificates) (agentapi.ExternalResult, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.Certified = a.Certified || e.Stage == agentapi.ExternalComplete
+	return agentapi.ExternalResult{OtherCAs: a.OtherCAs}, nil
 }
 
 // Status implements agentapi.Backend.

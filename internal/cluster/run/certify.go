@@ -22,12 +22,11 @@ import (
 // certify installs the nodes' CAs and certificates, and rotates them if the configuration requests it. It restarts no
 // engine.
 func (w *Apply) certify(ctx context.Context) (err error) {
-	progress := func(format string, args ...any) { w.Step("certificates: "+format, args...) }
 	switch {
 	case w.Want.HasOwnCA():
-		err = w.rotate(ctx, progress)
+		err = w.rotate(ctx)
 	case w.Want.TLS != nil:
-		err = w.installExternal(ctx, progress)
+		err = w.installExternal(ctx, w.inactive())
 	}
 	// A new CA waits until the leaving nodes have left, so that it neither disconnects them nor reaches them. An external CA
 	// cannot wait if new servers need its certificates to join.
@@ -40,7 +39,32 @@ func (w *Apply) certify(ctx context.Context) (err error) {
 	return nil
 }
 
-func (w *Apply) rotate(ctx context.Context, progress func(string, ...any)) error {
+// certifyBefore gives the other nodes their certificates before a machine is stopped, which may have no agent. A change of CAs
+// that would disconnect a node resumes in its own stage. But a new machine can only get a certificate of the new external CA,
+// so it is not created while the others cannot be made to trust that.
+func (w *Apply) certifyBefore(ctx context.Context, stop platform.Stop) (err error) {
+	switch {
+	case w.Want.HasOwnCA():
+		err = w.rotate(ctx)
+	case w.Want.TLS != nil:
+		absent := w.inactive()
+		if !slices.Contains(absent, stop.Node) && w.stillSilent(ctx, stop.Node) {
+			absent = append(absent, stop.Node)
+		}
+		err = w.installExternal(ctx, absent)
+	}
+	canWait := w.Want.HasOwnCA() || (!stop.Replaces && !w.addsServers())
+	if err == nil || (canWait && errors.Is(err, rotation.ErrSilent)) {
+		return nil
+	}
+	return fmt.Errorf("certificates: %w", err)
+}
+
+func (w *Apply) reportCertificates(format string, args ...any) {
+	w.Step("certificates: "+format, args...)
+}
+
+func (w *Apply) rotate(ctx context.Context) error {
 	agents, clients := map[string]rotation.Agent{}, map[string]rotation.Agent{}
 	want := rotation.Want{Cluster: agentapi.Cluster{Name: w.Want.Name, ID: w.ID}, CARotation: w.Want.CARotation, Clients: map[string]rotation.ClientNode{}}
 	for name, n := range w.Want.Nodes {
@@ -62,7 +86,7 @@ func (w *Apply) rotate(ctx context.Context, progress func(string, ...any)) error
 		if s, ok := args[0].(rotation.Step); ok && s.Do == rotation.Trust {
 			clients[s.Node] = agents[s.Node]
 		}
-		progress(format, args...)
+		w.reportCertificates(format, args...)
 	})
 	if err != nil {
 		return err
@@ -80,29 +104,31 @@ func (w *Apply) rotate(ctx context.Context, progress func(string, ...any)) error
 	return nil
 }
 
-func (w *Apply) installExternal(ctx context.Context, progress func(string, ...any)) error {
+// installExternal installs the certificates of an external CA on all members but the absent ones.
+func (w *Apply) installExternal(ctx context.Context, absent []string) error {
 	agents, want := map[string]rotation.ExternalAgent{}, map[string]agentapi.ExternalCertificates{}
-	for _, name := range w.active() {
-		n := w.Want.Nodes[name]
+	for name, n := range w.Want.Nodes {
+		if slices.Contains(absent, name) {
+			continue
+		}
 		agents[name] = w.Platform.Node(name).Agent()
 		want[name] = agentapi.ExternalCertificates{
 			Cluster: agentapi.Cluster{Name: w.Want.Name, ID: w.ID}, Node: name, ClientNode: n.Client,
 			Datacenter: w.Want.Options.Datacenter, Domain: w.Want.Options.Domain, CAs: w.Want.ExternalCAs, KeyPair: w.Certificates[name],
 		}
 	}
-	if err := w.checkSameCAs(ctx, want); err != nil {
+	if err := w.checkSameCAs(ctx, want, absent); err != nil {
 		return err
 	}
-	return rotation.Install(ctx, agents, want, progress)
+	return rotation.Install(ctx, agents, want, w.reportCertificates)
 }
 
 // checkSameCAs refuses to change the external CAs without some of the members, which would be disconnected.
-func (w *Apply) checkSameCAs(ctx context.Context, want map[string]agentapi.ExternalCertificates) error {
-	inactive := w.inactive()
-	if len(inactive) == 0 {
+func (w *Apply) checkSameCAs(ctx context.Context, want map[string]agentapi.ExternalCertificates, absent []string) error {
+	if len(absent) == 0 {
 		return nil
 	}
-	for _, name := range w.active() {
+	for _, name := range slices.Sorted(maps.Keys(want)) {
 		check := want[name]
 		check.Stage = agentapi.ExternalCheck
 		res, err := w.Platform.Node(name).Agent().SetExternalCertificates(ctx, check)
@@ -111,7 +137,7 @@ func (w *Apply) checkSameCAs(ctx context.Context, want map[string]agentapi.Exter
 		}
 		if res.OtherCAs {
 			return &problem.Cause{What: "the CAs cannot be changed now", Err: rotation.ErrSilent,
-				Why:  "that would disconnect the nodes that are unavailable or being replaced: " + strings.Join(inactive, ", "),
+				Why:  "that would disconnect the nodes that are unavailable or being replaced: " + strings.Join(absent, ", "),
 				Next: "Bring them back or replace them first, and change the CAs in a later apply."}
 		}
 	}

@@ -5,6 +5,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
@@ -86,5 +89,38 @@ func TestCertify(t *testing.T) {
 	d.CARotation = "2"
 	if w := certify(); len(w.Notices) > 0 {
 		t.Errorf("notices after the rotation: %+v", w.Notices)
+	}
+}
+
+// Node c is about to be stopped, in a cluster with an external CA.
+func TestCertifyBeforeStop(t *testing.T) {
+	for name, tc := range map[string]struct {
+		silent, leaves, newCA, replaces bool
+		want                            error
+	}{
+		"replace it without an agent":         {silent: true, replaces: true},
+		"replace it while a node leaves":      {leaves: true, replaces: true},
+		"new CA, stop it without an agent":    {newCA: true, silent: true},
+		"new CA, stop it while a node leaves": {newCA: true, leaves: true},
+		"new CA, replace it without an agent": {newCA: true, silent: true, replaces: true, want: rotation.ErrSilent},
+		"new CA, replace it while one leaves": {newCA: true, leaves: true, replaces: true, want: rotation.ErrSilent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {OtherCAs: tc.newCA}, "b": {}, "c": {}}}
+			w := &Apply{Platform: p, Want: clustertest.OnMachines(), Step: t.Logf}
+			w.Want.TLS = &agentapi.TLS{ExternalCA: spec.ExternalCA("a CA")}
+			if tc.silent {
+				delete(p.Agents, "c")
+				w.members.silent = []string{"c"}
+			}
+			if tc.leaves {
+				w.Plan = plan.Operations{plan.Leaves("d", false)}
+			}
+			p.Serve(t)
+			err := w.certifyBefore(t.Context(), platform.Stop{Node: "c", Replaces: tc.replaces})
+			if !errors.Is(err, tc.want) || p.Agents["b"].Certified == tc.newCA {
+				t.Errorf("got %v, want %v; b is certified: %t", err, tc.want, p.Agents["b"].Certified)
+			}
+		})
 	}
 }

@@ -6,11 +6,9 @@ package run
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
@@ -111,11 +109,7 @@ func (w *Apply) ensureOthers(ctx context.Context, stop platform.Stop) error {
 	if err := each(ctx, others, w.awaitIdle); err != nil {
 		return err
 	}
-	// The machine to be stopped may have no agent. The others get the CA regardless, and a rotation resumes in its own stage.
-	// An external CA's certificates are not installed in that case, so a new machine could not rejoin.
-	err = w.certify(ctx)
-	resumesLater := errors.Is(err, rotation.ErrSilent) && w.Want.HasOwnCA()
-	if err != nil && !resumesLater {
+	if err := w.certifyBefore(ctx, stop); err != nil {
 		return err
 	}
 	err = each(ctx, others, func(ctx context.Context, name string) error {
