@@ -55,7 +55,7 @@ func ChooseBuild(want spec.Cluster, local, installed Build) (Build, error) {
 	switch {
 	case pin == "":
 		return local, nil
-	case local.Version == pin && installed.Version == pin+"-dev" && local.Sum != installed.Sum: // a release replaces its development build
+	case local.Version == pin && build.Releases(pin, installed.Version) && local.Sum != installed.Sum:
 		return local, nil
 	case want.Binary == "" && build.SameVersion(installed.Version, pin):
 		return installed, nil

@@ -89,7 +89,7 @@ func TestPinnedBinary(t *testing.T) {
 				p.files[node] = tc.files[i]
 				b.Installed.Servers[node] = plan.Build{}
 				if content := []byte(tc.reported[i]); len(content) > 0 {
-					b.Installed.Servers[node] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content)}
+					b.Installed.Servers[node] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content) + "-dev"}
 				}
 			}
 			b.Installed.Applied = plan.Build{Sum: sumOf([]byte(tc.applied)), Version: build.VersionIn([]byte(tc.applied))}

@@ -6,8 +6,10 @@ package build
 import (
 	"bytes"
 	"debug/buildinfo"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -58,4 +60,10 @@ func stamped(content []byte) (linked string, found bool) {
 // itself VERSION-dev, so that suffix is ignored.
 func SameVersion(a, b string) bool {
 	return a != "" && strings.TrimSuffix(a, "-dev") == strings.TrimSuffix(b, "-dev")
+}
+
+// Releases reports whether a binary of the given version is the release of a development build. Without a stamp, the files of
+// both look the same.
+func Releases(version, developmentBuild string) bool {
+	return developmentBuild == version+"-dev" && !slices.Contains(slices.Collect(maps.Values(unstamped)), version)
 }
