@@ -177,14 +177,15 @@ func (l *Log) reopenJournal(old *journal, mounts uint64) time.Duration {
 		return 0
 	}
 	l.mu.Lock()
+	if err == nil && l.mu.closed {
+		l.mu.Unlock() // the side disk may block
+		_ = j.Close() // it has no needed records, and Log.Close does not know about this journal
+		return sideCheckInterval
+	}
 	defer l.mu.Unlock()
 	if err != nil {
 		l.disarmLocked(err)
 		return reopenJournalAfter
-	}
-	if l.mu.closed {
-		_ = j.Close() // it has no needed records, and Log.Close does not know about this journal
-		return sideCheckInterval
 	}
 	a := &l.mu.side
 	*a = armState{journal: j, mounts: mounts, want: true}
