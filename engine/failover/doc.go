@@ -31,6 +31,10 @@
 //   - An epoch is a period in which operations are also journaled. It is a hedge until one is overdue, and then a failover.
 //   - The hold time is how long the primary must be healthy before a failover ends: 2 s, and longer after a relapse.
 //   - The fence is a file that names an applied operation. Recovery ignores the journal's records up to that one.
+//   - A chain is a run of journaled operations without a gap. Recovery cannot use what follows a gap.
+//   - The budget is how many bytes may be queued before the journal counts as full.
+//   - MaxSync, by default 40 s, is how long the primary may stall before the log gives up. After that time, the caller's
+//     function Outlast can keep it running on the side disk, as a server does while its cluster needs it.
 //   - A side disk is armed while failover.json names it. Only then may it be written, and Open then requires it.
 //
 // # Parts
@@ -54,9 +58,10 @@
 //
 // Open starts those of a Log. Close lets the applier drain the queue, and then closes Log.stop, which ends the others.
 //
-//	runApplier  makes all writes to the primary's disk; also ends at Log.stop, or if the primary is corrupt
+//	runApplier  makes all writes to the primary's disk while the log is open; also ends at Log.stop, or if the primary is corrupt
 //	runWatcher  enforces the deadlines; also ends after it has called Fatal
-//	runOutlast  calls Config.Outlast, if set and there is a side disk; starts a helper that cancels the call at Log.stop
+//	runOutlast  calls Config.Outlast, if set and there is a side disk; also ends after it has called Fatal; starts a
+//	            goroutine that cancels the call at Log.stop
 //	runArmer    arms and disarms the side disk, if there is one; Close does not wait for it, because that disk may block it
 //
 // Side.Close stops those of a Side and waits for them. All logs on that disk must be closed first.

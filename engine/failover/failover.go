@@ -26,7 +26,7 @@ import (
 // A short stall skips step 4 and the hold time. After a crash between steps 2 and 7, Open recovers the records above the
 // fence. If step 5 does not come within MaxSync, the watcher calls Config.Fatal, unless Config.Outlast prevents that.
 
-// Step 1 runs on whoever first notices the delay: the waiting caller, the caller of the next operation, or the watcher.
+// Step 1 runs on the goroutine that first notices the delay: the waiting caller, the caller of the next operation, or the watcher.
 
 // hedgeLocked opens an epoch, or cancels its closing, if o is late and the side disk is usable.
 func (l *Log) hedgeLocked(o *op, now time.Time) {

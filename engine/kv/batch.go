@@ -175,7 +175,8 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: unknown operation %d", ErrVersion, byte(f.op))
 	}
 	f.id.Origin = r.Uint64()
-	if f.id.Seq = r.Uvarint(); f.id.Seq > maxSeq {
+	f.id.Seq = r.Uvarint()
+	if f.id.Seq > maxSeq {
 		r.Fail()
 	}
 	f.id.Floor = r.Uvarint()

@@ -101,7 +101,8 @@ func (rs *restorer) next() (recordKind, []byte, error) {
 		return 0, nil, cut(fmt.Sprintf("record %d", rs.records), err)
 	}
 	payload, sum := rs.buf[:n], binary.LittleEndian.Uint32(rs.buf[n:])
-	if rs.crc = crc32.Update(rs.crc, castagnoli, payload); rs.crc != sum {
+	rs.crc = crc32.Update(rs.crc, castagnoli, payload)
+	if rs.crc != sum {
 		return 0, nil, fmt.Errorf("%w: record %d: checksum %08x, want %08x", ErrCorrupt, rs.records, rs.crc, sum)
 	}
 	return recordKind(payload[0]), payload[1:], nil
@@ -113,7 +114,8 @@ func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 	}
 	switch kind {
 	case recordLevel:
-		if rs.view.level = r.Uvarint(); rs.view.level > LatestLevel() {
+		rs.view.level = r.Uvarint()
+		if rs.view.level > LatestLevel() {
 			return fmt.Errorf("%w: the cluster uses format level %d, but this binary supports %d", ErrVersion, rs.view.level, LatestLevel())
 		}
 		if rs.view.level >= Level9 {

@@ -99,7 +99,8 @@ func (d *draft) resolve(s *Source, err error) bool {
 		return true
 	}
 	if change := d.addition(s, e); !explained && change.Add != "" && !slices.ContainsFunc(d.changes, func(c Change) bool { return c.Add == change.Add }) {
-		if change.Why = e.Why; errors.Is(e, errPlaintext) && d.assumed[e.Field] { // the error quotes the stand-in
+		change.Why = e.Why
+		if errors.Is(e, errPlaintext) && d.assumed[e.Field] { // the error quotes the stand-in
 			change.Why = "the corrected " + e.Field + " may not be a loopback address, and TLS is not enabled"
 		}
 		d.changes = append(d.changes, change)

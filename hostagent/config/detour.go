@@ -117,10 +117,11 @@ func (d *detour) bypass(s *Source, e *agentapi.Error) (skipped []Key, ok bool) {
 			skipped = append(skipped, k)
 		}
 	}
-	if slices.Contains(d.dropped, block) || len(skipped) == 0 && !d.caused(e) {
+	if slices.Contains(d.dropped, block) || (len(skipped) == 0 && !d.caused(e)) {
 		return nil, false
 	}
-	if d.dropped = append(d.dropped, block); block.Name == "stores" {
+	d.dropped = append(d.dropped, block)
+	if block.Name == "stores" {
 		d.assume("data_dir")
 	}
 	return skipped, true

@@ -63,7 +63,8 @@ func (in Input) Validate(complete func(*Source) (*Config, error)) Report {
 		var c *Config
 		loaded := err == nil
 		if loaded {
-			if c, err = complete(s); c != nil {
+			c, err = complete(s)
+			if c != nil {
 				err = cmp.Or(s.File.checkPlausible(), err)
 			}
 		}
@@ -113,7 +114,8 @@ func (r *Report) resume(d *detour, s *Source, err error) bool {
 	}
 	caused := d.caused(e)
 	var skipped []Key
-	if ok = errors.Is(e, errPlaintext) && d.assume("allow_plaintext"); !ok { // the address is a default, so there is no key to drop
+	ok = errors.Is(e, errPlaintext) && d.assume("allow_plaintext")
+	if !ok { // the address is a default, so there is no key to drop
 		skipped, ok = d.bypass(s, e)
 	}
 	if ok && !caused {
@@ -152,7 +154,8 @@ func (s *Source) blame(err error) (keys []Key) {
 	}
 	for _, k := range slices.Backward(s.keys) {
 		if overlap(currentName(k.Name), field) || k.Name == field {
-			if source = cmp.Or(source, k.Source); k.Source == source {
+			source = cmp.Or(source, k.Source)
+			if k.Source == source {
 				k.Verdict, k.Reason, k.Next = Refused, e.Why, e.Next
 				keys = append(keys, k)
 			}

@@ -83,7 +83,8 @@ func readSecret(reference any, isFile bool, getenv func(string) string) (string,
 	default:
 		secret = getenv(name)
 	}
-	if secret = strings.TrimSpace(secret); secret == "" {
+	secret = strings.TrimSpace(secret)
+	if secret == "" {
 		return "", errors.New(empty)
 	}
 	return secret, nil

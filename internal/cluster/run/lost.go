@@ -20,7 +20,7 @@ import (
 
 // lostStores finds lost stores by a dry run on the agents whose engine is not running. It returns the node whose store
 // this apply recreates, if any, and an error for each other node with a lost store.
-func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Machine) (anew string, others map[string]error) {
+func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Machine) (recreated string, others map[string]error) {
 	if w.First {
 		return "", nil
 	}
@@ -43,15 +43,15 @@ func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Mac
 	}
 	why := checkMayRecreate(w.Want, lost, nodes)
 	if why == nil {
-		anew, lost = lost[0], lost[1:]
-		why = fmt.Errorf("the store of node %s must be recreated first", anew)
+		recreated, lost = lost[0], lost[1:]
+		why = fmt.Errorf("the store of node %s must be recreated first", recreated)
 	}
 	others = map[string]error{}
 	for _, name := range lost {
 		others[name] = fmt.Errorf("node %s: %w", name, &problem.Cause{What: "its store is lost, and cannot be recreated now", Err: why,
 			Next: "Apply again when all other servers are full members, or attach its disk."})
 	}
-	return anew, others
+	return recreated, others
 }
 
 // checkMayRecreate returns why no lost store may be recreated now, or nil. Stores are recreated one at a time, and only while

@@ -16,11 +16,11 @@ import (
 // A lost store is recreated on one node at a time, and only while the other nodes have all acknowledged writes.
 func TestLostStores(t *testing.T) {
 	for name, tc := range map[string]struct {
-		lost, waiting string // one letter per node
-		anew, says    string
+		lost, waiting   string // one letter per node
+		recreated, says string
 	}{
 		"none":                       {},
-		"one":                        {lost: "b", anew: "b"},
+		"one":                        {lost: "b", recreated: "b"},
 		"two of three":               {lost: "bc", says: "the stores of b, c are lost, and the others are not a majority"},
 		"while another one joins":    {lost: "b", waiting: "c", says: "node c is not a full member of the cluster yet: it catches up"},
 		"another one joins, no loss": {waiting: "c"},
@@ -47,7 +47,7 @@ func TestLostStores(t *testing.T) {
 				}
 				for n, a := range p.Agents {
 					lost := strings.Contains(tc.lost, n)
-					if (a.Put == nil) != (lost && n != tc.anew) || a.Put != nil && (a.Put.ReplaceLost != (n == tc.anew) || a.Put.New) {
+					if (a.Put == nil) != (lost && n != tc.recreated) || a.Put != nil && (a.Put.ReplaceLost != (n == tc.recreated) || a.Put.New) {
 						t.Errorf("node %s got %+v", n, a.Put)
 					}
 				}

@@ -24,14 +24,14 @@ func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machi
 
 // specSender returns a function that sends a node its spec. All its calls together recreate at most one lost store.
 func (w *Apply) specSender(ctx context.Context, machines map[string]platform.Machine) func(context.Context, string) error {
-	anew, lost := w.lostStores(ctx, machines)
+	recreated, lost := w.lostStores(ctx, machines)
 	localities := w.localities(ctx)
 	awaitSetup := w.awaitsSetup(ctx)
 	return func(ctx context.Context, name string) error {
 		if err := lost[name]; err != nil {
 			return err
 		}
-		return w.putSpec(ctx, name, machines, name == anew, awaitSetup, localities[name])
+		return w.putSpec(ctx, name, machines, name == recreated, awaitSetup, localities[name])
 	}
 }
 
@@ -57,13 +57,13 @@ func (w *Apply) nodeSpecs(names []string) map[string]*agentapi.Spec {
 	return all
 }
 
-// putSpec sends one node its spec. If anew is true, the agent may recreate a lost store.
-func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, anew, awaitSetup bool, locality string) error {
+// putSpec sends one node its spec. If recreated is true, the agent may recreate a lost store.
+func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, recreated, awaitSetup bool, locality string) error {
 	spec, ok := w.nodeSpec(name, machines)
 	if !ok {
 		return fmt.Errorf("node %s: the platform returned no machine with %d stores for it", name, len(w.Want.Stores))
 	}
-	spec.New, spec.ReplaceLost = w.First, anew
+	spec.New, spec.ReplaceLost = w.First, recreated
 	agent := w.Platform.Node(name).Agent()
 	if err := w.awaitIdle(ctx, name); err != nil {
 		return err

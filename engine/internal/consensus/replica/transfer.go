@@ -27,6 +27,9 @@ import (
 //     d. Raft tells the successor to start an election.
 //  5. A leader that cannot commit forces the election without waiting for the log (force). That cancels step 4.
 //
+// placement.Health.Decide ranks the followers for step 2. A caller that must act once the successor is known, and before it
+// takes over, passes a function as Transfer.Prepare.
+//
 // The successor's higher term deposes this server. watchLeader then publishes a new view, and waiting requests are sent to
 // the new leader. If the transfer fails, this server accepts writes again, but a lease that it gave up stays unused
 // in this term. A caller receives the error, while a trouble that persists leads back to step 2.

@@ -13,10 +13,10 @@ import (
 // Every node of the tree knows the size of its subtree, so the size of any prefix follows from two descents. Nothing is
 // stored per prefix, and a new quota or a restore needs no scan.
 
-// topLevelSteps is how many top-level names TopLevelPrefixes visits one by one, and at most how many it samples after that.
+// TopLevelSteps is how many top-level names TopLevelPrefixes visits one by one, and at most how many it samples after that.
 const TopLevelSteps = 1024
 
-// TopLevelPrefixes returns the first segments of the keys, each with its slash and its size. Beyond topLevelSteps of them,
+// TopLevelPrefixes returns the first segments of the keys, each with its slash and its size. Beyond TopLevelSteps of them,
 // it samples the tree at equal distances, so that it misses only small ones.
 func (t *Tree) TopLevelPrefixes() iter.Seq2[string, int64] {
 	return func(yield func(string, int64) bool) {
