@@ -26,6 +26,10 @@ type (
 	TCP = peernet.TCP
 	// Security authenticates the nodes of a cluster, and its clients, with certificates.
 	Security = peernet.Security
+	// CertificateLister is a Security whose certificates appear in the status, with a warning before they expire.
+	CertificateLister = frontend.CertificateLister
+	// CertificateRenewer is a Security that renews its own certificates, and reports failures in the status.
+	CertificateRenewer = frontend.CertificateRenewer
 	// Store is one store of the node.
 	Store = stores.Store
 	// Failover is wal_failover: where a store's log writes while its disk hangs.

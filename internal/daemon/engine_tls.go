@@ -22,6 +22,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
+// A node detects these interfaces at run time.
+var (
+	_ node.CertificateLister  = (*pki.Certs)(nil)
+	_ node.CertificateLister  = (*enroll.Keeper)(nil)
+	_ node.CertificateRenewer = (*enroll.Keeper)(nil)
+)
+
 // complete builds the configuration. A cluster without a configured ID takes the one in its CA, if that has one.
 func complete(f *config.File) (*config.Config, error) {
 	if ca, _, _ := f.CertFiles(); ca != "" && f.Cluster.ID == "" {

@@ -30,14 +30,24 @@ func (c certificate) problem(now time.Time) *api.Problem {
 	return expiryProblem(c.name, c.cert, now)
 }
 
+// CertificateLister is a peernet.Security that lists its certificates. That interface is released, so it cannot gain methods.
+type CertificateLister interface {
+	// InUse returns the certificates by name.
+	InUse() map[string]*x509.Certificate
+}
+
+// CertificateRenewer is a peernet.Security that renews its own certificates.
+type CertificateRenewer interface {
+	// Problem returns why renewals fail, or nil.
+	Problem() *api.Problem
+}
+
 // httpsCertificate is the name of the certificate that HTTPS has in place of the node's.
 const httpsCertificate = "https"
 
 // certificates returns the certificates in use, as far as the node's Security and listeners expose them.
 func (f *Frontend) certificates() (all []certificate) {
-	if s, ok := f.opts.Security.(interface {
-		InUse() map[string]*x509.Certificate
-	}); ok {
+	if s, ok := f.opts.Security.(CertificateLister); ok {
 		in := s.InUse()
 		for _, name := range slices.Sorted(maps.Keys(in)) {
 			all = append(all, certificate{name: name, cert: in[name]})

@@ -227,7 +227,7 @@ func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 		p.Kind = string(health.Draining)
 		found = append(found, *p)
 	}
-	if renewer, ok := f.opts.Security.(interface{ Problem() *api.Problem }); ok {
+	if renewer, ok := f.opts.Security.(CertificateRenewer); ok {
 		if p := renewer.Problem(); p != nil {
 			found = append(found, *p)
 		}
