@@ -26,6 +26,8 @@ type (
 	TCP = peernet.TCP
 	// Security authenticates the nodes of a cluster, and its clients, with certificates.
 	Security = peernet.Security
+	// CertificateRoles is a Security whose certificates distinguish servers from client nodes.
+	CertificateRoles = peernet.Roles
 	// CertificateLister is a Security whose certificates appear in the status, with a warning before they expire.
 	CertificateLister = frontend.CertificateLister
 	// CertificateRenewer is a Security that renews its own certificates, and reports failures in the status.

@@ -24,6 +24,8 @@ import (
 
 // A node detects these interfaces at run time.
 var (
+	_ node.CertificateRoles   = (*pki.Certs)(nil)
+	_ node.CertificateRoles   = (*enroll.Keeper)(nil)
 	_ node.CertificateLister  = (*pki.Certs)(nil)
 	_ node.CertificateLister  = (*enroll.Keeper)(nil)
 	_ node.CertificateRenewer = (*enroll.Keeper)(nil)
