@@ -145,7 +145,16 @@ func (e *engine) stop(signal syscall.Signal) {
 	e.Helper()
 	e.must(e.process.Exited())
 	e.process.Signal(signal)
-	<-e.process.Done()
+	e.awaitExit()
+}
+
+func (e *engine) awaitExit() {
+	e.Helper()
+	select {
+	case <-e.process.Done():
+	case <-time.After(patience):
+		e.Fatal("the engine has not exited")
+	}
 }
 
 // A view returns something that a user of a running engine can see.

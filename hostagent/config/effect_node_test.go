@@ -90,7 +90,7 @@ func observeClient(l *lab) {
 		c.shows("unix_sockets.user unix_sockets.group", stat, owner+" "+owner)
 	} else {
 		for _, key := range []string{"user", "group"} {
-			<-c.start(rejoin + `unix_sockets { ` + key + ` = "` + owner + `" }`).process.Done()
+			c.start(rejoin + `unix_sockets { ` + key + ` = "` + owner + `" }`).awaitExit()
 			c.shows("unix_sockets."+key, c.log, "operation not permitted")
 		}
 		c.start(rejoin)

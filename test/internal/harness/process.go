@@ -96,6 +96,8 @@ func launch(o Options, command func() *exec.Cmd) (*Process, error) {
 			cmd, err = p.start(out)
 			if err == nil {
 				p.err = cmd.Wait()
+			} else if !errors.Is(err, errStopping) {
+				p.err = fmt.Errorf("restarting: %w", err)
 			}
 		}
 		close(p.done)
