@@ -4,11 +4,13 @@
 package nodedir
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -77,5 +79,22 @@ func (f EngineFiles) Write(path string, data []byte) error {
 	if err := errors.Join(os.Chown(f.Dir, 0, f.GID), os.Chmod(f.Dir, engineDirMode)); err != nil {
 		return err
 	}
+	if f.holds(path, data) { // tools that watch /etc would report a change
+		return vfs.OS{}.SyncDir(f.Dir) // an interrupted call may have ended before this step
+	}
 	return atomicfile.Write(path, data, atomicfile.Owner{UID: 0, GID: f.GID, Mode: engineFileMode})
+}
+
+// holds reports whether the file at path already has the content, owner and mode that Write gives it.
+func (f EngineFiles) holds(path string, data []byte) bool {
+	info, err := os.Lstat(path)
+	if err != nil || info.Mode() != engineFileMode {
+		return false
+	}
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || stat.Uid != 0 || int(stat.Gid) != f.GID {
+		return false
+	}
+	content, err := os.ReadFile(path)
+	return err == nil && bytes.Equal(content, data)
 }
