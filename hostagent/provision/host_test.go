@@ -211,6 +211,8 @@ func TestLockOutlivesTheAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer lock.Close()
+	descriptor := int(lock.Fd())
 	ended := make(chan error, 1) // one result
 	go func() { ended <- runShell(t.Context(), "n1", wait, runInputs{lock: lock}) }()
 	for {
@@ -219,7 +221,8 @@ func TestLockOutlivesTheAgent(t *testing.T) {
 		}
 		runtime.Gosched()
 	}
-	if err := lock.Close(); err != nil { // as the kernel does for a process that is killed
+	// This closes the lock file, as the kernel does for a process that is killed. Close would race with runShell's use of it.
+	if err := syscall.Dup3(syscall.Stdin, descriptor, syscall.O_CLOEXEC); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h.Run(t.Context(), steps, nil); !errors.Is(err, ErrBusy) {
