@@ -209,6 +209,10 @@ func (s *sample) Impair(server string, d baddisk.Disk, f baddisk.Fault) func() b
 }
 
 func (s *sample) Damage(server string, _ baddisk.Fault, change func()) {
-	s.es.named(server).addDiskFaults(1) // the four rules judge its exits
+	e := s.es.named(server)
+	e.addDiskFaults(1) // the four rules judge its exits
+	// Each append moves bbolt's last page, so the damage could otherwise hit only outdated copies of it.
+	e.signal(syscall.SIGSTOP)
+	defer e.signal(syscall.SIGCONT)
 	change()
 }
