@@ -8,8 +8,8 @@
 // stops every other goroutine too.
 //
 // [Program] replaces the program's file mappings with identical copies that no file on a disk backs. Unlike the file's pages,
-// copies are not shared between processes. But mlock(2) alone is not enough: Linux has been seen to unmap a few pages of a
-// locked file mapping while it compacts memory, and to evict them afterwards.
+// copies are not shared between processes. But mlock(2) alone is not enough: Linux has been seen to lose a few pages of a
+// locked file mapping, and to read them from the disk again.
 //
 // It then locks the mappings, as far as RLIMIT_MEMLOCK allows. That keeps the copies out of swap space, and is the next best
 // protection where a security policy forbids them. The heap and the stacks are not locked.
