@@ -114,7 +114,7 @@ func (u Update) checkDeletedFirst(members []string) *problem.Error {
 	lost := slices.Concat(c.deleted, c.erased)
 	serves := servesWithout(c.members, c.down)
 	switch {
-	case c.members.Voters() == 0:
+	case c.members.Voters() == 0, len(c.deleted)+len(c.replaced) == 0:
 	case len(c.erased) > 0 && !servesWithout(c.members, lost),
 		!serves && slices.ContainsFunc(lost, u.responded): // a recovery needs the survivors
 		return c.refusal("This change could lose data")
@@ -132,6 +132,9 @@ func (c foreignChange) refusal(what string) *problem.Error {
 		c.members.Voters()/2+1, c.members.Voters())
 	p.Why += namesLine("deleted", c.deleted) + namesLine("with a new or unknown machine or disk", c.replaced) +
 		namesLine("without their data afterwards", c.erased) + namesLine("not ready", c.down)
+	if len(c.down) > 1 {
+		p.Next += "If only their agents are down, first apply without this change, which starts them. "
+	}
 	if len(c.deleted) > 0 {
 		p.Next += "To remove more, first set voter = false on them, and apply. "
 	}

@@ -39,6 +39,7 @@ func TestDeletedFirst(t *testing.T) {
 		"replace two":                    {old: "abc", want: "abc", unknown: "ab", refusal: "quorum"},
 		"replace two dead ones":          {old: "abc", want: "abc", unknown: "ab", down: "abc", silent: "ab"},
 		"replace two with silent agents": {old: "abc", want: "abc", unknown: "ab", down: "ab", silent: "ab", refusal: "quorum"},
+		"start two silent agents":        {old: "abc", want: "abc", down: "ab", silent: "ab"},
 		"replace one of two":             {old: "ab", want: "ab", unknown: "a"},
 		"replace two unobserved":         {old: "abc", want: "abc", unknown: "ab", down: "abc", silent: "abc", refusal: "quorum"},
 		"replace two by known IDs":       {old: "abc", want: "abc", newIDs: "ab", refusal: "quorum"},
