@@ -53,11 +53,23 @@ func (w *Apply) certifyBefore(ctx context.Context, stop platform.Stop) (err erro
 		}
 		err = w.installExternal(ctx, absent)
 	}
-	canWait := w.Want.HasOwnCA() || (!stop.Replaces && !w.addsServers())
-	if err == nil || (canWait && errors.Is(err, rotation.ErrSilent)) {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, rotation.ErrSilent) && (w.Want.HasOwnCA() || (!stop.Replaces && !w.hasNewMachine(ctx))) {
 		return nil
 	}
 	return fmt.Errorf("certificates: %w", err)
+}
+
+// hasNewMachine reports whether the agent of a server has no spec yet, and so needs a certificate before it can serve.
+func (w *Apply) hasNewMachine(ctx context.Context) bool {
+	for _, n := range observe.Agents(ctx, w.cluster(), w.Want.Servers()) {
+		if n.Reachable() && n.Status.Spec == nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *Apply) reportCertificates(format string, args ...any) {

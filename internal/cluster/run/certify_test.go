@@ -95,12 +95,13 @@ func TestCertify(t *testing.T) {
 // Node c is about to be stopped, in a cluster with an external CA.
 func TestCertifyBeforeStop(t *testing.T) {
 	for name, tc := range map[string]struct {
-		silent, leaves, newCA, replaces bool
-		want                            error
+		silent, leaves, newCA, replaces, newMachine bool
+		want                                        error
 	}{
 		"replace it without an agent":         {silent: true, replaces: true},
 		"replace it while a node leaves":      {leaves: true, replaces: true},
 		"new CA, stop it without an agent":    {newCA: true, silent: true},
+		"new CA, another machine is new":      {newCA: true, silent: true, newMachine: true, want: rotation.ErrSilent},
 		"new CA, stop it while a node leaves": {newCA: true, leaves: true},
 		"new CA, replace it without an agent": {newCA: true, silent: true, replaces: true, want: rotation.ErrSilent},
 		"new CA, replace it while one leaves": {newCA: true, leaves: true, replaces: true, want: rotation.ErrSilent},
@@ -109,6 +110,11 @@ func TestCertifyBeforeStop(t *testing.T) {
 			p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {OtherCAs: tc.newCA}, "b": {}, "c": {}}}
 			w := &Apply{Platform: p, Want: clustertest.OnMachines(), Step: t.Logf}
 			w.Want.TLS = &agentapi.TLS{ExternalCA: spec.ExternalCA("a CA")}
+			for node, a := range p.Agents {
+				if node != "b" || !tc.newMachine {
+					a.State.Spec = &agentapi.Spec{}
+				}
+			}
 			if tc.silent {
 				delete(p.Agents, "c")
 				w.members.silent = []string{"c"}

@@ -79,7 +79,11 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 			return nil, nil //nolint:nilnil // no step is left
 		}
 		// A machine that was down goes first: the stop may repair it, and no other may stop until then.
-		stop := left[max(0, slices.IndexFunc(left, func(s platform.Stop) bool { return slices.Contains(w.members.silent, s.Node) }))]
+		first := slices.IndexFunc(left, func(s platform.Stop) bool { return w.stillSilent(ctx, s.Node) })
+		if first < 0 {
+			first = slices.IndexFunc(left, func(s platform.Stop) bool { return slices.Contains(w.members.silent, s.Node) })
+		}
+		stop := left[max(0, first)]
 		s := &step.Step{
 			Text: plan.StopOperation(stop).String(),
 			Do:   func(ctx context.Context) error { return p.Stop(ctx, w.request(), stop.Node, w.report) },
