@@ -9,7 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -80,7 +82,7 @@ func TestEveryAlertMatters(t *testing.T) {
 				if err := os.WriteFile(copied, tests, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				if out, err := promtool(t, "test", "rules", copied); err == nil {
+				if out, err := promtool(t, "test", "rules", "--run", testsOf(t, tests, r.Alert), copied); err == nil {
 					t.Errorf("rules_test.yml still passes\n%s", out)
 				} else if !strings.Contains(out, r.Alert) {
 					t.Errorf("promtool failed for an unrelated reason: %v\n%s", err, out)
@@ -88,6 +90,29 @@ func TestEveryAlertMatters(t *testing.T) {
 			})
 		}
 	}
+}
+
+// testsOf returns a pattern for the names of the tests that expect an alert.
+func testsOf(t *testing.T, content []byte, alert string) string {
+	t.Helper()
+	var file struct {
+		Tests []struct {
+			Name   string
+			Checks []struct {
+				Samples []struct{ Labels string } `yaml:"exp_samples"`
+			} `yaml:"promql_expr_test"`
+		}
+	}
+	if err := yaml.Unmarshal(content, &file); err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, test := range file.Tests {
+		if strings.Contains(fmt.Sprint(test.Checks), strconv.Quote(alert)) {
+			names = append(names, regexp.QuoteMeta(test.Name))
+		}
+	}
+	return "^(" + strings.Join(names, "|") + ")$"
 }
 
 func writeYAML(t *testing.T, name string, v any) string {

@@ -67,6 +67,9 @@ tests:
         eval_time: 4m
         exp_samples: []
       - expr: *firing
+        eval_time: 5m20s
+        exp_samples: []
+      - expr: *firing
         eval_time: 7m
         exp_samples: [{labels: '{alertname="HoldfastServerLostWithDisk",severity="critical"}', value: 1}]
 
@@ -376,8 +379,14 @@ tests:
       - {series: 'storage_disk_seconds_left{job="holdfast",cluster="c",node="b",partition="default",store="s2"}', values: '1200-60x15'}
     promql_expr_test:
       - expr: *firing
+        eval_time: 30s
+        exp_samples: []
+      - expr: *firing
         eval_time: 2m
         exp_samples: [{labels: '{alertname="HoldfastSideDiskFull",severity="warning",node="a"}', value: 1}]
+      - expr: *firing
+        eval_time: 6m10s
+        exp_samples: []
       - expr: *firing
         eval_time: 7m
         exp_samples: [{labels: '{alertname="HoldfastDataDiskRunningOut",severity="critical",node="b"}', value: 1}]
