@@ -166,7 +166,8 @@ func TestLeaderStaysOnAnEquallySlowSideDisk(t *testing.T) {
 		c.startTraffic(leader)
 		c.keepsLeader(func() {
 			c.SlowDisks(45 * time.Millisecond) // on slower disks, no follower would qualify as a successor
-			time.Sleep(6 * time.Second)
+			// The sudden change can cause a failover of its own. If that were recent, the stall would count as its continuation.
+			time.Sleep(20 * time.Second)
 			c.Data(leader).Freeze()
 			time.Sleep(time.Second)
 			c.Thaw()
