@@ -320,8 +320,8 @@ func TestPlaceWrite(t *testing.T) {
 		t.Skip("requires root")
 	}
 	at := nodedir.EngineFiles{Dir: filepath.Join(t.TempDir(), "etc"), UID: 4711, GID: 4712}
-	for range 2 {
-		if err := at.WriteJSON("engine.json", map[string]int{"a": 1}); err != nil {
+	for i := range 2 {
+		if err := at.WriteJSON("engine.json", map[string]int{"a": i}); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(filepath.Join(at.Dir, "engine.json.new"), nil, 0o666); err != nil { // left by a killed agent
