@@ -115,6 +115,8 @@ func (u Update) checkDeletedFirst(members []string) *problem.Error {
 	serves := servesWithout(c.members, c.down)
 	switch {
 	case c.members.Voters() == 0, len(c.deleted)+len(c.replaced) == 0:
+	case serves && !servesWithout(c.members, c.deleted): // this is certain, while the next case may rest on unknown values
+		return c.refusal("This change would lose the quorum")
 	case len(c.erased) > 0 && !servesWithout(c.members, lost),
 		!serves && slices.ContainsFunc(lost, u.responded): // a recovery needs the survivors
 		return c.refusal("This change could lose data")
