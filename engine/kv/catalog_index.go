@@ -34,9 +34,10 @@ import (
 //	T str service                   service  the instances whose tags are too large to index
 type catalogIndex struct {
 	entries btree.Tree
-	// recent lists the latest changes of nodes, oldest first. It has all changes after the catalog index recentFloor.
-	// Views share its array, which is only appended to.
-	recent      []nodeChange
+	// journal has the changes after the catalog index recentFloor, and is nil until the first. The state includes as many of
+	// them as recorded counts.
+	journal     *journal
+	recorded    int64
 	recentFloor uint64
 }
 
@@ -62,15 +63,6 @@ const (
 
 // indexedTables are the tables whose rows have index entries.
 var indexedTables = [...]tableID{tableNodes, tableServices, tableChecks}
-
-// maxRecent limits catalogIndex.recent. When it is reached, the older half is dropped.
-const maxRecent = 1 << 14
-
-// A nodeChange records that a node's row or its serfHealth check was written or deleted.
-type nodeChange struct {
-	index uint64
-	node  string
-}
 
 // A summary holds the fields of a node or service that readers need in order to select it.
 type summary struct {
@@ -229,9 +221,7 @@ func (x *catalogIndex) update(was, is *view, touched []rowRef) {
 		if old == next {
 			continue
 		}
-		if node, id := splitName(ref.name); ref.table == tableNodes || ref.table == tableChecks && bytes.EqualFold(id, []byte(serfHealth)) {
-			x.record(nodeChange{is.news().changed, string(node)})
-		}
+		x.recordRow(is.news().changed, ref, old, next)
 		if ref.table == tableChecks && old != nil && next != nil && rowOf(tableChecks, old).status == rowOf(tableChecks, next).status {
 			continue // the most frequent write changes only a check's output
 		}
@@ -243,14 +233,6 @@ func (x *catalogIndex) update(was, is *view, touched []rowRef) {
 		}
 	}
 	x.entries.Freeze()
-}
-
-func (x *catalogIndex) record(change nodeChange) {
-	if len(x.recent) == maxRecent {
-		x.recentFloor = x.recent[maxRecent/2-1].index
-		x.recent = slices.Clone(x.recent[maxRecent/2:])
-	}
-	x.recent = append(x.recent, change)
 }
 
 // newCatalogIndex indexes a state whose catalog no reader has seen.

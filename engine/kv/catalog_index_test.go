@@ -218,6 +218,48 @@ func (h catalogHistory) compareChanges(was, is Catalog) {
 	}
 }
 
+// compareSelections applies the reported changes to a list of each kind, and compares it with one that is selected in full.
+func (h catalogHistory) compareSelections(from, to Catalog) {
+	h.t.Helper()
+	same := func(a, b Instance) bool { return a.Same(&b) }
+	for _, kind := range []QueryKind{QueryNodes, QueryServices, QueryService, QueryChecks} {
+		s := Selection{Kind: kind, Service: h.name(), Tags: h.some(1, h.tag), Status: h.of("any", "critical"), NodeMeta: h.some(1, h.pair)}
+		list := func(c Catalog) map[string]Instance {
+			all := map[string]Instance{}
+			for one := range c.Select(s) {
+				all[one.Key] = one
+			}
+			return all
+		}
+		changes, ok := to.SelectChanged(s, from.Position(), maxRecent)
+		if related := from.v.catalog.journal != nil && from.v.catalog.journal == to.v.catalog.journal; ok != related {
+			h.t.Fatalf("the changes are known: %v, want %v", ok, related)
+		}
+		if !ok {
+			return
+		}
+		got := list(from)
+		for one, listed := range changes {
+			delete(got, one.Key)
+			if listed {
+				got[one.Key] = one
+			}
+		}
+		if want := list(to); !maps.EqualFunc(got, want, same) {
+			h.t.Fatalf("%+v:\n got %+v\nwant %+v", s, got, want)
+		}
+	}
+	services, nodes, _ := to.NamesChangedSince(from.Position())
+	service := lower(h.name())
+	if !slices.Contains(services, service) && !slices.EqualFunc(from.Instances(service, nil, nil), to.Instances(service, nil, nil), same) {
+		h.t.Fatalf("the changed services %q lack %s", services, service)
+	}
+	node := h.of("id", lower(h.node()))
+	if !slices.Contains(nodes, node) && from.NodeRow(node) != to.NodeRow(node) {
+		h.t.Fatalf("the changed nodes %q lack %s", nodes, node)
+	}
+}
+
 func indexEntries(c Catalog) map[string]uint64 {
 	all := map[string]uint64{}
 	for it := range c.v.catalog.entries.Under(nil) {
@@ -237,6 +279,7 @@ func TestIndexedQueriesEqualScans(t *testing.T) {
 			h, m := catalogHistory{rand.New(rand.NewPCG(seed, 1)), t}, New()
 			apply(t, m, Command{Op: OpLevel, Index: LatestLevel()})
 			backup, retained := New(), m.Catalog()
+			var states []Catalog
 			for range 200 {
 				switch was := m.Catalog(); h.IntN(40) {
 				case 0:
@@ -257,6 +300,10 @@ func TestIndexedQueriesEqualScans(t *testing.T) {
 					h.compareChanges(was, m.Catalog())
 				}
 				h.compare(m.Catalog())
+				states = append(states, m.Catalog())
+				earlier := states[max(len(states)-2-h.IntN(6), 0)]
+				h.compareSelections(earlier, m.Catalog())
+				h.compareSelections(m.Catalog(), earlier)
 			}
 			h.compare(retained)
 			if got, want := indexEntries(m.Catalog()), indexEntries(throughSnapshot(t, m).Catalog()); !maps.Equal(got, want) {
@@ -274,10 +321,15 @@ func TestNodesChangedSinceReportsLostChanges(t *testing.T) {
 	}
 	c := Catalog{&view{}}
 	for i := range uint64(maxRecent + 1) {
-		c.v.catalog.record(nodeChange{i + 1, "n"})
+		c.v.catalog.record(rowChange{index: i + 1, table: tableNodes, name: "n"})
 	}
 	if _, ok := c.NodesChangedSince(maxRecent/2 - 1); ok {
 		t.Error("a dropped change is reported as known")
+	}
+	for recorded, want := range map[int64]bool{maxRecent/2 - 1: false, maxRecent / 2: true} {
+		if _, ok := c.touchedSince(Position{c.Position().journal, recorded}); ok != want {
+			t.Errorf("the changes after the first %d are known: %v", recorded, ok)
+		}
 	}
 	if names, ok := c.NodesChangedSince(maxRecent / 2); !ok || len(names) != maxRecent/2+1 {
 		t.Errorf("%d changes, %v", len(names), ok)

@@ -8,7 +8,6 @@ import (
 	"iter"
 	"net/netip"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -111,20 +110,6 @@ func (c Catalog) NodesBelow(domain string) iter.Seq[Row] {
 	}
 }
 
-// NodesChangedSince returns the names, in lower case, of the nodes whose row or serfHealth check was written or deleted
-// after an index of QueryCatalog. A name may occur repeatedly. ok is false if the changes are no longer known, because
-// thousands have followed or the state was replaced.
-func (c Catalog) NodesChangedSince(index uint64) (names []string, ok bool) {
-	x := &c.v.catalog
-	if index < x.recentFloor {
-		return nil, false
-	}
-	for _, change := range x.recent[sort.Search(len(x.recent), func(i int) bool { return x.recent[i].index > index }):] {
-		names = append(names, change.node)
-	}
-	return names, true
-}
-
 // ServiceRows yields the node and the service of every instance, sorted by node and ID. nodeMeta is as for NodeRows.
 func (c Catalog) ServiceRows(nodeMeta ...string) iter.Seq2[Row, Row] {
 	return func(yield func(node, service Row) bool) {
@@ -208,25 +193,38 @@ func (t tagSets) sorted() map[string][]string {
 // NodeRows.
 func (c Catalog) CheckRows(status string, nodeMeta ...string) iter.Seq[CheckRow] {
 	return func(yield func(CheckRow) bool) {
-		x, filter := &c.v.catalog, c.metaFilter(nodeMeta)
+		for name, r := range c.metaFilter(nodeMeta).checksWith(status) {
+			if !yield(c.checkRow(name, r)) {
+				return
+			}
+		}
+	}
+}
+
+// checksWith yields the checks of the matching nodes that have a status, in order.
+func (f metaFilter) checksWith(status string) iter.Seq2[[]byte, *row] {
+	return func(yield func([]byte, *row) bool) {
+		x := &f.v.catalog
 		if code := slices.Index(statuses[:], status); code >= 0 {
 			term := statusTerm(byte(code)) //nolint:gosec // few
-			if x.rarest(append([][]byte{term}, filter.terms...)) == 0 {
+			if x.rarest(append([][]byte{term}, f.terms...)) == 0 {
 				for _, name := range x.rows(term) {
-					if node, _ := splitName(name); filter.matches(node) && !yield(c.checkRow(name, c.v.tables[tableChecks].get(name))) {
+					if node, _ := splitName(name); f.matches(node) && !yield(name, f.v.tables[tableChecks].get(name)) {
 						return
 					}
 				}
 				return
 			}
 		}
-		for name, r := range filter.rows(tableChecks) {
-			if (status == api.HealthAny || status == c.wrap(tableChecks, r).Status()) && !yield(c.checkRow(name, r)) {
+		for name, r := range f.rows(tableChecks) {
+			if f.wrap(tableChecks, r).hasStatus(status) && !yield(name, r) {
 				return
 			}
 		}
 	}
 }
+
+func (r Row) hasStatus(status string) bool { return status == api.HealthAny || status == r.Status() }
 
 func (c Catalog) checkRow(name []byte, r *row) CheckRow {
 	node, _ := splitName(name)
