@@ -5,8 +5,8 @@
 //
 // A token is looked up by the SHA-256 of its secret; the secret itself is stored only on request (see secret.go). A token
 // has policies, directly or through roles. Parse reads their rules, Merge combines them into a Set, and an Identity performs
-// permission checks against it. An Authority caches identities until an ACL object changes. Package engine/httpapi
-// extracts tokens from requests and defines the permissions that each route requires.
+// permission checks against it. An Authority caches an identity until its token, roles or policies change. Package
+// engine/httpapi extracts tokens from requests and defines the permissions that each route requires.
 package acl
 
 import (
@@ -50,22 +50,19 @@ type Authority struct {
 
 	mu struct {
 		sync.Mutex
-		at     uint64 // ACL index at which known is valid
-		mode   Mode
-		known  map[string]*Identity // by the hash of the secret
-		parsed map[string][]Rule    // by ID and hash of the policy
-		merged map[string]*Set      // by the IDs and hashes of the policies
+		known  map[string]*cachedIdentity // by the hash of the secret
+		parsed map[string][]Rule          // by ID and hash of the policy
+		merged map[string]*Set            // by the IDs and hashes of the policies
 	}
 }
 
-// Cache size limits. A cache that exceeds its limit is cleared.
-const (
-	maxKnown  = 100_000
-	maxMerged = 10_000
-)
+// maxMerged limits the caches of parsed and of merged rules. One that exceeds it is cleared.
+const maxMerged = 10_000
 
 // Resolve resolves a secret in the given state. An empty secret selects the anonymous token. allows is the default policy.
 // It returns ErrUnknown if the token does not exist or has expired.
+//
+// If two calls return the same pointer, the permissions of the token are the same in both states.
 func (a *Authority) Resolve(c kv.Catalog, secret string, allows bool) (*Identity, error) {
 	return a.ResolveHash(c, AliasOf(secret), allows)
 }
@@ -80,24 +77,22 @@ func AliasOf(secret string) string {
 
 // ResolveHash is like Resolve, but takes the hash of the secret.
 func (a *Authority) ResolveHash(c kv.Catalog, alias string, allows bool) (*Identity, error) {
-	at, mode := c.Index(kv.Query{Kind: kv.QueryACL}), modeOf(c.Settings(), allows)
+	mode := modeOf(c.Settings(), allows)
 	mode.KeyList = mode.KeyList || a.KeyList
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.mu.at != at || a.mu.mode != mode || len(a.mu.known) > maxKnown {
-		a.mu.at, a.mu.mode, a.mu.known = at, mode, map[string]*Identity{}
-	}
-	id := a.mu.known[alias]
+	id := a.cachedLocked(c, alias, mode)
+	a.mu.Unlock()
 	if id == nil {
-		token, ok := TokenOf(c, alias)
+		read := &recorder{state: c}
+		token, ok := TokenOf(read, alias)
 		if !ok {
 			if _, bootstrapped := BootstrapResetIndex(c); !bootstrapped {
 				return nil, errNotBootstrapped
 			}
 			return nil, ErrUnknown
 		}
-		id = identityOf(&token, PoliciesOf(c, &token, a.Datacenter), mode, a.mergeLocked)
-		a.mu.known[alias] = id
+		policies := PoliciesOf(read, &token, a.Datacenter) // without the lock, so that other tokens do not wait for the decoding
+		id = a.remember(read, alias, &token, policies, mode)
 	}
 	if id.Expired(time.Now()) {
 		return nil, ErrUnknown
@@ -109,7 +104,7 @@ func (a *Authority) ResolveHash(c kv.Catalog, alias string, allows bool) (*Ident
 func (i *Identity) Expired(now time.Time) bool { return !i.Expires.IsZero() && !now.Before(i.Expires) }
 
 // TokenOf looks up a token by the hash of its secret. An empty hash selects the anonymous token, which always exists.
-func TokenOf(c kv.Catalog, alias string) (api.ACLToken, bool) {
+func TokenOf(c Objects, alias string) (api.ACLToken, bool) {
 	if alias == "" {
 		if o, ok := c.Object(kv.ACL, TokenPrefix+AnonymousID); ok {
 			return Decode[api.ACLToken](&o), true
@@ -193,14 +188,14 @@ func denyAll() []Rule {
 
 // PoliciesOf returns the policies that apply to a token in a datacenter: its own, those of its roles, and those that its
 // identities and templated policies stand for. Links to deleted policies and roles are skipped.
-func PoliciesOf(c kv.Catalog, t *api.ACLToken, datacenter string) []api.ACLPolicy {
+func PoliciesOf(c Objects, t *api.ACLToken, datacenter string) []api.ACLPolicy {
 	return distinct(slices.DeleteFunc(granted(c, t), func(p api.ACLPolicy) bool {
 		return len(p.Datacenters) > 0 && !slices.ContainsFunc(p.Datacenters, func(d string) bool { return strings.EqualFold(d, datacenter) })
 	}))
 }
 
 // granted returns the policies of a token in all datacenters. It may contain duplicates.
-func granted(c kv.Catalog, t *api.ACLToken) (all []api.ACLPolicy) {
+func granted(c Objects, t *api.ACLToken) (all []api.ACLPolicy) {
 	own := api.ACLRole{Policies: t.Policies, ServiceIdentities: t.ServiceIdentities, NodeIdentities: t.NodeIdentities, TemplatedPolicies: t.TemplatedPolicies}
 	for _, r := range append([]api.ACLRole{own}, rolesOf(c, t)...) {
 		for _, l := range r.Policies {
@@ -224,7 +219,7 @@ func granted(c kv.Catalog, t *api.ACLToken) (all []api.ACLPolicy) {
 }
 
 // rolesOf returns the roles of a token that still exist.
-func rolesOf(c kv.Catalog, t *api.ACLToken) (all []api.ACLRole) {
+func rolesOf(c Objects, t *api.ACLToken) (all []api.ACLRole) {
 	for _, l := range t.Roles {
 		if role, ok := Role(c, l.ID); ok {
 			all = append(all, role)
@@ -244,7 +239,7 @@ func distinct(policies []api.ACLPolicy) []api.ACLPolicy {
 }
 
 // Policy looks up a policy by ID. The builtin policies always exist.
-func Policy(c kv.Catalog, id string) (api.ACLPolicy, bool) {
+func Policy(c Objects, id string) (api.ACLPolicy, bool) {
 	for _, p := range builtin {
 		if p.ID == id {
 			return p, true
@@ -260,7 +255,7 @@ func Policy(c kv.Catalog, id string) (api.ACLPolicy, bool) {
 }
 
 // Role looks up a role by ID.
-func Role(c kv.Catalog, id string) (api.ACLRole, bool) {
+func Role(c Objects, id string) (api.ACLRole, bool) {
 	o, ok := c.Object(kv.ACL, RolePrefix+id)
 	if !ok {
 		return api.ACLRole{}, false

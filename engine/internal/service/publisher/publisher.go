@@ -41,7 +41,7 @@ const (
 	restFactor     = 4
 	restPerSession = 100 * time.Microsecond
 	maxRest        = 250 * time.Millisecond
-	// aclRest is the same for changes of ACLs, after which every token is checked again.
+	// aclRest is the same for changes of ACLs.
 	aclRest = 500 * time.Millisecond
 )
 
@@ -157,7 +157,7 @@ func (p *Publisher) join(s *session) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { p.follow(ctx, catalogQuery, p.announce) })
-	wg.Go(func() { p.follow(ctx, aclQuery, p.wakeAll) })
+	wg.Go(func() { p.followTokens(ctx) })
 	wg.Go(func() { p.followSettings(ctx) })
 	p.mu.stop = func() {
 		cancel()
@@ -270,11 +270,10 @@ func (p *Publisher) awaitRound(ctx context.Context, index uint64) error {
 
 // wakeAll makes all sessions check their tokens. Nothing announces an expiry: client nodes enforce it themselves, and a
 // session notices it before it sends a change, and at each ping.
-func (p *Publisher) wakeAll(kv.Catalog) time.Duration {
+func (p *Publisher) wakeAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for s := range p.mu.sessions {
 		s.wakeUp()
 	}
-	return aclRest
 }

@@ -60,12 +60,13 @@ type session struct {
 	position      uint64    // the catalog's index when the feeds were last compared with it
 	rules         rules     // under which the tokens were last checked
 	expires       time.Time // no token expires earlier; zero if none expires
+	tokens        tokens
 }
 
-// rules identifies all that decides what a token may read, except the time.
+// rules identifies all that decides what a token may read, except the time and its own policies.
 type rules struct {
-	acls, settings uint64
-	on, allows     bool
+	settings   uint64
+	on, allows bool
 }
 
 func newSession(p *Publisher, conn net.Conn) *session {
@@ -256,10 +257,12 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 		return nil, err
 	}
 	c = p.catalog()
-	now := rules{acls: c.Index(aclQuery), settings: c.Settings().Index}
+	now := rules{settings: c.Settings().Index}
 	now.on, now.allows = p.cfg.Access.On()
-	recheck := now != s.rules || !s.expires.IsZero() && !time.Now().Before(s.expires)
+	outdated := s.tokens.outdated(ctx, p.cfg.Access, c)
+	recheck := outdated || now != s.rules || (!s.expires.IsZero() && !time.Now().Before(s.expires))
 	if recheck {
+		s.tokens.reset()
 		s.rules, s.expires = now, time.Time{}
 	}
 	if changed || recheck {
@@ -348,7 +351,7 @@ func (s *session) resolve(ctx context.Context, sub *subscription) bool {
 	if !s.rules.on {
 		return true
 	}
-	who, err := s.publisher.cfg.Access.Holder(ctx, sub.alias)
+	who, err := s.holder(ctx, sub.alias)
 	if err != nil {
 		return false
 	}

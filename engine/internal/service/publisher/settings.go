@@ -17,7 +17,7 @@ func (p *Publisher) followSettings(ctx context.Context) {
 		c := p.catalog()
 		now := rules{settings: c.Settings().Index}
 		if now.on, now.allows = p.cfg.Access.On(); now != last || p.cfg.Closed() != nil {
-			p.wakeAll(c)
+			p.wakeAll()
 		}
 		last = now
 	}
