@@ -40,7 +40,7 @@ const (
 // Sink holds every metric; it is a sink of go-metrics. Safe for concurrent use.
 type Sink struct {
 	mu     sync.RWMutex
-	series map[string]*Series // by id; only grows
+	series map[string]*Series // by id; see bounded.go
 }
 
 var (
@@ -77,7 +77,8 @@ type Series struct {
 		sum        float64
 		epoch      int64 // number of the interval that the field now aggregates
 		now, prior aggregate
-		buckets    *buckets // since the start; nil without a histogram
+		measured   time.Time // of the last Add
+		buckets    *buckets  // since the start; nil without a histogram
 	}
 }
 
@@ -108,6 +109,7 @@ func (s *Series) Add(v float64) {
 	a.sumSq += v * v
 	a.min, a.max = min(a.min, v), max(a.max, v)
 	a.last = now
+	s.mu.measured = now
 }
 
 // Set sets a gauge.
@@ -195,7 +197,11 @@ func (s *Sink) find(k kind, key []string, labels []Label) *Series {
 	if found = s.series[string(id)]; found == nil {
 		found = &Series{name: string(id[1:end]), labels: append([]Label(nil), labels...), kind: k}
 		found.mu.buckets = newBuckets(found.name)
+		found.mu.measured = time.Now()
 		s.series[string(id)] = found
+		if found.peer() != "" {
+			s.dropFormerPeersLocked()
+		}
 	}
 	return found
 }
@@ -220,10 +226,13 @@ func (s *Sink) SetPrecisionGaugeWithLabels(key []string, val float64, labels []L
 func (s *Sink) EmitKey(key []string, val float32) { s.find(sample, key, nil).Add(float64(val)) }
 
 // IncrCounter implements metrics.MetricSink.
-func (s *Sink) IncrCounter(key []string, val float32) { s.find(counter, key, nil).Add(float64(val)) }
+func (s *Sink) IncrCounter(key []string, val float32) { s.IncrCounterWithLabels(key, val, nil) }
 
 // IncrCounterWithLabels implements metrics.MetricSink.
 func (s *Sink) IncrCounterWithLabels(key []string, val float32, labels []Label) {
+	if namedByClient(key) {
+		return
+	}
 	s.find(counter, key, labels).Add(float64(val))
 }
 
