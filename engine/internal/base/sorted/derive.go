@@ -11,6 +11,9 @@ type Derived[D comparable] struct {
 	source []*outline
 }
 
+// HasSource reports whether the source had any entries.
+func (d Derived[D]) HasSource() bool { return len(d.source) > 0 }
+
 // SourceBytes estimates the memory that a Derived retains for each entry of its source.
 const SourceBytes = 12
 

@@ -75,3 +75,17 @@ func Diff[V comparable](from, to Map[V]) iter.Seq[Change[V]] {
 		}
 	}
 }
+
+// Growth returns by how much the sum of size over the values of to exceeds that over the values of from.
+func Growth[V comparable](from, to Map[V], size func(V) int) (growth int) {
+	var absent V
+	for change := range Diff(from, to) {
+		if change.Old != absent {
+			growth -= size(change.Old)
+		}
+		if change.New != absent {
+			growth += size(change.New)
+		}
+	}
+	return growth
+}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -17,8 +19,14 @@ import (
 type dnsService struct {
 	*dnsserver.Service
 
-	rows      []kv.Instance
-	instances []*dnsserver.Instance // one for each of rows
+	instances sorted.Derived[*dnsserver.Instance]
+	// On a server, rows are the source of instances, and rowBytes is the size of their JSON.
+	rows     lists.List[*kv.Instance]
+	rowBytes int
+}
+
+func newDNSService(instances sorted.Derived[*dnsserver.Instance]) dnsService {
+	return dnsService{Service: dnsserver.ServiceOf(instances.Values()), instances: instances}
 }
 
 // dnsInstanceBytes estimates the memory of an instance in a dnsService, besides what grows with its JSON.
@@ -30,16 +38,20 @@ var errNoService = errors.New("the service has no instances")
 
 // visibleService returns the instances of a service that a view may see. It builds them once per change of the service.
 func visibleService(ctx context.Context, cache *memo.Cache, view acl.View, name string) (*dnsserver.Service, error) {
-	key := memo.Key(name, view.ID.Fingerprint(acl.Node), view.ID.Fingerprint(acl.Service))
+	sight := lists.SightOf(view.ID)
+	key := memo.Key(name, sight.Nodes, sight.Services)
 	version := memo.CatalogVersion(view.All, kv.Query{Kind: kv.QueryService, Key: name})
 	s, err := memo.Get(ctx, cache, key, version, func(previous dnsService) (dnsService, int, error) {
-		rows := view.All.Instances(name, nil, nil)
-		if len(rows) == 0 {
-			return dnsService{}, 0, errNoService
-		}
 		work := cache.Work(ctx)
 		defer work.Done()
-		return previous.next(work, view.ID, rows)
+		rows, err := previous.rows.At(view.All, kv.Selection{Kind: kv.QueryService, Service: name}, work.Spend, lists.Rows)
+		if err != nil {
+			return dnsService{}, 0, err
+		}
+		if rows.Len() == 0 {
+			return dnsService{}, 0, errNoService
+		}
+		return previous.next(work, sight, rows)
 	})
 	if errors.Is(err, errNoService) {
 		return dnsserver.ServiceOf(nil), nil
@@ -47,33 +59,23 @@ func visibleService(ctx context.Context, cache *memo.Cache, view acl.View, name 
 	return s.Service, err
 }
 
-// next returns the version that consists of the rows that id may see, and its size in bytes. It decodes only those that
-// differ from s.
-func (s dnsService) next(work *memo.Work, id *acl.Identity, rows []kv.Instance) (next dnsService, size int, _ error) {
-	at := 0
-	for i := range rows {
-		row := &rows[i]
-		if !id.May(acl.Service, row.Service.Name(), acl.Read) || !id.May(acl.Node, row.Node.Name(), acl.Read) {
-			continue
+// next returns the version that consists of the visible rows, and its size in bytes. It decodes only those that differ from s.
+func (s dnsService) next(work *memo.Work, sight lists.Sight, rows lists.List[*kv.Instance]) (dnsService, int, error) {
+	instances, err := sorted.Derive(s.instances, rows.Map, func(one *kv.Instance) (*dnsserver.Instance, error) {
+		if !sight.Sees(lists.NamesOf(one)) {
+			return nil, nil
 		}
-		bytes := len(row.Node.JSON()) + len(row.Service.JSON())
-		for _, check := range row.Checks {
-			bytes += len(check.JSON())
-		}
-		size += dnsInstanceBytes + bytes // the rows outlive their removal from the catalog
-		for at < len(s.rows) && s.rows[at].Key < row.Key {
-			at++
-		}
-		next.rows = append(next.rows, *row)
-		if at < len(s.rows) && s.rows[at].Same(row) {
-			next.instances = append(next.instances, s.instances[at])
-			continue
-		}
-		if err := work.Spend(bytes); err != nil {
-			return dnsService{}, 0, err
-		}
-		next.instances = append(next.instances, dnsserver.NewInstance(new(row.Entry())))
+		return decodeForDNS(work, one)
+	})
+	next := newDNSService(instances)
+	next.rows = rows
+	next.rowBytes = s.rowBytes + sorted.Growth(s.rows.Map, rows.Map, lists.JSONBytes)
+	return next, dnsInstanceBytes*rows.Len() + next.rowBytes, err // the rows outlive their removal from the catalog
+}
+
+func decodeForDNS(work *memo.Work, rows *kv.Instance) (*dnsserver.Instance, error) {
+	if err := work.Spend(lists.JSONBytes(rows)); err != nil {
+		return nil, err
 	}
-	next.Service = dnsserver.ServiceOf(next.instances)
-	return next, size, nil
+	return dnsserver.NewInstance(new(rows.Entry())), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -71,7 +72,8 @@ func TestDNSServiceIsSharedOnlyByEqualPermissions(t *testing.T) {
 func TestDNSServiceDecodesOnlyVisibleChanges(t *testing.T) {
 	m := webCatalog(t)
 	next := func(s dnsService, id *acl.Identity) dnsService {
-		s, _, err := s.next((*memo.Cache)(nil).Work(t.Context()), id, m.Catalog().Instances("web", nil, nil))
+		rows, _ := s.rows.At(m.Catalog(), kv.Selection{Kind: kv.QueryService, Service: "web"}, lists.Unlimited, lists.Rows)
+		s, _, err := s.next((*memo.Cache)(nil).Work(t.Context()), lists.SightOf(id), rows)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,17 +82,18 @@ func TestDNSServiceDecodesOnlyVisibleChanges(t *testing.T) {
 	before := next(dnsService{}, nil)
 	registerWeb(t, m, 1, api.HealthCritical)
 	var reused []bool
-	for i, instance := range next(before, nil).instances {
-		reused = append(reused, instance == before.instances[i])
+	for i, instance := range next(before, nil).instances.Values() {
+		reused = append(reused, instance == before.instances.Values()[i])
 	}
 	if !slices.Equal(reused, []bool{true, false, true}) {
 		t.Errorf("the instances that were reused: %v", reused)
 	}
-	if some := next(before, dnsReader("web", "n2")); len(some.instances) != 1 || some.instances[0] != before.instances[2] {
-		t.Errorf("a token for one node sees %v", some.rows)
+	some := next(dnsService{}, dnsReader("web", "n2"))
+	if some.instances.Len() != 1 || some.instances.Get(before.rows.Values()[2].Key) == nil {
+		t.Errorf("a token for one node sees %v", some.instances.Values())
 	}
-	if none := next(before, dnsReader("db", "")); len(none.instances) > 0 {
-		t.Errorf("a token for another service sees %v", none.rows)
+	if none := next(dnsService{}, dnsReader("db", "")); none.instances.Len() > 0 {
+		t.Errorf("a token for another service sees %v", none.instances.Values())
 	}
 }
 

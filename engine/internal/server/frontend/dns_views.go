@@ -9,6 +9,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
@@ -65,10 +66,10 @@ func (c viewCatalog) Node(ctx context.Context, name string) (api.Node, bool, err
 	switch content := c.read(ctx, viewproto.Node, name); {
 	case content == nil:
 		return c.Catalog.Node(ctx, name)
-	case len(content.Items) == 0:
+	case content.Items.Len() == 0:
 		return api.Node{}, false, nil
 	default:
-		return content.Items[0].Node.Node(), true, nil
+		return content.Items.Values()[0].Node.Node(), true, nil
 	}
 }
 
@@ -78,13 +79,16 @@ func (c viewCatalog) Service(ctx context.Context, name string) (*dnsserver.Servi
 	switch {
 	case content == nil:
 		return c.Catalog.Service(ctx, name)
-	case len(content.Items) == 0:
+	case content.Items.Len() == 0:
 		return dnsserver.ServiceOf(nil), nil
 	}
 	s, err := memo.Get(ctx, cache, memo.Key("view", content.Key), content.Version, func(previous dnsService) (dnsService, int, error) {
 		work := cache.Work(ctx)
 		defer work.Done()
-		return previous.next(work, nil, content.Instances())
+		instances, err := sorted.Derive(previous.instances, content.Items, func(item *viewproto.Item) (*dnsserver.Instance, error) {
+			return decodeForDNS(work, &item.Instance)
+		})
+		return newDNSService(instances), dnsInstanceBytes*instances.Len() + content.Bytes, err
 	})
 	return s.Service, err
 }

@@ -16,11 +16,12 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
-	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -122,8 +123,10 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryRes
 
 // decoded are the instances of a service, each with the entry that it decodes to.
 type decoded struct {
-	rows    []kv.Instance
-	entries []api.ServiceEntry
+	rows     lists.List[*kv.Instance]
+	rowBytes int
+	byKey    sorted.Derived[*api.ServiceEntry]
+	entries  []api.ServiceEntry
 }
 
 // InstanceBytes is the typical size of an instance's JSON.
@@ -133,27 +136,23 @@ const InstanceBytes = 1 << 10
 // changed since the last call.
 func (r *Runner) instances(ctx context.Context, c acl.View, service string) ([]api.ServiceEntry, error) {
 	version := memo.CatalogVersion(c.All, kv.Query{Kind: kv.QueryService, Key: service})
-	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(previous decoded) (next decoded, bytes int, _ error) {
-		next.rows = c.All.Instances(service, nil, nil)
+	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(previous decoded) (next decoded, _ int, err error) {
 		work := r.Cache.Work(ctx)
 		defer work.Done()
-		if err := work.Spend(len(next.rows) * InstanceBytes); err != nil {
+		next.rows, err = previous.rows.At(c.All, kv.Selection{Kind: kv.QueryService, Service: service}, work.Spend, lists.Rows)
+		if err == nil {
+			err = work.Spend(next.rows.Len() * InstanceBytes)
+		}
+		if err != nil {
 			return next, 0, err
 		}
-		next.entries = make([]api.ServiceEntry, len(next.rows))
-		for i, one := range next.rows {
-			at, ok := slices.BinarySearchFunc(previous.rows, one.Key, func(was kv.Instance, key string) int { return cmp.Compare(was.Key, key) })
-			if ok && previous.rows[at].Same(&one) {
-				next.entries[i] = previous.entries[at]
-			} else {
-				next.entries[i] = one.Entry()
-			}
-			bytes += 2*InstanceBytes + len(one.Node.JSON()) + len(one.Service.JSON())
-			for _, check := range one.Checks {
-				bytes += len(check.JSON())
-			}
+		next.rowBytes = previous.rowBytes + sorted.Growth(previous.rows.Map, next.rows.Map, lists.JSONBytes)
+		next.byKey = sorted.Select(previous.byKey, next.rows.Map, func(rows *kv.Instance) *api.ServiceEntry { return new(rows.Entry()) })
+		next.entries = make([]api.ServiceEntry, 0, next.rows.Len())
+		for _, entry := range next.byKey.All() {
+			next.entries = append(next.entries, *entry)
 		}
-		return next, bytes, nil
+		return next, 3*InstanceBytes*next.rows.Len() + next.rowBytes, nil
 	})
 	return visible(c, all.entries), err
 }

@@ -5,6 +5,7 @@ package publisher
 
 import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 )
 
@@ -23,9 +24,10 @@ type subscription struct {
 	who    *acl.Identity
 	policy viewproto.Policy
 
-	// mask is what who may not see of members. members is nil if that must be evaluated again.
-	members *members
-	mask    mask
+	// sight is that of who, and viewpoint what it sees of members. members is nil if both must be evaluated again.
+	members   *members
+	sight     lists.Sight
+	viewpoint viewpoint
 
 	// These are as the client node knows them. stream is nil until the first grant.
 	stream *stream
@@ -35,31 +37,37 @@ type subscription struct {
 // A stream records what the client node holds for it.
 type stream struct {
 	id, index uint64
-	list      *viewproto.List
+	*selection
 }
 
 // publish adds to an update what brings the feed's subscriptions to its version. They must be authorized. Afterwards there is
 // one stream for each mask.
 func (f *feed) publish(u *viewproto.Update, lastStream *uint64) {
-	byMask, used := map[mask]*stream{}, map[*stream]struct{}{}
+	byMask, used := map[string]*stream{}, map[*stream]struct{}{}
 	for _, sub := range f.subscriptions { // streams continue if possible, because a new one starts with all instances
 		if sub.members != f.version.members {
-			sub.members, sub.mask = f.version.members, f.version.members.maskOf(sub.who)
+			if sub.members == nil {
+				sub.sight = lists.SightOf(sub.who)
+			}
+			sub.members = f.version.members
+			sub.viewpoint = sub.members.viewpoint(sub.members.Narrow(sub.sight), sub.viewpoint)
 		}
-		if _, taken := used[sub.stream]; sub.stream != nil && !taken && byMask[sub.mask] == nil {
-			byMask[sub.mask], used[sub.stream] = sub.stream, struct{}{}
-			f.advance(u, sub.stream, sub.mask, sub.stream.list.Digest)
+		mask := sub.viewpoint.mask.Digest
+		if _, taken := used[sub.stream]; sub.stream != nil && !taken && byMask[mask] == nil {
+			byMask[mask], used[sub.stream] = sub.stream, struct{}{}
+			f.advance(u, sub.stream, sub.viewpoint, sub.stream.list.Digest)
 		}
 	}
 	for id, sub := range f.subscriptions {
-		s := byMask[sub.mask]
+		mask := sub.viewpoint.mask.Digest
+		s := byMask[mask]
 		if s == nil {
 			*lastStream++
-			s = &stream{id: *lastStream, list: viewproto.Empty}
-			byMask[sub.mask], used[s] = s, struct{}{}
-			f.advance(u, s, sub.mask, sub.have)
+			s = &stream{id: *lastStream, selection: &selection{list: viewproto.Empty}}
+			byMask[mask], used[s] = s, struct{}{}
+			f.advance(u, s, sub.viewpoint, sub.have)
 		}
-		grant := viewproto.Grant{Subscription: id, Stream: s.id, Policy: sub.policy, Hidden: sub.mask != ""}
+		grant := viewproto.Grant{Subscription: id, Stream: s.id, Policy: sub.policy, Hidden: mask != ""}
 		if sub.who != nil && !sub.who.Expires.IsZero() {
 			grant.Expires = uint64(sub.who.Expires.UnixMilli()) //nolint:gosec // it has not passed
 		}
@@ -77,8 +85,8 @@ func (f *feed) publish(u *viewproto.Update, lastStream *uint64) {
 }
 
 // advance brings a stream to the feed's version. have identifies a list that need not be sent.
-func (f *feed) advance(u *viewproto.Update, s *stream, m mask, have viewproto.Digest) {
-	selected := f.version.selection(m)
+func (f *feed) advance(u *viewproto.Update, s *stream, from viewpoint, have viewproto.Digest) {
+	selected := f.version.selection(from, s.selection)
 	change := viewproto.Change{Stream: s.id, Index: f.version.index, Digest: selected.list.Digest}
 	if have != change.Digest {
 		change.Delta = selected.deltaFrom(s.list)
@@ -86,5 +94,6 @@ func (f *feed) advance(u *viewproto.Update, s *stream, m mask, have viewproto.Di
 	if change.Delta != nil || s.index != change.Index {
 		u.Changes = append(u.Changes, change)
 	}
-	s.index, s.list = change.Index, selected.list
+	s.index = change.Index
+	s.selection = selected
 }

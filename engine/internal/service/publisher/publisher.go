@@ -15,9 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -36,12 +34,7 @@ const (
 	maxSubscriptions = 1 << 18
 	// maxPerNode limits those of one client node. It allows for a connection that has failed without being closed.
 	maxPerNode = 2 * viewproto.MaxSubscriptions
-	// After a round of changes, the next one waits for restFactor times as long as that took, and for restPerSession for
-	// each connection that it woke. A burst of changes therefore leaves most of the CPU time to raft.
-	restFactor     = 4
-	restPerSession = 100 * time.Microsecond
-	maxRest        = 250 * time.Millisecond
-	// aclRest is the same for changes of ACLs.
+	// aclRest is the pause between two rounds for changes of ACLs.
 	aclRest = 500 * time.Millisecond
 )
 
@@ -87,9 +80,6 @@ type Publisher struct {
 		subscriptions int
 		byNode        map[string]int // the subscriptions of each client node that has any
 		stop          func()         // stops the goroutines, and waits for them
-
-		announced uint64        // the highest index of the catalog for which a round has ended
-		roundEnd  chan struct{} // closed and replaced when a round ends
 	}
 }
 
@@ -98,7 +88,7 @@ func New(cfg Config) *Publisher {
 	m := telemetry.Process()
 	p := &Publisher{cfg: cfg, connections: m.Gauge("views.connections"), subscriptions: m.Gauge("views.subscriptions"), updates: m.Counter("views.updates")}
 	p.mu.sessions, p.mu.topics = map[*session]struct{}{}, map[viewproto.Topic]*topic{}
-	p.mu.byNode, p.mu.roundEnd = map[string]int{}, make(chan struct{})
+	p.mu.byNode = map[string]int{}
 	return p
 }
 
@@ -156,7 +146,7 @@ func (p *Publisher) join(s *session) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Go(func() { p.follow(ctx, catalogQuery, p.announce) })
+	wg.Go(func() { p.followCatalog(ctx) })
 	wg.Go(func() { p.followTokens(ctx) })
 	wg.Go(func() { p.followSettings(ctx) })
 	p.mu.stop = func() {
@@ -222,49 +212,6 @@ func (p *Publisher) follow(ctx context.Context, q kv.Query, round func(kv.Catalo
 		c := p.catalog()
 		retry.Sleep(ctx, round(c))
 		_, _ = p.cfg.Replica.State().Wait(ctx, q, c.Index(q)) // it fails only if ctx is done
-	}
-}
-
-// announce builds the new versions of the topics, and wakes their sessions.
-func (p *Publisher) announce(c kv.Catalog) time.Duration {
-	start, woken := time.Now(), 0
-	p.mu.Lock()
-	topics := slices.Collect(maps.Values(p.mu.topics))
-	p.mu.Unlock()
-	for _, t := range topics {
-		v := t.at(c)
-		if t.announced.Swap(v) == v {
-			continue
-		}
-		p.mu.Lock()
-		for s := range t.sessions {
-			s.wakeUp()
-		}
-		woken += len(t.sessions)
-		p.mu.Unlock()
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	close(p.mu.roundEnd)
-	p.mu.announced, p.mu.roundEnd = max(p.mu.announced, c.Index(catalogQuery)), make(chan struct{})
-	return min(restFactor*time.Since(start)+time.Duration(woken)*restPerSession, maxRest)
-}
-
-// awaitRound waits until announce has covered an index that the local catalog has reached. Only a session that has joined
-// may call it. It fails only if ctx is done.
-func (p *Publisher) awaitRound(ctx context.Context, index uint64) error {
-	for {
-		p.mu.Lock()
-		announced, end := p.mu.announced, p.mu.roundEnd
-		p.mu.Unlock()
-		if announced >= index {
-			return nil
-		}
-		select {
-		case <-end:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
 	}
 }
 

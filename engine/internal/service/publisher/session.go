@@ -241,12 +241,6 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 	changed := len(requests) > 0 || c.Index(catalogQuery) != s.position
 	if s.position = c.Index(catalogQuery); changed {
 		for _, f := range s.feeds {
-			// Pings and barriers would otherwise build a version for every change of a burst.
-			if f.topic.outdated(c) {
-				if err := p.awaitRound(ctx, s.position); err != nil {
-					return nil, err
-				}
-			}
 			if v := f.topic.at(c); v != f.version {
 				f.version, f.dirty = v, true
 			}

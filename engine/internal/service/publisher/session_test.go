@@ -70,8 +70,8 @@ func TestUnknownTokenCreatesNoTopic(t *testing.T) {
 	}
 }
 
-// Every ping follows a change, and its update must reflect that change.
-func TestPingsShareTheVersionsOfABurst(t *testing.T) {
+// Every ping follows a change, and its update must reflect that change. It fails if a burst makes the publisher pause.
+func TestPingsDoNotWaitInABurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPublisher()
 		register := func(service string, port int) uint64 {
@@ -104,26 +104,22 @@ func TestPingsShareTheVersionsOfABurst(t *testing.T) {
 		}
 
 		indexes := make([]uint64, len(sessions))
+		start := time.Now()
 		var pings sync.WaitGroup
 		for i, s := range sessions {
 			indexes[i] = register("web", i+1)
 			pings.Go(func() { ping(s) })
 			synctest.Wait()
 		}
-		start := time.Now()
-		if ping(other); time.Since(start) > 0 {
-			t.Error("a session without changes waited for the round")
-		}
+		ping(other)
 		pings.Wait()
-		versions := map[*version]bool{}
+		if waited := time.Since(start); waited > 0 {
+			t.Errorf("the pings waited for %v", waited)
+		}
 		for i, s := range sessions {
-			v := s.subscriptions[1].version
-			if versions[v] = true; v.index < indexes[i] {
+			if v := s.subscriptions[1].version; v.index < indexes[i] {
 				t.Errorf("session %d has index %d, want at least %d", i, v.index, indexes[i])
 			}
-		}
-		if len(versions) > 2 {
-			t.Errorf("%d versions were built, want at most 2", len(versions))
 		}
 	})
 }

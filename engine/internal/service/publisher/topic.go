@@ -4,11 +4,12 @@
 package publisher
 
 import (
-	"slices"
+	"errors"
 	"sync"
 	"sync/atomic"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -30,16 +31,18 @@ type topic struct {
 		newest *version
 		// index is that of the topic's query, and position that of the whole catalog, when newest was last found current.
 		index, position uint64
+		instances       lists.List[*kv.Instance] // of a service
 	}
 }
 
 // A version is the content of a topic at one index. It is immutable, apart from its cache.
 type version struct {
 	index   uint64
-	all     *viewproto.List // nil if it exceeds viewproto.MaxListBytes
+	all     *viewproto.List                 // nil if it exceeds viewproto.MaxListBytes
+	items   sorted.Derived[*viewproto.Item] // those of all
 	members *members
 
-	selections shared[mask, *selection]
+	selections shared[string, *selection] // by the digest of their mask
 }
 
 func (t *topic) query() kv.Query {
@@ -47,21 +50,6 @@ func (t *topic) query() kv.Query {
 		return kv.Query{Kind: kv.QueryNodes}
 	}
 	return kv.Query{Kind: kv.QueryService, Key: t.name.Name}
-}
-
-// outdated reports whether at would have to replace an existing version.
-func (t *topic) outdated(c kv.Catalog) bool {
-	position := c.Index(catalogQuery)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.mu.newest == nil || position <= t.mu.position {
-		return false
-	}
-	if c.Index(t.query()) != t.mu.index {
-		return true
-	}
-	t.mu.position = position
-	return false
 }
 
 // at returns a version that is at least as recent as c.
@@ -75,7 +63,7 @@ func (t *topic) at(c kv.Catalog) *version {
 	}
 	index := c.Index(t.query())
 	if last == nil || index != t.mu.index {
-		next := newVersion(last, index, t.instances(c))
+		next := newVersion(last, index, t.instancesLocked(c))
 		if last == nil || t.name.Kind != viewproto.Node || next.all.Digest != last.all.Digest {
 			t.mu.newest = next
 		}
@@ -84,108 +72,109 @@ func (t *topic) at(c kv.Catalog) *version {
 	return t.mu.newest
 }
 
-func (t *topic) instances(c kv.Catalog) []kv.Instance {
+func (t *topic) instancesLocked(c kv.Catalog) (instances sorted.Map[*kv.Instance]) {
 	if t.name.Kind == viewproto.Service {
-		return c.Instances(t.name.Name, nil, nil)
+		service := kv.Selection{Kind: kv.QueryService, Service: t.name.Name}
+		t.mu.instances, _ = t.mu.instances.At(c, service, lists.Unlimited, lists.Rows) // only a limit can fail it
+		return t.mu.instances.Map
 	}
 	if node := c.NodeRow(t.name.Name); node != (kv.Row{}) {
-		return []kv.Instance{{Node: node}}
+		return instances.With([]sorted.Entry[*kv.Instance]{{Value: &kv.Instance{Node: node}}})
 	}
-	return nil
+	return instances
 }
+
+var errTooLarge = errors.New("the instances exceed the limit of a view")
 
 // newVersion encodes the instances that differ from those of last, which may be nil.
-func newVersion(last *version, index uint64, instances []kv.Instance) *version {
-	var old []*viewproto.Item
-	if last != nil && last.all != nil {
-		old = last.all.Items
+func newVersion(last *version, index uint64, instances sorted.Map[*kv.Instance]) *version {
+	if last == nil || last.all == nil {
+		last = &version{all: viewproto.Empty, members: &members{}}
 	}
-	v := &version{index: index, members: &members{names: make([]names, len(instances))}}
-	items, bytes := make([]*viewproto.Item, len(instances)), 0
-	for i := range instances {
-		one := &instances[i]
-		for len(old) > 0 && old[0].Key < one.Key {
-			old = old[1:]
+	encoded := 0
+	items, err := sorted.Derive(last.items, instances, func(one *kv.Instance) (*viewproto.Item, error) {
+		if encoded > viewproto.MaxListBytes {
+			return nil, errTooLarge
 		}
-		if len(old) > 0 && old[0].Same(one) {
-			items[i] = old[0]
-		} else {
-			items[i] = viewproto.NewItem(one)
-		}
-		if bytes += items[i].Bytes(); bytes > viewproto.MaxListBytes {
-			return &version{index: index}
-		}
-		m := v.members
-		m.names[i] = names{one.Node.Name(), one.Service.Name()}
-		if name := one.Service.Name(); name != "" && (len(m.services) == 0 || m.services[len(m.services)-1] != name) {
-			m.services = append(m.services, name)
-		}
+		item := viewproto.NewItem(one)
+		encoded += item.Bytes()
+		return item, nil
+	})
+	all := last.all.Next(items.Map)
+	if err != nil || all.Bytes > viewproto.MaxListBytes {
+		return &version{index: index}
 	}
-	v.all = viewproto.NewList(items)
-	if last != nil && last.members != nil && slices.Equal(last.members.names, v.members.names) {
-		v.members = last.members
-	}
-	return v
+	return &version{index: index, all: all, items: items, members: last.members.next(last.all, all)}
 }
-
-// names are what a token must be allowed to read to see an instance. The service is empty for a node alone.
-type names struct{ node, service string }
 
 // members are the names of a version's instances. Versions that differ only in health share them, so that such a change
 // evaluates no rules.
 type members struct {
-	names    []names
-	services []string // the spellings of the service, usually one
+	lists.Members
 
-	masks shared[[2]string, mask] // by the fingerprints of the rules for nodes and services
+	masks shared[lists.Rules, lists.Mask]
 }
 
-// A mask has a bit for each instance that is hidden from a token. It is empty if none is.
-type mask string
-
-func (m mask) hides(i int) bool { return m != "" && m[i/8]&(1<<(i%8)) != 0 }
-
-func (m *members) maskOf(id *acl.Identity) mask {
-	hidesService := func(name string) bool { return name != "" && !id.May(acl.Service, name, acl.Read) }
-	rules := [2]string{id.Fingerprint(acl.Node)}
-	if slices.ContainsFunc(m.services, hidesService) {
-		rules[1] = id.Fingerprint(acl.Service)
-	} else if rules[0] == "" {
-		return ""
+// next returns the members of the list to. m must be those of from.
+func (m *members) next(from, to *viewproto.List) *members {
+	var changes []sorted.Entry[*lists.Names]
+	for change := range sorted.Diff(from.Items, to.Items) {
+		member := sorted.Entry[*lists.Names]{Key: change.Key}
+		if change.New != nil {
+			member.Value = lists.NamesOf(&change.New.Instance).Or(m.Names.Get(change.Key))
+		}
+		changes = append(changes, member)
 	}
-	return m.masks.get(rules, maxMasks, func() mask {
-		hidden, some := make([]byte, (len(m.names)+7)/8), false
-		for i, n := range m.names {
-			if hidesService(n.service) || !id.May(acl.Node, n.node, acl.Read) {
-				hidden[i/8] |= 1 << (i % 8)
-				some = true
-			}
-		}
-		if !some {
-			return ""
-		}
-		return mask(hidden)
-	})
+	names := m.Names.With(changes)
+	if names.Same(m.Names) {
+		return m
+	}
+	return &members{Members: m.Next(names)}
+}
+
+// A viewpoint is a sight with what it hides of some members.
+type viewpoint struct {
+	sight lists.Sight
+	mask  lists.Mask
+}
+
+// viewpoint evaluates a sight. previous is its viewpoint of other members, or any other, which saves no work.
+func (m *members) viewpoint(sight lists.Sight, previous viewpoint) viewpoint {
+	if sight.SeesAll() {
+		return viewpoint{}
+	}
+	return viewpoint{sight, m.masks.get(sight.Rules, maxMasks, func() lists.Mask { return m.Mask(sight, previous.mask) })}
 }
 
 // A selection is the instances of a version that a mask leaves.
 type selection struct {
-	list   *viewproto.List
+	list *viewproto.List
+	// If the mask hides any, items are those of list, and were selected by the sight of from.
+	items sorted.Derived[*viewproto.Item]
+	from  viewpoint
+
 	deltas shared[viewproto.Digest, []byte] // by the list that they apply to
 }
 
-func (v *version) selection(m mask) *selection {
-	return v.selections.get(m, maxMasks, func() *selection {
-		if m == "" {
+// selection returns what is visible from a viewpoint of the version's members. It updates last, which is a selection of any version,
+// if the sight that has selected that hides the same instances of this version.
+func (v *version) selection(from viewpoint, last *selection) *selection {
+	return v.selections.get(from.mask.Digest, maxMasks, func() *selection {
+		if from.mask.Digest == "" {
 			return &selection{list: v.all}
 		}
-		var items []*viewproto.Item
-		for i, item := range v.all.Items {
-			if !m.hides(i) {
-				items = append(items, item)
-			}
+		s := &selection{items: last.items, from: v.members.viewpoint(last.from.sight, last.from)}
+		if s.from.mask.Digest != from.mask.Digest {
+			s = &selection{from: from}
 		}
-		return &selection{list: viewproto.NewList(items)}
+		s.items = sorted.Select(s.items, v.all.Items, func(item *viewproto.Item) *viewproto.Item {
+			if !s.from.sight.Sees(lists.NamesOf(&item.Instance)) {
+				return nil
+			}
+			return item
+		})
+		s.list = last.list.Next(s.items.Map)
+		return s
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -40,30 +41,48 @@ func (i *Item) Bytes() int { return len(i.encoded) }
 
 // A List is a sequence of instances, sorted by their keys. It is immutable, and shares unchanged items with its successors.
 type List struct {
-	Items  []*Item
+	Items  sorted.Map[*Item]
 	Digest Digest
 	Bytes  int // of the items
+
+	pages sorted.Summary[pageSummary]
+}
+
+type pageSummary struct {
+	digests []byte
+	bytes   int
 }
 
 // Empty is the list without instances.
-var Empty = NewList(nil)
+var Empty = new(List).Next(sorted.Map[*Item]{})
 
-// NewList retains items.
-func NewList(items []*Item) *List {
-	l, h := &List{Items: items}, sha256.New()
-	for _, item := range items {
-		h.Write(item.digest[:])
-		l.Bytes += item.Bytes()
+// Next returns the list of some items. It visits only the pages that l lacks. The protocol defines the digest as a hash of all
+// the items' digests, so it still hashes 16 bytes for each item.
+func (l *List) Next(items sorted.Map[*Item]) *List {
+	next := &List{Items: items, pages: sorted.Summarize(l.pages, items, summarizePage)}
+	h := sha256.New()
+	for _, page := range next.pages.Results {
+		h.Write(page.digests)
+		next.Bytes += page.bytes
 	}
-	l.Digest = Digest(h.Sum(nil))
-	return l
+	next.Digest = Digest(h.Sum(nil))
+	return next
+}
+
+func summarizePage(page []sorted.Entry[*Item]) pageSummary {
+	s := pageSummary{digests: make([]byte, 0, len(page)*len(Digest{}))}
+	for _, e := range page {
+		s.digests = append(s.digests, e.Value.digest[:]...)
+		s.bytes += e.Value.Bytes()
+	}
+	return s
 }
 
 // Instances returns a slice that belongs to the caller.
 func (l *List) Instances() []kv.Instance {
-	all := make([]kv.Instance, len(l.Items))
-	for i, item := range l.Items {
-		all[i] = item.Instance
+	all := make([]kv.Instance, 0, l.Items.Len())
+	for _, item := range l.Items.All() {
+		all = append(all, item.Instance)
 	}
 	return all
 }
@@ -98,41 +117,39 @@ var deflaters = sync.Pool{New: func() any {
 
 // Diff returns the delta that turns one list into another.
 func Diff(from, to *List) []byte {
-	b, old, kept := []byte{formatPlain}, from.Items, 0
-	step := func(kind, n int) { b = binary.AppendUvarint(b, uint64(n<<2|kind)) } //nolint:gosec // not negative
-	endRun := func() {
-		if kept > 0 {
-			step(stepKeep, kept)
-			kept = 0
+	b := []byte{formatPlain}
+	number := func(n int) { b = binary.AppendUvarint(b, uint64(n)) } //nolint:gosec // not negative
+	step := func(kind, n int) { number(n<<2 | kind) }
+	consumed := 0 // items of the old list
+	keepUntil := func(position int) {
+		if position > consumed {
+			step(stepKeep, position-consumed)
+			consumed = position
 		}
 	}
-	for _, item := range to.Items {
-		dropped := 0
-		for dropped < len(old) && old[dropped].Key < item.Key {
-			dropped++
+	for change := range sorted.Diff(from.Items, to.Items) {
+		if change.Old != nil && change.New != nil && change.Old.digest == change.New.digest {
+			continue
 		}
-		if old = old[dropped:]; dropped > 0 {
-			endRun()
-			step(stepDrop, dropped)
-		}
-		switch {
-		case len(old) == 0 || old[0].Key != item.Key:
-			endRun()
+		keepUntil(change.Position)
+		switch item := change.New; {
+		case item == nil:
+			step(stepDrop, 1)
+			consumed++
+		case change.Old == nil:
 			step(stepInsert, item.Bytes())
 			b = append(b, item.encoded...)
-			continue
-		case old[0].digest == item.digest:
-			kept++
 		default:
-			endRun()
-			prefix, suffix := common(old[0].encoded, item.encoded)
+			prefix, suffix := common(change.Old.encoded, item.encoded)
 			middle := item.encoded[prefix : item.Bytes()-suffix]
 			step(stepPatch, len(middle))
-			b = append(binary.AppendUvarint(binary.AppendUvarint(b, uint64(prefix)), uint64(suffix)), middle...) //nolint:gosec // not negative
+			number(prefix)
+			number(suffix)
+			b = append(b, middle...)
+			consumed++
 		}
-		old = old[1:]
 	}
-	endRun()
+	keepUntil(from.Items.Len())
 	if len(b) < deflateBytes {
 		return b
 	}
@@ -170,13 +187,14 @@ func Apply(from *List, delta []byte) (*List, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := patcher{steps: b, old: from.Items, next: make([]*Item, 0, len(from.Items))}
+	p := patcher{steps: b, old: from.Items.Cursor()}
 	for len(p.steps) > 0 {
 		if err := p.step(); err != nil {
 			return nil, err
 		}
 	}
-	l := NewList(p.next)
+	p.drop(p.old.Len())
+	l := from.Next(from.Items.With(append(p.removed, p.added...)))
 	if l.Bytes > MaxListBytes {
 		return nil, fmt.Errorf("%w: a list has %d bytes", ErrMalformed, l.Bytes)
 	}
@@ -197,10 +215,20 @@ func stepsOf(delta []byte) ([]byte, error) {
 	return b, nil
 }
 
-// A patcher holds what remains of a delta and of the old list, and the new list so far.
+// A patcher holds what remains of a delta and of the old list, and the changes so far.
 type patcher struct {
-	steps     []byte
-	old, next []*Item
+	steps          []byte
+	old            sorted.Cursor[*Item]
+	removed, added []sorted.Entry[*Item]
+}
+
+// drop removes the next n items, and returns the last of them.
+func (p *patcher) drop(n int) (last *Item) {
+	for range n {
+		last = p.old.Next().Value
+		p.removed = append(p.removed, sorted.Entry[*Item]{Key: last.Key})
+	}
+	return last
 }
 
 // number reads a uvarint. It returns -1 if that is missing or exceeds every valid one.
@@ -218,20 +246,23 @@ func (p *patcher) step() error {
 	kind, n := head&3, head>>2
 	var before, after []byte
 	switch {
-	case head < 0, kind <= stepDrop && n > len(p.old), kind == stepPatch && len(p.old) == 0:
+	case head < 0, kind <= stepDrop && n > p.old.Len(), kind == stepPatch && p.old.Len() == 0:
 		return errSteps
-	case kind <= stepDrop:
-		if kind == stepKeep {
-			p.next = append(p.next, p.old[:n]...)
-		}
-		p.old = p.old[n:]
+	case kind == stepKeep:
+		p.old.Skip(n)
+		return nil
+	case kind == stepDrop:
+		p.drop(n)
 		return nil
 	case kind == stepPatch:
-		was, prefix, suffix := p.old[0].encoded, p.number(), p.number()
+		was := p.drop(1).encoded
+		prefix := p.number()
+		suffix := p.number()
 		if prefix < 0 || suffix < 0 || prefix+suffix > len(was) {
 			return errSteps
 		}
-		before, after, p.old = was[:prefix], was[len(was)-suffix:], p.old[1:]
+		before = was[:prefix]
+		after = was[len(was)-suffix:]
 	}
 	if n > len(p.steps) {
 		return errSteps
@@ -241,6 +272,7 @@ func (p *patcher) step() error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	p.steps, p.next = p.steps[n:], append(p.next, itemOf(&instance, encoded))
+	p.steps = p.steps[n:]
+	p.added = append(p.added, sorted.Entry[*Item]{Key: instance.Key, Value: itemOf(&instance, encoded)})
 	return nil
 }

@@ -6,6 +6,7 @@ package viewproto
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -42,11 +44,11 @@ func apply(tb testing.TB, m *kv.StateMachine, cmd *kv.Command, err error) {
 }
 
 func listOf(m *kv.StateMachine) *List {
-	var items []*Item
+	var items []sorted.Entry[*Item]
 	for _, i := range m.Catalog().Instances("web", nil, nil) {
-		items = append(items, NewItem(&i))
+		items = append(items, sorted.Entry[*Item]{Key: i.Key, Value: NewItem(&i)})
 	}
-	return NewList(items)
+	return Empty.Next(Empty.Items.With(items))
 }
 
 func entries(all []kv.Instance) (decoded []api.ServiceEntry) {
@@ -94,8 +96,15 @@ func TestDeltaFollowsTheChange(t *testing.T) {
 		t.Errorf("a change has %d bytes, and %d bytes of instances have %d", len(delta), before.Bytes, len(whole))
 	}
 	after, err := Apply(before, delta)
-	if err != nil || after.Items[0] != before.Items[0] {
+	if err != nil || after.Items.Values()[0] != before.Items.Values()[0] {
 		t.Errorf("unchanged items are not shared: %v", err)
+	}
+	released := sha256.New()
+	for _, item := range after.Items.All() {
+		released.Write(item.digest[:])
+	}
+	if after.Digest != Digest(released.Sum(nil)) {
+		t.Error("the digest is not the one that earlier releases compute")
 	}
 	if _, err := Apply(Empty, delta); !errors.Is(err, ErrMalformed) {
 		t.Errorf("a delta for another list: %v", err)
@@ -128,7 +137,7 @@ func TestWireFormat(t *testing.T) {
 	delta := append([]byte{formatPlain, byte(len(instance)<<2|stepInsert) | 0x80, byte(len(instance) >> 5)}, instance...)
 	if l, err := Apply(Empty, delta); err != nil {
 		t.Error(err)
-	} else if i := l.Items[0]; i.Node.Name() != "n" || i.Node.Node().ModifyIndex != 3 || i.Checks[0].Status() != api.HealthCritical || NewItem(&i.Instance).digest != i.digest {
+	} else if i := l.Items.Values()[0]; i.Node.Name() != "n" || i.Node.Node().ModifyIndex != 3 || i.Checks[0].Status() != api.HealthCritical || NewItem(&i.Instance).digest != i.digest {
 		t.Errorf("%+v", i.Entry())
 	}
 	for _, tc := range []struct {

@@ -259,7 +259,7 @@ func describe(r views.Result, err error) string {
 		return err.Error()
 	}
 	var all []string
-	for _, i := range r.Items {
+	for _, i := range r.Items.All() {
 		text := i.Node.Name()
 		for _, check := range i.Checks {
 			text += ":" + check.Status()

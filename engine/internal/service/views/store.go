@@ -153,7 +153,7 @@ type Content struct {
 	Version uint64
 }
 
-func (c *Content) bytes() int { return c.Bytes + itemBytes*len(c.Items) }
+func (c *Content) bytes() int { return c.Bytes + itemBytes*c.Items.Len() }
 
 // New returns an empty Store. The caller must call Run.
 func New(cfg Config) *Store {
