@@ -4,14 +4,13 @@
 package memo
 
 import (
-	"bytes"
-	"compress/gzip"
-	"context"
 	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 )
 
 const (
@@ -22,22 +21,22 @@ const (
 	// blockedAfter is how long a write may take before it is assumed to be waiting for the network, not using a core.
 	blockedAfter = time.Millisecond
 	sliceBytes   = 24
+	segmentBytes = 200
 )
 
 var (
-	chunks      = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
-	compressors = sync.Pool{New: func() any {
-		z, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
-		return z
-	}}
-	openBracket, comma, closeBracket = []byte("["), []byte(","), []byte("]")
+	chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
+	comma  = []byte(",")
 )
 
 // A Body is the immutable body of a response. It is safe for concurrent use.
 type Body struct {
-	parts  [][]byte
-	array  bool // the parts are the elements of a JSON array
-	length int
+	// A body is either its parts in sequence, or the elements of its segments between two brackets.
+	parts    [][]byte
+	brackets []byte
+	segments sorted.Summary[*segment]
+	elements int
+	length   int
 
 	compressing gate
 	compressed  atomic.Pointer[Body]
@@ -48,25 +47,81 @@ func NewBody(b []byte) *Body {
 	return &Body{parts: [][]byte{b}, length: len(b), compressing: make(gate, 1)}
 }
 
+// A segment is one or more consecutive elements of a body. Successive versions of the body share it.
+type segment struct {
+	elements [][]byte
+	length   int // with the commas between them
+
+	deflated atomic.Pointer[deflated]
+}
+
+func newSegment(elements [][]byte) *segment {
+	s := &segment{elements: elements, length: len(elements) - 1}
+	for _, element := range elements {
+		s.length += len(element)
+	}
+	return s
+}
+
+// Brackets enclose the elements of a body.
+type Brackets string
+
+// The brackets of JSON. An element of an object is a name, a colon and a value.
+const (
+	Array  Brackets = "[]"
+	Object Brackets = "{}"
+)
+
 // NewArray returns the JSON array of encoded elements. It does not copy them, so bodies that have elements in common share
 // their memory.
 func NewArray(elements [][]byte) *Body {
-	b := &Body{parts: elements, array: true, length: 2 + max(len(elements)-1, 0), compressing: make(gate, 1)}
-	for _, element := range elements {
-		b.length += len(element)
+	var segments sorted.Summary[*segment]
+	if len(elements) > 0 {
+		segments = sorted.Summary[*segment]{Results: []*segment{newSegment(elements)}}
+	}
+	return enclose(Array, segments)
+}
+
+// Paged is like NewArray for the values of a map. The pages that the map shares with that of previous, which may be nil, are not
+// visited or compressed again.
+func Paged[V comparable](previous *Body, brackets Brackets, m sorted.Map[V], encoding func(V) []byte) *Body {
+	var known sorted.Summary[*segment]
+	if previous != nil {
+		known = previous.segments
+	}
+	return enclose(brackets, sorted.Summarize(known, m, func(page []sorted.Entry[V]) *segment {
+		elements := make([][]byte, len(page))
+		for i, e := range page {
+			elements[i] = encoding(e.Value)
+		}
+		return newSegment(elements)
+	}))
+}
+
+func enclose(brackets Brackets, segments sorted.Summary[*segment]) *Body {
+	commas := max(len(segments.Results)-1, 0)
+	b := &Body{brackets: []byte(brackets), segments: segments, length: len(brackets) + commas, compressing: make(gate, 1)}
+	for _, s := range segments.Results {
+		b.length += s.length
+		b.elements += len(s.elements)
 	}
 	return b
 }
+
+// contiguous reports whether the body is a single slice.
+func (b *Body) contiguous() bool { return len(b.parts) == 1 }
 
 // Len returns the length of the body in bytes.
 func (b *Body) Len() int { return b.length }
 
 // Size returns the most memory that the body retains, including its compressed form.
-func (b *Body) Size() int { return 2*b.length + sliceBytes*cap(b.parts) }
+func (b *Body) Size() int {
+	return 2*b.length + sliceBytes*(len(b.parts)+b.elements) + segmentBytes*len(b.segments.Results)
+}
 
 // SendBytes returns the memory that each call of Cache.Send holds in addition to the body.
 func (b *Body) SendBytes() int {
-	if b.array && b.length > 2<<10 { // net/http buffers a shorter one
+	if !b.contiguous() && b.length > 2<<10 { // net/http buffers a shorter one
 		return chunkBytes
 	}
 	return 0
@@ -82,24 +137,26 @@ func (b *Body) Bytes() []byte {
 }
 
 func (b *Body) pieces(yield func([]byte) bool) {
-	if !b.array {
-		yield(b.parts[0])
+	if b.brackets == nil {
+		slices.Values(b.parts)(yield)
 		return
 	}
-	if !yield(openBracket) {
+	if !yield(b.brackets[:1]) {
 		return
 	}
-	for i, part := range b.parts {
-		if i > 0 && !yield(comma) || !yield(part) {
-			return
+	for i, s := range b.segments.Results {
+		for j, element := range s.elements {
+			if (i+j > 0 && !yield(comma)) || !yield(element) {
+				return
+			}
 		}
 	}
-	yield(closeBracket)
+	yield(b.brackets[1:])
 }
 
 // chunks yields the body in slices of up to chunkBytes. Each is valid until the next.
 func (b *Body) chunks(yield func([]byte) bool) {
-	if !b.array {
+	if b.contiguous() {
 		slices.Chunk(b.parts[0], chunkBytes)(yield)
 		return
 	}
@@ -118,37 +175,6 @@ func (b *Body) chunks(yield func([]byte) bool) {
 		}
 	}
 	yield(buf[:n])
-}
-
-// Gzip returns the compressed form of a body, which is computed once. It fails only if ctx is done.
-func (c *Cache) Gzip(ctx context.Context, b *Body) (*Body, error) {
-	if compressed := b.compressed.Load(); compressed != nil {
-		return compressed, nil
-	}
-	if err := b.compressing.enter(ctx, nil); err != nil {
-		return nil, err
-	}
-	defer b.compressing.leave()
-	if compressed := b.compressed.Load(); compressed != nil {
-		return compressed, nil
-	}
-	work := c.Work(ctx)
-	defer work.Done()
-	if err := work.Spend(b.length); err != nil {
-		return nil, err
-	}
-	var out bytes.Buffer
-	z, _ := compressors.Get().(*gzip.Writer)
-	z.Reset(&out)
-	for chunk := range b.chunks {
-		_, _ = z.Write(chunk) // writing to a buffer does not fail
-	}
-	_ = z.Close()
-	z.Reset(nil)
-	compressors.Put(z)
-	compressed := NewBody(bytes.Clone(out.Bytes()))
-	b.compressed.Store(compressed)
-	return compressed, nil
 }
 
 // Send writes a body. It limits how many large bodies are written concurrently, because thousands of goroutines that

@@ -157,7 +157,7 @@ func TestBodies(t *testing.T) {
 		for i, size := range sizes {
 			elements = append(elements, []byte(strings.Repeat(strconv.Itoa(i), size)))
 		}
-		want := slices.Concat(openBracket, bytes.Join(elements, comma), closeBracket)
+		want := slices.Concat([]byte("["), bytes.Join(elements, comma), []byte("]"))
 		for _, body := range []*Body{NewArray(elements), NewBody(want)} {
 			var sent bytes.Buffer
 			if err := c.Send(&sent, body); err != nil || !bytes.Equal(sent.Bytes(), want) || !bytes.Equal(body.Bytes(), want) || body.Len() != len(want) {
