@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -58,15 +59,12 @@ func (e *Endpoints) Nodes(w http.ResponseWriter, r *http.Request, p *request.Par
 	if address, domain, ok := dnsLookup(r); ok {
 		return request.WriteJSON(w, lookUpNodes(c, address, domain), p.Pretty)
 	}
-	l := listing[api.Node]{key: "catalog/nodes", version: memo.CatalogVersion(c.All, q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() }}
-	l.rows = func(yield func(kv.Instance, names) bool) {
-		for node := range c.All.NodeRows(p.NodeMeta...) {
-			if !yield(kv.Instance{Node: node}, names{node: node.Name()}) {
-				return
-			}
-		}
+	l := listing[api.Node]{
+		key: "catalog/nodes", version: memo.CatalogVersion(c.All, q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() },
+		catalog: c.All, selection: kv.Selection{Kind: kv.QueryNodes, NodeMeta: p.NodeMeta},
 	}
-	if l.sight, err = nodeSightOf(c).within(r.Context(), e.cache, p, c, nodeScope(c.All)); err != nil {
+	l.sight, err = e.narrow(r.Context(), p, c, lists.NodeSightOf(c.ID), nodeScope(c.All))
+	if err != nil {
 		return err
 	}
 	return l.serve(e, w, r, p, c)
@@ -120,14 +118,16 @@ func (e *Endpoints) nodeAt(w http.ResponseWriter, r *http.Request, p *request.Pa
 }
 
 func (e *Endpoints) Service(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	return serveInstances(e, w, r, p, &listing[api.CatalogService]{key: "catalog/service", decode: func(rows *kv.Instance) api.CatalogService {
-		return catalogServiceOf(new(rows.Node.Node()), new(rows.Service.Service()))
-	}}, func(all []kv.Instance) []kv.Instance {
-		for i := range all {
-			all[i].Checks = nil
-		}
-		return all
-	})
+	return serveInstances(e, w, r, p, &listing[api.CatalogService]{key: "catalog/service", split: withoutChecks, decode: decodeCatalogService})
+}
+
+func withoutChecks(rows kv.Instance) []kv.Instance {
+	rows.Checks = nil
+	return []kv.Instance{rows}
+}
+
+func decodeCatalogService(rows *kv.Instance) api.CatalogService {
+	return catalogServiceOf(new(rows.Node.Node()), new(rows.Service.Service()))
 }
 
 func catalogServiceOf(n *api.Node, s *api.NodeService) api.CatalogService {
@@ -140,27 +140,19 @@ func catalogServiceOf(n *api.Node, s *api.NodeService) api.CatalogService {
 	}
 }
 
-// serveInstances completes and serves a listing of the service in the path. elements turns the instances that match
-// ?node-meta and ?tag into the rows of the listing, and may modify them.
-func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request, p *request.Params, l *listing[T], elements func([]kv.Instance) []kv.Instance) error {
+// serveInstances completes and serves a listing of the service in the path.
+func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request, p *request.Params, l *listing[T]) error {
 	if p.Rest == "" {
 		return request.BadRequest("Missing service name")
 	}
-	var instances func() []kv.Instance
-	l.rows = func(yield func(kv.Instance, names) bool) {
-		for _, rows := range elements(instances()) {
-			if !yield(rows, names{rows.Node.Name(), rows.Service.Name()}) {
-				return
-			}
-		}
-	}
+	l.selection = kv.Selection{Kind: kv.QueryService, Service: p.Rest, Tags: p.Tags, NodeMeta: p.NodeMeta}
 	if e.views != nil {
 		content, err := e.views.Service(w, r, p)
 		if err != nil {
 			return err
 		}
 		l.key, l.version = memo.Key(l.key, "view", content.Key), content.Version
-		instances = func() []kv.Instance { return kv.SelectInstances(content.Instances(), p.NodeMeta, p.Tags) }
+		l.view = content
 		return l.serve(e, w, r, p, acl.View{}) // only ?near reads the catalog, and it is relayed
 	}
 	q := kv.Query{Kind: kv.QueryService, Key: p.Rest}
@@ -169,8 +161,9 @@ func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request,
 		return err
 	}
 	l.key, l.version = memo.Key(l.key, p.Rest), memo.CatalogVersion(c.All, q)
-	instances = func() []kv.Instance { return c.All.Instances(p.Rest, p.NodeMeta, p.Tags) }
-	if l.sight, err = e.serviceSight(r.Context(), p, c, l.version); err != nil {
+	l.catalog = c.All
+	l.sight, err = e.narrow(r.Context(), p, c, lists.SightOf(c.ID), scope{kv.QueryService, p.Rest, l.version})
+	if err != nil {
 		return err
 	}
 	return l.serve(e, w, r, p, c)

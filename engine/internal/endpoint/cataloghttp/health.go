@@ -5,8 +5,8 @@ package cataloghttp
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -35,30 +36,22 @@ func (e *Endpoints) HealthNode(w http.ResponseWriter, r *http.Request, p *reques
 
 // HealthChecks responds with the checks of a service, excluding node checks.
 func (e *Endpoints) HealthChecks(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	sorted := p.Near == "" // ?near sorts instances, and keeps the checks of each together
-	l := &listing[api.HealthCheck]{key: memo.Key("health/checks", strconv.FormatBool(sorted)), decode: decodeCheck}
-	return serveInstances(e, w, r, p, l, func(instances []kv.Instance) (checks []kv.Instance) {
-		for _, one := range instances {
-			for i, check := range one.Checks {
-				if checkField(check, "ServiceID") != "" {
-					checks = append(checks, kv.Instance{Node: one.Node, Service: one.Service, Checks: one.Checks[i : i+1]})
-				}
+	byID := p.Near == "" // ?near sorts instances, and keeps the checks of each together
+	l := &listing[api.HealthCheck]{key: memo.Key("health/checks", strconv.FormatBool(byID)), decode: decodeCheck}
+	l.split = func(one kv.Instance) (checks []kv.Instance) {
+		for i, check := range one.Checks {
+			if checkField(check, "ServiceID") == "" {
+				continue
 			}
-		}
-		if sorted {
-			slices.SortFunc(checks, compareChecks)
+			key := fmt.Sprintf("%s\x00%08x", one.Key, i)
+			if byID { // names can be equal in lower case, because the catalog folds only ASCII letters
+				key = strings.ToLower(one.Node.Name()+"\x00"+checkField(check, "CheckID")) + "\x00" + key
+			}
+			checks = append(checks, kv.Instance{Key: key, Node: one.Node, Service: one.Service, Checks: one.Checks[i : i+1]})
 		}
 		return checks
-	})
-}
-
-func compareChecks(a, b kv.Instance) int {
-	if a.Node != b.Node {
-		if order := cmp.Compare(strings.ToLower(a.Node.Name()), strings.ToLower(b.Node.Name())); order != 0 {
-			return order
-		}
 	}
-	return cmp.Compare(strings.ToLower(checkField(a.Checks[0], "CheckID")), strings.ToLower(checkField(b.Checks[0], "CheckID")))
+	return serveInstances(e, w, r, p, l)
 }
 
 func decodeCheck(rows *kv.Instance) api.HealthCheck {
@@ -89,33 +82,18 @@ func (e *Endpoints) HealthState(w http.ResponseWriter, r *http.Request, p *reque
 		return err
 	}
 	ctx, version := r.Context(), newestVersion(c.All, kv.QueryNodes, kv.QueryServices, kv.QueryChecks)
-	l := listing[api.HealthCheck]{key: memo.Key("health/state", p.Rest), version: version, decode: decodeCheck}
-	l.rows = func(yield func(kv.Instance, names) bool) {
-		for one := range c.All.CheckRows(p.Rest, p.NodeMeta...) {
-			if !yield(kv.Instance{Service: one.Service, Checks: []kv.Row{one.Check}}, namesOfCheck(one)) {
-				return
-			}
-		}
+	l := listing[api.HealthCheck]{
+		key: memo.Key("health/state", p.Rest), version: version, decode: decodeCheck,
+		catalog: c.All, selection: kv.Selection{Kind: kv.QueryChecks, Status: p.Rest, NodeMeta: p.NodeMeta},
 	}
-	l.sight, err = sightOf(c).within(ctx, e.cache, p, c, scope{"checks", version, func(yield func(names) bool) {
-		for one := range c.All.CheckRows(api.HealthAny) {
-			if !yield(namesOfCheck(one)) {
-				return
-			}
-		}
-	}})
+	l.sight, err = e.narrow(ctx, p, c, lists.SightOf(c.ID), scope{kind: kv.QueryChecks, version: version})
 	if err == nil && len(p.NodeMeta) > 0 { // the request is also about the nodes
-		_, err = nodeSightOf(c).within(ctx, e.cache, p, c, nodeScope(c.All))
+		_, err = e.narrow(ctx, p, c, lists.NodeSightOf(c.ID), nodeScope(c.All))
 	}
 	if err != nil {
 		return err
 	}
 	return l.serve(e, w, r, p, c)
-}
-
-// namesOfCheck returns the names of a check's node and service. The node's name is spelled as in the check.
-func namesOfCheck(one kv.CheckRow) names {
-	return names{checkField(one.Check, "Node"), one.Service.Name()}
 }
 
 func (e *Endpoints) HealthService(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -127,7 +105,7 @@ func (e *Endpoints) HealthService(w http.ResponseWriter, r *http.Request, p *req
 		}
 	}
 	l := &listing[api.ServiceEntry]{key: "health/service", decode: decodeInstance, passing: only}
-	return serveInstances(e, w, r, p, l, func(all []kv.Instance) []kv.Instance { return all })
+	return serveInstances(e, w, r, p, l)
 }
 
 func decodeInstance(rows *kv.Instance) api.ServiceEntry {

@@ -49,7 +49,7 @@ func TestOnlyChangesAreDecoded(t *testing.T) {
 			return ""
 		}}
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-		if err := serveInstances(e, httptest.NewRecorder(), r, &request.Params{Rest: "web"}, l, func(all []kv.Instance) []kv.Instance { return all }); err != nil {
+		if err := serveInstances(e, httptest.NewRecorder(), r, &request.Params{Rest: "web"}, l); err != nil {
 			t.Fatal(err)
 		}
 		return decoded

@@ -5,18 +5,15 @@ package cataloghttp
 
 import (
 	"context"
-	"encoding/json"
-	"iter"
-	"maps"
 	"net/http"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -34,105 +31,105 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 	if err != nil {
 		return err
 	}
-	key := memo.Key("catalog/services", selection(p), instances.nodes, instances.services, nodes.nodes, p.Filter.Text, strconv.FormatBool(p.Pretty))
-	body, err := memo.Get(ctx, e.cache, key, version, func(previous *memo.Body) (*memo.Body, int, error) {
-		work := e.cache.Work(ctx)
-		defer work.Done()
-		if previous != nil {
-			if err := work.Spend(previous.Len()); err != nil {
-				return nil, 0, err
-			}
+	l := serviceListing{nodes: nodes, listing: listing[api.CatalogService]{
+		key: "catalog/services", version: version, sight: instances, decode: decodeCatalogService,
+		catalog: c.All, selection: kv.Selection{Kind: kv.QueryServices, NodeMeta: p.NodeMeta},
+	}}
+	key := memo.Key(l.elementsKey(p), instances.Nodes, instances.Services, nodes.Nodes, p.Filter.Text)
+	list, err := memo.Get(ctx, e.cache, key, version, func(previous *serviceList) (*serviceList, int, error) {
+		if previous == nil {
+			previous = &serviceList{}
 		}
-		tags, err := serviceTags(work, p, c.All, instances, nodes)
-		if err != nil {
-			return nil, 0, err
+		if p.Filter.Text == "" {
+			return l.nextUnfiltered(e.cache.Work(ctx), previous)
 		}
-		encoded, err := json.Marshal(tags)
-		if err != nil {
-			return nil, 0, err
-		}
-		return sized(request.Format(p, memo.NewBody(encoded)))
+		return l.nextFiltered(ctx, e.cache, p, previous)
 	})
 	if err != nil {
 		return err
 	}
-	return request.WriteBody(w, r, e.cache, body)
+	return e.write(w, r, p, key, version, list.body)
 }
 
 // serviceListSights returns which instances count for the list of services, and which nodes ?node-meta and ?filter may
 // inspect. Without acl.Mode.Exact, an instance also counts if its node is hidden.
-func (e *Endpoints) serviceListSights(ctx context.Context, p *request.Params, c acl.View, version uint64) (instances, nodes sight, err error) {
-	if instances = sightOf(c); !c.ID.Mode().Exact {
-		instances.nodes = ""
+func (e *Endpoints) serviceListSights(
+	ctx context.Context, p *request.Params, c acl.View, version uint64,
+) (instances, nodes lists.Sight, err error) {
+	instances = lists.SightOf(c.ID)
+	if !c.ID.Mode().Exact {
+		instances.Nodes = ""
 	}
-	instances, err = instances.within(ctx, e.cache, p, c, scope{"services", version, func(yield func(names) bool) {
-		for node, service := range c.All.ServiceRows() {
-			if !yield(names{node.Name(), service.Name()}) {
-				return
-			}
-		}
-	}})
+	instances, err = e.narrow(ctx, p, c, instances, scope{kind: kv.QueryServices, version: version})
 	if err == nil && (len(p.NodeMeta) > 0 || p.Filter.Text != "") {
-		nodes, err = nodeSightOf(c).within(ctx, e.cache, p, c, nodeScope(c.All))
+		nodes, err = e.narrow(ctx, p, c, lists.NodeSightOf(c.ID), nodeScope(c.All))
 	}
 	return instances, nodes, err
 }
 
-func serviceTags(work *memo.Work, p *request.Params, c kv.Catalog, instances, nodes sight) (map[string][]string, error) {
-	if instances.nodes == "" && nodes.seesAll() && p.Filter.Text == "" { // the catalog's index has the result
-		tags := c.ServiceTags(p.NodeMeta...)
-		err := work.Spend(len(tags) * rowCost)
-		maps.DeleteFunc(tags, func(service string, _ []string) bool { return !instances.sees(names{service: service}) })
-		return tags, err
-	}
-	var failed error
-	visible := func(yield func(node, service kv.Row) bool) {
-		for node, service := range c.ServiceRows(p.NodeMeta...) {
-			cost := rowCost
-			if p.Filter.Text != "" {
-				cost += len(p.Filter.Text) + len(service.JSON())
-			}
-			if failed = work.Spend(cost); failed != nil {
-				return
-			}
-			seen := instances.sees(names{node.Name(), service.Name()}) && (len(p.NodeMeta) == 0 || nodes.sees(names{node: node.Name()}))
-			if seen && !yield(node, service) {
-				return
-			}
-		}
-	}
-	tags := map[string][]string{}
-	add := func(service kv.Row) { tags[service.Name()] = append(tags[service.Name()], service.Tags()...) }
-	if p.Filter.Text == "" {
-		for _, service := range visible {
-			add(service)
-		}
-	} else if err := request.Select(p, catalogServices(visible, nodes), func(service kv.Row, _ api.CatalogService) { add(service) }); err != nil {
-		return nil, err
-	}
-	for service, all := range tags {
-		slices.Sort(all)
-		tags[service] = append([]string{}, slices.Compact(all)...)
-	}
-	return tags, failed
+// A serviceListing is a listing of the instances of all services.
+type serviceListing struct {
+	listing[api.CatalogService]
+
+	nodes lists.Sight // those that ?node-meta and ?filter may inspect
 }
 
-// catalogServices decodes instances for a filter. Of a hidden node, the filter sees only the name.
-func catalogServices(rows iter.Seq2[kv.Row, kv.Row], nodes sight) iter.Seq2[kv.Row, api.CatalogService] {
-	return func(yield func(kv.Row, api.CatalogService) bool) {
-		var last kv.Row
-		var n api.Node
-		for node, service := range rows {
-			if node != last {
-				if last, n = node, (api.Node{Node: strings.ToLower(node.Name())}); nodes.sees(names{node: node.Name()}) {
-					n = node.Node()
-				}
-			}
-			if !yield(service, catalogServiceOf(&n, new(service.Service()))) {
-				return
-			}
+// A serviceList is one version of the list of services, as some requests see it.
+type serviceList struct {
+	serviceTags
+
+	// These hold the service of each instance that counts. Only ?filter needs elements, which take several times the memory.
+	unfiltered lists.List[kv.Row]
+	filtered   sorted.Derived[kv.Row]
+}
+
+// countedBytes is the memory of an instance in a serviceList.
+const countedBytes = lists.EntryBytes + 16
+
+func (l *serviceListing) counts(n lists.Names) bool {
+	return l.sight.Sees(n) && (len(l.selection.NodeMeta) == 0 || l.nodes.Sees(n))
+}
+
+func (l *serviceListing) nextUnfiltered(work *memo.Work, previous *serviceList) (*serviceList, int, error) {
+	defer work.Done()
+	counted, err := previous.unfiltered.At(l.catalog, l.selection, work.Spend, func(_ kv.Row, rows kv.Instance) kv.Row {
+		if !l.counts(namesOf(&rows)) {
+			return kv.Row{}
 		}
+		return rows.Service
+	})
+	if err != nil {
+		return nil, 0, err
 	}
+	next := &serviceList{serviceTags: previous.next(previous.unfiltered.Map, counted.Map), unfiltered: counted}
+	return next, next.bytes() + countedBytes*counted.Len(), nil
+}
+
+func (l *serviceListing) nextFiltered(ctx context.Context, cache *memo.Cache, p *request.Params, previous *serviceList) (*serviceList, int, error) {
+	all, err := l.elements(ctx, cache, p)
+	if err != nil {
+		return nil, 0, err
+	}
+	work := cache.Work(ctx)
+	defer work.Done()
+	counted, err := choose(work, p, previous.filtered, all, choice[api.CatalogService, kv.Row]{
+		admits: func(one *element[api.CatalogService]) bool { return l.counts(one.names) },
+		value:  l.visibleValue,
+		result: func(one *element[api.CatalogService]) (kv.Row, error) { return one.rows.Service, nil },
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	next := &serviceList{serviceTags: previous.next(previous.filtered.Map, counted.Map), filtered: counted}
+	return next, next.bytes() + countedBytes*counted.Len() + sorted.SourceBytes*all.Len(), nil
+}
+
+// visibleValue returns an instance for a filter. Of a hidden node, the filter sees only the name.
+func (l *serviceListing) visibleValue(one *element[api.CatalogService]) api.CatalogService {
+	if l.nodes.Sees(one.names) {
+		return l.value(one)
+	}
+	return catalogServiceOf(&api.Node{Node: strings.ToLower(one.names.Node)}, new(one.rows.Service.Service()))
 }
 
 // newestVersion returns the version of a result that depends on several tables. They all use the catalog's index.

@@ -5,153 +5,141 @@ package cataloghttp
 
 import (
 	"context"
-	"crypto/sha256"
-	"iter"
-	"slices"
+	"sync"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// names are what a token must be allowed to read to see an entry. The service is empty for a node and its own checks.
-type names struct{ node, service string }
+// memberBytes is the memory of an entry of a scope.
+const memberBytes = lists.EntryBytes + 72
 
-// A sight describes which of a request's entries a token may see.
-type sight struct {
-	id *acl.Identity
-	// nodes and services are the fingerprints of the token's rules. They are empty if the rules hide none of the entries.
-	nodes, services string
-}
-
-func sightOf(c acl.View) sight {
-	return sight{c.ID, c.ID.Fingerprint(acl.Node), c.ID.Fingerprint(acl.Service)}
-}
-
-// nodeSightOf is sightOf for requests about nodes alone.
-func nodeSightOf(c acl.View) sight { return sight{id: c.ID, nodes: c.ID.Fingerprint(acl.Node)} }
-
-func (s sight) seesAll() bool { return s.nodes == "" && s.services == "" }
-
-func (s sight) sees(n names) bool {
-	return (s.services == "" || n.service == "" || s.id.May(acl.Service, n.service, acl.Read)) && (s.nodes == "" || s.id.May(acl.Node, n.node, acl.Read))
+// namesOf returns the names of an element of any kv.Selection. For a check, the node's name is spelled as in the check.
+func namesOf(rows *kv.Instance) lists.Names {
+	names := lists.NamesOf(rows)
+	if rows.Node == (kv.Row{}) {
+		names.Node = checkField(rows.Checks[0], "Node")
+	}
+	return names
 }
 
 // A scope is the set of entries that a request covers before its parameters filter them. A response is marked as filtered
 // by ACLs if any entry of the scope is hidden. If the mark depended on the parameters, a client could use it to probe the
 // contents of hidden entries.
 type scope struct {
-	key     string // the cache key of all; combined with version and the partition
+	kind    kv.QueryKind // as in kv.Selection
+	service string
 	version uint64
-	all     iter.Seq[names]
-}
-
-// within narrows the sight to a scope. If the token sees the whole scope, the result hides nothing. Otherwise within marks
-// the response as filtered.
-func (s sight) within(ctx context.Context, cache *memo.Cache, p *request.Params, c acl.View, of scope) (sight, error) {
-	if s.seesAll() {
-		return s, nil
-	}
-	hides, err := memo.Get(ctx, cache, memo.Key("hides", p.Partition, of.key, s.nodes, s.services), of.version, func(bool) (bool, int, error) {
-		work := cache.Work(ctx)
-		defer work.Done()
-		for n := range of.all {
-			if err := work.Spend(rowCost); err != nil || !s.sees(n) {
-				return true, 0, err
-			}
-		}
-		return false, 0, nil
-	})
-	if err != nil {
-		return s, err
-	}
-	if !hides {
-		return sight{id: s.id}, nil
-	}
-	if c.Hidden != nil {
-		c.Hidden()
-	}
-	return s, nil
 }
 
 func nodeScope(c kv.Catalog) scope {
-	return scope{"nodes", memo.CatalogVersion(c, kv.Query{Kind: kv.QueryNodes}), func(yield func(names) bool) {
-		for node := range c.NodeRows() {
-			if !yield(names{node: node.Name()}) {
-				return
-			}
-		}
-	}}
+	return scope{kind: kv.QueryNodes, version: memo.CatalogVersion(c, kv.Query{Kind: kv.QueryNodes})}
 }
 
-// members are the names of the instances of a service.
+// members are one version of the names in a scope.
 type members struct {
-	all       []names
-	spellings []string // of the service, usually one
-	version   uint64   // changes only when all does, so a change of health does not alter it
+	lists.Members
+
+	list lists.List[*lists.Names]
+	// These change only when the names do, so a change of health does not alter them.
+	version uint64
+	classes *classes
 }
 
-// serviceSight returns the sight of the service in the path. For a token that may read the service and every node, its cost
-// does not depend on the number of instances. Other tokens are evaluated again only when the instances' names change.
-func (e *Endpoints) serviceSight(ctx context.Context, p *request.Params, c acl.View, version uint64) (sight, error) {
-	s := sightOf(c)
-	if s.seesAll() {
+// classes holds one sight for each digest of a mask, which stands for all that hide the same members.
+type classes struct {
+	mu     sync.Mutex
+	byMask map[string]lists.Sight
+}
+
+// maxClasses limits the sights that members retain. Further ones stand only for themselves.
+const maxClasses = 1024
+
+// join returns the sight that stands for a mask. The first caller's candidate does.
+func (c *classes) join(mask lists.Mask, candidate lists.Sight) lists.Sight {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known, ok := c.byMask[mask.Digest]; ok {
+		return known
+	}
+	if len(c.byMask) < maxClasses {
+		c.byMask[mask.Digest] = candidate
+	}
+	return candidate
+}
+
+// narrow returns a sight that sees the same entries of a scope as s. Tokens that see the same entries receive the same sight,
+// whatever their rules are, and therefore share responses. If it hides any, narrow marks the response as filtered.
+func (e *Endpoints) narrow(ctx context.Context, p *request.Params, c acl.View, s lists.Sight, to scope) (lists.Sight, error) {
+	if s.SeesAll() {
 		return s, nil
 	}
-	m, err := memo.Get(ctx, e.cache, memo.Key(p.Partition, p.Rest), version, func(previous members) (members, int, error) {
-		work := e.cache.Work(ctx)
-		defer work.Done()
-		if err := work.Spend(2 * len(previous.all) * rowCost); err != nil {
-			return members{}, 0, err
-		}
-		m := members{version: version}
-		for _, one := range c.All.Instances(p.Rest, nil, nil) {
-			m.all = append(m.all, names{one.Node.Name(), one.Service.Name()})
-			m.spellings = append(m.spellings, one.Service.Name())
-		}
-		slices.Sort(m.spellings)
-		m.spellings = slices.Clone(slices.Compact(m.spellings))
-		if previous.version != 0 && slices.Equal(m.all, previous.all) {
-			m = previous
-		}
-		return m, 64 * len(m.all), nil
-	})
+	key := memo.Key(p.Partition, string(to.kind), to.service)
+	m, err := e.members(ctx, key, c.All, to)
 	if err != nil {
 		return s, err
 	}
-	if !slices.ContainsFunc(m.spellings, func(name string) bool { return !c.ID.May(acl.Service, name, acl.Read) }) {
-		s.services = ""
+	if to.kind == kv.QueryService {
+		s = m.Narrow(s)
 	}
-	return s.within(ctx, e.cache, p, c, scope{memo.Key("service", p.Rest), m.version, slices.Values(m.all)})
+	if s.SeesAll() {
+		return s, nil
+	}
+	s, err = memo.Get(ctx, e.cache, memo.Key(key, s.Nodes, s.Services), m.version, func(previous lists.Sight) (lists.Sight, int, error) {
+		own, err := e.mask(ctx, key, m, s)
+		if err != nil || own.Digest == "" {
+			return lists.Sight{}, 0, err
+		}
+		// A response is updated under the key of its sight, so that must stay the same for as long as it can.
+		kept, err := e.mask(ctx, key, m, previous)
+		if err != nil || kept.Digest != own.Digest {
+			return m.classes.join(own, s), 0, err
+		}
+		return m.classes.join(own, previous), 0, nil
+	})
+	if err == nil && !s.SeesAll() && c.Hidden != nil {
+		c.Hidden()
+	}
+	return s, err
 }
 
-// A mask holds which elements of a list a token sees. The zero mask has all of them.
-type mask struct {
-	hidden []byte // a bit per element
-	digest string // of hidden, so that tokens with different rules share a body if they see the same elements
-}
-
-func (m mask) has(i int) bool { return m.hidden == nil || m.hidden[i/8]&(1<<(i%8)) == 0 }
-
-// mask returns the mask of the list with a key and a version, which has n elements.
-func (s sight) mask(ctx context.Context, cache *memo.Cache, key string, version uint64, n int, namesOf func(int) names) (mask, error) {
-	if s.seesAll() {
-		return mask{}, nil
-	}
-	return memo.Get(ctx, cache, memo.Key(key, s.nodes, s.services), version, func(mask) (mask, int, error) {
-		work := cache.Work(ctx)
+func (e *Endpoints) members(ctx context.Context, key string, c kv.Catalog, of scope) (*members, error) {
+	return memo.Get(ctx, e.cache, key, of.version, func(previous *members) (_ *members, bytes int, err error) {
+		work := e.cache.Work(ctx)
 		defer work.Done()
-		if err := work.Spend(n * rowCost); err != nil {
-			return mask{}, 0, err
+		var m members
+		if previous != nil {
+			m = *previous
 		}
-		hidden := make([]byte, (n+7)/8)
-		for i := range n {
-			if !s.sees(namesOf(i)) {
-				hidden[i/8] |= 1 << (i % 8)
-			}
+		selection := kv.Selection{Kind: of.kind, Service: of.service, Status: api.HealthAny}
+		m.list, err = m.list.At(c, selection, work.Spend, func(last *lists.Names, rows kv.Instance) *lists.Names {
+			return namesOf(&rows).Or(last)
+		})
+		if err != nil {
+			return nil, 0, err
 		}
-		digest := sha256.Sum256(hidden)
-		return mask{hidden, string(digest[:])}, len(hidden), nil
+		if previous == nil || !m.list.Same(m.Names) {
+			m.Members = m.Next(m.list.Map)
+			m.version = of.version
+			m.classes = &classes{byMask: map[string]lists.Sight{}}
+		}
+		return &m, memberBytes * m.list.Len(), nil
+	})
+}
+
+// mask returns the mask of a sight for the members that have a cache key.
+func (e *Endpoints) mask(ctx context.Context, key string, m *members, s lists.Sight) (lists.Mask, error) {
+	return memo.Get(ctx, e.cache, memo.Key(key, s.Nodes, s.Services), m.version, func(previous lists.Mask) (lists.Mask, int, error) {
+		work := e.cache.Work(ctx)
+		defer work.Done()
+		if err := work.Spend(m.Names.Len() * lists.RowCost); err != nil {
+			return lists.Mask{}, 0, err
+		}
+		mask := m.Mask(s, previous)
+		return mask, mask.Bytes(), nil
 	})
 }

@@ -49,20 +49,35 @@ func filterError(err error) error {
 	return BadRequest("Failed to filter: %v", err)
 }
 
-// Select calls keep with each key whose element ?filter selects. The filter must not be empty.
-func Select[K, T any](p *Params, all iter.Seq2[K, T], keep func(K, T)) error {
+// Matcher returns a function that applies ?filter to the elements of one response. The filter must not be empty.
+func Matcher[T any](p *Params) (func(T) (bool, error), error) {
 	f := &p.Filter
 	if err := f.Parse(); err != nil {
-		return err
+		return nil, err
 	}
 	m, err := filter.NewMatcher[T](f.ctx, f.parsed, f.maxCost)
 	if err != nil {
-		return filterError(err)
+		return nil, filterError(err)
 	}
-	for key, element := range all {
+	return func(element T) (bool, error) {
 		ok, err := m.Match(element)
 		if err != nil {
-			return filterError(err)
+			return false, filterError(err)
+		}
+		return ok, nil
+	}, nil
+}
+
+// Select calls keep with each key whose element ?filter selects. The filter must not be empty.
+func Select[K, T any](p *Params, all iter.Seq2[K, T], keep func(K, T)) error {
+	matches, err := Matcher[T](p)
+	if err != nil {
+		return err
+	}
+	for key, element := range all {
+		ok, err := matches(element)
+		if err != nil {
+			return err
 		}
 		if ok {
 			keep(key, element)
