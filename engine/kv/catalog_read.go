@@ -23,6 +23,15 @@ func (c Catalog) Settings() Settings { return c.v.settings }
 func (c Catalog) Index(q Query) uint64 { return max(c.v.catalogIndex(q), 1) }
 
 func (v *view) catalogIndex(q Query) uint64 {
+	var index uint64
+	for part := range q.parts {
+		index = max(index, v.partIndex(part))
+	}
+	return index
+}
+
+// partIndex returns the index of a catalog query of one kind.
+func (v *view) partIndex(q Query) uint64 {
 	if t := q.Kind.table(); t != noTable {
 		return v.tables[t].changed
 	}

@@ -15,6 +15,9 @@ func (m *StateMachine) Keyspace() Keyspace { return Keyspace{m.view.Load()} }
 // Index returns the index of a list of the prefix, as Answer.Index.
 func (k Keyspace) Index(prefix string) uint64 { return k.v.prefixIndex(prefix) }
 
+// Get returns the answer to a QueryGet.
+func (k Keyspace) Get(key string) Answer { return k.v.get(key) }
+
 // Version is like Index, but two states of a replica with the same version of a prefix always have the same keys under it.
 // Below level 6, that does not hold for the index.
 func (k Keyspace) Version(prefix string) uint64 { return max(k.v.lastChangeUnder(prefix), k.horizon()) }

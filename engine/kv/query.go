@@ -72,6 +72,32 @@ type Query struct {
 	Kind      QueryKind
 	Key       string // the key, or the prefix of QueryList and QueryKeys
 	Separator string
+	// Also has the further kinds of a catalog query; see And. It is not encoded, because the catalog is read locally.
+	Also QueryKinds
+}
+
+// QueryKinds is a set of kinds, with a bit for each.
+type QueryKinds uint32
+
+// And returns a catalog query that also depends on other kinds, with the same Key. Its index is the highest of theirs, and a
+// change of any of them ends a Wait. A response thus needs one query for its index, its wake-up and its version in a cache.
+func (q Query) And(kinds ...QueryKind) Query {
+	for _, kind := range kinds {
+		q.Also |= 1 << kind
+	}
+	return q
+}
+
+// parts yields a query for each kind that q depends on.
+func (q Query) parts(yield func(Query) bool) {
+	if !yield(Query{Kind: q.Kind, Key: q.Key}) {
+		return
+	}
+	for kind := QueryCatalog; q.Also>>kind != 0; kind++ {
+		if q.Also&(1<<kind) != 0 && !yield(Query{Kind: kind, Key: q.Key}) {
+			return
+		}
+	}
 }
 
 // Entry is one key of an answer.

@@ -110,7 +110,15 @@ func (t *txn) newSession(f *frame, res *Result) {
 	}
 	t.tables[tableSessions].put(f.key, f.value, t.index)
 	t.linkSession(f.key, f.value)
+	t.markSessionChanged(f.key)
+}
+
+// markSessionChanged wakes the queries for a session and for lists of sessions.
+func (t *txn) markSessionChanged(id []byte) {
 	t.changes.tables[tableSessions] = true
+	if t.changes.noted {
+		t.changes.news = append(t.changes.news, string(QuerySession)+string(id))
+	}
 }
 
 func (t *txn) applyEndSession(f *frame, _ *Result) { t.endSession(f.key) }
@@ -134,7 +142,7 @@ func (t *txn) endSession(id []byte) {
 	if t.tables[tableIdle].get(id) != nil {
 		t.tables[tableIdle].delete(id, t.index)
 	}
-	t.changes.tables[tableSessions] = true
+	t.markSessionChanged(id)
 	t.deleteObjectsOf(id)
 	keys := t.locksOf(s.ID)
 	for _, key := range keys {

@@ -5,6 +5,8 @@ package kv
 
 import (
 	"context"
+	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,18 +19,40 @@ import (
 // Only changes to the subject of q wake the caller. Writes pay nothing while there are no waiters, and otherwise a few
 // lookups per changed key.
 func (m *StateMachine) Wait(ctx context.Context, q Query, after uint64) (seen uint64, err error) {
-	w := m.waits.enter(q)
-	defer m.waits.leave(q, w)
+	m.waits.n.Add(1)
+	defer m.waits.n.Add(-1)
+	var changed []<-chan struct{}
+	for _, part := range slices.Collect(q.parts) {
+		w := m.waits.enter(part)
+		defer m.waits.leave(part, w)
+		changed = append(changed, w.changed)
+	}
 	// Check after registering, so that no change can be missed in between.
 	if v := m.view.Load(); v.changedSince(q, after) {
 		return v.seen(q), nil
 	}
-	select {
-	case <-w.changed:
-		return m.view.Load().seen(q), nil
-	case <-ctx.Done():
+	if !awaitAny(ctx, changed) {
 		return after, ctx.Err()
 	}
+	return m.view.Load().seen(q), nil
+}
+
+// awaitAny reports whether one of the channels was closed before ctx was done.
+func awaitAny(ctx context.Context, channels []<-chan struct{}) bool {
+	if len(channels) == 1 {
+		select {
+		case <-channels[0]:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+	cases := []reflect.SelectCase{{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(ctx.Done())}}
+	for _, c := range channels {
+		cases = append(cases, reflect.SelectCase{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(c)})
+	}
+	chosen, _, _ := reflect.Select(cases)
+	return chosen > 0
 }
 
 // Waiting returns the number of callers in Wait.
@@ -59,12 +83,14 @@ func (v *view) changedSince(q Query, after uint64) bool {
 
 // A subject is the target of a blocking query: a key, a prefix or a table.
 type subject struct {
-	kind QueryKind // QueryGet, QueryList, a table's query, or a catalog query
+	kind QueryKind // QueryGet, QueryList, QuerySession, a table's query, or a catalog query
 	key  string
 }
 
 func subjectOf(q Query) subject {
 	switch {
+	case q.Kind == QuerySession:
+		return subject{QuerySession, q.Key}
 	case q.Kind.table() != noTable:
 		return subject{kind: tableDefs[q.Kind.table()].query}
 	case q.Kind.Op() >= OpCatalog:
@@ -93,7 +119,6 @@ type waits struct {
 
 func (w *waits) enter(q Query) *subjectWaiters {
 	s := subjectOf(q)
-	w.n.Add(1)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.subjects == nil {
@@ -113,7 +138,6 @@ func (w *waits) enter(q Query) *subjectWaiters {
 
 func (w *waits) leave(q Query, one *subjectWaiters) {
 	s := subjectOf(q)
-	w.n.Add(-1)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if one.clients--; one.clients == 0 && w.mu.subjects[s] == one {
@@ -140,7 +164,7 @@ type changes struct {
 	keys   [][]byte // written or deleted keys; they alias the entry
 	trees  [][]byte // prefixes of deleted trees
 	tables [tables]bool
-	news   []string // names of changed rows in tableNews
+	news   []string // the kind and the name of other changed subjects, like the rows of tableNews
 }
 
 // wake wakes the waiters of all changed subjects. The new state must already be published.

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/google/uuid"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -100,12 +102,22 @@ func (e *Endpoints) NodeServices(w http.ResponseWriter, r *http.Request, p *requ
 	}{n, services}, p.Pretty)
 }
 
+// nodeQuery returns the query for a node and its services. The catalog records changes by name, and an ID can move from one
+// name to another, so whatever may be an ID depends on all nodes.
+func nodeQuery(nameOrID string) kv.Query {
+	q := kv.Query{Kind: kv.QueryNode, Key: nameOrID}
+	if uuid.Validate(nameOrID) != nil {
+		return q
+	}
+	return q.And(kv.QueryNodes, kv.QueryServices, kv.QueryChecks)
+}
+
 // nodeAt returns the node whose name or ID is in the path, with its services. The node is nil if it does not exist.
 func (e *Endpoints) nodeAt(w http.ResponseWriter, r *http.Request, p *request.Params) (*api.Node, []api.NodeService, error) {
 	if p.Rest == "" {
 		return nil, nil, request.BadRequest("Missing node name")
 	}
-	c, err := e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryNode, Key: p.Rest})
+	c, err := e.source.Catalog(w, r, p, nodeQuery(p.Rest))
 	if err != nil {
 		return nil, nil, err
 	}

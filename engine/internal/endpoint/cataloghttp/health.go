@@ -23,7 +23,7 @@ func (e *Endpoints) HealthNode(w http.ResponseWriter, r *http.Request, p *reques
 	if p.Rest == "" {
 		return request.BadRequest("Missing node name")
 	}
-	c, err := e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryNodeChecks, Key: p.Rest})
+	c, err := e.source.Catalog(w, r, p, nodeQuery(p.Rest).And(kv.QueryNodeChecks))
 	if err != nil {
 		return err
 	}
@@ -77,11 +77,12 @@ func (e *Endpoints) HealthState(w http.ResponseWriter, r *http.Request, p *reque
 	default:
 		return request.BadRequest("unknown check state %q: use any, passing, warning or critical", p.Rest)
 	}
-	c, err := e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryChecks})
+	q := kv.Query{Kind: kv.QueryChecks}.And(kv.QueryNodes, kv.QueryServices)
+	c, err := e.source.Catalog(w, r, p, q)
 	if err != nil {
 		return err
 	}
-	ctx, version := r.Context(), newestVersion(c.All, kv.QueryNodes, kv.QueryServices, kv.QueryChecks)
+	ctx, version := r.Context(), memo.CatalogVersion(c.All, q)
 	l := listing[api.HealthCheck]{
 		key: memo.Key("health/state", p.Rest), version: version, decode: decodeCheck,
 		catalog: c.All, selection: kv.Selection{Kind: kv.QueryChecks, Status: p.Rest, NodeMeta: p.NodeMeta},

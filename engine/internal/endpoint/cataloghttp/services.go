@@ -19,14 +19,15 @@ import (
 
 // Services responds with the names of all services, each with the union of its instances' tags.
 func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	c, err := e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryServices})
+	q := kv.Query{Kind: kv.QueryServices}.And(kv.QueryNodes)
+	c, err := e.source.Catalog(w, r, p, q)
 	if err != nil {
 		return err
 	}
 	if address, _, _ := dnsLookup(r); address.IsValid() {
 		return request.WriteJSON(w, lookUpServices(c, address), p.Pretty)
 	}
-	ctx, version := r.Context(), newestVersion(c.All, kv.QueryNodes, kv.QueryServices)
+	ctx, version := r.Context(), memo.CatalogVersion(c.All, q)
 	instances, nodes, err := e.serviceListSights(ctx, p, c, version)
 	if err != nil {
 		return err
@@ -130,12 +131,4 @@ func (l *serviceListing) visibleValue(one *element[api.CatalogService]) api.Cata
 		return l.value(one)
 	}
 	return catalogServiceOf(&api.Node{Node: strings.ToLower(one.names.Node)}, new(one.rows.Service.Service()))
-}
-
-// newestVersion returns the version of a result that depends on several tables. They all use the catalog's index.
-func newestVersion(c kv.Catalog, tables ...kv.QueryKind) (version uint64) {
-	for _, kind := range tables {
-		version = max(version, memo.CatalogVersion(c, kv.Query{Kind: kind}))
-	}
-	return version
 }
