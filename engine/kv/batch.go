@@ -31,11 +31,15 @@ import (
 // operations. For OpLock and OpUnlock it is str session. For OpSettings it is uv count and then, for each setting in
 // name order: str name, one byte (0 null, 1 set), and str value if set.
 //
+// From level 12, the highest bit of op is Command.KeepUnchanged.
+//
 // A batch has no checksum, because the log stores have their own.
 const (
 	batchMagic   = "HK"
 	batchVersion = 1
 	batchHeader  = len(batchMagic) + 1
+
+	keepUnchangedBit = 0x80
 
 	// maxSeq keeps arithmetic on sequence numbers from overflowing.
 	maxSeq = 1<<63 - 1
@@ -87,7 +91,11 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	n := c.bodySize()
 	dst = slices.Grow(dst, binary.MaxVarintLen64+n)
 	dst = binary.AppendUvarint(dst, uint64(n))
-	dst = append(dst, byte(c.Op))
+	op := byte(c.Op)
+	if c.KeepUnchanged {
+		op |= keepUnchangedBit
+	}
+	dst = append(dst, op)
 	dst = binary.LittleEndian.AppendUint64(dst, c.ID.Origin)
 	dst = binary.AppendUvarint(dst, c.ID.Seq)
 	dst = binary.AppendUvarint(dst, c.ID.Floor)
@@ -161,6 +169,8 @@ type frame struct {
 	session      []byte
 	settings     map[string]*string
 	keys         bool // the transaction has an operation on keys
+
+	keepUnchanged bool
 }
 
 // decode fills every field from the first command of b, returning the rest.
@@ -170,9 +180,11 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 	if outer.Failed {
 		return nil, fmt.Errorf("%w: truncated command", ErrCorrupt)
 	}
-	f.op = Op(r.Byte())
+	op := r.Byte()
+	f.op = Op(op &^ keepUnchangedBit)
+	f.keepUnchanged = op&keepUnchangedBit != 0
 	if !r.Failed && !f.op.known() {
-		return nil, fmt.Errorf("%w: unknown operation %d", ErrVersion, byte(f.op))
+		return nil, fmt.Errorf("%w: unknown operation %d", ErrVersion, op)
 	}
 	f.id.Origin = r.Uint64()
 	f.id.Seq = r.Uvarint()
@@ -212,6 +224,7 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 
 func (f *frame) command() Command {
 	c := Command{ID: f.id, Op: f.op, Key: string(f.key), Flags: f.flags, Index: f.index, Settings: f.settings, Session: string(f.session)}
+	c.KeepUnchanged = f.keepUnchanged
 	if len(f.value) > 0 {
 		c.Value = f.value
 	}
@@ -268,7 +281,7 @@ func PartsOf(b []byte) (op Op, key, value []byte) {
 func OpOf(b []byte) Op {
 	r := wire.Reader{Rest: b}
 	r.Rest = r.Bytes()
-	return Op(r.Byte())
+	return Op(r.Byte() &^ keepUnchangedBit)
 }
 
 // Effect is what a log entry may do when it is applied.

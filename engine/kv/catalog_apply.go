@@ -174,6 +174,9 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 	node, id := splitName(key)
 	switch table {
 	case tableACL, tableQueries:
+		if table == tableACL && isPolicyOrRole(key) {
+			t.markPermissionsChanged()
+		}
 		t.unlinkObject(table, key, &was)
 		t.removeRow(table, key)
 		t.markChanged(tableDefs[table].query, nil)

@@ -23,7 +23,7 @@ func (c Catalog) Settings() Settings { return c.v.settings }
 func (c Catalog) Index(q Query) uint64 { return max(c.v.catalogIndex(q), 1) }
 
 func (v *view) catalogIndex(q Query) uint64 {
-	var index uint64
+	index := v.permissions.catalog
 	for part := range q.parts {
 		index = max(index, v.partIndex(part))
 	}

@@ -99,6 +99,17 @@ type Command struct {
 	Index    uint64             // the ModifyIndex for OpCAS and OpDeleteCAS, the level for OpLevel, the key count for OpLoad and OpSwitch
 	Settings map[string]*string // for OpSettings; a nil value resets to the default
 	Session  string             // the session ID for OpLock and OpUnlock
+	// KeepUnchanged leaves a key and its ModifyIndex alone if the command would change neither its value, its flags nor its
+	// lock. It needs level 12. See With.
+	KeepUnchanged bool
+}
+
+// With returns the command as the cluster's settings require it for a partition at a level. Only the partition "default" has
+// the settings, and the logs of two partitions have no common order, so the command itself must carry their effect.
+func (c Command) With(s Settings, level uint64) Command {
+	writesKeys := c.Op == OpPut || c.Op == OpCAS || c.Op == OpLock || c.Op.hasTxn()
+	c.KeepUnchanged = writesKeys && level >= watchLevel && s.Enabled(SettingKeepUnchangedIndex)
+	return c
 }
 
 // Validate returns an error if a node must not accept the command from a client.

@@ -33,9 +33,9 @@
 // Start with schema.go, which declares every operation and table.
 //
 //	commands and entries   command, batch, result, dedup, machine, level, settings
-//	keys                   read, scan, keyspace, tombstones, transaction*
+//	keys                   read, scan, keyspace, tombstones*, transaction*
 //	other tables           table, session, lock, delay, idle, object, catalog*
-//	reads and watches      query, wait, pin
+//	reads and watches      query, wait, permissions, pin
 //	snapshots and backups  snapshot, restore, export, load*, hash
 //	memory and quotas      size, prefix_size, growth
 //

@@ -75,7 +75,7 @@ func tableOfRecord(kind recordKind, body []byte) string {
 	switch kind {
 	case recordKey:
 		return "keys"
-	case recordStone:
+	case recordStone, recordSummary:
 		return "tombstones"
 	case recordSetting:
 		return "settings"

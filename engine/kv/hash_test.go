@@ -96,6 +96,7 @@ func TestChecksumsAreFrozen(t *testing.T) {
 		fmt.Fprintln(&got, name, checksumsOf(t, m))
 	}
 	fmt.Fprintln(&got, "results", checksumsOf(t, hashedMachine(t, strictLevel)))
+	fmt.Fprintln(&got, "level12", checksumsOf(t, level12Machine(t)))
 	golden(t, "checksums.golden", []byte(got.String()))
 }
 

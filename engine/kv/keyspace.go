@@ -20,14 +20,17 @@ func (k Keyspace) Get(key string) Answer { return k.v.get(key) }
 
 // Version is like Index, but two states of a replica with the same version of a prefix always have the same keys under it.
 // Below level 6, that does not hold for the index.
-func (k Keyspace) Version(prefix string) uint64 { return max(k.v.lastChangeUnder(prefix), k.horizon()) }
+func (k Keyspace) Version(prefix string) uint64 {
+	return max(k.v.lastChangeUnder(prefix), k.horizon(prefix))
+}
 
-// horizon returns the index after which every deletion has a tombstone.
-func (k Keyspace) horizon() uint64 {
+// horizon returns the index after which every deletion under a prefix has a tombstone.
+func (k Keyspace) horizon(prefix string) uint64 {
 	if k.v.level < strictLevel { // an eviction can lower the floor, and the first release did not record the deletion of all keys
 		return k.v.changed
 	}
-	return k.v.stone.floor
+	evicted := &k.v.stone.evicted
+	return max(k.v.stone.floor, evicted.lastUnder(prefix), evicted.lastCovering(prefix))
 }
 
 // Entries returns the entries with a prefix in order, except for those that sort before from.
@@ -61,9 +64,12 @@ type Change struct {
 
 // HasChangesSince reports whether Changes is complete for an index. It is not after a restore, the deletion of all keys, or
 // the eviction of a later tombstone. Below level 6, it is not after any change.
-func (k Keyspace) HasChangesSince(index uint64) bool {
+func (k Keyspace) HasChangesSince(index uint64) bool { return k.HasChangesUnder("", index) }
+
+// HasChangesUnder is like HasChangesSince for one prefix. From level 12, evictions under other prefixes do not affect it.
+func (k Keyspace) HasChangesUnder(prefix string, index uint64) bool {
 	// At the first levels, the empty state and the first key share the index 1.
-	return index >= max(k.horizon(), 1) && (index > 1 || k.v.level >= OpSession.Level())
+	return index >= max(k.horizon(prefix), 1) && (index > 1 || k.v.level >= OpSession.Level())
 }
 
 // Changes returns what turns the keys under a prefix at the index since, or at any later one, into those of k: first the

@@ -92,7 +92,7 @@ func TestChangesReproduceTheList(t *testing.T) {
 				if states[first].Version(prefix) == now.Version(prefix) && !reflect.DeepEqual(entriesUnder(states[first], prefix), want) {
 					t.Fatalf("seed %d, step %d: the keys under %q have changed, but not their version", seed, step, prefix)
 				}
-				if !now.HasChangesSince(since) {
+				if !now.HasChangesUnder(prefix, since) {
 					refused++
 					continue
 				}
@@ -111,7 +111,7 @@ func TestChangesReproduceTheList(t *testing.T) {
 				}
 			}
 		}
-		if floor := m.view.Load().stone.floor; full && floor == 0 {
+		if full && m.view.Load().stone.evicted.n == 0 {
 			t.Error("no tombstone was evicted")
 		}
 	}

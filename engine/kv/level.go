@@ -28,6 +28,9 @@ const (
 	// lock delays. Below it, entries are applied exactly as earlier releases apply them.
 	strictLevel = formatlevel.V6
 
+	// watchLevel is the level from which the index of a list ignores the eviction of tombstones, and follows permissions.
+	watchLevel = formatlevel.V12
+
 	// Level7 is format level 7.
 	Level7 = formatlevel.V7
 	// Level8 is format level 8.
@@ -70,6 +73,9 @@ func (t *txn) raise(f *frame, _ *Result) {
 	if t.level < catalogLevel && level >= Level9 {
 		// The partition has never had a catalog or ACLs, so a strict default cannot lock out any client.
 		t.settings.Founded = level
+		if t.changed > 0 { // it has had keys, whose clients the defaults of watchLevel would affect
+			t.settings.Founded = min(level, watchLevel-1)
+		}
 	}
 	t.level = max(t.level, level)
 	if t.level >= sessionLevel {

@@ -90,12 +90,12 @@ func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, wh
 	if holder != nil && string(holder) != string(session) {
 		return false, ""
 	}
-	it := btree.Item{Key: key, Value: value, Flags: flags}
 	if holder == nil {
-		it.Lock = 1
 		t.hold(key, session, t.index)
+		t.write(btree.Item{Key: key, Value: value, Flags: flags, Lock: 1})
+	} else {
+		t.put(key, value, flags)
 	}
-	t.write(it)
 	return true, ""
 }
 
@@ -105,7 +105,7 @@ func (t *txn) unlock(key, value []byte, flags uint64, session []byte) bool {
 		return false
 	}
 	t.release(key)
-	t.put(key, value, flags)
+	t.write(btree.Item{Key: key, Value: value, Flags: flags})
 	return true
 }
 

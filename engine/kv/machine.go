@@ -16,11 +16,13 @@ type view struct {
 	stone tombstones
 	// index is the partition's index: the number of commands applied.
 	index uint64
-	// changed is the index of the last change of any key.
+	// changed is the index of the last change of any key, or of permissions.
 	changed  uint64
 	keys     int64
 	settings Settings
 	level    uint64 // 0 means FirstLevel
+	// permissions is a lower bound for the index of every list.
+	permissions permissionIndexes
 	// load holds the staged keys of a restore in progress, or is nil.
 	load *load
 	// loaded is the index of the latest OpSwitch. It is the index of keys that store 0.
@@ -167,6 +169,7 @@ type txn struct {
 	catalogAt      uint64 // the catalog index that the current command's changes get
 	seconds        uint64 // the Unix time of the current transaction, or 0
 	indexUnchanged bool   // the command has not advanced the partition's index
+	keepUnchanged  bool   // Command.KeepUnchanged of the current command
 
 	base     *view    // the state at begin
 	touched  []rowRef // the rows of the catalog that were written or deleted; the names alias the entry or the tables
@@ -200,6 +203,7 @@ func (t *txn) commit() *view {
 // apply executes one command.
 func (t *txn) apply(f *frame, res *Result) {
 	def := &opDefs[f.op]
+	t.keepUnchanged = f.keepUnchanged
 	if def.index != indexUnmanaged {
 		t.catalogAt = t.nextCatalogIndex()
 		if t.indexUnchanged = def.index == indexIfKeys && !f.keys; !t.indexUnchanged {
@@ -211,6 +215,14 @@ func (t *txn) apply(f *frame, res *Result) {
 	def.apply(t, f, res)
 	if def.index != indexAdvances {
 		res.Index = t.index
+	}
+}
+
+// advanceIndex gives the current command an index of the partition, unless it has one.
+func (t *txn) advanceIndex() {
+	if t.indexUnchanged {
+		t.indexUnchanged = false
+		t.index++
 	}
 }
 
@@ -234,7 +246,14 @@ func (t *txn) applyDeleteCAS(f *frame, res *Result) {
 
 func (t *txn) applyDeleteTree(f *frame, _ *Result) { t.deleteTree(f.key) }
 
+// put writes a key whose lock does not change.
 func (t *txn) put(key, value []byte, flags uint64) {
+	if t.keepUnchanged {
+		old, exists := t.tree.Get(key)
+		if exists && old.Flags == flags && string(old.Value) == string(value) {
+			return
+		}
+	}
 	t.write(btree.Item{Key: key, Value: value, Flags: flags})
 }
 

@@ -140,6 +140,9 @@ func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
 	if len(next.session) > 0 && t.tables[owners].get(next.session) == nil {
 		return UnknownSession
 	}
+	if table == tableACL && t.grantsPermissions(o.key) {
+		t.markPermissionsChanged()
+	}
 	t.unlinkObject(table, o.key, was)
 	t.putRow(table, o)
 	t.linkObject(table, o.key, next)

@@ -47,10 +47,12 @@ func (v *view) get(key string) Answer {
 
 // prefixIndex returns the index of a list, which is the last change under the prefix. If no change is known, it returns 1.
 // Consul returns the last change of any key instead, which makes a blocking query for a missing key return on every write.
-func (v *view) prefixIndex(prefix string) uint64 { return max(v.lastChangeUnder(prefix), 1) }
+func (v *view) prefixIndex(prefix string) uint64 {
+	return max(v.lastChangeUnder(prefix), v.permissions.keys, 1)
+}
 
-// lastChangeUnder is like prefixIndex, but returns 0 if no change is known. Its cost does not depend on the number of keys
-// with the prefix.
+// lastChangeUnder is like prefixIndex, but ignores permissions and returns 0 if no change is known. Its cost does not depend
+// on the number of keys with the prefix.
 func (v *view) lastChangeUnder(prefix string) uint64 {
 	if prefix == "" {
 		return v.changed

@@ -121,6 +121,9 @@ func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 		if rs.view.level >= Level9 {
 			rs.view.settings.Founded = r.Uvarint()
 		}
+		if rs.view.level >= watchLevel {
+			rs.view.permissions = permissionIndexes{keys: r.Uvarint(), catalog: r.Uvarint()}
+		}
 	case recordState:
 		rs.view.index = r.Uvarint()
 		rs.view.changed = r.Uvarint()
@@ -143,6 +146,9 @@ func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 		s := tombstone{key: string(r.Bytes()), index: r.Uvarint()}
 		rs.view.stone.restore(s)
 		rs.order = append(rs.order, s)
+	case recordSummary:
+		prefix := r.Bytes()
+		rs.view.stone.evicted.add(prefix, r.Uvarint())
 	case recordLoad:
 		rs.view.load = &load{name: string(r.Bytes()), lastActive: r.Uvarint(), sum: r.Uint32()}
 	case recordLoaded:

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
@@ -133,10 +134,7 @@ func (t *txn) endSession(id []byte) {
 	if err != nil {
 		s = Session{ID: string(id)} // unreachable: validated before it was stored; release its keys anyway
 	}
-	if t.indexUnchanged {
-		t.indexUnchanged = false
-		t.index++
-	}
+	t.advanceIndex()
 	t.tables[tableSessions].delete(id, t.index)
 	t.unlinkSession(&s)
 	if t.tables[tableIdle].get(id) != nil {
@@ -152,7 +150,7 @@ func (t *txn) endSession(id []byte) {
 			continue
 		}
 		if it, ok := t.tree.Get(key); ok {
-			t.put(key, it.Value, it.Flags)
+			t.write(btree.Item{Key: key, Value: it.Value, Flags: it.Flags})
 		}
 	}
 	t.delayLocks(keys, s.LockDelay)

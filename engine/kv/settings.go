@@ -28,7 +28,7 @@ type Settings struct {
 	// Index of the last change, 0 if there was none.
 	Index uint64
 	// Founded is the level at which the partition first supported a catalog and ACLs, or 0 if that was below level 9.
-	// It decides which defaults are strict; see Setting.Strict.
+	// It is at most 11 if the partition had keys before. It decides which defaults are strict; see Setting.Strict.
 	Founded uint64
 }
 
@@ -93,6 +93,9 @@ func (t *txn) applySettings(f *frame, res *Result) {
 			res.Code = CodeUnknownSetting
 		}
 		return
+	}
+	if changesPermissions(t.settings, next) {
+		t.markPermissionsChanged()
 	}
 	t.settings = next
 }
@@ -226,6 +229,7 @@ const (
 	SettingSecretStorage        = settings.SecretStorage
 	SettingRefuseLinkLocal      = settings.RefuseLinkLocal
 	SettingStrictRegistration   = settings.StrictRegistration
+	SettingKeepUnchangedIndex   = settings.KeepUnchangedIndex
 	SettingHashInterval         = settings.HashInterval
 	SettingCleanupDeadServers   = settings.CleanupDeadServers
 	SettingLastContactThreshold = settings.LastContactThreshold

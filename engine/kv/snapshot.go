@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
@@ -38,11 +39,13 @@ import (
 //	     5 stone    str key │ uv index                                               in order of key
 //	     6 end      uv number of records before it                                   last, once
 //	     7 level    uv level │ from level 9 on: uv founded                           second, once; since version 2
+//	                from level 12 on: uv index │ uv catalog index, of the last change of permissions
 //	     8 load     str name │ uv index of its newest command │ 4 sum, little        once, if a load is in progress
 //	     9 loaded   as a key, with create and modify 0                               in order, after their load
 //	    10 table    1 table │ uv index of its last change                            per table that ever had a row
 //	    11 row      1 table │ str name │ str value │ uv create │ uv modify           in order, after their table
 //	    12 of load  as a row                                                         in order, after their load
+//	    13 summary  str prefix │ uv index                                            in order, after the stones; from level 12
 //
 // From level 6 on, replicas that applied the same entries write the same bytes. A partition at the first level never
 // has a load, and writes version 1, which every release can read.
@@ -69,6 +72,7 @@ const (
 	recordTable   recordKind = 10
 	recordRow     recordKind = 11
 	recordLoadRow recordKind = 12
+	recordSummary recordKind = 13
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -120,6 +124,10 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 		if v.Level() >= Level9 {
 			b = binary.AppendUvarint(b, v.settings.Founded)
 		}
+		if v.Level() >= watchLevel {
+			b = binary.AppendUvarint(b, v.permissions.keys)
+			b = binary.AppendUvarint(b, v.permissions.catalog)
+		}
 		sw.record(recordLevel, b)
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.settings.Set)) {
@@ -130,12 +138,8 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 		sw.record(recordOrigin, b)
 	}
 	sw.items(recordKey, v)
-	for it := range v.stone.stones.Under(nil) {
-		b = binary.AppendUvarint(wire.AppendString(b[:0], it.Key), it.Modify)
-		if sw.record(recordStone, b); sw.err != nil {
-			break
-		}
-	}
+	sw.deletions(recordStone, &v.stone.stones)
+	sw.deletions(recordSummary, &v.stone.evicted.tree)
 	for i := range v.tables {
 		if t := &v.tables[i]; t.changed > 0 {
 			sw.record(recordTable, binary.AppendUvarint(append(b[:0], byte(i)), t.changed))
@@ -198,6 +202,18 @@ func (sw *snapshotWriter) items(kind recordKind, v *view) {
 	for it := range v.tree.Under(nil) {
 		b = v.withIndexes(it).Append(b[:0])
 		if sw.record(kind, b); sw.err != nil {
+			return
+		}
+	}
+}
+
+// deletions writes a record for each tombstone or summary.
+func (sw *snapshotWriter) deletions(kind recordKind, tree *btree.Tree) {
+	var b []byte
+	for it := range tree.Under(nil) {
+		b = binary.AppendUvarint(wire.AppendString(b[:0], it.Key), it.Modify)
+		sw.record(kind, b)
+		if sw.err != nil {
 			return
 		}
 	}

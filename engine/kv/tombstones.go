@@ -16,16 +16,16 @@ const maxTombstones = 65536
 
 // tombstones holds tombstones, which record what was deleted and at which index. They keep the index of a list from
 // decreasing when its newest key is deleted, which would make a blocking query miss the deletion. Beyond maxTombstones, the
-// oldest are evicted and floor replaces them. The index of a list is never below floor, which may cause a spurious
-// wakeup.
+// oldest are evicted, and summaries replace them. Below watchLevel floor does, which moves the index of every list.
 //
 // It is immutable in a published view.
 type tombstones struct {
 	// stones has an item per deleted key or prefix. Its modify is the index of the last deletion, and its create is the last
 	// index at which it may have been deleted as a prefix. Snapshots do not store create, so it can differ between replicas.
-	stones btree.Tree
-	floor  uint64
-	n      int // number of tombstones
+	stones  btree.Tree
+	floor   uint64 // a lower bound for the index of every list and missing key
+	n       int    // number of tombstones
+	evicted summaries
 }
 
 // tombstoneQueue holds the tombstones in order of deletion. It may contain one that a later deletion of the same key has
@@ -59,6 +59,7 @@ func (q *tombstoneQueue) bury(t *txn) {
 	trees := t.changes.trees[max(len(t.changes.trees)-len(t.deleted), 0):] // they include the command's own
 	for _, s := range t.deleted {
 		t.stone.insert(q, s, slices.ContainsFunc(trees, func(prefix []byte) bool { return string(prefix) == s.key }))
+		q.evict(t)
 	}
 	if t.level >= strictLevel {
 		// Deleting all keys raises the floor above stones that are evicted later.
@@ -67,7 +68,7 @@ func (q *tombstoneQueue) bury(t *txn) {
 	t.deleted = t.deleted[:0]
 }
 
-// insert adds a tombstone and evicts the oldest if needed. Indexes must not decrease, and the caller must call commit.
+// insert adds a tombstone. Indexes must not decrease, and the caller must call commit.
 func (g *tombstones) insert(q *tombstoneQueue, added tombstone, asPrefix bool) {
 	it := btree.Item{Key: []byte(added.key), Create: added.index, Modify: added.index}
 	if !asPrefix {
@@ -78,13 +79,24 @@ func (g *tombstones) insert(q *tombstoneQueue, added tombstone, asPrefix bool) {
 		g.n++
 	}
 	q.order = append(q.order, added)
+}
+
+// evict removes the oldest tombstones beyond the limit.
+func (q *tombstoneQueue) evict(t *txn) {
+	g := &t.stone
 	for g.n > maxTombstones {
 		s := q.order[0]
 		q.order = q.order[1:]
-		if g.current(s) {
-			g.stones.Delete([]byte(s.key))
-			g.n--
+		if !g.current(s) {
+			continue
+		}
+		g.stones.Delete([]byte(s.key))
+		g.n--
+		if t.level < watchLevel {
 			g.floor = s.index
+		} else {
+			g.evicted.add([]byte(s.key), s.index)
+			g.evicted.compact(&t.tree)
 		}
 	}
 	if len(q.order) > 2*maxTombstones { // the same keys were deleted repeatedly
@@ -110,20 +122,27 @@ func (g *tombstones) current(s tombstone) bool {
 	return ok && it.Modify == s.index
 }
 
-func (g *tombstones) commit() { g.stones.Freeze() }
+func (g *tombstones) commit() {
+	g.stones.Freeze()
+	g.evicted.tree.Freeze()
+}
 
 // last returns the index of the last deletion under the prefix, but at least floor.
 func (g *tombstones) last(prefix string) uint64 {
 	last, _ := g.stones.NewestUnder([]byte(prefix))
-	return max(last, g.floor)
+	return max(last, g.evicted.lastUnder(prefix), g.floor)
 }
 
 // lastCovering returns the index of the last deletion of the key or of a tree that contains it, but at least floor. A deleted key
 // that is a prefix of this key counts as such a tree.
 func (g *tombstones) lastCovering(key string) uint64 {
-	last := g.floor
-	for it := range g.stones.PrefixesOf([]byte(key)) {
-		last = max(last, it.Modify)
+	return max(newestPrefixOf(&g.stones, key), g.evicted.lastCovering(key), g.floor)
+}
+
+// newestPrefixOf returns the highest Modify of the items whose keys are prefixes of key.
+func newestPrefixOf(tree *btree.Tree, key string) (newest uint64) {
+	for it := range tree.PrefixesOf([]byte(key)) {
+		newest = max(newest, it.Modify)
 	}
-	return last
+	return newest
 }

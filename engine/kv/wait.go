@@ -165,6 +165,8 @@ type changes struct {
 	trees  [][]byte // prefixes of deleted trees
 	tables [tables]bool
 	news   []string // the kind and the name of other changed subjects, like the rows of tableNews
+
+	permissions bool // wake all waiters except those of a single key, whose index stays
 }
 
 // wake wakes the waiters of all changed subjects. The new state must already be published.
@@ -179,6 +181,13 @@ func (w *waits) wake(c *changes) {
 			w.wakeLocked(s)
 		}
 		return
+	}
+	if c.permissions {
+		for s := range w.mu.subjects {
+			if s.kind != QueryGet {
+				w.wakeLocked(s)
+			}
+		}
 	}
 	for _, k := range c.keys {
 		if one := w.mu.subjects[subject{QueryGet, string(k)}]; one != nil { // looked up without a copy of the key

@@ -29,6 +29,7 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 		return kv.Result{}, err
 	}
 	id, _ := httpapi.WriteNumber(ctx)
+	cmd = cmd.With(n.partitions[0].State().Settings(), p.State().Level())
 	return p.Write(ctx, cmd, replica.Relayed{ID: id, Retried: relay.Retried(ctx)})
 }
 

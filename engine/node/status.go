@@ -99,7 +99,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	return found
 }
 
-// lenientDefaults returns a problem for each setting that keeps the less secure default of an earlier release.
+// lenientDefaults returns a problem for each setting that keeps the default of an earlier release.
 func lenientDefaults(settings kv.Settings, level uint64) (found []api.Problem) {
 	for _, s := range settings.Lenient() {
 		next := fmt.Sprintf("Check that no client depends on this, and set %s to %q. Any explicit value removes this warning", s.Name, s.Strict)

@@ -37,6 +37,9 @@ const (
 	// V11 adds templated policies, further forms of rules, readable secrets, values up to LargestValueBytes, the time of a
 	// check's last change, and the settings for readable secrets, autopilot and strict registrations.
 	V11
+	// V12 adds the summaries of evicted tombstones, the indexes of the last change of permissions, and Command.KeepUnchanged
+	// with its setting.
+	V12
 
 	next
 )

@@ -147,7 +147,7 @@ var kinds = []kindInfo{
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
 	{DiskSlow, 0, "A data disk is slow"},
 	{PrefixQuota, 0, "A key prefix is near or above its quota"},
-	{LenientDefault, 0, "The cluster keeps a less secure default of an earlier release"},
+	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens"},
 	{Revoked, 0, "Certificates of client nodes are revoked"},
 	{NotLocked, 0, "The program is not locked in memory"},

@@ -48,6 +48,8 @@ const (
 	StrictRegistration = "catalog.strict_registration"
 	// RefuseLinkLocal is whether health checks from the API may not connect to link-local and cloud metadata addresses.
 	RefuseLinkLocal = "checks.refuse_link_local"
+	// KeepUnchangedIndex is whether a key keeps its ModifyIndex if a write does not change it.
+	KeepUnchangedIndex = "kv.keep_unchanged_index"
 	// HashInterval is how often servers compare a hash of their state. Zero disables it.
 	HashInterval = "consistency.hash_interval"
 	// CleanupDeadServers is whether the leader demotes a voter that stays unresponsive.
@@ -106,8 +108,8 @@ type Setting struct {
 	Help               string
 	// Level is the lowest partition level at which the setting may be set, or 0 for any.
 	Level uint64
-	// Strict replaces Default in a cluster that was founded at Level or later. It is for a safer value that could lock out
-	// the clients of an existing cluster. Risk describes what such a cluster permits without it.
+	// Strict replaces Default in a cluster that was founded at Level or later. It is for a better value that could break
+	// the clients of an existing cluster. Risk describes what happens in such a cluster without it.
 	Strict, Risk string
 }
 
@@ -237,6 +239,16 @@ var All = []Setting{
 		Max:     24 * time.Hour,
 		Help:    "how often servers compare a hash of their data while it changes; `0s` disables the comparison",
 		Level:   formatlevel.V6,
+	},
+	{
+		Name:    KeepUnchangedIndex,
+		Kind:    KindChoice,
+		Choices: []string{"false", "true"},
+		Default: func(bool) string { return "false" },
+		Help:    "whether a key keeps its index, and its watchers keep waiting, if a write changes neither its value nor its flags",
+		Level:   formatlevel.V12,
+		Strict:  "true",
+		Risk:    "unlike in Consul, writing an unchanged value wakes the key's watchers and fails the check-and-set of other clients",
 	},
 	{
 		Name:    AutoRepair,

@@ -85,8 +85,8 @@ func (v *KeyView) LastChange() uint64 { return v.all.Index("") }
 // Version is kv.Keyspace.Version.
 func (v *KeyView) Version() uint64 { return v.all.Version(v.prefix) }
 
-// HasChangesSince is kv.Keyspace.HasChangesSince.
-func (v *KeyView) HasChangesSince(index uint64) bool { return v.all.HasChangesSince(index) }
+// HasChangesSince is kv.Keyspace.HasChangesUnder.
+func (v *KeyView) HasChangesSince(index uint64) bool { return v.all.HasChangesUnder(v.prefix, index) }
 
 // Scope identifies everything besides an index that determines which keys a client has received. It is the same at every server.
 func (v *KeyView) Scope() string {
