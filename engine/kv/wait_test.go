@@ -34,7 +34,7 @@ func TestWait(t *testing.T) {
 		{"a deletion", []Command{{Op: OpDelete, Key: "a/b"}}, []string{"key a/b", "prefix a/", "keys of a/b", "all"}},
 		{"a deleted tree", []Command{{Op: OpDeleteTree, Key: "a/b"}}, []string{"key a/b", "key a/bc", "prefix a/", "keys of a/b", "all"}},
 		{"everything deleted", []Command{{Op: OpDeleteTree}}, []string{"key a/b", "key a/bc", "prefix a/", "keys of a/b", "prefix x/", "all"}},
-		{"a session", []Command{NewSession(&Session{ID: "t"})}, []string{"all sessions", "session s"}},
+		{"a session", []Command{NewSession(&Session{ID: "t"})}, []string{"all sessions"}},
 		{"the end of a session", []Command{{Op: OpEndSession, Key: "s"}}, []string{"key a/b", "prefix a/", "keys of a/b", "all", "all sessions", "session s"}},
 		{"a transaction", []Command{{Op: OpTxn, Value: AppendTxn(nil, []TxnOp{{Verb: VerbSet, Key: "x/y"}})}}, []string{"prefix x/", "all"}},
 	} {
