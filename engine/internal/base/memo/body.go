@@ -40,6 +40,9 @@ type Body struct {
 
 	compressing gate
 	compressed  atomic.Pointer[Body]
+
+	digesting sync.Once
+	digest    uint64
 }
 
 // NewBody returns a body that consists of b, which the caller must not modify afterwards.

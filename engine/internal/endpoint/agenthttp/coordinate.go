@@ -42,7 +42,7 @@ func (e *Endpoints) coordinates(w http.ResponseWriter, r *http.Request, p *reque
 	if e.node.Pool() == nil {
 		return nil, request.ErrNoGossip
 	}
-	wait, err := e.reader.QueryOn(w, p, unchanging{}, kv.Query{})
+	wait, err := e.reader.Unreplicated(w, p, unchanging{})
 	if err == nil && !wait.Ready(1) {
 		err = wait.Wait(r.Context())
 	}

@@ -105,7 +105,7 @@ func (e *Endpoints) ListEvents(w http.ResponseWriter, r *http.Request, p *reques
 		return request.ErrNoGossip
 	}
 	feed := eventFeed{e.guard, pool, p.Name}
-	wait, err := e.reader.QueryOn(w, p, feed, kv.Query{})
+	wait, err := e.reader.Unreplicated(w, p, feed)
 	if err != nil {
 		return err
 	}

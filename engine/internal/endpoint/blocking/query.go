@@ -38,6 +38,8 @@ type Query struct {
 	until     time.Time
 	over      bool
 	recheck   time.Duration // maximum wait before the next read; 0 until this node has seen a change
+	// reauthorized means that the wait is over because the ACL settings have changed.
+	reauthorized bool
 }
 
 // waitJitter lengthens a wait by up to one sixteenth, so that clients that started together do not return simultaneously.
@@ -59,6 +61,20 @@ func (rd *Reader) Query(w http.ResponseWriter, p *request.Params, q kv.Query) (*
 // QueryOn is like Query, but gets its change notifications from waiter. If waiter is nil, the
 // request does not block.
 func (rd *Reader) QueryOn(w http.ResponseWriter, p *request.Params, waiter Waiter, q kv.Query) (*Query, error) {
+	query, err := rd.parse(w, p, waiter, q)
+	if x, served := w.(*watch); served && err == nil {
+		x.begin(p, query)
+	}
+	return query, err
+}
+
+// Unreplicated is like QueryOn, for data outside the state machine. Its index does not identify a response, so Serve does not
+// compare any.
+func (rd *Reader) Unreplicated(w http.ResponseWriter, p *request.Params, waiter Waiter) (*Query, error) {
+	return rd.parse(w, p, waiter, kv.Query{})
+}
+
+func (rd *Reader) parse(w http.ResponseWriter, p *request.Params, waiter Waiter, q kv.Query) (*Query, error) {
 	if p.Index == "" && p.Wait == "" {
 		return nil, nil //nolint:nilnil // the request does not block
 	}
@@ -125,6 +141,7 @@ func (b *Query) Wait(ctx context.Context) error {
 	}
 	if errors.Is(context.Cause(ctx), authz.ErrModeChanged) { // the client may now see less, although the index is the same
 		b.over = true
+		b.reauthorized = true
 		return nil
 	}
 	if ctx.Err() != nil {

@@ -3,6 +3,7 @@
 
 // Package blocking performs the HTTP API's reads as their parameters require: it applies the consistency mode, ?max_stale
 // and ?cached, waits for a change after ?index, and sets the index headers. Every attempt is authorized again.
+// [Reader.Serve] keeps a query waiting while its response is unchanged.
 package blocking
 
 import (
@@ -32,6 +33,7 @@ type Reader struct {
 	node    *request.Node
 	guard   *authz.Guard
 	backend Backend
+	answers answers
 }
 
 // NewReader returns the Reader of a node.
@@ -153,7 +155,7 @@ func (rd *Reader) Members(w http.ResponseWriter, r *http.Request, p *request.Par
 	if err := rd.node.Require(request.Members); err != nil {
 		return nil, err
 	}
-	wait, err := rd.QueryOn(w, p, membersWaiter{rd.backend}, kv.Query{})
+	wait, err := rd.Unreplicated(w, p, membersWaiter{rd.backend})
 	if err != nil {
 		return nil, err
 	}

@@ -108,7 +108,7 @@ func (l *listRequest) stream() error {
 	switch {
 	case err == nil:
 		out.end(l.query.Query)
-	case out.sent:
+	case out.sent && !errors.Is(err, blocking.ErrWithheld):
 		// Abort the connection, so that the client notices that the response is incomplete.
 		l.node.Log.Debug("a list response was truncated", "prefix", l.query.Key, "error", err)
 		panic(http.ErrAbortHandler)

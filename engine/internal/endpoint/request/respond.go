@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -107,6 +108,12 @@ func (n *Node) WriteError(w http.ResponseWriter, err error) {
 // Denied reports whether an error is an ACL denial or an unknown token.
 func Denied(err error) bool { return errors.Is(err, acl.ErrDenied) || errors.Is(err, acl.ErrUnknown) }
 
+// NotFound reports whether an error from Error has status 404.
+func NotFound(err error) bool {
+	status, ok := errors.AsType[*statusError](err)
+	return ok && status.status == http.StatusNotFound
+}
+
 // WriteMeta sets the X-Consul headers of a read.
 func WriteMeta(h http.Header, index uint64, m contract.Meta, c contract.Consistency) {
 	h["X-Consul-Index"] = []string{strconv.FormatUint(max(index, 1), 10)}
@@ -166,6 +173,9 @@ func WriteJSONBytes(w http.ResponseWriter, b []byte, pretty bool) {
 			indented.WriteByte('\n')
 			out = indented.Bytes()
 		}
+	}
+	if watch, ok := w.(Withholder); ok && watch.Withholds(memo.Digest(out)) {
+		return
 	}
 	h := w.Header()
 	h["Content-Type"] = JSONType

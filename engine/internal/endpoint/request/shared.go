@@ -27,9 +27,18 @@ func Format(p *Params, body *memo.Body) (*memo.Body, error) {
 	return memo.NewBody(bytes.Clone(indented.Bytes())), nil
 }
 
+// A Withholder is a ResponseWriter that does not send a response that its client already has.
+type Withholder interface {
+	// Withholds reports whether the response is discarded, given the memo.Digest of its whole body. The headers must be set.
+	Withholds(digest uint64) bool
+}
+
 // WriteBody responds with a JSON body that other requests may share. It compresses the body even for a relayed request:
 // the server compresses a shared body once, whereas the client node would do so for every response.
 func WriteBody(w http.ResponseWriter, r *http.Request, cache *memo.Cache, body *memo.Body) (err error) {
+	if watch, ok := w.(Withholder); ok && watch.Withholds(body.Digest()) {
+		return nil
+	}
 	h, compressed := w.Header(), body.Len() > compress.MinBytes && compress.Accepted(r)
 	if compressed {
 		if body, err = cache.Gzip(r.Context(), body); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
@@ -35,6 +36,7 @@ type Config struct {
 type Router struct {
 	node        *request.Node
 	guard       *authz.Guard
+	reader      *blocking.Reader
 	cfg         Config
 	routes      *routeIndex
 	anyHost     bool
@@ -42,8 +44,11 @@ type Router struct {
 }
 
 // New returns the Router of a node. It keeps the slices of cfg.
-func New(node *request.Node, guard *authz.Guard, cfg Config) *Router {
-	return &Router{node: node, guard: guard, cfg: cfg, routes: indexRoutes(cfg.Endpoints.table()), anyHost: slices.Contains(cfg.Hosts, "*")}
+func New(node *request.Node, guard *authz.Guard, reader *blocking.Reader, cfg Config) *Router {
+	return &Router{
+		node: node, guard: guard, reader: reader, cfg: cfg,
+		routes: indexRoutes(cfg.Endpoints.table()), anyHost: slices.Contains(cfg.Hosts, "*"),
+	}
 }
 
 // ServeHTTP implements http.Handler.
@@ -116,9 +121,17 @@ func (rt *Router) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if route == rt.routes.keys {
-		return rt.cfg.Endpoints.KV.KV(w, r, path[len(kvPath):])
+		return rt.serveKeys(w, r, path[len(kvPath):])
 	}
 	return rt.serveRoute(w, r, route)
+}
+
+// serveKeys calls the handler of keys. The most frequent read, of one key without waiting, leaves nothing to remember.
+func (rt *Router) serveKeys(w http.ResponseWriter, r *http.Request, key string) error {
+	if r.Method != http.MethodGet || Brief(r) {
+		return rt.cfg.Endpoints.KV.KV(w, r, key)
+	}
+	return rt.reader.Serve(w, r, func(w http.ResponseWriter) error { return rt.cfg.Endpoints.KV.KV(w, r, key) })
 }
 
 // serveRoute checks the right of a route and calls its handler.
@@ -134,6 +147,8 @@ func (rt *Router) serveRoute(w http.ResponseWriter, r *http.Request, route *rout
 	}
 	action := route.audit[r.Method]
 	switch {
+	case action == "" && r.Method == http.MethodGet:
+		return rt.reader.Serve(w, r, func(w http.ResponseWriter) error { return route.serve(w, r, &p) })
 	case action == "":
 		return route.serve(w, r, &p)
 	case action == "acl.token.update" && strings.HasSuffix(p.Rest, "/clone"):

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
@@ -108,7 +109,8 @@ func (n *tracingNode) Who(context.Context, string) (*acl.Identity, error) {
 // router returns a Router without endpoints.
 func (n *tracingNode) router(cfg Config) *Router {
 	node := &request.Node{Status: n, Log: hclog.NewNullLogger(), Datacenter: "dc1", Relays: cfg.Relay != nil}
-	return New(node, authz.New(node, authz.Config{Backend: n, Access: n}), cfg)
+	guard := authz.New(node, authz.Config{Backend: n, Access: n})
+	return New(node, guard, blocking.NewReader(node, guard, nil), cfg)
 }
 
 func handlerDecisions(r *http.Request) string {

@@ -28,7 +28,7 @@ func (rt *Router) serveView(w http.ResponseWriter, r *http.Request, route *route
 	if err == nil {
 		p.Traits, p.Rest = route.traits, r.URL.Path[len(route.path):]
 		p.BindFilter(r.Context(), rt.guard.Restrictions.FilterMaxCost)
-		err = route.serve(w, r, &p)
+		err = rt.reader.Serve(w, r, func(w http.ResponseWriter) error { return route.serve(w, r, &p) })
 	}
 	if err == nil || errors.Is(err, contract.ErrNoLeader) {
 		return err

@@ -123,7 +123,7 @@ func NewHandler(cfg Config) http.Handler {
 			Backend: backend, Surveyor: cfg.Surveyor, Autopilot: cfg.Autopilot, ServersByNodeID: cfg.ServersByNodeID, Drainer: cfg.Drainer,
 		}),
 	}
-	router := routes.New(node, guard, routes.Config{
+	router := routes.New(node, guard, reader, routes.Config{
 		Endpoints: endpoints, Hosts: slices.Clone(cfg.Hosts), Console: cfg.Console,
 		Relay: cfg.Relay, Local: slices.Clone(cfg.Local), ClientNode: cfg.ClientNode, Views: held != nil,
 	})
