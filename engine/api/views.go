@@ -3,7 +3,7 @@
 
 package api
 
-// Views describes the copies of services and nodes that client nodes hold, and that servers keep up to date.
+// Views describes the copies of services, nodes and keys that client nodes hold, and that servers keep up to date.
 type Views struct {
 	// Held is the number of a client node's views, and Bytes their estimated memory.
 	Held  int   `json:"held,omitempty"`
@@ -13,4 +13,6 @@ type Views struct {
 	// Connections is the number of client nodes whose views a server updates, and Subscriptions the number of those views.
 	Connections   int `json:"connections,omitempty"`
 	Subscriptions int `json:"subscriptions,omitempty"`
+	// Keys is how many of Held or Subscriptions are views of a key or a prefix.
+	Keys int `json:"keys,omitempty"`
 }

@@ -55,3 +55,6 @@ func (t *txn) markPermissionsChanged() {
 	t.news().changed = t.catalogAt
 	t.changes.permissions = true
 }
+
+// PermissionsIndex returns the index of the last change of permissions, which has raised that of every prefix, or 0.
+func (k Keyspace) PermissionsIndex() uint64 { return k.v.permissions.keys }

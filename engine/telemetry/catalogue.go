@@ -64,9 +64,9 @@ var catalogue = []Description{
 	// Views of client nodes (engine/internal/service/views and publisher).
 	{"views.bytes", "gauge", nil, "Estimated memory of a client node's views, in bytes."},
 	{"views.connections", "gauge", nil, "Client nodes whose views a server updates."},
-	{"views.held", "gauge", nil, "Views that a client node holds, one per service or node and token."},
+	{"views.held", "gauge", nil, "Views that a client node holds, one per token and service, node, key or prefix."},
 	{"views.reads", "counter", nil, "HTTP requests and DNS lookups that a client node served from a view."},
-	{"views.relayed", "counter", nil, "Reads of a service or node that a client node relayed because it had no usable view."},
+	{"views.relayed", "counter", nil, "Reads of a service or node, and watches of keys, that a client node relayed because it had no usable view."},
 	{"views.subscriptions", "gauge", nil, "Views that a server updates."},
 	{"views.updates", "counter", nil, "Changes of views that a server sent to client nodes."},
 

@@ -39,7 +39,7 @@ const (
 	Local
 	// PerDatacenter makes a client node relay a request for a Local route if ?dc names another datacenter.
 	PerDatacenter
-	// View lets a client node serve a read from its view of the service in the path.
+	// View lets a client node serve a read from its view of the service or the keys in the path.
 	View
 
 	// Numbered lets a relay retry a write under a number, by which servers apply it once. That works only for a write
