@@ -208,7 +208,6 @@ func (c *Config) setDefaults() {
 	setDefault(&t.LeaderLeaseTimeout, t.HeartbeatTimeout/2)
 	setDefault(&t.CommitTimeout, 50*time.Millisecond)
 	setDefault(&t.SnapshotInterval, 2*time.Minute)
-	setDefault(&t.SnapshotThreshold, 8192)
 	setDefault(&t.TrailingLogs, 4096)
 	setDefault(&t.HandOverAfter, 5*time.Second)
 	setDefault(&t.ReplaceAfter, time.Minute)

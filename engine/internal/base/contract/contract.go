@@ -26,7 +26,7 @@ type Timing struct {
 	LeaderLeaseTimeout time.Duration // 500 ms
 	CommitTimeout      time.Duration // 50 ms
 	SnapshotInterval   time.Duration // 2 min
-	SnapshotThreshold  uint64        // 8192 entries
+	SnapshotThreshold  uint64        // 8192 entries, and more if the state exceeds 8 MiB
 	TrailingLogs       uint64        // 4096 entries
 	// HandOverAfter is how long a leader keeps leading while its store is slow or on its side disk: 5 s.
 	HandOverAfter time.Duration

@@ -9,6 +9,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -25,7 +26,8 @@ import (
 
 // Raft compacts its log by the number of entries, but an entry may hold 1 MiB. The compactor also limits the log in bytes.
 // It requests a snapshot when the log has grown by its limit, and makes raft retain that much before the snapshot, from
-// which a lagging follower catches up.
+// which a lagging follower catches up. It also scales raft's own threshold with the bytes of the state, so that small writes
+// do not rewrite much data.
 
 const (
 	// checkInterval is how often the size of the log and the free space are checked.
@@ -138,9 +140,14 @@ func (c *Compactor) Refuses(m *kv.StateMachine, cmd []byte) string {
 // Reload changes raft's configuration, which has other writers too.
 type Reload func(change func(*raft.ReloadableConfig)) error
 
-// Run checks the log periodically until stop is closed. It retains at most maxTrailing entries before a snapshot. await
-// waits for a future, or until stop is closed.
-func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, maxTrailing uint64, await func(raft.Future) error) {
+// Counts are the limits of a log that are configured in entries.
+type Counts struct {
+	Trailing  uint64 // the most that are retained before a snapshot
+	Threshold uint64 // between two snapshots; 0 leaves that to the disk's budget
+}
+
+// Run checks the log periodically until stop is closed. await waits for a future, or until stop is closed.
+func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, counts Counts, await func(raft.Future) error) {
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
 	// All servers reach the limit with the same entry. With package beat, they would all take their snapshots at once.
@@ -149,7 +156,7 @@ func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, maxTr
 	for {
 		select {
 		case now := <-tick.C:
-			if c.check(r, reload, maxTrailing, now) {
+			if c.check(r, reload, counts, now) {
 				snapshot.Go(func() {
 					defer c.busy.Store(false)
 					_ = await(r.Snapshot()) // raft logs the result, and the next check retries
@@ -181,7 +188,7 @@ func (c *Compactor) retain(entries uint64) func(*raft.ReloadableConfig) {
 }
 
 // check adjusts the length of the log, and reports whether the caller must take a snapshot.
-func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now time.Time) bool {
+func (c *Compactor) check(rf *raft.Raft, reload Reload, counts Counts, now time.Time) bool {
 	was := c.full.Load()
 	u := space.Usage{Data: c.data(), Written: c.written.Load(), WasFull: was != nil}
 	c.log.Lock()
@@ -203,9 +210,15 @@ func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now 
 		c.logger.Info("the disk has free space again: accepting new data", "free_mb", u.Free>>20)
 	}
 	rc := rf.ReloadableConfig()
-	if keep := min(maxTrailing, c.log.trailing(rf.LastIndex(), budget.Keep)); keep != rc.TrailingLogs {
+	if keep := min(counts.Trailing, c.log.trailing(rf.LastIndex(), budget.Keep)); keep != rc.TrailingLogs {
 		if err := reload(c.retain(keep)); err != nil {
 			c.logger.Error("could not set the number of trailing log entries", "entries", keep, "error", err)
+		}
+	}
+	if threshold := cmp.Or(counts.Threshold, budget.Entries); threshold != rc.SnapshotThreshold {
+		err := reload(func(rc *raft.ReloadableConfig) { rc.SnapshotThreshold = threshold })
+		if err != nil {
+			c.logger.Error("could not set the number of log entries between snapshots", "entries", threshold, "error", err)
 		}
 	}
 	tooSoon := (budget.Full || u.Since == 0) && now.Before(c.next)

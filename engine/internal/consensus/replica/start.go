@@ -4,6 +4,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
@@ -84,7 +86,8 @@ func (r *Replica) Start(id string, peers Peers) error {
 	r.tasks.start(func() { r.trans.WatchLeader(r.raftStopped, r.prepareElection) })
 	r.tasks.start(func() { newWatchdog(r).run(r.raftStopped) })
 	r.tasks.start(func() { r.coalescer.reap(r.raftStopped) })
-	r.tasks.start(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, o.Timing.TrailingLogs, r.Wait) })
+	counts := raftlog.Counts{Trailing: o.Timing.TrailingLogs, Threshold: o.Timing.SnapshotThreshold}
+	r.tasks.start(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, counts, r.Wait) })
 	r.tasks.start(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
 	r.startHooks()
 	return nil
@@ -159,7 +162,7 @@ func raftConfig(t *contract.Timing, id string, log hclog.Logger) *raft.Config {
 	rc.LeaderLeaseTimeout = t.LeaderLeaseTimeout
 	rc.CommitTimeout = t.CommitTimeout
 	rc.SnapshotInterval = t.SnapshotInterval
-	rc.SnapshotThreshold = t.SnapshotThreshold
+	rc.SnapshotThreshold = cmp.Or(t.SnapshotThreshold, space.MinEntries) // until the compactor's first check
 	rc.TrailingLogs = t.TrailingLogs
 	rc.MaxAppendEntries = raftnet.BatchEntries // also the depth of the apply queue
 	rc.BatchApplyCh = true                     // so that submitting an entry never blocks

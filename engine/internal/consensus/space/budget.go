@@ -30,6 +30,14 @@ const (
 	// the newest entries, so a log could otherwise never fail back to a nearly full disk.
 	minBacklog = 8 << 20
 
+	// entryBytes is what a log entry counts for in addition to its data: a restart reads about that much of a snapshot in the
+	// time that it needs to replay an entry.
+	entryBytes = 1 << 10
+	// MinEntries is the least number of log entries for which a small state is written again.
+	MinEntries = 1 << 13
+	// maxEntries bounds the replay at a restart, however large the state is.
+	maxEntries = 1 << 19
+
 	// minSideReserve is the least that the journals leave free on a side disk.
 	minSideReserve = 256 << 20
 	// minBridge is what a journal must be able to add to its prepared files to reach its minimum size.
@@ -62,8 +70,9 @@ type Budget struct {
 	Segment     int64 // the largest segment of the log
 	Keep        int64 // of the log before a snapshot
 	SnapshotDue bool
-	Backlog     int64 // the most that is copied from the journal; a snapshot must replace a larger backlog
-	Evidence    int64 // may be added as evidence; if it is negative, that much must be deleted
+	Entries     uint64 // after the newest snapshot, at which a log within its limit is worth the next one
+	Backlog     int64  // the most that is copied from the journal; a snapshot must replace a larger backlog
+	Evidence    int64  // may be added as evidence; if it is negative, that much must be deleted
 
 	Side SideBudget
 }
@@ -113,6 +122,10 @@ func Plan(u Usage) Budget {
 		b.Keep /= 8
 	}
 	b.SnapshotDue = u.Since > b.Keep || u.AwaitsSnapshot
+
+	// A snapshot is worth its bytes once the log counts for as many. A state that has shrunk is cheap to write.
+	lacking := min(u.Snapshot, u.Data) - u.Since
+	b.Entries = uint64(min(max(lacking/entryBytes, MinEntries), maxEntries))
 	return b
 }
 

@@ -39,6 +39,24 @@ func TestLimitOfTheLog(t *testing.T) {
 	}
 }
 
+func TestEntriesBetweenSnapshots(t *testing.T) {
+	for name, c := range map[string]struct {
+		usage Usage
+		want  uint64
+	}{
+		"no snapshot yet":           {Usage{Data: 200 * mb, Since: 200 * mb}, 8192},
+		"a small state":             {Usage{Snapshot: mb, Data: mb}, 8192},
+		"small writes to much data": {Usage{Snapshot: 200 * mb, Data: 300 * mb}, 204_800},
+		"larger writes":             {Usage{Snapshot: 200 * mb, Data: 300 * mb, Since: 100 * mb}, 102_400},
+		"the data was deleted":      {Usage{Snapshot: 200 * mb, Data: mb}, 8192},
+		"the replay is bounded":     {Usage{Snapshot: 8 * gb, Data: 8 * gb}, 524_288},
+	} {
+		if got := Plan(c.usage).Entries; got != c.want {
+			t.Errorf("%s: %d entries, want %d", name, got, c.want)
+		}
+	}
+}
+
 func TestBacklog(t *testing.T) {
 	for name, c := range map[string]struct{ free, want int64 }{
 		"ample space":               {3*gb + 64*mb, gb},
