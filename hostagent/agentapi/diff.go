@@ -75,7 +75,10 @@ func needsRestart(attr string) bool {
 		return !strings.Contains(attr, ".disk.")
 	}
 	group, _, _ := strings.Cut(attr, ".")
-	return !slices.Contains([]string{"version", "log", "log_sinks", "server", "tls", "provision", "backup", "clients", "leader_placement", "node_meta", "observer_keys"}, group)
+	return !slices.Contains([]string{
+		"version", "log", "log_sinks", "server", "tls", "provision", "backup", "clients", "leader_placement", "node_meta", "observer_keys",
+		"check_update_interval",
+	}, group)
 }
 
 // reloaded reports whether a running engine can reload a change to the server list. It can reload membership, voting

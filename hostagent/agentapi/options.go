@@ -47,7 +47,7 @@ type Options struct {
 	Recursors []string  `json:"recursors,omitempty" tfsdk:"recursors" is:"recursor" doc:"DNS servers that receive queries for other domains, as 'host' or 'host:port'. Without them, such queries are refused."`
 	DNSConfig DNSConfig `json:"dns_config,omitzero" tfsdk:"dns_config" doc:"TTLs, response sizes and consistency of DNS."`
 
-	RaftSnapshotThreshold int    `json:"raft_snapshot_threshold,omitempty" tfsdk:"raft_snapshot_threshold" default:"8192" min:"1" on:"servers" doc:"Number of log entries between two raft snapshots."`
+	RaftSnapshotThreshold int    `json:"raft_snapshot_threshold,omitempty" tfsdk:"raft_snapshot_threshold" default:"8192" min:"1" on:"servers" doc:"Number of log entries between two raft snapshots. The default grows with the data beyond 8 MiB; any other value is fixed."`
 	RaftSnapshotInterval  string `json:"raft_snapshot_interval,omitempty" tfsdk:"raft_snapshot_interval" default:"2m" is:"duration" min:"5ms" on:"servers" doc:"How often raft checks whether a snapshot is due."`
 	RaftTrailingLogs      int    `json:"raft_trailing_logs,omitempty" tfsdk:"raft_trailing_logs" default:"4096" min:"1" on:"servers" doc:"Number of log entries that are kept after a snapshot."`
 
@@ -65,6 +65,8 @@ type Options struct {
 	EnableDebug *bool `json:"enable_debug,omitempty" tfsdk:"enable_debug" default:"false" doc:"Serve Go profiles at '/debug/pprof/' even if ACLs are disabled. With ACLs, they always require operator read permission."`
 
 	AgentTLSForChecks *bool `json:"enable_agent_tls_for_checks,omitempty" tfsdk:"enable_agent_tls_for_checks" default:"false" doc:"Health checks trust the CAs of the cluster instead of the system's, and present the certificate of their node. Any token that may register a check can then send requests with that certificate."`
+
+	CheckUpdateInterval string `json:"check_update_interval,omitempty" tfsdk:"check_update_interval" default:"5m" is:"ttl" doc:"Average delay until the catalog receives the new output of a health check whose status is unchanged. '0s' writes every output. Changes take effect without a restart."`
 
 	LogSinks []LogSink `json:"log_sinks,omitempty" tfsdk:"log_sinks" on:"agent" doc:"Additional destinations for the engine log or the audit log. Changes take effect without a restart."`
 

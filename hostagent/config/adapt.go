@@ -54,3 +54,11 @@ func noteLeaving(_ *File, tree map[string]any) error {
 	tree["leave_on_interrupt"] = fmt.Sprint(tree["skip_leave_on_interrupt"]) == "false"
 	return nil
 }
+
+// quoteUpdateInterval accepts a value of any type, such as a bare 0, because earlier releases ignored the key.
+func quoteUpdateInterval(_ *File, tree map[string]any) error {
+	if value := tree["check_update_interval"]; value != nil {
+		tree["check_update_interval"] = fmt.Sprint(value)
+	}
+	return nil
+}

@@ -124,6 +124,7 @@ func (c *Config) Hash() string {
 	s := *c.Spec
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil
 	s.WALFailover.PrevPaths, s.LeaderPlacement = nil, options.LeaderPlacement{}
+	s.CheckUpdateInterval = ""
 	// An engine gets these from its agent. They are not encoded, but would keep an empty Access from being omitted.
 	access := c.Access
 	access.PersistTokens = false

@@ -26,7 +26,7 @@ func observeServer(l *lab) {
 		services = [{ name = "two" }]
 		check { name = "script" args = ["echo", "it ran"] interval = "1s" }
 		checks = [{ name = "beat" ttl = "1h" }]
-		enable_local_script_checks = true
+		enable_local_script_checks = true check_update_interval = "0s"
 		watches = [{ type = "key" key = "k" args = ["sh", "-c", "cat > $DIR/watched"] }]
 		session_ttl_min = "1h" default_query_time = "10ms" performance { http_fast_path = false }
 		locality = "region=north" leader_placement { preferred_locality = "region=south" }
@@ -43,6 +43,8 @@ func observeServer(l *lab) {
 	e.shows("service services", e.get("/v1/catalog/services"), `"one".*"two"`)
 	e.shows("check enable_local_script_checks", e.get("/v1/agent/checks"), "it ran")
 	e.shows("checks", e.put("/v1/agent/check/pass/beat", ""), "^200")
+	e.await(e.put("/v1/agent/check/pass/beat?note=newer", ""), "^200")
+	e.shows("check_update_interval", e.get("/v1/health/node/alpha"), `"Output":"newer"`)
 	e.shows("watches", e.file("watched"), `"Value":"dg=="`)
 	e.shows("session_ttl_min", e.put("/v1/session/create", `{"TTL": "1m"}`), "Invalid Session TTL")
 	e.shows("default_query_time", e.get("/v1/kv/k?index=999999"), "^200")

@@ -33,3 +33,17 @@ func TestHashStays(t *testing.T) {
 		t.Errorf("hash %s, released versions give %s", got, want)
 	}
 }
+
+// Releases up to 0.3.0 ignored check_update_interval, so no value may change the hash or prevent a start.
+func TestCheckUpdateIntervalKeepsTheHash(t *testing.T) {
+	for value, want := range map[string]string{`"1h"`: "1h", `"0s"`: "0s", `0`: "0", `300`: "", `"soon"`: "", `"-1s"`: "", `[1]`: ""} {
+		f, _ := decode(t, everyOption+"check_update_interval = "+value)
+		c, err := f.Config()
+		if err != nil {
+			t.Fatalf("%s: %v", value, err)
+		}
+		if c.Hash() != "b841e0307da12e5b" || c.CheckUpdateInterval != want {
+			t.Errorf("%s: got the hash %s and the interval %q, want %q", value, c.Hash(), c.CheckUpdateInterval, want)
+		}
+	}
+}

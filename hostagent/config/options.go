@@ -157,8 +157,8 @@ func (f *File) applyOptions(c *Config) error {
 	return nil
 }
 
-// omitInvalidOptions removes the invalid entries of telemetry and http_config.response_headers, with a warning. Earlier releases
-// ignored these keys, so a file with such an entry must still start.
+// omitInvalidOptions removes the invalid values of check_update_interval, telemetry and http_config.response_headers, with a
+// warning. Earlier releases ignored these keys, so a file with such a value must still start.
 func (c *Config) omitInvalidOptions() {
 	invalid := func(o agentapi.Options) bool {
 		problems := o.Problems()
@@ -167,6 +167,9 @@ func (c *Config) omitInvalidOptions() {
 			c.ignore(p.Why, p.Field)
 		}
 		return len(problems) > 0
+	}
+	if invalid(agentapi.Options{CheckUpdateInterval: c.CheckUpdateInterval}) {
+		c.CheckUpdateInterval = ""
 	}
 	t := &c.Telemetry
 	if invalid(agentapi.Options{Telemetry: agentapi.Telemetry{MetricsPrefix: t.MetricsPrefix}}) {

@@ -81,6 +81,7 @@ func declaredRows() []row {
 		{name: "check.token", secret: true},
 		{name: "checks", definitions: (*Definitions).checks},
 		{name: "checks.token", secret: true},
+		{name: "check_update_interval", adapt: quoteUpdateInterval},
 		{name: "watches", definitions: (*Definitions).watches},
 		{name: "watches.token", secret: true},
 
@@ -233,7 +234,6 @@ func declaredRows() []row {
 		{name: "read_replica", unsupported: enterprise, always: "false"},
 		{name: "cache", unsupported: notSupported},
 		{name: "check_output_max_size", unsupported: notSupported},
-		{name: "check_update_interval", unsupported: notSupported},
 		{name: "cloud", unsupported: notSupported},
 		{name: "disable_host_node_id", unsupported: notSupported, always: "true"},
 		{name: "disable_http_unprintable_char_filter", unsupported: notSupported},

@@ -84,7 +84,8 @@ convert_log = true, the engine converts it before serving, which takes about a s
 server at a time this way, and wait until it has caught up.
 
 SIGHUP and PUT /v1/agent/reload reload services, checks, watches, node_meta, agent tokens, logging,
-backup, leader_placement and certificates; other changes are logged and require a restart.
+backup, leader_placement, check_update_interval and certificates; other changes are logged and
+require a restart.
 
 SIGINT and SIGTERM stop the engine. By default, a server remains a member and a client node leaves
 the cluster. leave_on_terminate changes that for SIGTERM, and skip_leave_on_interrupt for SIGINT. A

@@ -61,7 +61,10 @@ func scriptChecksOf(c *config.Config) node.ScriptChecks {
 }
 
 func definitionsOf(c *config.Config) node.Definitions {
-	return node.Definitions{Services: encodeBlocks(c.Definitions.Services), Checks: encodeBlocks(c.Definitions.Checks), NodeMeta: c.NodeMeta}
+	return node.Definitions{
+		Services: encodeBlocks(c.Definitions.Services), Checks: encodeBlocks(c.Definitions.Checks), NodeMeta: c.NodeMeta,
+		CheckUpdateInterval: c.CheckUpdateInterval,
+	}
 }
 
 func encodeBlocks(all []config.Definition) (texts []json.RawMessage) {

@@ -39,6 +39,7 @@ func TestAccOptions(t *testing.T) {
   leader_placement        = { mode = "off", preferred_locality = "zone=a" }
   raft_snapshot_threshold = 500
   enable_debug            = true
+  check_update_interval   = "0s"
   node_meta               = { rack = "r1" }
   other_datacenters       = [{ name = "west", addresses = ["127.0.0.1:1"] }]
   log                     = { level = "error" }

@@ -55,6 +55,7 @@ resource "holdfast_cluster" "this" {
   auto_encrypt                = var.auto_encrypt
   binary                      = var.binary
   binary_version              = var.binary_version
+  check_update_interval       = var.check_update_interval
   datacenter                  = var.datacenter
   default_query_time          = var.default_query_time
   deletion_protection         = var.deletion_protection

@@ -59,6 +59,12 @@ variable "binary_version" {
   default     = null
 }
 
+variable "check_update_interval" {
+  description = "Average delay until the catalog receives the new output of a health check whose status is unchanged."
+  type        = string
+  default     = null
+}
+
 variable "datacenter" {
   description = "Name of the datacenter, which clients use in `?dc=` and in DNS names."
   type        = string

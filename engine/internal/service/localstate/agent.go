@@ -107,6 +107,8 @@ type Agent struct {
 		checkIDs map[string][]string // the keys of checks, by FoldID
 		aliases  map[aliasTarget]*aliasGroup
 		meta     map[string]string
+		// outputInterval is Definitions.CheckUpdateInterval.
+		outputInterval time.Duration
 		// clock advances with every change. It starts above any value that an earlier process used.
 		clock    uint64
 		changed  chan struct{} // closed by the next change
@@ -145,11 +147,12 @@ type check struct {
 	configured     bool
 	token          string // set if it differs from the service's token; def holds no token
 	status, output string
-	until          time.Time // when the TTL expires
-	critical       time.Time // when the check became critical, or zero
-	changed        time.Time // when the status last changed, or zero if an earlier release stored it
-	good, bad      int       // consecutive results
-	waiting        time.Time // when a run was due that the node's limits delay, or zero
+	until          time.Time   // when the TTL expires
+	critical       time.Time   // when the check became critical, or zero
+	changed        time.Time   // when the status last changed, or zero if an earlier release stored it
+	good, bad      int         // consecutive results
+	waiting        time.Time   // when a run was due that the node's limits delay, or zero
+	deferred       *time.Timer // set while the catalog need not have the output yet
 	charge         charge
 	stop           func() // called under Agent.mu
 }
@@ -209,6 +212,9 @@ func (a *Agent) Close(ctx context.Context) (err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.refundAllLocked()
+	for _, c := range a.mu.checks {
+		c.endDeferral()
+	}
 	for _, u := range a.mu.unsaved {
 		err = cmp.Or(err, u.err, ctx.Err())
 	}

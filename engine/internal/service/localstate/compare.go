@@ -46,7 +46,7 @@ func (a *Agent) compareLocked(l *Listing) {
 		theirs := &l.Checks[i]
 		k, ours := checkKey(theirs.CheckID), a.mu.checks[theirs.CheckID]
 		listed[k] = true
-		if ours == nil || !sameCheck(new(a.healthLocked(ours)), theirs) {
+		if ours == nil || !a.checkSyncedLocked(ours, theirs) {
 			differs(k, theirs.ServiceID)
 		} else {
 			equal(k)

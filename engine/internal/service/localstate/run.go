@@ -60,6 +60,7 @@ func (a *Agent) startLocked(c *check) {
 // stopLocked reverses startLocked.
 func (a *Agent) stopLocked(c *check) {
 	c.stop()
+	c.endDeferral()
 	a.refundLocked(&c.charge)
 	id, folded := c.def.CheckID, FoldID(c.def.CheckID)
 	delete(a.mu.checks, id)
@@ -90,11 +91,14 @@ func (a *Agent) setLocked(c *check, status, output string) {
 		output = strings.Clone(output[:limit]) // a substring would retain all of it
 	}
 	was := c.status
+	previous := c.output
 	c.setStatus(status)
 	c.output = strings.ToValidUTF8(output, "?") // the catalog returns the output in this form too
 	c.noteCritical()
 	if was != status {
 		a.noteLocked(&change{}, checkKey(c.def.CheckID), c.def.ServiceID, true, true)
+	} else if previous != c.output {
+		a.deferOutputLocked(c, previous == "" && status != api.HealthPassing)
 	}
 }
 

@@ -180,6 +180,7 @@ func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 			}
 			registrations[i].register.Checks = append(registrations[i].register.Checks, a.healthLocked(c))
 			registrations[i].versions[k] = r.version
+			c.endDeferral()
 		default:
 			if i, ok := removed[r.service]; ok { // removing a service also removes its checks
 				removedServices[i].versions[k] = r.version

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -33,6 +34,9 @@ type Definitions struct {
 	// Services and Checks have one JSON object for each definition.
 	Services, Checks []json.RawMessage
 	NodeMeta         map[string]string
+	// CheckUpdateInterval is the average time for which the new output of any check of the node is kept from the catalog while
+	// its status is unchanged. It is a Go duration; 5 minutes by default.
+	CheckUpdateInterval string
 }
 
 // A Set is parsed and valid Definitions.
@@ -40,6 +44,8 @@ type Set struct {
 	Services []Service
 	Checks   []Check
 	NodeMeta map[string]string
+
+	CheckUpdateInterval time.Duration
 }
 
 // Validate returns an error that names the first invalid definition.
@@ -50,7 +56,11 @@ func (d Definitions) Validate(scripts Scripts) error {
 
 // Parse parses and validates the definitions of a node.
 func (d Definitions) Parse(node string, scripts Scripts) (Set, error) {
-	set := Set{NodeMeta: d.NodeMeta}
+	interval, err := time.ParseDuration(cmp.Or(d.CheckUpdateInterval, "5m"))
+	if err != nil || interval < 0 {
+		return Set{}, fmt.Errorf("check_update_interval: %.100q is not a duration: use a value such as 0s or 5m", d.CheckUpdateInterval)
+	}
+	set := Set{NodeMeta: d.NodeMeta, CheckUpdateInterval: interval}
 	services, checks := map[string]string{}, map[string]bool{} // by lowercase ID
 	admit := func(c *Check) error {
 		id := strings.ToLower(c.CheckID)

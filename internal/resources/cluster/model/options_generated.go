@@ -39,6 +39,7 @@ type optionValues struct {
 	AutoEncrypt           types.Object `tfsdk:"auto_encrypt"`
 	EnableDebug           types.Bool   `tfsdk:"enable_debug"`
 	AgentTLSForChecks     types.Bool   `tfsdk:"enable_agent_tls_for_checks"`
+	CheckUpdateInterval   types.String `tfsdk:"check_update_interval"`
 	LogSinks              types.List   `tfsdk:"log_sinks"`
 	ObserverKeys          types.List   `tfsdk:"observer_keys"`
 }
