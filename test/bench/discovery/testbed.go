@@ -58,6 +58,7 @@ type testbed struct {
 	background          costs // per second; see calibrate
 	hasCatalog, hasKeys bool
 	sessions            []string
+	releases            int // the number of the last one; see size.release
 	watcherTokens       []string
 }
 

@@ -30,6 +30,7 @@ type stage int
 const (
 	catalogStage stage = iota
 	keyStage           // has its own cluster, so that memory and restarts depend on the keys alone
+	churnStage         // has a catalog of another size
 )
 
 func (s stage) clientNodes() int {
@@ -89,7 +90,7 @@ func workloads(s size) []workload {
 		w.stage = keyStage
 		all = append(all, w)
 	}
-	return all
+	return append(all, churnWorkloads(s)...)
 }
 
 func withCatalog(measure measurement) measurement {
