@@ -158,7 +158,9 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	if err := n.openServices(clock, started); err != nil {
 		return err
 	}
-	n.views = publisher.New(publisher.Config{Replica: n.partitions[0], Access: n.access, Closed: n.closed, Ledger: n.front.Budget()})
+	n.views = publisher.New(publisher.Config{
+		Replica: n.partitions[0], Access: n.access, Closed: n.closed, Ledger: n.front.Budget(), CountWatch: n.front.Usage().Prefixes().Watch,
+	})
 	n.allowEnrollment()
 	if err := n.front.ListenPeers(); err != nil {
 		return err

@@ -34,7 +34,7 @@ func (f *Frontend) serveViews(w http.ResponseWriter, r *http.Request, views *pub
 		defer conn.Close()
 	}
 	if err == nil {
-		err = views.Serve(f.Draining(), conn, peernet.Caller(r.Context()))
+		err = views.Serve(f.Draining(), conn, peernet.Caller(r.Context()), viewproto.VersionOf(r))
 	}
 	f.log.Debug("stopped updating the views of a client node", "node", peernet.Caller(r.Context()), "error", err)
 }

@@ -4,7 +4,6 @@
 package publisher
 
 import (
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 )
@@ -19,19 +18,14 @@ type feed struct {
 }
 
 type subscription struct {
-	alias  string // of its token
-	have   viewproto.Digest
-	who    *acl.Identity
-	policy viewproto.Policy
+	subscriber
 
 	// sight is that of who, and viewpoint what it sees of members. members is nil if both must be evaluated again.
 	members   *members
 	sight     lists.Sight
 	viewpoint viewpoint
 
-	// These are as the client node knows them. stream is nil until the first grant.
-	stream *stream
-	grant  viewproto.Grant
+	stream *stream // as the client node knows it; nil until the first grant
 }
 
 // A stream records what the client node holds for it.
@@ -67,14 +61,8 @@ func (f *feed) publish(u *viewproto.Update, lastStream *uint64) {
 			byMask[mask], used[s] = s, struct{}{}
 			f.advance(u, s, sub.viewpoint, sub.have)
 		}
-		grant := viewproto.Grant{Subscription: id, Stream: s.id, Policy: sub.policy, Hidden: mask != ""}
-		if sub.who != nil && !sub.who.Expires.IsZero() {
-			grant.Expires = uint64(sub.who.Expires.UnixMilli()) //nolint:gosec // it has not passed
-		}
-		if grant != sub.grant {
-			u.Grants = append(u.Grants, grant)
-		}
-		sub.stream, sub.grant, sub.have = s, grant, viewproto.Digest{}
+		sub.stream = s
+		sub.assign(u, viewproto.Grant{Subscription: id, Stream: s.id, Hidden: mask != ""})
 	}
 	for s := range f.streams {
 		if _, ok := used[s]; !ok {

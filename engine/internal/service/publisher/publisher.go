@@ -7,7 +7,10 @@
 // same instances. A connection has no queue of changes: it sends the difference between what it sent last and the newest
 // version (session.go), so a slow client node delays nobody else and skips the versions in between.
 //
-// Instances are read first and tokens are checked afterwards, so no subscriber receives what was written after its token
+// Topics of keys follow the changes of the state (key_router.go), and are sent together with the leader's confirmation
+// (key_rounds.go).
+//
+// Data is read first and tokens are checked afterwards, so no subscriber receives what was written after its token
 // lost a permission. The package stores nothing on disk.
 package publisher
 
@@ -43,10 +46,11 @@ var (
 	aclQuery     = kv.Query{Kind: kv.QueryACL}
 )
 
-// Replica is the part of feature.Replica that a Publisher reads.
+// Replica is the part of a replica that a Publisher reads.
 type Replica interface {
 	State() *kv.StateMachine
 	Catalog(ctx context.Context, c contract.Consistency) (kv.Catalog, contract.Meta, error)
+	Keyspace(ctx context.Context, prefix string, c contract.Consistency, maxLag time.Duration) (kv.Keyspace, contract.Meta, error)
 }
 
 // Access is the part of httpapi.Access that resolves tokens from the local state.
@@ -55,7 +59,7 @@ type Access interface {
 	Holder(ctx context.Context, hash string) (*acl.Identity, error)
 }
 
-// Config configures a Publisher. All fields but Ledger are required.
+// Config configures a Publisher. All fields but Ledger and CountWatch are required.
 type Config struct {
 	Replica Replica // of the default partition
 	Access  Access
@@ -63,21 +67,25 @@ type Config struct {
 	Closed func() error
 	// Ledger is charged for subscriptions and queued requests.
 	Ledger *budget.Ledger
+	// CountWatch counts a subscription in the usage of its key or prefix, until the result is called.
+	CountWatch func(key string) (end func())
 }
 
 // A Publisher serves the views of client nodes. It is safe for concurrent use.
 //
-// Three goroutines wait for changes while there is a connection. The last call of Serve stops them, so that writes cost
+// Its goroutines wait for changes while there is a connection. The last call of Serve stops them, so that writes cost
 // nothing in a cluster without views.
 type Publisher struct {
 	cfg                                 Config
 	connections, subscriptions, updates *telemetry.Series
+	keys                                *keyRouter
 
 	mu struct {
 		sync.Mutex
 		sessions      map[*session]struct{}
 		topics        map[viewproto.Topic]*topic // Invariant: each has a session.
 		subscriptions int
+		toKeys        int            // of the subscriptions
 		byNode        map[string]int // the subscriptions of each client node that has any
 		stop          func()         // stops the goroutines, and waits for them
 	}
@@ -85,10 +93,14 @@ type Publisher struct {
 
 // New returns a Publisher without connections.
 func New(cfg Config) *Publisher {
+	if cfg.CountWatch == nil {
+		cfg.CountWatch = func(string) func() { return func() {} }
+	}
 	m := telemetry.Process()
 	p := &Publisher{cfg: cfg, connections: m.Gauge("views.connections"), subscriptions: m.Gauge("views.subscriptions"), updates: m.Counter("views.updates")}
 	p.mu.sessions, p.mu.topics = map[*session]struct{}{}, map[viewproto.Topic]*topic{}
 	p.mu.byNode = map[string]int{}
+	p.keys = newKeyRouter(cfg.Replica)
 	return p
 }
 
@@ -108,7 +120,7 @@ func (p *Publisher) Admit(ctx context.Context) error {
 
 // Serve serves a client node's connection until it fails, the ledger evicts it, ctx is canceled, or Admit would fail. It closes
 // the connection, and returns why.
-func (p *Publisher) Serve(ctx context.Context, conn net.Conn, node string) error {
+func (p *Publisher) Serve(ctx context.Context, conn net.Conn, node string, version viewproto.Version) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	holding, err := p.cfg.Ledger.Hold(budget.Node(node), budget.View, budget.Cost{Bytes: sessionBytes}, func() { cancel(errEvicted) })
@@ -119,6 +131,7 @@ func (p *Publisher) Serve(ctx context.Context, conn net.Conn, node string) error
 	defer holding.Release()
 	s := newSession(p, conn)
 	s.node, s.holding = node, holding
+	s.version = version
 	p.join(s)
 	defer p.leave(s)
 	return s.run(ctx)
@@ -131,7 +144,7 @@ func (p *Publisher) Status() *api.Views {
 	if len(p.mu.sessions) == 0 {
 		return nil
 	}
-	return &api.Views{Connections: len(p.mu.sessions), Subscriptions: p.mu.subscriptions}
+	return &api.Views{Connections: len(p.mu.sessions), Subscriptions: p.mu.subscriptions, Keys: p.mu.toKeys}
 }
 
 func (p *Publisher) catalog() kv.Catalog { return p.cfg.Replica.State().Catalog() }
@@ -149,6 +162,8 @@ func (p *Publisher) join(s *session) {
 	wg.Go(func() { p.followCatalog(ctx) })
 	wg.Go(func() { p.followTokens(ctx) })
 	wg.Go(func() { p.followSettings(ctx) })
+	wg.Go(func() { p.keys.follow(ctx) })
+	wg.Go(func() { p.keys.rounds.run(ctx) })
 	p.mu.stop = func() {
 		cancel()
 		wg.Wait()
@@ -158,7 +173,12 @@ func (p *Publisher) join(s *session) {
 func (p *Publisher) leave(s *session) {
 	for _, f := range s.feeds {
 		p.unsubscribe(s, f.topic, len(f.subscriptions))
+		s.release(f.topic.name, len(f.subscriptions))
 	}
+	for _, sub := range s.keys.subscriptions {
+		s.unsubscribeKeys(sub)
+	}
+	p.keys.rounds.remove(s)
 	p.mu.Lock()
 	delete(p.mu.sessions, s)
 	p.connections.Set(float64(len(p.mu.sessions)))
@@ -169,22 +189,35 @@ func (p *Publisher) leave(s *session) {
 	}
 }
 
-// subscribe counts a subscription. From then on, every new version of the topic wakes the session. It returns nil at the limit.
+// count adds to the number of a client node's subscriptions, and reports whether that is within the limits. n may be negative.
+func (p *Publisher) count(node string, kind viewproto.Kind, n int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.subscriptions+n > maxSubscriptions || p.mu.byNode[node]+n > maxPerNode {
+		return false
+	}
+	p.mu.byNode[node] += n
+	if p.mu.byNode[node] == 0 {
+		delete(p.mu.byNode, node)
+	}
+	if kind.HasKeys() {
+		p.mu.toKeys += n
+	}
+	p.mu.subscriptions += n
+	p.subscriptions.Set(float64(p.mu.subscriptions))
+	return true
+}
+
+// subscribe makes every new version of a topic of the catalog wake a session.
 func (p *Publisher) subscribe(s *session, name viewproto.Topic) *topic {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.subscriptions >= maxSubscriptions || p.mu.byNode[s.node] >= maxPerNode {
-		return nil
-	}
 	t := p.mu.topics[name]
 	if t == nil {
 		t = &topic{name: name, sessions: map[*session]int{}}
 		p.mu.topics[name] = t
 	}
 	t.sessions[s]++
-	p.mu.byNode[s.node]++
-	p.mu.subscriptions++
-	p.subscriptions.Set(float64(p.mu.subscriptions))
 	return t
 }
 
@@ -198,11 +231,6 @@ func (p *Publisher) unsubscribe(s *session, t *topic, n int) {
 	if len(t.sessions) == 0 && p.mu.topics[t.name] == t {
 		delete(p.mu.topics, t.name)
 	}
-	if p.mu.byNode[s.node] -= n; p.mu.byNode[s.node] == 0 {
-		delete(p.mu.byNode, s.node)
-	}
-	p.mu.subscriptions -= n
-	p.subscriptions.Set(float64(p.mu.subscriptions))
 }
 
 // follow calls round with the current state, and again whenever the result of q has changed and the pause that round

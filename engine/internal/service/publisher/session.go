@@ -27,9 +27,10 @@ const (
 
 // The memory that a client node is charged for, in addition to names and secrets. Instances are shared, and not charged.
 const (
-	sessionBytes      = 24 << 10 // two goroutines and their buffers
-	requestBytes      = 192      // with the spare capacity of the queue
-	subscriptionBytes = 1 << 10  // with a feed and a topic of its own
+	sessionBytes         = 24 << 10 // two goroutines and their buffers
+	requestBytes         = 192      // with the spare capacity of the queue
+	subscriptionBytes    = 1 << 10  // with a feed and a topic of its own
+	keySubscriptionBytes = 2 << 10  // likewise
 )
 
 var errEvicted = errors.New("the server is short of memory, and this client node holds the most")
@@ -40,6 +41,7 @@ type session struct {
 	publisher *Publisher
 	conn      net.Conn
 	node      string
+	version   viewproto.Version
 	holding   *budget.Holding
 	// wake makes the writer look for something to send, and barrier makes the leader be read. Depth 1; never closed.
 	wake, barrier chan struct{}
@@ -48,14 +50,17 @@ type session struct {
 
 	mu struct {
 		sync.Mutex
-		pending                  []viewproto.Request // to subscribe and unsubscribe
+		pending                  []viewproto.Request // about subscriptions
 		pong, barrier, confirmed uint64
+		keysConfirmed            uint64
+		clock                    nodeClock
 		pendingBytes, charged    int64
 		refused                  bool // the ledger has refused the last pending request
 	}
 
 	feeds         map[viewproto.Topic]*feed
 	subscriptions map[uint64]*feed
+	keys          keyFeeds
 	lastStream    uint64
 	position      uint64    // the catalog's index when the feeds were last compared with it
 	rules         rules     // under which the tokens were last checked
@@ -73,6 +78,7 @@ func newSession(p *Publisher, conn net.Conn) *session {
 	return &session{
 		publisher: p, conn: conn, wake: make(chan struct{}, 1), barrier: make(chan struct{}, 1), drained: make(chan struct{}, 1),
 		feeds: map[viewproto.Topic]*feed{}, subscriptions: map[uint64]*feed{},
+		keys: keyFeeds{subscriptions: map[uint64]*keySubscription{}, feeds: map[keyScope]*keyFeed{}},
 	}
 }
 
@@ -113,7 +119,7 @@ func (s *session) read(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		wake = wake || r.Op != viewproto.Barrier
+		wake = wake || r.Op == viewproto.Subscribe || r.Op == viewproto.Unsubscribe || r.Op == viewproto.Ping
 		for s.backlogged() {
 			s.wakeUp()
 			select {
@@ -147,15 +153,26 @@ func (s *session) charge(bytes int64) error {
 	return s.chargeLocked(bytes)
 }
 
-func subscriptionCost(name viewproto.Topic) int64 { return int64(subscriptionBytes + len(name.Name)) }
+func subscriptionCost(name viewproto.Topic) int64 {
+	if name.Kind.HasKeys() {
+		return int64(keySubscriptionBytes + 2*len(name.Name))
+	}
+	return int64(subscriptionBytes + len(name.Name))
+}
 
 func (s *session) receive(r *viewproto.Request) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch r.Op {
 	case viewproto.Ping:
+		s.mu.clock = nodeClock{r.ID, time.Now()}
 		s.mu.pong = max(s.mu.pong, r.ID)
+	case viewproto.KeyBarrier:
+		s.mu.clock = nodeClock{r.ID, time.Now()}
+		s.mu.pong = max(s.mu.pong, r.ID)
+		s.publisher.keys.rounds.add(s)
 	case viewproto.Barrier:
+		s.mu.clock = nodeClock{r.ID, time.Now()}
 		s.mu.barrier = max(s.mu.barrier, r.ID)
 		signal(s.barrier)
 	default:
@@ -191,22 +208,32 @@ func (s *session) confirm(ctx context.Context) {
 	}
 }
 
+// An acknowledgement is what makes an update without changes worth sending.
+type acknowledgement struct{ pong, confirmed, keysConfirmed uint64 }
+
 func (s *session) write(ctx context.Context) error {
 	to := bufio.NewWriterSize(progressWriter{s.conn}, 2<<10)
-	var pong, confirmed uint64
+	var sent acknowledgement
 	for first := true; ; first = false {
 		u, err := s.update(ctx)
 		if err != nil {
 			return err
 		}
-		if first || u.Pong != pong || u.Confirmed != confirmed || len(u.Changes)+len(u.Grants)+len(u.Ended)+len(u.Closed) > 0 {
-			pong, confirmed = u.Pong, u.Confirmed
+		next := acknowledgement{pong: u.Pong, confirmed: u.Confirmed}
+		changes := len(u.Changes)
+		if u.Keys != nil {
+			next.keysConfirmed = u.Keys.Confirmed
+			changes += len(u.Keys.Changes)
+		}
+		if first || next != sent || changes+len(u.Grants)+len(u.Ended)+len(u.Closed) > 0 {
+			sent = next
 			viewproto.WriteUpdate(to, u)
 			if err := to.Flush(); err != nil {
 				return err
 			}
-			if len(u.Changes) > 0 {
-				s.publisher.updates.Add(float64(len(u.Changes)))
+			s.keys.sending = nil
+			if changes > 0 {
+				s.publisher.updates.Add(float64(changes))
 			}
 		}
 		select {
@@ -218,11 +245,14 @@ func (s *session) write(ctx context.Context) error {
 }
 
 // update returns what the client node lacks. The order of its steps matters: the state must be read after the requests
-// that it acknowledges, and the tokens must be checked in a state that is at least as recent as the instances.
+// that it acknowledges, and the tokens must be checked in a state that is at least as recent as the instances and keys.
 func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 	p := s.publisher
 	s.mu.Lock()
 	u, requests := &viewproto.Update{Pong: s.mu.pong, Confirmed: s.mu.confirmed}, s.mu.pending
+	if s.version >= viewproto.Version2 {
+		u.Keys = &viewproto.KeyUpdate{Confirmed: s.mu.keysConfirmed, Applied: p.keys.rounds.applied.Load()}
+	}
 	_ = s.chargeLocked(-s.mu.pendingBytes)
 	s.mu.pending, s.mu.pendingBytes, s.mu.refused = nil, 0, false
 	s.mu.Unlock()
@@ -245,6 +275,9 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 				f.version, f.dirty = v, true
 			}
 		}
+	}
+	if len(s.keys.feeds) > 0 {
+		p.keys.collect(&s.keys)
 	}
 
 	if err := p.cfg.Closed(); err != nil {
@@ -270,54 +303,57 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 			}
 		}
 	}
+	if u.Keys != nil {
+		s.publishKeys(ctx, recheck, u)
+		u.Keys.Position = p.cfg.Replica.State().Keyspace().Index("")
+	}
 	c = p.catalog()
 	u.Position = viewproto.Position{Catalog: c.Index(catalogQuery), Settings: c.Settings().Index}
 	return u, nil
 }
 
-// apply adds or removes a subscription.
+// apply executes a request about a subscription, which the server may have ended meanwhile.
 func (s *session) apply(ctx context.Context, r *viewproto.Request, u *viewproto.Update) error {
-	f, exists := s.subscriptions[r.ID]
+	f := s.subscriptions[r.ID]
+	toKeys := s.keys.subscriptions[r.ID]
 	switch {
-	case r.Op == viewproto.Unsubscribe:
-		if exists { // it may have been ended
-			s.remove(f, r.ID)
-		}
-		return nil
-	case exists:
+	case r.Op == viewproto.Subscribe && (f != nil || toKeys != nil):
 		return fmt.Errorf("%w: subscription %d exists", viewproto.ErrMalformed, r.ID)
-	}
-	// Each spelling of a name would otherwise hold a copy of the instances.
-	name, alias := viewproto.NewTopic(r.Topic.Kind, r.Topic.Name), acl.AliasOf(r.Secret)
-	var t *topic
-	if (name.Kind == viewproto.Service || name.Kind == viewproto.Node) && len(s.subscriptions) < viewproto.MaxSubscriptions && s.knows(ctx, alias) &&
-		s.charge(subscriptionCost(name)) == nil {
-		if t = s.publisher.subscribe(s, name); t == nil {
-			_ = s.charge(-subscriptionCost(name))
+	case r.Op == viewproto.Subscribe:
+		if !s.subscribe(ctx, r) {
+			u.Ended = append(u.Ended, r.ID)
 		}
+	case r.Op == viewproto.Unsubscribe && f != nil:
+		s.remove(f, r.ID)
+	case r.Op == viewproto.Unsubscribe && toKeys != nil:
+		s.unsubscribeKeys(toKeys)
+	case r.Op == viewproto.Refresh && toKeys != nil && toKeys.feed != nil:
+		s.publisher.keys.refresh(toKeys.feed)
 	}
-	if t == nil {
-		u.Ended = append(u.Ended, r.ID)
-		return nil
-	}
-	if f = s.feeds[name]; f == nil {
-		f = &feed{subscriptions: map[uint64]*subscription{}}
-		s.feeds[name] = f
-	}
-	f.topic, f.dirty = t, true // the topic is a new one if the feed had lost all its subscriptions
-	f.subscriptions[r.ID], s.subscriptions[r.ID] = &subscription{alias: alias, have: r.Have}, f
 	return nil
 }
 
-// knows reports whether a token exists or none is needed, so that an invented one cannot make the server encode a service.
-// It grants nothing: authorize checks the token after the instances were read.
-func (s *session) knows(ctx context.Context, alias string) bool {
-	access := s.publisher.cfg.Access
-	if on, _ := access.On(); !on {
+// subscribe adds a subscription, and reports whether it could.
+func (s *session) subscribe(ctx context.Context, r *viewproto.Request) bool {
+	name := viewproto.NewTopic(r.Topic.Kind, r.Topic.Name) // each spelling would otherwise hold a copy of the instances
+	by := subscriber{alias: acl.AliasOf(r.Secret), have: r.Have}
+	if !s.serves(name.Kind) || !s.knows(ctx, by.alias) || !s.reserve(name) {
+		return false
+	}
+	if name.Kind.HasKeys() {
+		s.subscribeKeys(r.ID, name, by)
 		return true
 	}
-	_, err := access.Holder(ctx, alias)
-	return err == nil
+	f := s.feeds[name]
+	if f == nil {
+		f = &feed{subscriptions: map[uint64]*subscription{}}
+		s.feeds[name] = f
+	}
+	f.topic = s.publisher.subscribe(s, name) // a new one if the feed had lost all its subscriptions
+	f.dirty = true
+	f.subscriptions[r.ID] = &subscription{subscriber: by}
+	s.subscriptions[r.ID] = f
+	return true
 }
 
 func (s *session) remove(f *feed, id uint64) {
@@ -325,36 +361,20 @@ func (s *session) remove(f *feed, id uint64) {
 	delete(f.subscriptions, id)
 	f.dirty = true
 	s.publisher.unsubscribe(s, f.topic, 1)
-	_ = s.charge(-subscriptionCost(f.topic.name))
+	s.release(f.topic.name, 1)
 }
 
 // authorize checks the new subscriptions of a feed, or all, and ends those that it cannot serve. Client nodes relay their
 // requests, which also covers the tokens that are not in the state, such as the owner's.
 func (s *session) authorize(ctx context.Context, f *feed, all bool, u *viewproto.Update) {
 	for id, sub := range f.subscriptions {
-		if f.version.all == nil || (all || sub.stream == nil) && !s.resolve(ctx, sub) {
+		check := all || sub.stream == nil
+		if check {
+			sub.members = nil
+		}
+		if f.version.all == nil || (check && !s.resolve(ctx, &sub.subscriber)) {
 			s.remove(f, id)
 			u.Ended = append(u.Ended, id)
 		}
 	}
-}
-
-// resolve sets the identity of a subscription, and reports whether its token is valid.
-func (s *session) resolve(ctx context.Context, sub *subscription) bool {
-	sub.who, sub.members, sub.policy = nil, nil, viewproto.PolicyOff
-	if !s.rules.on {
-		return true
-	}
-	who, err := s.holder(ctx, sub.alias)
-	if err != nil {
-		return false
-	}
-	sub.who, sub.policy = who, viewproto.PolicyDeny
-	if s.rules.allows || who.Mode().Allows { // the settings may have changed just now
-		sub.policy = viewproto.PolicyAllow
-	}
-	if at := who.Expires; !at.IsZero() && (s.expires.IsZero() || at.Before(s.expires)) {
-		s.expires = at
-	}
-	return true
 }

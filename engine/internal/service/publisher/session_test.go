@@ -37,6 +37,10 @@ func (s *server) Catalog(context.Context, contract.Consistency) (kv.Catalog, con
 	return s.state.Catalog(), contract.Meta{KnownLeader: true}, nil
 }
 
+func (s *server) Keyspace(context.Context, string, contract.Consistency, time.Duration) (kv.Keyspace, contract.Meta, error) {
+	return s.state.Keyspace(), contract.Meta{KnownLeader: true}, nil
+}
+
 func (s *server) On() (on, allows bool) { return true, false }
 
 func (s *server) Holder(_ context.Context, hash string) (*acl.Identity, error) {
@@ -143,7 +147,7 @@ func TestStalledConnectionEnds(t *testing.T) {
 				defer near.Close()
 				p, served := newPublisher(), make(chan error, 1)
 				p.cfg.Ledger = budget.New(budget.Cost{}, nil)
-				go func() { served <- p.Serve(ctx, far, "n") }()
+				go func() { served <- p.Serve(ctx, far, "n", viewproto.Version2) }()
 				synctest.Wait()
 				go func() {
 					to := bufio.NewWriter(near)

@@ -16,23 +16,23 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// A subscriber is a feed with what its client node holds.
-type subscriber struct {
+// A receiver is a feed with what its client node holds.
+type receiver struct {
 	feed
 
 	lastStream uint64
 	held       map[uint64]*viewproto.List // by stream
 }
 
-func newSubscriber(t *topic, tokens []*acl.Identity) *subscriber {
-	s := &subscriber{feed: feed{topic: t, subscriptions: map[uint64]*subscription{}}, held: map[uint64]*viewproto.List{}}
+func newReceiver(t *topic, tokens []*acl.Identity) *receiver {
+	s := &receiver{feed: feed{topic: t, subscriptions: map[uint64]*subscription{}}, held: map[uint64]*viewproto.List{}}
 	for i, who := range tokens {
-		s.subscriptions[uint64(i)] = &subscription{who: who}
+		s.subscriptions[uint64(i)] = &subscription{subscriber: subscriber{who: who}}
 	}
 	return s
 }
 
-func (s *subscriber) update(t *testing.T, c kv.Catalog) {
+func (s *receiver) update(t *testing.T, c kv.Catalog) {
 	var u viewproto.Update
 	s.version = s.topic.at(c)
 	s.publish(&u, &s.lastStream)
@@ -56,7 +56,7 @@ func TestStreamsEqualListsFromScratch(t *testing.T) {
 		catalog := liststest.New(t, nodes)
 		tokens := catalog.Tokens()
 		web := &topic{name: viewproto.NewTopic(viewproto.Service, "web")}
-		subscribers := []*subscriber{newSubscriber(web, tokens), newSubscriber(web, tokens[2:]), newSubscriber(web, tokens[:3])}
+		subscribers := []*receiver{newReceiver(web, tokens), newReceiver(web, tokens[2:]), newReceiver(web, tokens[:3])}
 		for step := range 100 {
 			catalog.Change(random)
 			s := subscribers[random.IntN(len(subscribers))]
@@ -82,7 +82,7 @@ func TestStreamsEqualListsFromScratch(t *testing.T) {
 // It covers both ends of the connection, and fails if lists.List.At ignores the journal.
 func TestWorkFollowsTheChange(t *testing.T) {
 	liststest.CheckWork(t, func(catalog *liststest.Catalog) func() {
-		s := newSubscriber(&topic{name: viewproto.NewTopic(viewproto.Service, "web")}, catalog.Tokens())
+		s := newReceiver(&topic{name: viewproto.NewTopic(viewproto.Service, "web")}, catalog.Tokens())
 		return func() { s.update(t, catalog.Catalog()) }
 	})
 }

@@ -9,7 +9,7 @@
 //
 //   - A subscription asks for a topic with a token. The server grants it a stream, or ends it.
 //   - A stream is the list of a topic's instances that some tokens may read. The subscriptions of a connection that see
-//     the same instances share one, so a change is sent once, as a delta (delta.go).
+//     the same instances share one, so a change is sent once, as a delta (delta.go). Streams of keys work alike (keys.go).
 //   - The update that acknowledges a ping reflects the server's state after that ping and all earlier requests arrived.
 //     For a barrier, that state is also as recent as the leader's.
 //

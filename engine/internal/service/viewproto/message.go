@@ -35,16 +35,29 @@ const (
 	Service Kind = 1
 	// Node has one instance that consists of the node with a name or ID, or none.
 	Node Kind = 2
+	// Key has one key of the default partition, or none.
+	Key Kind = 3
+	// Prefix has the keys with a prefix.
+	Prefix Kind = 4
+	// Names is like Prefix, but its entries have only their names.
+	Names Kind = 5
 )
 
-// A Topic is a part of the catalog.
+// HasKeys reports whether the streams of a kind carry a KeyList. Version1 refuses these kinds.
+func (k Kind) HasKeys() bool { return k == Key || k == Prefix || k == Names }
+
+// A Topic is a part of the catalog or of the keys.
 type Topic struct {
 	Kind Kind
 	Name string
 }
 
-// NewTopic returns the same topic for every spelling of a name. Like the catalog, it folds only ASCII letters.
+// NewTopic returns the same topic for every spelling of a name. Like the catalog, it folds only ASCII letters. Keys are
+// case-sensitive.
 func NewTopic(kind Kind, name string) Topic {
+	if kind.HasKeys() {
+		return Topic{kind, name}
+	}
 	b := []byte(name)
 	for i, c := range b {
 		if 'A' <= c && c <= 'Z' {
@@ -63,6 +76,11 @@ const (
 	Unsubscribe
 	Ping
 	Barrier
+	// KeyBarrier is a barrier for keys, which KeyUpdate.Confirmed acknowledges. It needs Version2, like Refresh.
+	KeyBarrier
+	// Refresh makes the next update carry the current index of a subscription to keys. The eviction of a tombstone can raise
+	// that index without a change of the topic.
+	Refresh
 )
 
 // A Request is a message of a client node.
@@ -72,7 +90,8 @@ const (
 // str is a uvarint length and that many bytes.
 type Request struct {
 	Op Op
-	// ID names a subscription, or is the number of a ping or barrier. These numbers increase.
+	// ID names a subscription, or is the number of a ping or barrier. These numbers increase, and are microseconds on the
+	// client node's clock.
 	ID    uint64
 	Topic Topic
 	// Secret is the token. A hash would not do, because backups contain the hashes.
@@ -102,7 +121,7 @@ func ReadRequest(from *bufio.Reader) (Request, error) {
 	case Subscribe:
 		r.Topic = Topic{Kind(d.byte()), string(d.bytes(MaxNameBytes))}
 		r.Secret, r.Have = string(d.bytes(MaxNameBytes)), d.digest()
-	case Unsubscribe, Ping, Barrier:
+	case Unsubscribe, Ping, Barrier, KeyBarrier, Refresh:
 	default:
 		d.fail(fmt.Errorf("%w: unknown operation %d", ErrMalformed, r.Op))
 	}
@@ -157,7 +176,8 @@ func (g Grant) Expired(now time.Time) bool {
 // An Update is a message of a server. The first one is sent without a request. Numbers are uvarints, and each list starts
 // with its length:
 //
-//	update  catalog │ settings │ pong │ confirmed │ 1 known leader │ last contact in ms │ changes │ grants │ ended │ closed
+//	update  catalog │ settings │ pong │ confirmed │ 1 flags │ last contact in ms │ changes │ grants │ ended │ closed │ keys
+//	keys    position │ confirmed │ applied │ changes; only with flagKeys
 //	change  stream │ index │ 16 digest │ str delta
 //	grant   subscription │ stream │ 1 policy │ 1 hidden │ expires
 type Update struct {
@@ -174,20 +194,43 @@ type Update struct {
 	Grants  []Grant
 	// Ended are the subscriptions that the server refuses, and Closed the streams that no subscription has any more.
 	Ended, Closed []uint64
+	// Keys is set in every update of Version2, and in none of Version1.
+	Keys *KeyUpdate
 }
+
+// A KeyUpdate is the part of an update that concerns keys, whose indexes are independent of the catalog's.
+type KeyUpdate struct {
+	// Position is the index of the last change of any key.
+	Position uint64
+	// Confirmed is a time on the client node's clock, like the number of a ping. The streams include every write that was
+	// acknowledged before it.
+	Confirmed uint64
+	// Applied is an index that the leader is known to have applied. A follower can be ahead of it.
+	Applied uint64
+	// Changes are those of the streams of keys, which start with NoKeys.
+	Changes []Change
+}
+
+// The flags of an update.
+const (
+	flagKnownLeader = 1 << iota
+	flagKeys
+)
 
 // WriteUpdate buffers an update. The next Flush reports errors.
 func WriteUpdate(w *bufio.Writer, u *Update) {
 	e := encoder{w}
 	e.number(u.Position.Catalog, u.Position.Settings, u.Pong, u.Confirmed)
-	e.bool(u.KnownLeader)
-	e.number(uint64(max(u.LastContact.Milliseconds(), 0)), uint64(len(u.Changes)))
-	for i := range u.Changes {
-		c := &u.Changes[i]
-		e.number(c.Stream, c.Index)
-		e.digest(c.Digest)
-		e.bytes(c.Delta)
+	var flags byte
+	if u.KnownLeader {
+		flags |= flagKnownLeader
 	}
+	if u.Keys != nil {
+		flags |= flagKeys
+	}
+	e.byte(flags)
+	e.number(uint64(max(u.LastContact.Milliseconds(), 0)))
+	e.changes(u.Changes)
 	e.number(uint64(len(u.Grants)))
 	for _, g := range u.Grants {
 		e.number(g.Subscription, g.Stream)
@@ -199,19 +242,40 @@ func WriteUpdate(w *bufio.Writer, u *Update) {
 		e.number(uint64(len(ids)))
 		e.number(ids...)
 	}
+	if u.Keys != nil {
+		e.number(u.Keys.Position, u.Keys.Confirmed, u.Keys.Applied)
+		e.changes(u.Keys.Changes)
+	}
+}
+
+func (e encoder) changes(all []Change) {
+	e.number(uint64(len(all)))
+	for i := range all {
+		c := &all[i]
+		e.number(c.Stream, c.Index)
+		e.digest(c.Digest)
+		e.bytes(c.Delta)
+	}
+}
+
+func (d *decoder) change() Change {
+	return Change{Stream: d.number(), Index: d.number(), Digest: d.digest(), Delta: d.bytes(maxDeltaBytes)}
 }
 
 // ReadUpdate reads one update.
 func ReadUpdate(from *bufio.Reader) (*Update, error) {
 	d := decoder{from: from, left: maxUpdateBytes}
-	u := &Update{Position: Position{d.number(), d.number()}, Pong: d.number(), Confirmed: d.number(), KnownLeader: d.upTo(1) == 1}
+	u := &Update{Position: Position{d.number(), d.number()}, Pong: d.number(), Confirmed: d.number()}
+	flags := d.upTo(flagKnownLeader | flagKeys)
+	u.KnownLeader = flags&flagKnownLeader != 0
 	u.LastContact = time.Duration(min(d.number(), uint64(math.MaxInt64/time.Millisecond))) * time.Millisecond //nolint:gosec // limited
-	u.Changes = readList(&d, func() Change {
-		return Change{Stream: d.number(), Index: d.number(), Digest: d.digest(), Delta: d.bytes(maxDeltaBytes)}
-	})
+	u.Changes = readList(&d, d.change)
 	u.Grants = readList(&d, func() Grant {
 		return Grant{Subscription: d.number(), Stream: d.number(), Policy: Policy(d.upTo(byte(PolicyDeny))), Hidden: d.upTo(1) == 1, Expires: d.number()}
 	})
 	u.Ended, u.Closed = readList(&d, d.number), readList(&d, d.number)
+	if flags&flagKeys != 0 {
+		u.Keys = &KeyUpdate{Position: d.number(), Confirmed: d.number(), Applied: d.number(), Changes: readList(&d, d.change)}
+	}
 	return u, d.err
 }

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"time"
 )
 
@@ -25,6 +26,26 @@ const (
 	upgradeTimeout = 5 * time.Second
 )
 
+// A Version is the set of compatible extensions that a connection uses.
+type Version int
+
+// The versions.
+const (
+	// Version1 has services and nodes.
+	Version1 Version = 1
+	// Version2 adds keys.
+	Version2 Version = 2
+)
+
+// versionHeader has the newest version that a client node knows. Releases with Version1 neither send nor read it.
+const versionHeader = "Holdfast-Views"
+
+// VersionOf returns the newest version that this release and the sender of a request both know.
+func VersionOf(r *http.Request) Version {
+	offered, _ := strconv.Atoi(r.Header.Get(versionHeader)) // 0 if it is missing
+	return min(max(Version(offered), Version1), Version2)
+}
+
 // ErrRefused means that a server responded, and that the client node must relay requests instead of holding views.
 var ErrRefused = errors.New("the server does not serve views")
 
@@ -36,7 +57,7 @@ func Dial(ctx context.Context, via http.RoundTripper, server string) (io.ReadWri
 	if err != nil {
 		return nil, err
 	}
-	req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}}
+	req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, versionHeader: {strconv.Itoa(int(Version2))}}
 	resp, err := via.RoundTrip(req)
 	if err != nil {
 		return nil, err

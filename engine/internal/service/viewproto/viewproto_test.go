@@ -168,6 +168,7 @@ func TestWireFormat(t *testing.T) {
 func FuzzMessages(f *testing.F) {
 	f.Add(encode(WriteRequest, &someRequest))
 	f.Add(encode(WriteUpdate, &someUpdate))
+	f.Add(encode(WriteUpdate, &someKeyUpdate))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := ReadRequest(reader(b)); err == nil {
 			if again, err := ReadRequest(reader(encode(WriteRequest, &r))); err != nil || again != r {

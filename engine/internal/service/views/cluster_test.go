@@ -67,6 +67,9 @@ type server struct {
 	lags    bool
 	refusal error // of new connections
 	conns   []net.Conn
+	version viewproto.Version
+	// atLeader, if it is set, replaces the keys that a default read confirms.
+	atLeader *kv.Keyspace
 }
 
 // inCluster runs a test with the servers a and b, the token "all", and the service web on the nodes n0 and n1.
@@ -77,7 +80,7 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 		t.Cleanup(c.wg.Wait)
 		c.mu.current = "a"
 		for _, name := range []string{"a", "b"} {
-			s := &server{cluster: c, state: kv.New()}
+			s := &server{cluster: c, state: kv.New(), version: viewproto.Version2}
 			s.publisher = publisher.New(publisher.Config{Replica: s, Access: s, Closed: func() error { return nil }})
 			c.servers[name] = s
 		}
@@ -174,6 +177,16 @@ func (s *server) Catalog(ctx context.Context, mode contract.Consistency) (kv.Cat
 	return s.state.Catalog(), meta, nil
 }
 
+func (s *server) Keyspace(ctx context.Context, _ string, mode contract.Consistency, _ time.Duration) (kv.Keyspace, contract.Meta, error) {
+	_, meta, err := s.Catalog(ctx, mode)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.atLeader != nil {
+		return *s.atLeader, meta, err
+	}
+	return s.state.Keyspace(), meta, err
+}
+
 func (s *server) On() (on, allows bool) { return true, s.allows.Load() }
 
 func (s *server) Holder(_ context.Context, hash string) (*acl.Identity, error) {
@@ -199,7 +212,8 @@ func (c *cluster) Dial(_ context.Context, name string) (io.ReadWriteCloser, erro
 	}
 	near, far := net.Pipe()
 	s.conns = append(s.conns, far)
-	c.wg.Go(func() { _ = s.publisher.Serve(c.ctx, far, "client") })
+	version := s.version
+	c.wg.Go(func() { _ = s.publisher.Serve(c.ctx, far, "client", version) })
 	return &clientConn{near, c}, nil
 }
 
@@ -265,6 +279,9 @@ func describe(r views.Result, err error) string {
 			text += ":" + check.Status()
 		}
 		all = append(all, text)
+	}
+	for key, item := range r.Keys.Items.All() {
+		all = append(all, key+"="+string(item.Value))
 	}
 	return strings.Join(all, " ")
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,7 @@ func (c *connector) run(ctx context.Context) {
 		err := l.run(ctx)
 		s.mu.Lock()
 		s.mu.server, s.mu.requests = "", nil
+		s.mu.keys.served = false
 		if ctx.Err() == nil && !l.worked {
 			s.mu.down = true
 		}
@@ -88,7 +90,7 @@ type link struct {
 
 	streams map[uint64]*stream
 	// held are the lists that the subscriptions of joined have named, until the server has responded to those.
-	held   map[viewproto.Digest]*viewproto.List
+	held   map[viewproto.Digest]*Content
 	joined bool      // the server has reached the position of the views, and they are subscribed
 	since  uint64    // Store.mu.sent at that time: later pings follow the subscriptions
 	worked bool      // the server has acknowledged one of those
@@ -160,6 +162,10 @@ func (l *link) sendRequests(ctx context.Context) error {
 			lastBarrier, s.mu.barrierSoon = s.numberLocked(), false
 			requests = append(requests, viewproto.Request{Op: viewproto.Barrier, ID: lastBarrier})
 		}
+		if s.mu.keys.served && (s.mu.keys.barrier || (barrier && s.mu.server == "")) {
+			requests = append(requests, viewproto.Request{Op: viewproto.KeyBarrier, ID: s.numberLocked()})
+		}
+		s.mu.keys.barrier = false
 		s.mu.requests, s.mu.ping, s.mu.barrier = nil, false, false
 		s.mu.Unlock()
 		for i := range requests {
@@ -188,7 +194,7 @@ func (l *link) restLocked() bool {
 
 // numberLocked returns the number of a ping or barrier that is sent now.
 func (s *Store) numberLocked() uint64 {
-	s.mu.sent = max(s.mu.sent+1, uint64(time.Since(s.epoch).Microseconds())) //nolint:gosec // monotonic
+	s.mu.sent = s.clockLocked() + 1
 	return s.mu.sent
 }
 
@@ -226,41 +232,54 @@ func (l *link) join(u *viewproto.Update) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer broadcast(&s.mu.progress)
-	if !u.Position.Reached(s.mu.floor) {
-		if u.Confirmed > 0 && l.behind.IsZero() {
+	s.mu.keys.served = u.Keys != nil
+	reached := u.Position.Reached(s.mu.floor)
+	confirmed := u.Confirmed
+	if u.Keys != nil && u.Keys.Position < s.mu.keys.floor { // a server without keys ends their views instead
+		reached = false
+		confirmed = min(confirmed, u.Keys.Confirmed)
+	}
+	if !reached {
+		if confirmed > 0 && l.behind.IsZero() {
 			l.behind = time.Now()
 		}
-		if u.Confirmed == 0 || s.sentAt(u.Confirmed).Sub(l.behind) < replacedAfter {
+		if confirmed == 0 || s.sentAt(confirmed).Sub(l.behind) < replacedAfter {
 			s.mu.down = true
 			return
 		}
 		s.cfg.Logger.Warn("discarding all views: the cluster no longer has the changes that they reflect, as after a recovery", "server", l.server)
 		s.removeAllLocked()
+		s.mu.keys.floor = 0
 	}
-	l.joined, l.since, l.held = true, s.mu.sent, map[viewproto.Digest]*viewproto.List{}
+	l.joined, l.since, l.held = true, s.mu.sent, map[viewproto.Digest]*Content{}
 	s.mu.server, s.mu.floor, s.mu.down, s.mu.heard = l.server, u.Position, false, time.Now()
 	for _, v := range s.mu.byID {
 		r := viewproto.Request{Op: viewproto.Subscribe, ID: v.id, Topic: v.key.topic, Secret: v.key.secret}
 		if v.stream != nil {
 			r.Have = v.stream.content.Digest
-			l.held[r.Have] = v.stream.content.List
+			l.held[r.Have] = v.stream.content
 		}
 		s.requestLocked(r)
 	}
 	s.mu.ping, s.mu.barrier = true, s.mu.confirming > 0
+	s.mu.keys.barrier = s.mu.keys.confirming > 0
 	signal(s.send)
 }
 
 // apply applies an update as a whole, or not at all.
 func (l *link) apply(u *viewproto.Update) error {
 	s := l.store
-	contents := make(map[uint64]*Content, len(u.Changes)) // by stream
-	for i := range u.Changes {
-		content, err := l.decode(&u.Changes[i])
+	changes := u.Changes
+	if u.Keys != nil {
+		changes = slices.Concat(u.Changes, u.Keys.Changes)
+	}
+	contents := make(map[uint64]*Content, len(changes)) // by stream
+	for i := range changes {
+		content, err := l.decode(&changes[i], i >= len(u.Changes))
 		if err != nil {
 			return err
 		}
-		contents[u.Changes[i].Stream] = content
+		contents[changes[i].Stream] = content
 	}
 	for _, g := range u.Grants {
 		if l.streams[g.Stream] == nil && contents[g.Stream] == nil {
@@ -273,8 +292,11 @@ func (l *link) apply(u *viewproto.Update) error {
 	if max(u.Pong, u.Confirmed) > s.mu.sent || !u.Position.Reached(s.mu.floor) {
 		return fmt.Errorf("%w: an update is out of order", viewproto.ErrMalformed)
 	}
-	for i := range u.Changes {
-		c := &u.Changes[i]
+	if err := s.checkClockLocked(u); err != nil {
+		return err
+	}
+	for i := range changes {
+		c := &changes[i]
 		if l.streams[c.Stream] == nil {
 			l.streams[c.Stream] = &stream{changed: make(chan struct{})}
 		}
@@ -296,6 +318,7 @@ func (l *link) apply(u *viewproto.Update) error {
 		delete(l.streams, id)
 	}
 	l.acknowledgeLocked(u)
+	l.acknowledgeKeysLocked(u)
 	broadcast(&s.mu.progress)
 	return nil
 }
@@ -321,26 +344,36 @@ func (l *link) acknowledgeLocked(u *viewproto.Update) {
 }
 
 // decode returns the content of a stream after a change.
-func (l *link) decode(c *viewproto.Change) (*Content, error) {
-	old := &Content{List: viewproto.Empty, Key: strconv.FormatUint(l.version+1, 10)}
+func (l *link) decode(c *viewproto.Change, ofKeys bool) (_ *Content, err error) {
+	old := &Content{List: viewproto.Empty, Keys: viewproto.NoKeys, Key: strconv.FormatUint(l.version+1, 10)}
 	if known := l.streams[c.Stream]; known != nil {
-		if old = known.content; old.Digest == c.Digest {
+		old = known.content
+		if old.Digest == c.Digest {
 			return old, nil
 		}
 	}
 	l.version++
-	next := &Content{List: l.held[c.Digest], Key: old.Key, Version: l.version}
-	switch {
+	next := &Content{List: viewproto.Empty, Keys: viewproto.NoKeys, Digest: c.Digest, Key: old.Key, Version: l.version}
+	switch held := l.held[c.Digest]; {
 	case l.store.cfg.Discard:
-		next.List = &viewproto.List{Digest: c.Digest}
+		return next, nil
+	case len(c.Delta) > 0 && ofKeys:
+		next.Keys, err = viewproto.ApplyKeys(old.Keys, c.Delta)
 	case len(c.Delta) > 0:
-		var err error
-		if next.List, err = viewproto.Apply(old.List, c.Delta); err != nil {
-			return nil, err
-		}
+		next.List, err = viewproto.Apply(old.List, c.Delta)
+	case held != nil:
+		next.List = held.List
+		next.Keys = held.Keys
 	}
-	if next.List == nil || next.Digest != c.Digest {
-		return nil, fmt.Errorf("%w: the instances of stream %d differ from the server's", viewproto.ErrMalformed, c.Stream)
+	if err != nil {
+		return nil, err
+	}
+	digest := next.List.Digest
+	if ofKeys {
+		digest = next.Keys.Digest
+	}
+	if digest != c.Digest {
+		return nil, fmt.Errorf("%w: the content of stream %d differs from the server's", viewproto.ErrMalformed, c.Stream)
 	}
 	return next, nil
 }

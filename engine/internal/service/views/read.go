@@ -61,7 +61,7 @@ type Result struct {
 	Meta        contract.Meta
 	Consistency contract.Consistency
 	Policy      viewproto.Policy
-	// Hidden means that the token may not read all instances.
+	// Hidden means that the token may not read all instances or keys.
 	Hidden bool
 }
 
@@ -71,9 +71,10 @@ func (s *Store) Read(ctx context.Context, q *Query) (Result, error) {
 	s.mu.Lock()
 	result, err := s.readLocked(ctx, q)
 	s.mu.Unlock()
+	unwatched := q.Existing && q.Topic.Kind.HasKeys() // most keys are not expected to have a view
 	if err == nil {
 		s.metrics.reads.Add(1)
-	} else if ctx.Err() == nil && errors.Is(err, ErrNoView) {
+	} else if ctx.Err() == nil && errors.Is(err, ErrNoView) && !unwatched {
 		s.metrics.relayed.Add(1)
 	}
 	return result, err
@@ -99,6 +100,7 @@ func (s *Store) readLocked(ctx context.Context, q *Query) (Result, error) {
 	v.readers++
 	defer func() { v.readers, v.used = v.readers-1, time.Now() }()
 	r := read{s, v, s.mu.sent}
+	since := s.clockLocked()
 	if !r.await(ctx, patience, func() bool { return v.stream != nil && s.mu.synced > v.created }) {
 		return Result{}, ErrNoView
 	}
@@ -114,18 +116,35 @@ func (s *Store) readLocked(ctx context.Context, q *Query) (Result, error) {
 		r.sync(ctx, s.mu.sent)
 	}
 	needsLeader := q.Mode == Leader || q.MaxAge > 0 && time.Since(s.mu.contact) > q.MaxAge
-	confirmed := needsLeader && r.confirm(ctx)
+	var result Result
+	confirmed := false
+	switch {
+	case !needsLeader || v.stream == nil:
+	case !q.Topic.Kind.HasKeys():
+		confirmed = r.confirm(ctx)
+	case v.stream.index <= q.After: // the holder of a lock takes the end of the wait as proof that nothing has changed
+		result, confirmed = r.confirmKeys(ctx, s.clockLocked())
+	default:
+		result, confirmed = r.confirmKeys(ctx, since)
+	}
 	now := time.Now()
 	age := now.Sub(s.mu.contact)
 	if !r.usable(now) || needsLeader && !confirmed && (q.StaleIfError == 0 || age > q.StaleIfError) ||
 		s.cfg.DenyWhenDown && v.grant.Policy != viewproto.PolicyOff && !confirmed && age > silentAfter {
 		return Result{}, ErrNoView
 	}
-	result := Result{Content: v.stream.content, Meta: contract.LeaderMeta(v.stream.index), Policy: v.grant.Policy, Hidden: v.grant.Hidden}
+	if result.Content == nil {
+		result = v.result()
+	}
 	if !confirmed {
 		result.Consistency, result.Meta.LastContact, result.Meta.KnownLeader = contract.Stale, age, s.mu.knownLeader && s.reachableLocked(now)
 	}
 	return result, nil
+}
+
+// result returns the present state of a view that has a stream.
+func (v *view) result() Result {
+	return Result{Content: v.stream.content, Meta: contract.LeaderMeta(v.stream.index), Policy: v.grant.Policy, Hidden: v.grant.Hidden}
 }
 
 // usable reports whether the view may be served to its token.
@@ -138,6 +157,7 @@ func (r read) usable(now time.Time) bool {
 func (r read) sync(ctx context.Context, after uint64) {
 	synced := func() bool { return r.mu.synced > after }
 	if !synced() {
+		r.refresh()
 		r.mu.ping = true
 		signal(r.send)
 		r.await(ctx, syncPatience, synced)
@@ -196,7 +216,9 @@ func (r read) awaitChange(ctx context.Context, q *Query) (waited bool, _ error) 
 		if closed(r.mu.noLeader) { // a server decides how long this request waits for an election
 			return false, ErrNoView
 		}
-		r.mu.barrierSoon = true // so that a change need not wait for one
+		if !q.Topic.Kind.HasKeys() { // a change of keys arrives with its confirmation
+			r.mu.barrierSoon = true // so that a change need not wait for one
+		}
 	}
 	for over := false; !over && r.usable(time.Now()) && v.stream.index <= q.After; {
 		was, changed := *v.stream, v.changed

@@ -41,6 +41,8 @@ const (
 	// A view is discarded after it was not read for idleTime, or for emptyTime if it has no instances.
 	idleTime  = 20 * time.Minute
 	emptyTime = time.Minute
+	// keyIdleTime replaces both for keys. Watchers return at once, and many keys, such as locks, are watched only briefly.
+	keyIdleTime = time.Minute
 	// refusalTime is how long requests are relayed after a server has refused a subscription or the protocol.
 	refusalTime = 5 * time.Second
 	// strandedTicks is how long views are kept while a server is ready but does not update them.
@@ -103,6 +105,7 @@ type Store struct {
 		refused  time.Time // until when no view is created
 		stranded int       // consecutive ticks in which a server was ready, but the views were not updated
 		floor    viewproto.Position
+		keys     keyProgress
 
 		requests           []viewproto.Request // for the link to send
 		ping, barrier      bool                // the link is to send one now
@@ -124,11 +127,12 @@ type key struct {
 
 // A view is guarded by Store.mu.
 type view struct {
-	key     key
-	id      uint64
-	created uint64 // Store.mu.sent at its creation
-	used    time.Time
-	readers int
+	key       key
+	id        uint64
+	created   uint64 // Store.mu.sent at its creation
+	refreshed uint64 // and at its last viewproto.Refresh
+	used      time.Time
+	readers   int
 
 	stream  *stream // nil until the first grant, and after the end
 	grant   viewproto.Grant
@@ -142,18 +146,6 @@ type stream struct {
 	index   uint64
 	changed chan struct{} // closed and replaced when one of these changes
 }
-
-// Content is one state of a view. It is immutable, and shared by the tokens that see the same instances.
-type Content struct {
-	*viewproto.List
-
-	// Version identifies the list among all of a Store, and is greater for later ones. Key is the same for the lists that
-	// succeed each other, so that a cache can replace one by the next.
-	Key     string
-	Version uint64
-}
-
-func (c *Content) bytes() int { return c.Bytes + itemBytes*c.Items.Len() }
 
 // New returns an empty Store. The caller must call Run.
 func New(cfg Config) *Store {
@@ -197,6 +189,11 @@ func (s *Store) Status() *api.Views {
 		return nil
 	}
 	status := &api.Views{Held: len(s.mu.byID), Bytes: int64(s.mu.bytes)}
+	for _, v := range s.mu.byID {
+		if v.key.topic.Kind.HasKeys() {
+			status.Keys++
+		}
+	}
 	if s.reachableLocked(time.Now()) {
 		status.Server = s.mu.server
 	}
@@ -239,6 +236,7 @@ func (s *Store) createLocked(k key, now time.Time) *view {
 		return nil
 	}
 	k.secret = strings.Clone(k.secret) // it can be part of a long query or header, which the view would retain
+	k.topic.Name = strings.Clone(k.topic.Name)
 	s.mu.last++
 	v := &view{key: k, id: s.mu.last, created: s.mu.sent, changed: make(chan struct{})}
 	s.mu.views[k], s.mu.byID[v.id] = v, v
@@ -301,7 +299,16 @@ func (s *Store) removeAllLocked() {
 }
 
 func (v *view) empty() bool {
-	return v.stream == nil || v.stream.content.Digest == viewproto.Empty.Digest
+	return v.stream == nil || v.stream.content.empty()
+}
+
+// unused reports whether a view that has had no reader for some time is to be discarded. In an outage, it could not be created
+// again.
+func (v *view) unused(idle time.Duration, current bool) bool {
+	if v.key.topic.Kind.HasKeys() && v.stream != nil {
+		return current && idle >= keyIdleTime
+	}
+	return (v.empty() && idle >= emptyTime) || (current && idle >= idleTime)
 }
 
 // compareValue orders views from the least to the most useful. Any client can invent names and tokens, which must not displace
@@ -358,7 +365,7 @@ func (s *Store) sweep() bool {
 		case v.grant.Expired(now):
 			s.endLocked(v)
 		case v.readers > 0:
-		case v.empty() && idle >= emptyTime, current && idle >= idleTime: // in an outage, a view cannot be created again
+		case v.unused(idle, current):
 			s.removeLocked(v)
 		}
 	}

@@ -1,0 +1,260 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package publisher
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	iradix "github.com/hashicorp/go-immutable-radix/v2"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+const (
+	// maxKeyBytes limits the memory of all topics of keys, including the values that they share with the state machine.
+	maxKeyBytes = 256 << 20
+	// keyBatchTime is the least time between two searches for changes, so that a stream of writes causes few wake-ups.
+	keyBatchTime = 2 * time.Millisecond
+)
+
+// A keyRouter keeps all topics of keys at one position of the state. It looks up the topics of each changed key, so the
+// other topics cost nothing.
+type keyRouter struct {
+	replica Replica
+	rounds  *keyRounds
+	// added tells follow that there is a topic. Depth 1; never closed.
+	added chan struct{}
+	// loading makes new topics take turns, so that a fleet that subscribes to a prefix loads it once. It precedes mu.
+	loading sync.Mutex
+
+	mu struct {
+		sync.Mutex
+		topics   *iradix.Tree[[]*keyTopic] // by name. Invariant: each has a feed and content.
+		position uint64                    // the index of the last change of any key
+		bytes    int
+	}
+}
+
+func newKeyRouter(replica Replica) *keyRouter {
+	r := &keyRouter{replica: replica, rounds: newKeyRounds(replica), added: make(chan struct{}, 1)}
+	r.mu.topics = iradix.New[[]*keyTopic]()
+	return r
+}
+
+// follow applies changes until ctx is canceled. Without topics, writes do not wake it.
+func (r *keyRouter) follow(ctx context.Context) {
+	defer signal(r.added) // it may have taken the signal from its successor
+	for ctx.Err() == nil {
+		r.mu.Lock()
+		r.advanceLocked()
+		position := r.mu.position
+		idle := r.mu.topics.Len() == 0
+		r.mu.Unlock()
+		if idle {
+			select {
+			case <-r.added:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		retry.Sleep(ctx, keyBatchTime)
+		_, _ = r.replica.State().Wait(ctx, kv.Query{Kind: kv.QueryList}, position) // it fails only if ctx is done
+	}
+}
+
+// advanceLocked brings the topics to the current state, and returns that.
+func (r *keyRouter) advanceLocked() kv.Keyspace {
+	keys := r.replica.State().Keyspace()
+	since := r.mu.position
+	r.mu.position = keys.Index("")
+	if r.mu.position == since || r.mu.topics.Len() == 0 {
+		return keys
+	}
+	var changed []*session
+	for t := range r.touchedLocked(keys, since) {
+		if !r.updateLocked(t, keys, since) {
+			continue
+		}
+		for f := range t.feeds {
+			f.markLocked()
+			changed = append(changed, f.session)
+		}
+	}
+	r.rounds.add(changed...)
+	return keys
+}
+
+// touchedLocked returns the topics whose keys or index may have changed since a position.
+func (r *keyRouter) touchedLocked(keys kv.Keyspace, since uint64) map[*keyTopic]struct{} {
+	touched := map[*keyTopic]struct{}{}
+	root := r.mu.topics.Root()
+	all := func(_ []byte, topics []*keyTopic) (stop bool) {
+		for _, t := range topics {
+			touched[t] = struct{}{}
+		}
+		return false
+	}
+	lists := func(_ []byte, topics []*keyTopic) (stop bool) {
+		for _, t := range topics {
+			if t.scope.Kind != viewproto.Key {
+				touched[t] = struct{}{}
+			}
+		}
+		return false
+	}
+	if !keys.HasChangesSince(since) {
+		root.Walk(all)
+		return touched
+	}
+	if keys.PermissionsIndex() > since {
+		root.Walk(lists)
+	}
+	for c := range keys.Changes("", since) {
+		key := []byte(c.Key)
+		root.WalkPath(key, lists)
+		if c.Kind == kv.Written {
+			exact, _ := root.Get(key)
+			all(key, exact)
+		} else { // the tombstone of a single key also counts for the index of longer names
+			root.WalkPrefix(key, all)
+		}
+	}
+	return touched
+}
+
+// updateLocked replaces the version of a topic, and reports whether it differs. It drops a topic that exceeds a limit.
+func (r *keyRouter) updateLocked(t *keyTopic, keys kv.Keyspace, since uint64) bool {
+	old := t.version
+	var next keyVersion
+	if r.fits(t.scope, viewproto.MaxKeyListBytes) {
+		next = t.next(keys, since)
+	}
+	growth := next.memory() - old.memory()
+	if next.content == nil || r.mu.bytes+growth > maxKeyBytes {
+		r.dropLocked(t)
+		return true
+	}
+	r.mu.bytes += growth
+	t.version = next
+	return next != old
+}
+
+// fits reports whether a prefix is small enough to be loaded, without visiting its keys.
+func (r *keyRouter) fits(scope keyScope, limit int) bool {
+	return scope.Kind == viewproto.Key || r.replica.State().PrefixBytes(scope.Name) <= int64(limit)
+}
+
+func (r *keyRouter) dropLocked(t *keyTopic) {
+	r.mu.bytes -= t.version.memory()
+	t.version = keyVersion{}
+	name := []byte(t.scope.Name)
+	topics, _ := r.mu.topics.Get(name)
+	topics = slices.DeleteFunc(topics, func(other *keyTopic) bool { return other == t })
+	if len(topics) == 0 {
+		r.mu.topics, _, _ = r.mu.topics.Delete(name)
+	} else {
+		r.mu.topics, _, _ = r.mu.topics.Insert(name, topics)
+	}
+}
+
+// attach sets the topic of a new feed, and returns its current version. If that has no content, the feed was refused. room
+// is the memory that the feed's connection has left.
+func (r *keyRouter) attach(f *keyFeed, scope keyScope, who *acl.Identity, room int) keyVersion {
+	version, _ := r.join(f, scope)
+	if version.content != nil {
+		return version
+	}
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	version, free := r.join(f, scope)
+	state := r.replica.State()
+	// Below level 6, the state does not tell which keys have changed.
+	if version.content != nil || state.Level() < formatlevel.V6 || !r.fits(scope, min(room, free, viewproto.MaxKeyListBytes)) {
+		return version
+	}
+	t := newKeyTopic(scope, who)
+	loaded := state.Keyspace()
+	t.version = t.next(loaded, 0) // without the lock, so that a large prefix delays no change of another
+	if t.version.content == nil {
+		return keyVersion{}
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	keys := r.advanceLocked()
+	topics, _ := r.mu.topics.Get([]byte(scope.Name))
+	r.mu.topics, _, _ = r.mu.topics.Insert([]byte(scope.Name), append(topics, t))
+	r.mu.bytes += t.version.memory()
+	r.updateLocked(t, keys, loaded.Index(""))
+	f.topic = t
+	t.feeds[f] = struct{}{}
+	signal(r.added)
+	return t.version
+}
+
+// join is like attach, but creates no topic. free is the memory that remains for new ones.
+func (r *keyRouter) join(f *keyFeed, scope keyScope) (_ keyVersion, free int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	keys := r.advanceLocked()
+	free = maxKeyBytes - r.mu.bytes
+	topics, _ := r.mu.topics.Get([]byte(scope.Name))
+	at := slices.IndexFunc(topics, func(t *keyTopic) bool { return t.scope == scope })
+	if at < 0 {
+		return keyVersion{}, free
+	}
+	f.topic = topics[at]
+	f.topic.feeds[f] = struct{}{}
+	f.topic.version.index = f.topic.index(keys)
+	return f.topic.version, free
+}
+
+// detach reverses attach.
+func (r *keyRouter) detach(f *keyFeed) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(f.topic.feeds, f)
+	delete(f.session.keys.marked, f)
+	if len(f.topic.feeds) == 0 && f.topic.version.content != nil {
+		r.dropLocked(f.topic)
+	}
+}
+
+// refresh implements viewproto.Refresh.
+func (r *keyRouter) refresh(f *keyFeed) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	keys := r.advanceLocked()
+	if f.topic.version.content != nil {
+		f.topic.version.index = f.topic.index(keys)
+		f.markLocked()
+	}
+}
+
+// collect brings the feeds of a connection to the current state. Only its writer may call it.
+func (r *keyRouter) collect(k *keyFeeds) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.advanceLocked()
+	for f := range k.marked {
+		k.setVersion(f, f.topic.version)
+	}
+	k.marked = nil
+}
+
+// markLocked makes the next call of collect update the feed.
+func (f *keyFeed) markLocked() {
+	k := &f.session.keys
+	if k.marked == nil {
+		k.marked = map[*keyFeed]struct{}{}
+	}
+	k.marked[f] = struct{}{}
+}

@@ -1,0 +1,88 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package publisher
+
+import (
+	"context"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+)
+
+// A subscriber is the part of a subscription that is the same for every kind of topic.
+type subscriber struct {
+	alias  string // of its token
+	have   viewproto.Digest
+	who    *acl.Identity
+	policy viewproto.Policy
+	grant  viewproto.Grant // as the client node knows it
+}
+
+// assign completes a grant, and adds it to an update unless the client node has it.
+func (sub *subscriber) assign(u *viewproto.Update, grant viewproto.Grant) {
+	grant.Policy = sub.policy
+	if sub.who != nil && !sub.who.Expires.IsZero() {
+		grant.Expires = uint64(sub.who.Expires.UnixMilli()) //nolint:gosec // it has not passed
+	}
+	if grant != sub.grant {
+		u.Grants = append(u.Grants, grant)
+	}
+	sub.grant = grant
+	sub.have = viewproto.Digest{}
+}
+
+// serves reports whether the connection's version has a kind of topic.
+func (s *session) serves(kind viewproto.Kind) bool {
+	return kind == viewproto.Service || kind == viewproto.Node || (kind.HasKeys() && s.version >= viewproto.Version2)
+}
+
+// reserve charges and counts a subscription, and reports whether it is within the limits.
+func (s *session) reserve(name viewproto.Topic) bool {
+	if len(s.subscriptions)+len(s.keys.subscriptions) >= viewproto.MaxSubscriptions || s.charge(subscriptionCost(name)) != nil {
+		return false
+	}
+	if !s.publisher.count(s.node, name.Kind, 1) {
+		_ = s.charge(-subscriptionCost(name))
+		return false
+	}
+	return true
+}
+
+// release reverses n calls of reserve.
+func (s *session) release(name viewproto.Topic, n int) {
+	s.publisher.count(s.node, name.Kind, -n)
+	_ = s.charge(-int64(n) * subscriptionCost(name))
+}
+
+// knows reports whether a token exists or none is needed, so that an invented one cannot make the server encode a service.
+// It grants nothing: authorize checks the token after the instances were read.
+func (s *session) knows(ctx context.Context, alias string) bool {
+	access := s.publisher.cfg.Access
+	if on, _ := access.On(); !on {
+		return true
+	}
+	_, err := access.Holder(ctx, alias)
+	return err == nil
+}
+
+// resolve sets the identity of a subscription, and reports whether its token is valid.
+func (s *session) resolve(ctx context.Context, sub *subscriber) bool {
+	sub.who = nil
+	sub.policy = viewproto.PolicyOff
+	if !s.rules.on {
+		return true
+	}
+	who, err := s.holder(ctx, sub.alias)
+	if err != nil {
+		return false
+	}
+	sub.who, sub.policy = who, viewproto.PolicyDeny
+	if s.rules.allows || who.Mode().Allows { // the settings may have changed just now
+		sub.policy = viewproto.PolicyAllow
+	}
+	if at := who.Expires; !at.IsZero() && (s.expires.IsZero() || at.Before(s.expires)) {
+		s.expires = at
+	}
+	return true
+}
