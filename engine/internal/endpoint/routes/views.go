@@ -36,7 +36,7 @@ func (rt *Router) serveView(w http.ResponseWriter, r *http.Request, route *route
 	if err := rt.guard.RequireDeny(r.Context()); err != nil {
 		return err
 	}
-	rt.cfg.Relay.ServeHTTP(w, rt.withRemainingWait(r, &p, time.Since(start)))
+	rt.reader.Relay(w, rt.withRemainingWait(r, &p, time.Since(start)), &p, rt.cfg.Relay)
 	return nil
 }
 
