@@ -1,0 +1,106 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/watchcheck"
+)
+
+var watchSeed = flag.Uint64("watch-seed", 1, "the first seed of TestWatches")
+
+// TestWatches checks the rules of package watchcheck with TLS and default deny. It fails without blocking.Reader.Serve, without
+// kv.Query.And, and below level 12. Only the long form evicts tombstones.
+func TestWatches(t *testing.T) {
+	t.Parallel()
+	runs := []watchcheck.Config{{}}
+	if !testing.Short() {
+		runs = []watchcheck.Config{{Steps: 100, Deletions: 80_000}, {Steps: 100}, {Steps: 100}}
+	}
+	for i, cfg := range runs {
+		cfg.Seed = *watchSeed + uint64(i)
+		cfg.Token = "root"
+		cfg.Wait = 2 * time.Second
+		cfg.Restores = true
+		t.Run(fmt.Sprint("seed", cfg.Seed), func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				cfg.Nodes = watchedNodes(t)
+				report, err := watchcheck.Run(t.Context(), cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for route := range report.Unchanged {
+					if report.Changed[route] == 0 && !testing.Short() {
+						t.Errorf("no change has affected %s: add one to test/watchcheck", route)
+					}
+				}
+			})
+		})
+	}
+}
+
+// watchedNodes starts a cluster, and returns a follower, a client node and, in the long form, the leader.
+func watchedNodes(t *testing.T) []watchcheck.Node {
+	issue := ownCA(t)
+	c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
+		secured(issue)(cfg)
+		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+	}})
+	web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(httpapi.ACLConfig{}), func(cfg *node.Config) {
+		cfg.Security = issue(clientNodeRole, "web")
+		cfg.HTTPSAddress = "127.0.0.1:0"
+	})
+	for _, name := range []string{"a", "b", "c", "web"} {
+		c.awaitResponse(web, "/v1/health/node/"+name+asRoot, `"passing"`)
+	}
+	client := &http.Client{Transport: &http.Transport{DialContext: c.dial, MaxIdleConnsPerHost: 200}}
+	t.Cleanup(client.CloseIdleConnections)
+	nodes := []watchcheck.Node{
+		{Name: "a follower", URL: "http://" + c.Node(c.Follower("default")).HTTPAddr(), Client: client},
+		{Name: "a client node", URL: "http://" + web.HTTPAddr(), Client: client},
+		{Name: "the leader", URL: "http://" + c.Node(c.Leader("default")).HTTPAddr(), Client: client},
+	}
+	if testing.Short() {
+		return nodes[:2]
+	}
+	return nodes
+}
+
+// The setting is stored in the partition "default", and applies to the others too.
+func TestUnchangedWriteKeepsIndex(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Stores: 2})
+		c.awaitLevel("a", kv.LatestLevel())
+		c.Leader("p2")
+		last := map[string]string{}
+		for _, value := range []string{"null", `"false"`, `"true"`} {
+			a := c.Node("a")
+			c.expectResponse(a, "PUT /v1/operator/settings", `{"settings": {"kv.keep_unchanged_index": `+value+`}}`, http.StatusOK, "")
+			for _, path := range []string{"/v1/kv/k", "/v1/kv/k?partition=p2"} {
+				c.expectResponse(a, "PUT "+path, "same", http.StatusOK, "true")
+				before := c.read(a, path).body
+				c.expectResponse(a, "PUT "+path, "same", http.StatusOK, "true")
+				last[path] = c.read(a, path).body
+				if (last[path] == before) == (value == `"false"`) {
+					t.Errorf("%s with the setting %s: %s became %s", path, value, before, last[path])
+				}
+			}
+		}
+		c.Kill("a")
+		a := c.Start("a")
+		for path, want := range last { // each write is replayed as it was applied
+			c.awaitResponse(a, path, want)
+		}
+	})
+}
