@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/evict"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
@@ -56,7 +57,7 @@ type Authority struct {
 	}
 }
 
-// maxMerged limits the caches of parsed and of merged rules. One that exceeds it is cleared.
+// maxMerged limits the caches of parsed and of merged rules.
 const maxMerged = 10_000
 
 // Resolve resolves a secret in the given state. An empty secret selects the anonymous token. allows is the default policy.
@@ -153,10 +154,8 @@ func (a *Authority) mergeLocked(policies []api.ACLPolicy) *Set {
 		for i := range policies {
 			all = append(all, a.rulesLocked(&policies[i]))
 		}
-		if set = Merge(all...); len(a.mu.merged) > maxMerged || a.mu.merged == nil {
-			a.mu.merged = map[string]*Set{}
-		}
-		a.mu.merged[key] = set
+		set = Merge(all...)
+		a.mu.merged = evict.Put(a.mu.merged, key, set, maxMerged, nil)
 	}
 	return set
 }
@@ -171,10 +170,7 @@ func (a *Authority) rulesLocked(p *api.ACLPolicy) []Rule {
 	if err != nil {
 		rules = denyAll()
 	}
-	if len(a.mu.parsed) > maxMerged || a.mu.parsed == nil {
-		a.mu.parsed = map[string][]Rule{}
-	}
-	a.mu.parsed[p.ID+p.Hash] = rules
+	a.mu.parsed = evict.Put(a.mu.parsed, p.ID+p.Hash, rules, maxMerged, nil)
 	return rules
 }
 

@@ -43,7 +43,13 @@ func Merge(policies ...[]Rule) *Set {
 	return s
 }
 
+// noRules is shared, because most sets have no rule for most resources, and nodes cache thousands of sets.
+var noRules = index{iradix.New[Access](), iradix.New[Access]()}
+
 func indexOf(rules []Rule, key func(name string) string) index {
+	if len(rules) == 0 {
+		return noRules
+	}
 	exact, prefix := iradix.New[Access]().Txn(), iradix.New[Access]().Txn()
 	for _, rule := range rules {
 		tree, name := exact, []byte(key(rule.Name))

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/evict"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/turns"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -76,6 +77,9 @@ type resolved struct {
 	id    *acl.Identity
 	until time.Time
 }
+
+// before reports whether a token was last confirmed earlier than another.
+func (r resolved) before(other resolved) bool { return r.until.Before(other.until) }
 
 // A checkOrder numbers the overlapping checks of one token, so that a late response cannot undo an expiry or a
 // revocation. It is guarded by tokenCache.mu.
@@ -204,10 +208,7 @@ func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.mu.exists == nil || len(a.mu.exists) > maxResolved {
-		a.mu.exists = map[string]string{}
-	}
-	a.mu.exists[hash] = accessor
+	a.mu.exists = evict.Put(a.mu.exists, hash, accessor, maxResolved, nil)
 	return true
 }
 
@@ -347,14 +348,11 @@ func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confir
 		a.mu.off = now.Add(resolvedTime)
 	case check.number > check.order.outdated:
 		check.order.outdated = check.number
-		if a.mu.known == nil || len(a.mu.known) > maxResolved {
-			a.mu.known = map[string]resolved{}
-		}
 		entry := resolved{id: id}
 		if check.number > check.order.expired {
 			entry.until = now.Add(tokenTime)
 		}
-		a.mu.known[acl.HashSecret(secret)] = entry
+		a.mu.known = evict.Put(a.mu.known, acl.HashSecret(secret), entry, maxResolved, resolved.before)
 	}
 	return true
 }
