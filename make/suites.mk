@@ -76,6 +76,11 @@ unit-modules: $(BIN)/testreport ## the same for the benchmarks and the bucket te
 testdiscovery: build $(BIN)/testreport ## the workloads of make bench-discovery at their smallest size, without Consul
 	@cd test/bench && $(TEST) -count=1 -timeout 15m ./discovery | $(REPORT)
 
+.PHONY: soak
+soak: ## age a cluster through ten times its internal bounds; memory, goroutines, descriptors, metrics and disk use must level off (SCALE=0.05)
+	@mkdir -p $(BIN)/soak
+	HOLDFAST_SOAK=$(or $(SCALE),1) HOLDFAST_SOAK_PROFILES=$(BIN)/soak $(GO) test -vet=off -count=1 -v -timeout 60m ./test/soak
+
 .PHONY: compat
 # Oldest first: 0.1.0, 0.1.1, 0.2.0 and 0.3.0.
 RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f

@@ -11,7 +11,7 @@ FULL := $(filter-out short,$(TIER))
 FULL_SUITES    := testgce testclients race testsweeps-short
 # .github/workflows/nightly.yml runs each of these as a job.
 NIGHTLY_SUITES := testsweeps race-long testacc-main testacc-long testgce testconsul testdocs testmodule testpackage testupgrade \
-  testkilled-local testkilled-gce testvault testdiscovery monitoring lint-modules lint-peers fuzz fault \
+  testkilled-local testkilled-gce testvault testdiscovery soak monitoring lint-modules lint-peers fuzz fault \
   testbaddisk testbaddisk-processes testedits testedits-terraform testvm-short
 
 # The short tier leaves out the cluster scenarios and the tools in test/, and the packages whose tests need the emulator,
