@@ -65,8 +65,8 @@ type Config struct {
 	Local []string
 	// ClientNode also exempts from Relay the routes that a client node serves itself, such as those below /v1/agent/.
 	ClientNode bool
-	// Views, if it is set together with Relay, serves reads of services. The type is internal, so setting it from another
-	// module is not supported.
+	// Views, if it is set together with Relay, serves reads of services and watched keys. The type is internal, so setting
+	// it from another module is not supported.
 	Views *views.Store
 	// Drainer serves /v1/agent/drain; 501 if it is nil.
 	Drainer Drainer

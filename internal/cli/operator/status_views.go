@@ -19,10 +19,11 @@ func printViews(out io.Writer, nodes []nodeStatus) error {
 		switch {
 		case n.NodeStores == nil || n.Views == nil:
 		case n.Views.Connections > 0:
-			fmt.Fprintf(&text, "views served by %s: %d (client nodes: %d)\n", n.Name, n.Views.Subscriptions, n.Views.Connections)
+			fmt.Fprintf(&text, "views served by %s: %d (client nodes: %d%s)\n", n.Name, n.Views.Subscriptions, n.Views.Connections,
+				keyViews(n.Views.Keys))
 		default:
-			fmt.Fprintf(&text, "views held by %s: %d (%s), updated by %s\n", n.Name, n.Views.Held, command.FormatBytes(n.Views.Bytes),
-				cmp.Or(n.Views.Server, "no server, so they may be outdated"))
+			fmt.Fprintf(&text, "views held by %s: %d (%s%s), updated by %s\n", n.Name, n.Views.Held, command.FormatBytes(n.Views.Bytes),
+				keyViews(n.Views.Keys), cmp.Or(n.Views.Server, "no server, so they may be outdated"))
 		}
 	}
 	if text.Len() == 0 {
@@ -30,4 +31,11 @@ func printViews(out io.Writer, nodes []nodeStatus) error {
 	}
 	_, err := io.WriteString(out, "\n"+text.String())
 	return err
+}
+
+func keyViews(count int) string {
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; views of keys: %d", count)
 }

@@ -21,6 +21,12 @@ func TestPrintViews(t *testing.T) {
 		want  string
 	}{
 		"none": {nodes: []nodeStatus{node("a", nil), {Name: "unreachable"}}},
+		"keys": {nodes: []nodeStatus{
+			node("a", &api.Views{Connections: 1, Subscriptions: 3, Keys: 2}), node("web", &api.Views{Held: 3, Keys: 2, Bytes: 900, Server: "a:8300"}),
+		}, want: `
+views served by a: 3 (client nodes: 1; views of keys: 2)
+views held by web: 3 (900B; views of keys: 2), updated by a:8300
+`},
 		"several": {nodes: []nodeStatus{
 			node("a", &api.Views{Connections: 2, Subscriptions: 7}), node("b", nil),
 			node("db", &api.Views{Held: 1, Bytes: 600}), node("web", &api.Views{Held: 3, Bytes: 900, Server: "10.0.0.1:8300"}),

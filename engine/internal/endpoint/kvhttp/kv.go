@@ -29,6 +29,7 @@ type Endpoints struct {
 	node    *request.Node
 	guard   *authz.Guard
 	reader  *blocking.Reader
+	views   *blocking.ViewReader // used only on a client node
 	backend Backend
 	cache   *memo.Cache
 	// streaming counts the lists that are being read without the cache.
@@ -36,8 +37,10 @@ type Endpoints struct {
 }
 
 // New returns the endpoints of a node.
-func New(node *request.Node, guard *authz.Guard, reader *blocking.Reader, backend Backend, cache *memo.Cache) *Endpoints {
-	return &Endpoints{node: node, guard: guard, reader: reader, backend: backend, cache: cache}
+func New(
+	node *request.Node, guard *authz.Guard, reader *blocking.Reader, views *blocking.ViewReader, backend Backend, cache *memo.Cache,
+) *Endpoints {
+	return &Endpoints{node: node, guard: guard, reader: reader, views: views, backend: backend, cache: cache}
 }
 
 // KV serves /v1/kv/<key>. Unlike a request.Handler it parses the parameters itself, so that they stay on the stack.
@@ -80,16 +83,24 @@ func (e *Endpoints) get(w http.ResponseWriter, r *http.Request, key string, p *r
 	if err != nil {
 		return err
 	}
-	if len(a.Entries) == 0 {
-		w.WriteHeader(http.StatusNotFound)
-		return nil
+	var entry *kv.Entry
+	if len(a.Entries) > 0 {
+		entry = &a.Entries[0]
 	}
-	if p.Raw {
-		writeRaw(w, a.Entries[0].Value)
-		return nil
-	}
-	writeEntry(w, &a.Entries[0], p.Pretty)
+	writeKey(w, entry, p)
 	return nil
+}
+
+// writeKey responds with one key, or with its absence if entry is nil.
+func writeKey(w http.ResponseWriter, entry *kv.Entry, p *request.Params) {
+	switch {
+	case entry == nil:
+		w.WriteHeader(http.StatusNotFound)
+	case p.Raw:
+		writeRaw(w, entry.Value)
+	default:
+		writeEntry(w, entry, p.Pretty)
+	}
 }
 
 var errMissingKey = request.Error(http.StatusBadRequest, "Missing key name")

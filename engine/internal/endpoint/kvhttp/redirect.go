@@ -20,12 +20,8 @@ const pathPrefix = "/v1/kv/"
 // is a valid key, so a read is redirected only if it would find nothing, and the cleaned path has a result. The decision
 // precedes the wait of a blocking query, whose index belongs to the path that the previous response came from.
 func (e *Endpoints) redirected(w http.ResponseWriter, r *http.Request, key string, p *request.Params) bool {
-	clean := request.CleanPath(r.URL.Path)
-	cleanKey, isKey := strings.CutPrefix(clean, pathPrefix)
-	if !isKey || cleanKey == key || r.URL.Query().Has("literal") || p.Limit != "" || p.After != "" || p.HasSince {
-		return false
-	}
-	if request.FromGoClient(r) { // before 0.3.0, it does not send ?literal
+	cleanKey, redirects := redirectTarget(r, key, p)
+	if !redirects {
 		return false
 	}
 	if found, err := e.finds(r.Context(), key, p); found || err != nil && !request.Denied(err) {
@@ -34,8 +30,17 @@ func (e *Endpoints) redirected(w http.ResponseWriter, r *http.Request, key strin
 	if found, _ := e.finds(r.Context(), cleanKey, p); !found { // the read itself reports any error
 		return false
 	}
-	request.Redirect(w, r, clean)
+	request.Redirect(w, r, pathPrefix+cleanKey)
 	return true
+}
+
+// redirectTarget returns the key to which a read may be redirected, if there is one.
+func redirectTarget(r *http.Request, key string, p *request.Params) (string, bool) {
+	cleanKey, isKey := strings.CutPrefix(request.CleanPath(r.URL.Path), pathPrefix)
+	if !isKey || cleanKey == key || r.URL.Query().Has("literal") || p.Limit != "" || p.After != "" || p.HasSince {
+		return "", false
+	}
+	return cleanKey, !request.FromGoClient(r) // before 0.3.0, it does not send ?literal
 }
 
 // errFound stops a list at its first key.

@@ -28,7 +28,7 @@ type Config struct {
 	Console, Relay http.Handler
 	Local          []string
 	ClientNode     bool
-	// Views means that Endpoints.Catalog has the views of a client node.
+	// Views means that the endpoints have the views of a client node.
 	Views bool
 }
 

@@ -77,7 +77,8 @@ type Endpoints struct {
 func (e Endpoints) table() []route {
 	kv, catalog, agent, acl, operator := e.KV, e.Catalog, e.Agent, e.ACL, e.Operator
 	return []route{
-		{kvPath, "GET,PUT,DELETE", nil, authz.PerKey, authz.AwaitNever, clusterData | trait.Fast | trait.KV, nil}, // ServeHTTP calls kv.KV directly, which saves an allocation
+		// A server calls kv.KV directly, which saves an allocation.
+		{kvPath, "GET,PUT,DELETE", kv.FromView, authz.PerKey, authz.AwaitNever, clusterData | trait.Fast | trait.KV | trait.View, nil},
 
 		{"/v1/status/leader", "GET", operator.StatusLeader, authz.Public, authz.AwaitNever, monitoring | trait.Fast | trait.AnyDefaultPolicy, nil},
 		{"/v1/status/peers", "GET", operator.StatusPeers, authz.Public, authz.AwaitNever, monitoring | trait.Fast | trait.AnyDefaultPolicy, nil},

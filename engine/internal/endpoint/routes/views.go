@@ -18,6 +18,9 @@ import (
 
 // viewed reports whether a client node tries to serve a request from a view before it relays it.
 func (rt *Router) viewed(r *http.Request) bool {
+	if r.URL.RawQuery == "" && strings.HasPrefix(r.URL.Path, kvPath) { // the most frequent read is never served from one
+		return false
+	}
 	return rt.cfg.Views && !rt.guard.Restrictions.DisableCache && r.Method == http.MethodGet && Traits(r.URL.Path).Has(trait.View)
 }
 

@@ -112,7 +112,7 @@ func NewHandler(cfg Config) http.Handler {
 		held = reader.Views(cfg.Views)
 	}
 	endpoints := routes.Endpoints{
-		KV:      kvhttp.New(node, guard, reader, backend, cfg.Cache),
+		KV:      kvhttp.New(node, guard, reader, reader.Views(cfg.Views), backend, cfg.Cache),
 		Catalog: cataloghttp.New(node, guard, reader, held, others, cfg.Cache),
 		ACL:     aclhttp.New(node, guard, reader),
 		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{

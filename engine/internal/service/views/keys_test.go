@@ -120,6 +120,10 @@ func TestKeysWithoutALeader(t *testing.T) {
 		for _, value := range []string{"x", "2"} { // the second arrives while the server waits for a leader
 			watch := n.watch(app(views.Stale), time.Minute)
 			c.put("app/a", value)
+			time.Sleep(250 * time.Millisecond)
+			if len(watch) == 0 {
+				t.Error("a stale read waits for the leader's confirmation")
+			}
 			n.expectOutcome(watch, "app/a="+value+" app/b=1 after 0s")
 		}
 		start := time.Now()
@@ -264,7 +268,11 @@ func TestRandomKeyHistories(t *testing.T) {
 		key := func() string { return names[rnd.IntN(len(names)-1)] }
 		c.setToken("some", readKeys, nil)
 		c.commit(kv.NewSession(&kv.Session{ID: "s"}), nil)
-		for step := range 200 {
+		steps := 200
+		if testing.Short() {
+			steps = 40
+		}
+		for step := range steps {
 			for range 1 + rnd.IntN(3) {
 				switch rnd.IntN(14) {
 				case 0, 1:
