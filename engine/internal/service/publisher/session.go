@@ -23,6 +23,9 @@ const (
 	timeout = 30 * time.Second
 	// maxPendingBytes limits the requests that wait while an update is written. Further ones are not read until then.
 	maxPendingBytes = 1 << 20
+	// maxAttempts limits how often changes of permissions restart an update, so that a stream of them cannot hold back a
+	// revocation. The next update then corrects the indexes.
+	maxAttempts = 4
 )
 
 // The memory that a client node is charged for, in addition to names and secrets. Instances are shared, and not charged.
@@ -263,39 +266,29 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 		}
 	}
 
-	c, meta, err := p.cfg.Replica.Catalog(ctx, contract.Stale)
-	if err != nil {
-		return nil, err
-	}
-	u.KnownLeader, u.LastContact = meta.KnownLeader, meta.LastContact
-	changed := len(requests) > 0 || c.Index(catalogQuery) != s.position
-	if s.position = c.Index(catalogQuery); changed {
-		for _, f := range s.feeds {
-			if v := f.topic.at(c); v != f.version {
-				f.version, f.dirty = v, true
-			}
+	var changed, recheck bool
+	for attempt := 1; ; attempt++ {
+		permissions := p.cfg.Replica.State().Keyspace().PermissionsIndex()
+		advanced, err := s.readVersions(ctx, len(requests) > 0, u)
+		if err != nil {
+			return nil, err
 		}
-	}
-	if len(s.keys.feeds) > 0 {
-		p.keys.collect(&s.keys)
-	}
-
-	if err := p.cfg.Closed(); err != nil {
-		return nil, err
-	}
-	c = p.catalog()
-	now := rules{settings: c.Settings().Index}
-	now.on, now.allows = p.cfg.Access.On()
-	outdated := s.tokens.outdated(ctx, p.cfg.Access, c)
-	recheck := outdated || now != s.rules || (!s.expires.IsZero() && !time.Now().Before(s.expires))
-	if recheck {
-		s.tokens.reset()
-		s.rules, s.expires = now, time.Time{}
+		changed = changed || advanced
+		if s.checkTokens(ctx, advanced, u) {
+			recheck = true
+		}
+		// A change of permissions raises every index. The instances that it hides or reveals must not be sent with the old one.
+		if permissions == p.cfg.Replica.State().Keyspace().PermissionsIndex() {
+			break
+		}
+		if attempt == maxAttempts {
+			s.wakeUp()
+			break
+		}
 	}
 	if changed || recheck {
 		for _, f := range s.feeds {
 			if f.dirty || recheck {
-				s.authorize(ctx, f, recheck, u)
 				f.publish(u, &s.lastStream)
 			}
 			if len(f.subscriptions) == 0 {
@@ -307,9 +300,58 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 		s.publishKeys(ctx, recheck, u)
 		u.Keys.Position = p.cfg.Replica.State().Keyspace().Index("")
 	}
-	c = p.catalog()
+	c := p.catalog()
 	u.Position = viewproto.Position{Catalog: c.Index(catalogQuery), Settings: c.Settings().Index}
 	return u, nil
+}
+
+// readVersions gives the feeds their newest versions, and reports whether a feed of the catalog may be dirty. requested means
+// that subscriptions were added or removed.
+func (s *session) readVersions(ctx context.Context, requested bool, u *viewproto.Update) (changed bool, _ error) {
+	p := s.publisher
+	c, meta, err := p.cfg.Replica.Catalog(ctx, contract.Stale)
+	if err != nil {
+		return false, err
+	}
+	u.KnownLeader = meta.KnownLeader
+	u.LastContact = meta.LastContact
+	changed = requested || c.Index(catalogQuery) != s.position
+	s.position = c.Index(catalogQuery)
+	if changed {
+		for _, f := range s.feeds {
+			if v := f.topic.at(c); v != f.version {
+				f.version = v
+				f.dirty = true
+			}
+		}
+	}
+	if len(s.keys.feeds) > 0 {
+		p.keys.collect(&s.keys)
+	}
+	return changed, p.cfg.Closed()
+}
+
+// checkTokens authorizes the subscriptions to the catalog after readVersions, and reports whether it had to check all of them.
+func (s *session) checkTokens(ctx context.Context, changed bool, u *viewproto.Update) (all bool) {
+	access := s.publisher.cfg.Access
+	c := s.publisher.catalog()
+	now := rules{settings: c.Settings().Index}
+	now.on, now.allows = access.On()
+	outdated := s.tokens.outdated(ctx, access, c)
+	all = outdated || now != s.rules || (!s.expires.IsZero() && !time.Now().Before(s.expires))
+	if all {
+		s.tokens.reset()
+		s.rules = now
+		s.expires = time.Time{}
+	}
+	if changed || all {
+		for _, f := range s.feeds {
+			if f.dirty || all {
+				s.authorize(ctx, f, all, u)
+			}
+		}
+	}
+	return all
 }
 
 // apply executes a request about a subscription, which the server may have ended meanwhile.

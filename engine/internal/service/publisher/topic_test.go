@@ -5,6 +5,7 @@ package publisher
 
 import (
 	"cmp"
+	"context"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -98,5 +99,44 @@ func TestOnlyTouchedTopicsAreAnnounced(t *testing.T) {
 	catalog.Replace(0)
 	if got := p.changedTopics(catalog.Catalog(), before); !slices.Equal(got, []*topic{web}) {
 		t.Errorf("%d topics have changed, want only web", len(got))
+	}
+}
+
+// An interruptedServer calls a function before it next resolves a token.
+type interruptedServer struct {
+	server
+
+	interrupt func()
+}
+
+func (s *interruptedServer) Holder(ctx context.Context, hash string) (*acl.Identity, error) {
+	if interrupt := s.interrupt; interrupt != nil {
+		s.interrupt = nil
+		interrupt()
+	}
+	return s.server.Holder(ctx, hash)
+}
+
+// A policy changes after an update has read the instances. The test fails with maxAttempts = 1.
+func TestNewPermissionsArriveWithTheirIndex(t *testing.T) {
+	catalog := liststest.New(t, 3)
+	catalog.SetToken("app", `node_prefix "" { policy = "read" } service "web" { policy = "read" }`)
+	backend := &interruptedServer{server: server{state: catalog.StateMachine}}
+	s := newSession(New(Config{Replica: backend, Access: backend, Closed: func() error { return nil }}), nil)
+	s.mu.pending = []viewproto.Request{subscribeTo("web", 1, "app")}
+	update := func() viewproto.Change {
+		u, err := s.update(t.Context())
+		if err != nil || len(u.Changes) != 1 {
+			t.Fatalf("%+v, %v", u, err)
+		}
+		return u.Changes[0]
+	}
+	before := update()
+	catalog.SetToken("other", "") // it makes the session compare its tokens
+	backend.interrupt = func() { catalog.SetToken("app", "") }
+	after := update()
+	want := catalog.Catalog().Index(kv.Query{Kind: kv.QueryService, Key: "web"})
+	if after.Digest != viewproto.Empty.Digest || after.Index != want || want <= before.Index {
+		t.Errorf("got %+v after index %d, want no instances at index %d", after, before.Index, want)
 	}
 }

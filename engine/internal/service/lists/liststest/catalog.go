@@ -90,6 +90,16 @@ func (c *Catalog) Change(random *rand.Rand) {
 	}
 }
 
+// SetToken writes a token whose secret is its name, and a policy for it.
+func (c *Catalog) SetToken(name, rules string) {
+	policy := fmt.Appendf(nil, `{"ID": %q, "Rules": %q, "Hash": %[2]q}`, name, rules)
+	token := fmt.Appendf(nil, `{"AccessorID": %q, "Policies": [{"ID": %[1]q}]}`, name)
+	c.apply(kv.ChangeObjects(
+		kv.ACL.Set(&kv.Object{Name: acl.PolicyPrefix + name, JSON: policy}),
+		kv.ACL.Set(&kv.Object{Name: acl.TokenPrefix + name, Alias: acl.HashSecret(name), JSON: token}),
+	))
+}
+
 // Tokens returns identities with different rules, some of which hide the same entries for as long as n2 has none. The first sees all.
 func (c *Catalog) Tokens() []*acl.Identity {
 	const nodes, services = `node_prefix "" { policy = "read" } `, `service_prefix "" { policy = "read" } `
@@ -101,12 +111,7 @@ func (c *Catalog) Tokens() []*acl.Identity {
 		nodes + services + `node_prefix "n1" { policy = "deny" } service "db" { policy = "deny" }`,
 	} {
 		name := fmt.Sprint("t", i)
-		policy := fmt.Appendf(nil, `{"ID": %q, "Rules": %q, "Hash": %[1]q}`, name, rules)
-		token := fmt.Appendf(nil, `{"AccessorID": %q, "Policies": [{"ID": %[1]q}]}`, name)
-		c.apply(kv.ChangeObjects(
-			kv.ACL.Set(&kv.Object{Name: acl.PolicyPrefix + name, JSON: policy}),
-			kv.ACL.Set(&kv.Object{Name: acl.TokenPrefix + name, Alias: acl.HashSecret(name), JSON: token}),
-		))
+		c.SetToken(name, rules)
 		id, err := new(acl.Authority).ResolveHash(c.Catalog(), acl.HashSecret(name), false)
 		if err != nil {
 			c.t.Fatal(err)
