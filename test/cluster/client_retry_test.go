@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -35,16 +36,18 @@ type lossyConn struct {
 	net.Conn
 	network *lossyNetwork
 	lose    atomic.Bool
+	sniffer sniffer
 }
 
 // Write implements net.Conn.
 func (c *lossyConn) Write(b []byte) (int, error) {
-	write := bytes.HasPrefix(b, []byte("PUT /")) || bytes.HasPrefix(b, []byte("POST /")) || bytes.HasPrefix(b, []byte("DELETE /"))
-	if write && !bytes.Contains(b, []byte("Holdfast-Retry")) {
-		c.lose.Store(true)
+	for _, request := range c.sniffer.requests(b) {
+		if !strings.HasPrefix(request, "GET ") && !strings.Contains(request, "Holdfast-Retry") {
+			c.lose.Store(true)
+		}
 	}
 	if c.network.older.Load() {
-		b = bytes.ReplaceAll(b, []byte("Holdfast-Secret"), []byte("Holdfast-Unused"))
+		b = bytes.ReplaceAll(withoutStreams(b), []byte("Holdfast-Secret"), []byte("Holdfast-Unused"))
 	}
 	return c.Conn.Write(b)
 }
@@ -53,6 +56,7 @@ func (c *lossyConn) Write(b []byte) (int, error) {
 func (c *lossyConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.lose.Load() {
+		time.Sleep(100 * time.Millisecond) // virtual; this may be the response to a probe, ahead of that to the write
 		return 0, errCut
 	}
 	return n, err

@@ -224,12 +224,12 @@ func TestBodyTimeout(t *testing.T) {
 	})
 }
 
-// Watches through a client node count against the server's limit, and leave connections for other clients.
+// Without streams, watches through a client node count against the server's limit, and leave connections for other clients.
 func TestWatchesThroughAClientNode(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{MaxConns: 64})})
-		server, client := c.Node(c.Leader("default")), c.client("web", "a")
+		server, client := c.Node(c.Leader("default")), c.clientOn(newRelayNetwork(c, true), "web", "a", withoutViews)
 		c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
 		watch := fmt.Sprint("/v1/kv/k?index=", c.Put("a", "k", "old").Index)
 
@@ -258,33 +258,6 @@ func TestWatchesThroughAClientNode(t *testing.T) {
 			if status := <-statuses; status != http.StatusOK && i >= refused {
 				t.Errorf("an admitted watch ended with %d", status)
 			}
-		}
-	})
-}
-
-// A client node refuses the watches that cannot fit without asking the server, whose status still shows the overload. The test
-// fails if the server does not announce its capacity.
-func TestClientNodeKnowsTheCapacityForWatches(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		const maxConns, capacity = 320, 320 * 27 / 32
-		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{MaxConns: maxConns})})
-		server, client := c.Node(c.Leader("default")), c.client("web", "a")
-		c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
-		for round := range 2 { // queries that have returned no longer count
-			watch := fmt.Sprint("GET /v1/kv/k?index=", c.Put("a", "k", fmt.Sprint(round)).Index)
-			var watchers sync.WaitGroup
-			for range capacity {
-				watchers.Go(func() { c.expectResponse(client, watch, "", http.StatusOK, "") })
-				time.Sleep(10 * time.Millisecond) // virtual
-			}
-			c.expectResponse(client, watch, "", http.StatusTooManyRequests, fmt.Sprintf("at most %d blocking queries", capacity))
-			c.expectResponse(client, "GET /v1/kv/k?index=0", "", http.StatusOK, "")
-			if p := problemOf(server, "overloaded"); !strings.Contains(p.Why, fmt.Sprintf("at most %d connections", maxConns)) {
-				t.Errorf("the status has %v", p)
-			}
-			c.expectResponse(client, "PUT /v1/kv/k", "new", http.StatusOK, "true")
-			watchers.Wait()
 		}
 	})
 }

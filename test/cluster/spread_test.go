@@ -74,19 +74,22 @@ func (n *readingNetwork) Dial(ctx context.Context, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	return &readingConn{conn, n, address}, nil
+	return &readingConn{Conn: conn, network: n, address: address}, nil
 }
 
 type readingConn struct {
 	net.Conn
 	network *readingNetwork
 	address string
+	sniffer sniffer
 }
 
 // Write implements net.Conn.
 func (c *readingConn) Write(b []byte) (int, error) {
-	if strings.HasPrefix(string(b), "GET /v1/kv/") {
-		c.network.last.Store(&c.address)
+	for _, request := range c.sniffer.requests(b) {
+		if strings.HasPrefix(request, "GET /v1/kv/") {
+			c.network.last.Store(&c.address)
+		}
 	}
 	return c.Conn.Write(b)
 }

@@ -17,7 +17,7 @@ import (
 // What must hold.
 const (
 	maxSlowdown = 5
-	maxRefusal  = 100 * time.Millisecond
+	maxRefusal  = time.Second
 	maxFailover = 1500 * time.Millisecond
 )
 

@@ -73,6 +73,7 @@ type Conn struct {
 	serving   atomic.Bool                        // the headers of the current request are complete
 	lastRead  atomic.Int64                       // the cost of the last read, if it consists of headers
 
+	stream   int64       // the cost of the stream that takes the place of the connection, or 0
 	standard bool        // net/http serves the connection, and not the fast path
 	started  bool        // startWork has accepted a request
 	head     int64       // the cost of the current request's headers
@@ -86,6 +87,9 @@ type Conn struct {
 
 // cost returns the cost of the connection with a request.
 func (c *Conn) cost(request budget.Cost) budget.Cost {
+	if c.stream > 0 {
+		return budget.Cost{Bytes: c.stream + max(request.Bytes-allowance, 0), Descriptors: request.Descriptors}
+	}
 	cost := budget.Cost{Bytes: connBytes + max(request.Bytes-allowance, 0), Descriptors: 1 + request.Descriptors, Conns: 1}
 	if c.Secured {
 		cost.Bytes += tlsBytes
@@ -187,7 +191,7 @@ func (c *Conn) settle(keep int64) {
 	_ = c.holding.Load().Change(c.Client(), budget.Connection, c.cost(c.charged)) // a decrease
 }
 
-// Hijacked reports that the connection now updates the views of a client node.
+// Hijacked reports that the connection now carries the views or the streams of a client node.
 func (c *Conn) Hijacked() {
 	c.serving.Store(true)
 	c.holding.Load().Move(c.Peer, budget.Response)

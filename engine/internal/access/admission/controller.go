@@ -5,6 +5,7 @@
 // docs/reference/limits.md describes the limits for users.
 //
 //	connection  package frontend admits it to the ledger as a Conn, which also charges its headers
+//	stream      a request on the multiplexed connection of a client node has a Conn of its own (stream.go)
 //	request     Controller.Handler: request rates, and the memory and the work of the body, the wait and the response
 //	write       Controller.Write: each client's share of the writes in flight
 //	command     Quota, on the leader: the size of the data
@@ -47,8 +48,10 @@ type Controller struct {
 	ledger *budget.Ledger
 	// operators is the reserve for the operator requests that the ledger refuses.
 	operators *budget.Ledger
-	shares    shares
-	pacer     *pace.Pacer
+	// refused is the reserve for streams that only send their refusal.
+	refused *budget.Ledger
+	shares  shares
+	pacer   *pace.Pacer
 
 	reads, writes  *rateLimiter // nil if unlimited
 	queue, results writeQueue
@@ -69,6 +72,7 @@ func NewController(l Limits, maxWait time.Duration, log hclog.Logger) *Controlle
 	c.reads, c.writes = newRateLimiter(l.Read, ReadRate, ClientReadRate), newRateLimiter(l.Write, WriteRate, ClientWriteRate)
 	memory := l.budget(0).Bytes
 	c.operators = budget.New(budget.Cost{Bytes: max(memory/16, minOperatorBytes), Descriptors: operatorDescriptors}, c.record)
+	c.refused = budget.New(budget.Cost{Bytes: max(memory/16, minOperatorBytes)}, nil)
 	c.results.maxWait = maxWait
 	c.results.extra.Store(max(memory/16, minResultBytes) - windowBytes)
 	return c
@@ -83,14 +87,6 @@ func (c *Controller) Ledger() *budget.Ledger {
 		return nil
 	}
 	return c.ledger
-}
-
-// RelayedWatches returns how many ordinary blocking queries of one client a client node can expect the ledger to admit.
-func (c *Controller) RelayedWatches() budget.Capacity { return c.Ledger().Capacity(relayedWatchCost()) }
-
-func relayedWatchCost() budget.Cost {
-	const requestBytes = 2 << 10 // the cost of its headers and its query string
-	return (&Conn{Secured: true}).cost(budget.Cost{Bytes: watchBytes + requestBytes})
 }
 
 // Pacer returns the node's pacer.
@@ -122,9 +118,6 @@ func (c *Controller) Problem(now time.Time) *api.Problem {
 	c.mu.Unlock()
 	if refusal != nil && now.Sub(at) <= ReportWindow {
 		return &api.Problem{What: "the node refuses requests of a client that overloads it", Why: refusal.Why, Next: refusal.Next}
-	}
-	if full := c.ledger.AtCapacity(budget.Watch, relayedWatchCost()); full != nil { // a client node refuses further ones itself
-		return &api.Problem{What: "the blocking queries of one client fill most of the node's budget", Why: full.Why, Next: full.Next}
 	}
 	return nil
 }

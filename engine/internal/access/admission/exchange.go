@@ -53,7 +53,7 @@ func (x *exchange) resolve(confirm bool) (node bool) {
 // admit charges the connection and the request to the request's client.
 func (x *exchange) admit(watch bool) *Refusal {
 	c := x.conn
-	if c.Refusal != nil {
+	if c.Refusal != nil || c.stream > 0 {
 		switch refusal := x.promote(); {
 		case refusal == nil:
 		case x.operator:
@@ -74,7 +74,7 @@ func (x *exchange) admit(watch bool) *Refusal {
 	return nil
 }
 
-// promote admits a connection that did not fit its peer's share, if it fits that of the request's client.
+// promote admits a stream, or a connection that did not fit its peer's share, if it fits that of the request's client.
 func (x *exchange) promote() *Refusal {
 	c := x.conn
 	if c.Promoted == nil {
@@ -138,10 +138,12 @@ func (x *exchange) granted(cost budget.Cost, err error) *Refusal {
 func (x *exchange) useReserve(cost budget.Cost) *Refusal {
 	c := x.conn
 	x.Header().Set("Connection", "close")
+	total := cost
+	total.Bytes += c.stream
 	if h := c.reserve.Load(); h != nil {
-		return x.granted(cost, h.Resize(cost))
+		return x.granted(cost, h.Resize(total))
 	}
-	h, err := x.controller.operators.Hold(x.client, budget.Request, cost, c.Disconnect)
+	h, err := x.controller.operators.Hold(x.client, budget.Request, total, c.Disconnect)
 	c.reserve.Store(h)
 	return x.granted(cost, err)
 }
@@ -161,8 +163,8 @@ func (x *exchange) grow(more budget.Cost, buffer int64) *Refusal {
 }
 
 // refuse responds with a refusal of a request that had no effect. It closes the connection, so that a client that keeps
-// retrying cannot use up connections instead. A client node may keep its connection unless connections are scarce: it shares
-// them among all retries, and would otherwise need a handshake for each.
+// retrying cannot use up connections instead. A client node without streams may keep its connection unless connections are
+// scarce: it shares them among all retries, and would otherwise need a handshake for each.
 func (x *exchange) refuse(refusal *Refusal) {
 	if c := x.conn; !c.Relayed || c.Refusal != nil || c.Scarce.Load() || c.holding.Load().Err() != nil {
 		x.Header().Set("Connection", "close")
@@ -293,15 +295,6 @@ func Require(w http.ResponseWriter, bytes int) error {
 		return x.require(bytes)
 	}
 	return nil
-}
-
-// Refuse responds with a refusal that a handler has decided on, and counts it for the request's client. The
-// connection stays open, because the limit is not this node's own.
-func Refuse(w http.ResponseWriter, refusal *Refusal) {
-	if x := exchangeOf(w); x != nil {
-		refusal = x.controller.counted(x.client, refusal)
-	}
-	refusal.Respond(w)
 }
 
 // HoldUpstream charges the connection and the copies of the headers with which a request is relayed. If it fails, it has

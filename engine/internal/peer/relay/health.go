@@ -10,9 +10,9 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"syscall"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 )
 
@@ -53,8 +53,6 @@ type probe struct {
 
 	tested  time.Time // when the path of requests was last tested (path.go)
 	pathErr error     // why it fails, or nil
-
-	capacity budget.Capacity // for the blocking queries of one client (capacity.go)
 }
 
 // preference is the health by which servers are chosen. A failed request does not affect the others in flight.
@@ -172,17 +170,19 @@ func (r *Relay) markResponded(server string) {
 
 func (r *Relay) refresh(server string, p *probe) {
 	start := time.Now()
-	h := r.check(r.Context, server)
+	h, err := r.check(r.Context, server)
 	prompt := time.Since(start) < probeTimeout/4 // otherwise a failed test would say nothing about the path
 	r.mu.Lock()
 	last := *p
 	r.mu.Unlock()
 	tested, pathErr := last.tested, last.pathErr
 	switch {
+	case h == down && errors.Is(pathErr, errLargePackets) && !errors.Is(err, syscall.ECONNREFUSED):
+		// The diagnosis stands, because the handshake of a new connection has large packets too.
 	case h != ready:
 		tested, pathErr = time.Time{}, nil
-	case r.Probes != nil && prompt && (last.suspect || pathErr != nil || time.Since(tested) >= pathInterval):
-		tested, pathErr = time.Now(), r.testPath(server, pathErr)
+	case r.Retire != nil && prompt && (last.suspect || pathErr != nil || time.Since(tested) >= pathInterval):
+		tested, pathErr = time.Now(), r.testPath(server)
 	}
 	r.mu.Lock()
 	was := p.health
@@ -190,44 +190,49 @@ func (r *Relay) refresh(server string, p *probe) {
 		pathErr = nil // requests do arrive
 	}
 	if pathErr != nil {
-		h = notReady
+		h = min(h, notReady)
 	}
 	if h == down && p.responded {
 		h = was // an overloaded server drops connections, and moving all its requests would overload the next one
 	}
+	switch {
+	case pathErr != nil && h != down:
+		r.Retire(server, tested) // nothing can overtake a lost packet
+	case h == down && r.Retire != nil:
+		r.Retire(server, start) // a firewall may have forgotten only this connection
+	}
 	close(p.running)
-	*p = probe{health: h, at: time.Now(), tested: tested, pathErr: pathErr, capacity: p.capacity}
+	*p = probe{health: h, at: time.Now(), tested: tested, pathErr: pathErr}
 	r.mu.Unlock()
 	if h != was {
 		r.Logger.Debug("server health changed", "server", server, "health", h)
 	}
 	// The other connections to it are probably dead too, and each would cost a timeout after the server returns.
-	for _, transport := range []http.RoundTripper{r.Transport, r.Probes} {
-		if t, ok := transport.(interface{ CloseIdleConnections() }); ok && h == down && was != down {
-			t.CloseIdleConnections()
-		}
+	if t, ok := r.Transport.(interface{ CloseIdleConnections() }); ok && h == down && was != down {
+		t.CloseIdleConnections()
 	}
 }
 
 // check probes a server. Older versions have no readiness endpoint, and count as ready while they have a leader.
-func (r *Relay) check(ctx context.Context, server string) health {
+// The error is why a server is down.
+func (r *Relay) check(ctx context.Context, server string) (health, error) {
 	var refused *jsonclient.StatusError
 	switch err := r.get(ctx, server, readyPath, nil); {
 	case err == nil:
-		return ready
+		return ready, nil
 	case !errors.As(err, &refused):
-		return down
+		return down, err
 	}
 	var leader string
 	switch err := r.get(ctx, server, "/v1/status/leader", &leader); {
 	case err != nil && !errors.As(err, new(*jsonclient.StatusError)):
-		return down
+		return down, err
 	case leader == "":
-		return leaderless
+		return leaderless, nil
 	case refused.Status == http.StatusNotFound:
-		return ready
+		return ready, nil
 	}
-	return notReady
+	return notReady, nil
 }
 
 func (r *Relay) probeURL(server, path string) string {
@@ -238,15 +243,12 @@ func (r *Relay) probeURL(server, path string) string {
 func (r *Relay) get(ctx context.Context, server, path string, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	resp, err := jsonclient.Client{Transport: cmp.Or(r.Probes, r.Transport), MaxBytes: maxKept}.Get(ctx, r.probeURL(server, path))
+	resp, err := jsonclient.Client{Transport: r.Transport, MaxBytes: maxKept}.Get(ctx, r.probeURL(server, path))
 	if err != nil {
 		return err
 	}
 	if r.Observe != nil && slices.Contains(r.Servers(), server) {
 		r.Observe(resp.Header)
-	}
-	if path == readyPath {
-		r.setCapacity(server, capacityOf(resp.Header))
 	}
 	return resp.Decode(out)
 }

@@ -105,7 +105,7 @@ func (m *Members) search(ctx context.Context) {
 	var wg sync.WaitGroup
 	for address, trust := range trusted {
 		wg.Go(func() {
-			h := m.Relay.check(ctx, address)
+			h, _ := m.Relay.check(ctx, address)
 			if h == down || h == leaderless && known != nil {
 				return
 			}

@@ -9,10 +9,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/http/httptrace"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -20,9 +18,8 @@ import (
 	verdict "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// Probes are small and have their own connection, so they still succeed if a link loses large packets, or if a firewall
-// blocks new connections. A server therefore counts as ready only if it also responds to a padded request, which is sent
-// over the connections that ordinary requests use.
+// Probes are small, so they still succeed if a link loses large packets. A server therefore counts as ready only if it also
+// responds to a padded request.
 
 const (
 	// pathInterval is how often that is tested. A failed request or test causes another test with the next probe.
@@ -33,21 +30,20 @@ const (
 
 var errLargePackets = errors.New("large packets are lost, although small ones arrive")
 
-// testPath returns why requests cannot reach a server that responds to probes, or nil. previous is the last result.
-func (r *Relay) testPath(server string, previous error) error {
+// testPath returns why large requests cannot reach a server that responds to probes, or nil.
+func (r *Relay) testPath(server string) error {
 	ctx, cancel := context.WithTimeout(r.Context, probeTimeout)
 	defer cancel()
-	var connected atomic.Bool
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	padded := jsonclient.Client{Transport: r.Transport, Header: http.Header{paddingHeader: {strings.Repeat("x", paddingBytes)}}, MaxBytes: maxKept}
-	_, err := padded.Get(traced, r.probeURL(server, readyPath))
+	padding := strings.Repeat("X", paddingBytes) // HTTP/2's Huffman code does not shorten this letter
+	padded := jsonclient.Client{Transport: r.Transport, Header: http.Header{paddingHeader: {padding}}, MaxBytes: maxKept}
+	_, err := padded.Get(ctx, r.probeURL(server, readyPath))
 	switch {
 	case err == nil:
 		return nil
-	case ctx.Err() != nil && (connected.Load() || errors.Is(previous, errLargePackets)): // a TLS handshake has large packets too, so it can hang for the same reason
+	case ctx.Err() != nil:
 		return errLargePackets
 	}
-	return fmt.Errorf("new connections fail, although an established one works: %w", err)
+	return fmt.Errorf("a large request failed, although a small one succeeded: %w", err)
 }
 
 // Problems reports the failing links from a client node to its servers.

@@ -24,8 +24,6 @@ const (
 	callerHeader = "Holdfast-Caller"
 	// paddingHeader makes a request and its response large.
 	paddingHeader = "Holdfast-Padding"
-	// capacityHeader has the count and the limit of a budget.Capacity, separated by a space.
-	capacityHeader = "Holdfast-Watch-Capacity"
 	// notReadyHeader is httpapi.NotReadyHeader: the attempt had no effect.
 	notReadyHeader = "Holdfast-Not-Ready"
 	// setupHeader is api.SetupHeader: no server accepts clients yet, so a retry is futile.

@@ -6,8 +6,7 @@
 // The relay probes the server that it uses (health.go), and moves requests to another one when that server becomes unresponsive, loses
 // its leader or is no longer ready (send.go). A write is sent again only if it has a number, by which the cluster applies it once.
 // Each client node prefers the servers in its own order, and returns to a preferred one that has recovered (spread.go).
-// The clients of a node take turns in opening connections (dial.go), and cannot queue more blocking queries than the server
-// has room for (capacity.go).
+// A client node's requests and probes share one connection, with flow control for each (transport.go, upgrade.go).
 //
 // A write has one of three outcomes: its result, an error that means nothing was written, or "the outcome of the write is unknown".
 // Once an attempt may have been applied, only the result stored in the log replaces the third (protocol.go).
@@ -17,6 +16,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -46,11 +46,8 @@ type Relay struct {
 	// Transport connects to the servers. Scheme is their URL scheme, http by default.
 	Transport http.RoundTripper
 	Scheme    string
-	// Dialer, if set, is the one that Transport uses.
-	Dialer *Dialer
-	// Probes, if set, replaces Transport for probes, so that they do not wait for a connection behind a burst of requests.
-	// The connections of Transport are then tested separately (path.go).
-	Probes http.RoundTripper
+	// Retire, if set, is Transport.Retire. The path to each server is then tested with large packets too (path.go).
+	Retire func(server string, failed time.Time)
 	// Window is how long a request waits for a server that can serve it.
 	Window time.Duration
 	// Traits reports which writes may be retried, and which requests have no time limit. If it is nil, no request has
@@ -68,7 +65,6 @@ type Relay struct {
 		current  string // the server that was chosen last
 		probes   map[string]*probe
 		monitors map[string]*monitor
-		watches  map[audience]int // blocking queries in flight
 	}
 }
 
@@ -82,6 +78,11 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	if admission.HoldUpstream(w) != nil {
 		return
 	}
+	if headerBytes(in) > maxHeaderBytes { // the transport's error would be taken for a failure of the server
+		respond(w, http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the headers of a relayed request may have at most %d bytes, "+
+			"including %d for each header. Send fewer headers", maxHeaderBytes, headerOverhead))
+		return
+	}
 	req, err := r.prepare(in)
 	if err != nil {
 		status, text := admission.BodyError(err)
@@ -90,17 +91,11 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 		return
 	}
 	req.client = w
-	if account := admission.ConnOf(ctx); account != nil {
-		req.owner = account.Client()
-	}
 	req.out.Header.Set(callerHeader, PeerOf(in).encode())
 	conn := http.NewResponseController(w)
 	_ = conn.SetWriteDeadline(time.Time{}) // a blocking query may outlast it
 	resp, err := r.send(ctx, req)
-	switch refused, _ := errors.AsType[*admission.Refusal](err); {
-	case refused != nil:
-		admission.Refuse(w, refused)
-		return
+	switch {
 	case errors.Is(err, errUnknown):
 		respond(w, http.StatusInternalServerError, err.Error())
 		return
@@ -128,8 +123,13 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	w.WriteHeader(resp.StatusCode)
 	_ = flush()
 	buf := make([]byte, size)
-	for {
+	for copied := 0; ; {
 		n, err := resp.Body.Read(buf)
+		copied += n
+		// While the client does not read a long response, the stream's window fills with the rest.
+		if copied > max(req.kept, pieceBytes) && admission.Require(w, pieceBytes+StreamWindow) != nil {
+			return
+		}
 		if n > 0 {
 			_ = conn.SetWriteDeadline(time.Now().Add(writeTime))
 			if _, err := w.Write(buf[:n]); err != nil {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -28,23 +29,24 @@ const (
 	assumedWait = 10 * time.Minute
 )
 
+// hopHeaders are not relayed. HTTP/2 refuses some of them, and the last two would let http.Transport repeat a write.
+var hopHeaders = []string{
+	"Connection", "Upgrade", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Expect", "Idempotency-Key", "X-Idempotency-Key",
+}
+
 // request is one request across all its attempts.
 type request struct {
 	out    *http.Request
 	body   []byte // nil if the request has no body, or if it is streamed
 	traits trait.Set
 	client http.ResponseWriter // nil for the node's own requests
-	owner  admission.Client    // who is charged for it; the zero value for the node's own requests
-
-	token      tokenHash
-	datacenter string // ?dc
+	kept   int                 // bytes of the response that are buffered
 
 	write      bool          // a failed attempt may have changed data
 	repeatable bool          // it may be sent again after a server received it
 	streamed   bool          // the body is too large to keep, and can be read once
 	stale      bool          // it needs no leader
 	blocking   bool          // a server of some version may wait for a change
-	watch      bool          // a server charges it as a blocking query
 	wait       time.Duration // ?wait of a blocking query, or 0
 	release    func()        // returns the write's number
 
@@ -58,8 +60,9 @@ func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Metho
 func (r *Relay) prepare(in *http.Request) (*request, error) {
 	out := in.Clone(in.Context())
 	out.RequestURI, out.Host, out.URL.Scheme, out.Close = "", "", cmp.Or(r.Scheme, "http"), false
+	out.Trailer = nil
 	for name := range out.Header {
-		if name == "Connection" || name == "Upgrade" || strings.HasPrefix(name, "Holdfast-") {
+		if slices.Contains(hopHeaders, name) || strings.HasPrefix(name, "Holdfast-") {
 			delete(out.Header, name)
 		}
 	}
@@ -67,14 +70,13 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 		out.Header.Set(more[0], more[1])
 	}
 	q := out.URL.Query()
-	req := &request{out: out, token: hashToken(out.Header, q), datacenter: q.Get("dc"), release: func() {}}
+	req := &request{out: out, release: func() {}}
 	if r.Traits != nil {
 		req.traits = r.Traits(out.URL.Path)
 	}
 	if isRead(in) {
 		out.Body, out.ContentLength = nil, 0
 		req.repeatable, req.stale = true, q.Has("stale") || q.Has("max_stale")
-		req.watch = admission.IsWatch(in)
 		req.blocking = q.Has("index") || q.Has("hash") || q.Has("since") && q.Has("wait")
 		if wait, err := time.ParseDuration(q.Get("wait")); err == nil && req.blocking {
 			req.wait = min(max(wait, 0), 365*24*time.Hour) // no overflow when margins are added
@@ -122,6 +124,9 @@ func (q *request) to(ctx context.Context, server string) *http.Request {
 	out.URL.Host = server
 	if q.body != nil {
 		out.Body, out.ContentLength = io.NopCloser(bytes.NewReader(q.body)), int64(len(q.body))
+		if len(q.body) == 0 {
+			out.Body = http.NoBody // otherwise its length counts as unknown, which a server charges as the maximum
+		}
 	}
 	if elapsed := time.Since(q.started); q.wait > 0 && elapsed > pause {
 		// Prepend the new value, because servers use the first occurrence of a repeated parameter.

@@ -63,20 +63,13 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 			retry.Sleep(ctx, pause)
 			continue
 		}
-		release, refused := r.countWatch(req.audienceAt(server))
-		if refused != nil {
-			return nil, refused
-		}
 		a := &attempt{relay: r, req: req, server: server, declined: declined}
 		resp, body, err := a.run(ctx)
-		release()
 		received := a.connected.Load()
 		noLeader = string(body) == textNoLeader
 		if err == nil {
 			if !req.repeatable || !unavailable(resp.StatusCode, body) || r.closed(ctx, resp) {
-				if !a.unsent {
-					r.markResponded(server)
-				}
+				r.markResponded(server)
 				if !uncertain || req.final(resp, body) {
 					return resp, nil
 				}
@@ -130,7 +123,6 @@ type attempt struct {
 	req      *request
 	server   string
 	declined []string
-	unsent   bool // the response repeats an earlier refusal, so it does not show that the server is alive
 
 	connected atomic.Bool             // the server may have received the request
 	streaming atomic.Bool             // the caller has the response, so the request can no longer move
@@ -148,18 +140,10 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 		unlink()
 		abandon(nil)
 	}
-	want := &demand{audience: a.req.audienceAt(a.server), attempt: ctx}
-	traced := httptrace.WithClientTrace(context.WithValue(ctx, demandKey{}, want), &httptrace.ClientTrace{
-		GetConn: func(string) { want.renew() },
-		GotConn: func(httptrace.GotConnInfo) { a.connected.Store(true); want.met() },
-	})
-	resp, err := a.roundTrip(traced, want.audience)
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { a.connected.Store(true) }})
+	resp, err := a.relay.Transport.RoundTrip(a.req.to(traced, a.server))
 	if err != nil {
 		finish()
-		if refused, ok := errors.AsType[*refusal](err); ok {
-			a.unsent = true
-			return refused.response(), refused.body, nil
-		}
 		return nil, nil, err
 	}
 	if a.relay.Observe != nil {
@@ -177,22 +161,10 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 			return nil, nil, err
 		}
 	}
-	if d := a.relay.Dialer; d != nil {
-		d.refusals.observe(want.audience, resp, body)
-	}
+	a.req.kept = len(body)
 	a.streaming.Store(true)
 	resp.Body = &stream{io.MultiReader(bytes.NewReader(body), rest), a.req, release}
 	return resp, body, nil
-}
-
-// roundTrip sends the request, unless an earlier refusal stands for it.
-func (a *attempt) roundTrip(ctx context.Context, q audience) (*http.Response, error) {
-	if d := a.relay.Dialer; d != nil {
-		if err := d.refusals.admit(q); err != nil {
-			return nil, err
-		}
-	}
-	return a.relay.Transport.RoundTrip(a.req.to(ctx, a.server))
 }
 
 // watch returns why the attempt is to be abandoned, or nil when it is complete.

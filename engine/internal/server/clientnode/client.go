@@ -40,7 +40,6 @@ import (
 
 // Limits of the connections to servers.
 const (
-	idleTimeout = time.Minute
 	maxResponse = 1 << 20  // of responses that the node itself decodes
 	maxMembers  = 32 << 20 // the same for the list of members
 )
@@ -114,14 +113,10 @@ func (c *Client) start() error {
 	}
 	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
 	c.servers = &relay.Members{Node: c.cfg.Node, Seeds: c.seeds, Gossiped: c.gossipedServers}
-	recoveries := &lineageFilter{log: c.log}
-	dialer := &relay.Dialer{Dial: c.dial}
-	transport := func(maxIdle int) http.RoundTripper {
-		return &lineageTransport{&http.Transport{DialContext: dialer.DialContext, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdle}, recoveries}
-	}
+	transport := relay.NewTransport(c.ctx, c.dial)
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Traits: httpapi.Traits, Transport: transport(256), Probes: transport(1), Dialer: dialer,
+		Traits: httpapi.Traits, Transport: &lineageTransport{Transport: transport, log: c.log}, Retire: transport.Retire,
 	}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	c.views = c.newViews()
@@ -196,7 +191,7 @@ func (c *Client) gossipedServers() map[string]string {
 	return all
 }
 
-func (c *Client) dial(ctx context.Context, _, address string) (net.Conn, error) {
+func (c *Client) dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := c.front.Mux().Dial(ctx, peernet.Peer{ID: c.gossipedServers()[address], Addr: address}, peernet.Route{Kind: peernet.KindAPI, Partition: ""})
 	if errors.Is(err, peernet.ErrRejected) {
 		c.refusals.report(c.log, err.Error())

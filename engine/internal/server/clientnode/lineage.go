@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
@@ -21,12 +22,7 @@ var errAbandonedServer = errors.New("the cluster was recovered without this serv
 // lineageTransport is a client node's transport. Once it has seen a recovered cluster, it rejects the responses of the servers that the
 // recovery abandoned: they can elect their own leader, and are usually still in retry_join.
 type lineageTransport struct {
-	*http.Transport
-	*lineageFilter
-}
-
-// lineageFilter tracks the latest recovery. All transports of a node share it.
-type lineageFilter struct {
+	*relay.Transport
 	log hclog.Logger
 	mu  struct {
 		sync.Mutex
@@ -49,7 +45,7 @@ func (t *lineageTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	return resp, nil
 }
 
-func (t *lineageFilter) admit(server, header string) error {
+func (t *lineageTransport) admit(server, header string) error {
 	var id lineage.ID
 	if header != "" {
 		if err := json.Unmarshal([]byte(header), &id); err != nil {

@@ -177,7 +177,7 @@ func (c *connLimiter) attach(s *http.Server, relayed bool) {
 		cc := c.findLocked(conn, relayed)
 		cc.state, cc.since = state, time.Now()
 		switch {
-		case state == http.StateHijacked && relayed: // it updates views, and is busy until release
+		case state == http.StateHijacked && relayed: // it carries views or streams, and is busy until release
 			cc.state = http.StateActive
 			cc.Hijacked()
 		case state == http.StateClosed || state == http.StateHijacked:

@@ -60,7 +60,7 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 	api := s.Handler
 	s.ConnContext = peernet.ConnContext
 	f.limiter.attach(s, true)
-	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	relayed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _ := json.Marshal(lineageOf()) // strings only
 		w.Header().Set(LineageHeader, string(id))
 		if viewproto.Requested(r) {
@@ -71,9 +71,9 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 		if origin.Own {
 			w.Header().Set(EnforcementHeader, string(enforcement()))
 		}
-		relay.AnnounceCapacity(w, r, f.admit.RelayedWatches)
 		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))
 	})
+	s.Handler = f.withStreams(s, relayed)
 	ln := peernet.NewListener(f.mux.Addr())
 	f.mux.Handle(peernet.Route{Kind: peernet.KindAPI}, f.opts.Node, func(conn net.Conn, from string) { go ln.Offer(conn, from) })
 	f.serve(withFastPath(&f.opts, s), ln)

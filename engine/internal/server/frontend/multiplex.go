@@ -1,0 +1,56 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+)
+
+// A multiplexedConn is a client node's connection that carries streams. The limiter counts it until it is closed.
+type multiplexedConn struct {
+	net.Conn
+	account *admission.Conn
+	release func()
+}
+
+// Close implements net.Conn.
+func (c *multiplexedConn) Close() error {
+	defer c.release()
+	return c.Conn.Close()
+}
+
+// withStreams returns a handler for plain that lets client nodes upgrade their connections. next serves all other requests,
+// and the streams of upgraded connections, with the timeouts of plain.
+func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handler {
+	s := relay.NewStreamServer(streamHandler(next, plain.ReadTimeout, plain.WriteTimeout))
+	s.IdleTimeout = plain.IdleTimeout
+	s.ErrorLog = plain.ErrorLog
+	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		offered, _ := unwrap(conn)
+		upgraded, _ := offered.(*multiplexedConn) // nothing else is offered
+		return admission.WithConn(peernet.ConnContext(ctx, conn), upgraded.account)
+	}
+	ln := peernet.NewListener(f.mux.Addr())
+	f.serve(s, ln)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		account := admission.ConnOf(r.Context())
+		if !relay.WantsStreams(r) || !account.Multiplex() {
+			next.ServeHTTP(w, r)
+			return
+		}
+		conn, err := relay.AcceptStreams(w)
+		if err != nil {
+			panic(http.ErrAbortHandler) // the connection is broken
+		}
+		release := sync.OnceFunc(func() { f.limiter.release(conn) })
+		ln.Offer(&multiplexedConn{conn, account, release}, peernet.Caller(r.Context()))
+	})
+}

@@ -1,0 +1,179 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+)
+
+// A streamRig is a server and the one connection of a client node. The path of a request names its client.
+type streamRig struct {
+	peernet.Network
+	t         *testing.T
+	front     *Frontend
+	transport *relay.Transport
+}
+
+// Listen implements peernet.Network.
+func (*streamRig) Listen(address string) (net.Listener, error) {
+	return peernet.NewListener(peernet.Addr(address)), nil
+}
+
+func newStreamRig(t *testing.T, memory int64, handler http.HandlerFunc) *streamRig {
+	rig := &streamRig{t: t}
+	f := New(Options{Network: rig, Limits: admission.Limits{Memory: memory}.WithDefaults(), Logger: hclog.NewNullLogger()})
+	if err := f.ListenPeers(); err != nil {
+		t.Fatal(err)
+	}
+	identify := func(r *http.Request, _ bool) (budget.Client, bool) { return budget.Token(r.URL.Path), false }
+	s := &http.Server{ReadTimeout: time.Second, WriteTimeout: time.Minute, ConnContext: peernet.ConnContext}
+	f.limiter.attach(s, true)
+	s.Handler = f.withStreams(s, f.admit.Handler(handler, func(string) trait.Set { return trait.Stream }, identify))
+	ln := peernet.NewListener(f.mux.Addr())
+	f.serve(s, ln)
+	near, far := net.Pipe()
+	ln.Offer(far, "web")
+	dialed := false
+	rig.front = f
+	rig.transport = relay.NewTransport(t.Context(), func(context.Context, string) (net.Conn, error) {
+		if dialed {
+			return nil, errors.New("a second connection was dialed")
+		}
+		dialed = true
+		return near, nil
+	})
+	t.Cleanup(func() {
+		_ = near.Close()
+		_ = f.Drain(context.Background())
+		f.Close()
+		time.Sleep(time.Minute)
+		if held := f.Budget().Held(budget.Node("web")); held != (budget.Cost{}) {
+			t.Errorf("the closed connection holds %+v", held)
+		}
+	})
+	return rig
+}
+
+func (rig *streamRig) send(method, path string, body io.Reader) *http.Response {
+	rig.t.Helper()
+	req, _ := http.NewRequestWithContext(rig.t.Context(), method, "http://a:1"+path, body)
+	resp, err := rig.transport.RoundTrip(req)
+	if err != nil {
+		rig.t.Fatal(err)
+	}
+	return resp
+}
+
+func (rig *streamRig) held(path string) int64 {
+	synctest.Wait()
+	return rig.front.Budget().Held(budget.Token(path)).Bytes
+}
+
+// respondWithSize writes as many bytes as the query says, the last one separately.
+func respondWithSize(w http.ResponseWriter, r *http.Request) {
+	size, _ := strconv.Atoi(r.URL.RawQuery)
+	w.Header().Set("Connection", "close")
+	_, _ = w.Write(make([]byte, max(size-1, 0)))
+	_, _ = w.Write([]byte{0})
+}
+
+// The streams hold more than the 4 MiB that net/http documents as the largest window of a connection. The test fails with
+// its default window.
+func TestUnreadStreamsBlockNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rig := newStreamRig(t, 0, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/unread" {
+				_, _ = io.Copy(io.Discard, r.Body)
+			}
+			respondWithSize(w, r)
+		})
+		body := strings.Repeat("x", 200_000)
+		for range 40 {
+			defer rig.send(http.MethodPut, "/unread?200000", strings.NewReader(body)).Body.Close()
+		}
+		synctest.Wait()
+		start := time.Now()
+		n, err := io.Copy(io.Discard, rig.send(http.MethodPut, "/other?200000", strings.NewReader(body)).Body)
+		if n != 200_000 || err != nil || time.Since(start) > 0 {
+			t.Errorf("%d bytes after %v: %v", n, time.Since(start), err)
+		}
+	})
+}
+
+// Without the flush in streamHandler, a response whose last bytes wait is not charged.
+func TestUnreadStreamIsChargedUntilItsDeadline(t *testing.T) {
+	for _, size := range []int{relay.StreamWindow + 1, 2 * relay.StreamWindow} {
+		synctest.Test(t, func(t *testing.T) {
+			rig := newStreamRig(t, 0, respondWithSize)
+			resp := rig.send(http.MethodGet, "/unread?"+strconv.Itoa(size), nil)
+			if held := rig.held("/unread"); held < int64(size) {
+				t.Errorf("a response of %d bytes is charged with %d", size, held)
+			}
+			time.Sleep(time.Minute)
+			held := rig.held("/unread")
+			if _, err := io.Copy(io.Discard, resp.Body); err == nil || held != 0 {
+				t.Errorf("after its deadline, it is charged with %d, and ends with %v", held, err)
+			}
+		})
+	}
+}
+
+func TestEvictionResetsOneStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rig := newStreamRig(t, 8<<20, respondWithSize)
+		heavy := rig.send(http.MethodGet, "/heavy?1500000", nil)
+		light := rig.send(http.MethodGet, "/light?600000", nil)
+		time.Sleep(2 * resetTimeout)
+		if _, err := io.Copy(io.Discard, heavy.Body); err == nil {
+			t.Error("the evicted response seems complete")
+		}
+		if n, err := io.Copy(io.Discard, light.Body); n != 600_000 || err != nil {
+			t.Errorf("the other response has %d bytes: %v", n, err)
+		}
+	})
+}
+
+// A long restore relies on deadlines that pass without an effect.
+func TestStreamDeadlines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rig := newStreamRig(t, 0, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodPut {
+				return
+			}
+			time.Sleep(2 * time.Minute)
+			conn := http.NewResponseController(w)
+			_ = conn.SetReadDeadline(time.Now().Add(time.Second))
+			_ = conn.SetWriteDeadline(time.Now().Add(time.Minute))
+			if n, err := io.Copy(io.Discard, r.Body); n != 2*relay.StreamWindow || !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("%d bytes were read: %v", n, err)
+			}
+			_, _ = io.WriteString(w, "late")
+		})
+		body, sender := io.Pipe()
+		go func() { _, _ = sender.Write(make([]byte, 2*relay.StreamWindow)) }()
+		resp := rig.send(http.MethodPut, "/slow", body)
+		defer resp.Body.Close()
+		if text, err := io.ReadAll(resp.Body); string(text) != "late" || resp.ContentLength != 4 || err != nil {
+			t.Errorf("%q of %d bytes: %v", text, resp.ContentLength, err)
+		}
+	})
+}

@@ -1,0 +1,269 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/net/http2/hpack"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+// A sniffer finds the requests in what a client node without TLS writes to one connection.
+type sniffer struct{ headers *hpack.Decoder }
+
+var requestLine = regexp.MustCompile(`^(GET|PUT|POST|DELETE) /`)
+
+// requests returns a text for each request that starts with its method and path, and contains the names of its headers. No frame
+// may span several writes.
+func (s *sniffer) requests(b []byte) (all []string) {
+	const frameHead, typeHeaders = 9, 1
+	switch {
+	case bytes.HasPrefix(b, []byte("PRI * HTTP/2.0")):
+		s.headers = hpack.NewDecoder(4096, nil)
+		return nil
+	case requestLine.Match(b):
+		return []string{string(b)}
+	}
+	for s.headers != nil && len(b) >= frameHead {
+		end := frameHead + int(b[1])<<8 + int(b[2])
+		if b[3] == typeHeaders {
+			fields, _ := s.headers.DecodeFull(b[frameHead:end]) // the server decodes the same bytes
+			values := map[string]string{}
+			for _, f := range fields {
+				values[http.CanonicalHeaderKey(f.Name)] = f.Value
+			}
+			all = append(all, fmt.Sprintln(values[":method"], values[":path"], values))
+		}
+		b = b[end:]
+	}
+	return all
+}
+
+// withoutStreams hides the offer of streams, so that each end sees the other behave as 0.3.0 does.
+func withoutStreams(b []byte) []byte {
+	return bytes.Replace(b, []byte("holdfast-streams/1"), []byte("holdfast-streams/0"), 1)
+}
+
+func withoutViews(cfg *node.Config) { cfg.Restrictions.DisableCache = true }
+
+// A relayNetwork tracks the connections on which a client node without TLS sends requests.
+type relayNetwork struct {
+	node.Network
+	old    atomic.Bool // see withoutStreams
+	dialed atomic.Int32
+	conns  sync.Map // the open ones, as *relayConn
+}
+
+func newRelayNetwork(c *Cluster, old bool) *relayNetwork {
+	n := &relayNetwork{Network: &view{net: c.net, node: "web"}}
+	n.old.Store(old)
+	return n
+}
+
+// Dial implements node.Network.
+func (n *relayNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := n.Network.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return &relayConn{Conn: conn, network: n, address: address}, nil
+}
+
+func (n *relayNetwork) open() (all []*relayConn) {
+	for conn := range n.conns.Range {
+		all = append(all, conn.(*relayConn))
+	}
+	return all
+}
+
+type relayConn struct {
+	net.Conn
+	network *relayNetwork
+	address string
+	silent  atomic.Bool // writes are lost
+}
+
+// Write implements net.Conn.
+func (c *relayConn) Write(b []byte) (int, error) {
+	const kindAPI = 6
+	switch {
+	case c.silent.Load():
+		return len(b), nil
+	case bytes.HasPrefix(b, []byte("HFRP")) && b[5] == kindAPI:
+		c.network.dialed.Add(1)
+		c.network.conns.Store(c, true)
+	case c.network.old.Load():
+		b = withoutStreams(b)
+	}
+	return c.Conn.Write(b)
+}
+
+// Close implements net.Conn.
+func (c *relayConn) Close() error {
+	c.network.conns.Delete(c)
+	return c.Conn.Close()
+}
+
+// watchKey starts relayed watches of the key k, all at once, and returns their responses.
+func (c *Cluster) watchKey(at *node.Client, count int) <-chan reading {
+	path := fmt.Sprint("/v1/kv/k?raw&consistent&index=", c.Put(c.Leader("default"), "k", "old").Index)
+	results := make(chan reading, count)
+	for range count {
+		go func() { results <- c.read(at, path) }()
+		time.Sleep(time.Microsecond) // virtual; a listener has a short backlog
+	}
+	time.Sleep(time.Second) // virtual
+	return results
+}
+
+// changeKey changes the key k, and expects count watches to see that.
+func (c *Cluster) changeKey(at *node.Client, results <-chan reading, count int) {
+	c.tb.Helper()
+	c.expectResponse(at, "PUT /v1/kv/k", "new", http.StatusOK, "true")
+	start := time.Now()
+	for range count {
+		if r := <-results; r.status != http.StatusOK || r.body != "new" || time.Since(start) > time.Second {
+			c.tb.Fatalf("a watch returned %+v after %v", r, time.Since(start))
+		}
+	}
+}
+
+// The watches exceed the 100 streams that HTTP/2 assumes at first. The test fails if servers decline streams.
+func TestWatchesShareAConnection(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(*Cluster, *relayConn){
+		"the server is killed": func(c *Cluster, conn *relayConn) {
+			server := c.net.names[conn.address]
+			c.Cut(server, "web", true)
+			c.Kill(server)
+		},
+		"the connection falls silent": func(_ *Cluster, conn *relayConn) { conn.silent.Store(true) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				const watches = 150
+				c := New(t, Options{Configure: gossiping})
+				network := newRelayNetwork(c, false)
+				client := c.clientOn(network, "web", "a")
+				c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
+				results := c.watchKey(client, watches)
+				time.Sleep(4 * time.Second)
+				conns := network.open()
+				if len(conns) != 1 {
+					t.Fatalf("%d connections are open", len(conns))
+				}
+				c.awaitView(client, "/v1/health/service/consul?cached", "")
+				network.dialed.Store(0)
+				fault(c, conns[0])
+				time.Sleep(15 * time.Second)
+				if open, dialed := len(network.open()), network.dialed.Load(); open != 2 || dialed > 6 {
+					t.Errorf("with a view, %d connections are open, and %d were dialed", open, dialed)
+				}
+				c.changeKey(client, results, watches)
+			})
+		})
+	}
+}
+
+// With one server, only Transport.Retire replaces a silent connection within the time that a request waits.
+func TestSilentRelayConnection(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: gossiping})
+		network := newRelayNetwork(c, false)
+		client := c.clientOn(network, "web", "a")
+		c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
+		results := c.watchKey(client, 1)
+		network.open()[0].silent.Store(true)
+		time.Sleep(4 * time.Second)
+		c.expectResponse(client, "PUT /v1/kv/other", "", http.StatusOK, "true")
+		time.Sleep(12 * time.Second)
+		c.changeKey(client, results, 1)
+	})
+}
+
+func TestStreamsStartWhenTheServerIsUpgraded(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: gossiping})
+		network := newRelayNetwork(c, true)
+		client := c.clientOn(network, "web", "a")
+		for _, old := range []bool{true, false, true} {
+			network.old.Store(old)
+			c.Stop("a")
+			c.Start("a")
+			time.Sleep(12 * time.Second)
+			results := c.watchKey(client, 50)
+			if open := len(network.open()); (open >= 50) != old {
+				t.Errorf("old is %v, and %d connections are open", old, open)
+			}
+			c.changeKey(client, results, 50)
+		}
+	})
+}
+
+// Streams need no connections, but memory. Refusing some disturbs no other, although a refusal asks to close the connection.
+func TestStreamsAreChargedForMemory(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		const flood = 300
+		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{MaxConns: 16, Memory: 24 << 20})})
+		network := newRelayNetwork(c, false)
+		client := c.clientOn(network, "web", "a")
+		c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
+		network.dialed.Store(0)
+		for range 2 { // queries that have returned no longer count
+			results := c.watchKey(client, flood)
+			refused := len(results)
+			if refused == 0 || refused > flood/2 {
+				t.Errorf("%d of %d watches were refused", refused, flood)
+			}
+			for range refused {
+				if r := <-results; r.status != http.StatusTooManyRequests || !strings.Contains(r.body, "limits.memory") {
+					t.Fatalf("a watch returned %+v", r)
+				}
+			}
+			c.changeKey(client, results, flood-refused)
+		}
+		if p := problemOf(c.Node("a"), "overloaded"); p.Why == "" || network.dialed.Load() != 0 {
+			t.Errorf("the status has %v, and %d connections were dialed", p, network.dialed.Load())
+		}
+	})
+}
+
+// What HTTP/1.1 accepts and HTTP/2 does not must not be taken for a failure of the server.
+func TestUnusualHeadersAreRelayed(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: gossiping})
+		client := c.client("web", "a")
+		for header, want := range map[string]int{
+			"TE: gzip\r\nKeep-Alive: 5\r\nConnection: close, TE\r\nUpgrade: h2c\r\nTrailer: Host\r\n": http.StatusOK,
+			"A: \xff" + strings.Repeat("x", 60<<10) + "\r\n":                                          http.StatusOK,
+			strings.Repeat("A: b\r\n", 3850):                                                          http.StatusOK,
+			strings.Repeat("A: b\r\n", 3860):                                                          http.StatusRequestHeaderFieldsTooLarge,
+		} {
+			conn := c.connect(client.HTTPAddr())
+			_, _ = fmt.Fprintf(conn, "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n%s\r\n", header) // the read reports a broken connection
+			var got int
+			if _, err := fmt.Fscanf(conn, "HTTP/1.1 %d", &got); got != want {
+				t.Errorf("%.40q: status %d, want %d (%v)", header, got, want, err)
+			}
+			time.Sleep(time.Second) // virtual; large headers are paced
+		}
+	})
+}
