@@ -162,8 +162,13 @@ func (p *path) check() bool {
 	l := p.link.Load()
 	err := p.repeatProbe(p.probeTimeout())
 	if !errors.Is(err, errOverdue) && (p.probe == nil || time.Since(p.dialed) >= redialInterval) {
+		open := p.openProbe
+		if err == nil {
+			open = p.dialProbe // large packets have just passed
+		}
 		var next *probe
-		if next, _, err = p.openProbe(p.ctx, l.via, p.probeTimeout()); next != nil {
+		next, _, err = open(p.ctx, l.via, p.probeTimeout())
+		if next != nil {
 			p.setProbe(next)
 		}
 	}

@@ -18,13 +18,15 @@ import (
 //	request     response
 //	askReport   one byte: a report
 //	askLarge    largeFollows and largeBytes of padding. The caller then sends as much padding, and receives one byte
+//	askSized+n  the same with n KiB of padding, for n from 1 to 8
 //	any other   the same byte
 //
-// Version 0.2.0 echoes every byte, from which the caller learns that it supports neither request.
+// Version 0.2.0 echoes every byte, from which the caller learns that it supports no request. 0.3.0 echoes askSized.
 const (
 	askReport    = 1
 	askLarge     = 2
 	largeFollows = 3
+	askSized     = 0x10
 	// largeBytes fills a jumbo frame, so that the largest packet that either end sends has to pass.
 	largeBytes = 9 << 10
 )
@@ -56,11 +58,11 @@ func (m *Mux) servePing(conn net.Conn, from string) {
 		if _, err := io.ReadFull(conn, b); err != nil {
 			return
 		}
-		switch b[0] {
-		case askReport:
+		switch size := paddingOf(b[0]); {
+		case b[0] == askReport:
 			b[0] = byte(m.reportTo(from))
-		case askLarge:
-			large := make([]byte, 1+largeBytes)
+		case size > 0:
+			large := make([]byte, 1+size)
 			large[0] = largeFollows
 			if _, err := conn.Write(large); err != nil {
 				return
@@ -85,12 +87,39 @@ func exchange(conn net.Conn, request []byte) (byte, error) {
 	return b[0], err
 }
 
-// exchangeLarge passes a large packet in each direction, if the server supports that.
-func exchangeLarge(conn net.Conn) error {
-	if first, err := exchange(conn, []byte{askLarge}); err != nil || first != largeFollows {
-		return err
+// paddingOf returns the size of the padding that a request asks for, or 0.
+func paddingOf(request byte) int {
+	size := (int(request) - askSized) << 10
+	switch {
+	case request == askLarge:
+		return largeBytes
+	case size > 0 && size < largeBytes:
+		return size
 	}
-	padding := make([]byte, largeBytes)
+	return 0
+}
+
+// askToFill returns the request whose padding fills a TCP segment of the given size, which is 0 if it is unknown. More
+// padding would only be more packets of that size.
+func askToFill(segment int) byte {
+	kib := (segment + 1023) >> 10
+	if kib == 0 || kib<<10 >= largeBytes {
+		return askLarge
+	}
+	return byte(askSized + kib)
+}
+
+// exchangeLarge passes a large packet in each direction, if the server supports that. request is from askToFill.
+func exchangeLarge(conn net.Conn, request byte) error {
+	switch first, err := exchange(conn, []byte{request}); {
+	case err != nil:
+		return err
+	case first != largeFollows && request != askLarge:
+		return exchangeLarge(conn, askLarge)
+	case first != largeFollows:
+		return nil
+	}
+	padding := make([]byte, paddingOf(request))
 	if _, err := io.ReadFull(conn, padding); err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
 )
 
 const (
@@ -38,6 +40,20 @@ type probe struct {
 // may take timeout. It returns a probe if the error is nil or errOverdue, which lasts until it is closed or ctx is done.
 // stalled means that the server accepted the connection and the time ran out.
 func (p *path) openProbe(ctx context.Context, via Peer, timeout time.Duration) (_ *probe, stalled bool, err error) {
+	b, stalled, err := p.dialProbe(ctx, via, timeout)
+	if err != nil {
+		return nil, stalled, err
+	}
+	err = b.repeat(timeout)
+	if err == nil || errors.Is(err, errOverdue) {
+		return b, err != nil, err
+	}
+	b.close()
+	return nil, isTimeout(err), err
+}
+
+// dialProbe is openProbe without the large packets.
+func (p *path) dialProbe(ctx context.Context, via Peer, timeout time.Duration) (_ *probe, stalled bool, err error) {
 	b := &probe{link: p.mux.newLink(ctx, p.to, via)}
 	connected := false
 	timer := time.AfterFunc(timeout, b.link.close)
@@ -49,14 +65,16 @@ func (p *path) openProbe(ctx context.Context, via Peer, timeout time.Duration) (
 	if !timer.Stop() {
 		err = context.DeadlineExceeded
 	}
-	if err == nil {
-		if err = b.repeat(timeout); err == nil || errors.Is(err, errOverdue) {
-			return b, err != nil, err
-		}
+	if err != nil {
+		b.close()
+		return nil, connected && isTimeout(err), err
 	}
-	b.close()
+	return b, false, nil
+}
+
+func isTimeout(err error) bool {
 	var late interface{ Timeout() bool }
-	return nil, connected && errors.As(err, &late) && late.Timeout(), err
+	return errors.As(err, &late) && late.Timeout()
 }
 
 // repeat exchanges large packets. It returns errOverdue once the exchange has taken timeout, and the next call then waits
@@ -65,7 +83,11 @@ func (b *probe) repeat(timeout time.Duration) error {
 	if b.result == nil {
 		result := make(chan error, 1)
 		b.result, b.started = result, time.Now()
-		b.link.mux.wg.Go(func() { result <- exchangeLarge(b.conn) })
+		segment := 0 // the second hop of a tunnel may have larger ones than the first
+		if b.link.direct() {
+			segment = socket.MaxSegment(Socket(b.conn))
+		}
+		b.link.mux.wg.Go(func() { result <- exchangeLarge(b.conn, askToFill(segment)) })
 	}
 	select {
 	case err := <-b.result:

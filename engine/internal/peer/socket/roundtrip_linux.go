@@ -32,6 +32,16 @@ func SinceSent(conn net.Conn) (d time.Duration) {
 	return d
 }
 
+// MaxSegment returns an upper bound for the segments that either end of a TCP connection may send, or 0 if that is unknown.
+func MaxSegment(conn net.Conn) (size int) {
+	control(conn, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			size = int(max(info.Advmss, info.Snd_mss, info.Pmtu))
+		}
+	})
+	return size
+}
+
 // AckPromptly makes the kernel acknowledge the next data on a TCP connection without waiting for a response, so that the
 // peer's RoundTrip does not depend on this process. It lasts until the next write.
 func AckPromptly(conn net.Conn) {

@@ -18,3 +18,6 @@ func AckPromptly(net.Conn) {}
 
 // SinceSent returns 0, because only Linux reports how long a connection has sent no data.
 func SinceSent(net.Conn) time.Duration { return 0 }
+
+// MaxSegment returns 0, because only Linux reports the size of segments.
+func MaxSegment(net.Conn) int { return 0 }
