@@ -71,6 +71,7 @@ var catalogue = []Description{
 	{"views.updates", "counter", nil, "Changes of views that a server sent to client nodes."},
 
 	// Readiness and the links between nodes.
+	{"gossip.handshakes", "counter", nil, "Connections that were opened for gossip probes and broadcasts. A steady rate means that UDP is blocked on the server port."},
 	{"peer.departures", "gauge", nil, "Faulty stores of other servers that have since stopped responding."},
 	{"peer.failed_links", "gauge", nil, "Links to other servers that fail, including those that a tunnel replaces."},
 	{"server.ready", "gauge", perPartition, "1 while this server can serve reads and writes of the partition."},

@@ -19,6 +19,9 @@
 // A packet is queued while its connection is being established, and may be dropped like a datagram. After a failure,
 // packets to that address are dropped briefly, so that a dead node costs little.
 //
+// Probes and broadcasts go to random members, so a large pool would rarely use a connection twice. The first packet connection
+// to a node therefore yields a key (grant.go), and later packets are encrypted datagrams if those arrive (datagrams.go).
+//
 // # Trust
 //
 // Gossip is relayed, so a connection does not authenticate what it carries. With Config.Trust, a pool asks a node directly before it

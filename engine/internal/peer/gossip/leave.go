@@ -48,6 +48,9 @@ func (p *Pool) noteReaped(e serf.MemberEvent) {
 	for _, m := range e.Members {
 		if e.Type == serf.EventMemberReap {
 			p.reaped.Store(m.Name, time.Now())
+			if udp := p.transport.Load().udp; udp != nil {
+				udp.forget(m.Name)
+			}
 		} else {
 			p.reaped.Delete(m.Name)
 		}

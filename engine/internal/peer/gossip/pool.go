@@ -36,6 +36,9 @@ type Config struct {
 	// Services yields the names and tags of this node's services, for event filters.
 	Services iter.Seq2[string, []string]
 	Dial     Dial
+	// Socket, unless it is nil, receives the datagrams for Address, and requires Recheck. The pool closes it.
+	Socket  net.PacketConn
+	Recheck Recheck
 	// Trust is nil without TLS. All claims and events are then believed.
 	Trust *Trust
 	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes, and is the same on all members.
@@ -98,8 +101,8 @@ const addressTag = "addr"
 // Pool is a node's membership in gossip. Its methods are safe for concurrent use. Only Join, Leave, ForceLeave and
 // Close block on the network.
 //
-// Besides serf's goroutines, it starts run, listen and the inquiries, which Close waits for, and the two that save members and keys,
-// which Close does not wait for because a disk may hang.
+// Besides serf's goroutines, it starts run, listen, the inquiries and the socket's reader, which Close waits for, and the two that save
+// members and keys, which Close does not wait for because a disk may hang.
 type Pool struct {
 	cfg        Config
 	log        hclog.Logger
@@ -149,10 +152,10 @@ func Start(cfg Config) *Pool {
 	return p
 }
 
-// Take takes ownership of an incoming gossip connection. It does not block.
-func (p *Pool) Take(conn net.Conn) {
+// Take takes ownership of an incoming gossip connection of an authenticated node. It does not block.
+func (p *Pool) Take(conn net.Conn, from string) {
 	if t := p.transport.Load(); t != nil {
-		t.take(conn)
+		t.take(conn, from)
 		return
 	}
 	_ = conn.Close() // gossip has not started; the peer will retry
@@ -275,7 +278,7 @@ func (p *Pool) create() bool {
 		}
 		p.keysErr.Store(nil)
 	}
-	t := newTransport(p.cfg.Dial, ip, port)
+	t := newTransport(p.cfg.Dial, newDatagrams(p.cfg.Socket, p.cfg.Recheck), ip, port)
 	s, err := serf.Create(p.serfConfig(t))
 	if err != nil {
 		p.log.Error("could not start gossip", "error", err)
@@ -284,6 +287,9 @@ func (p *Pool) create() bool {
 	}
 	p.serf.Store(s)
 	p.transport.Store(t)
+	if t.udp != nil {
+		p.wg.Go(func() { t.udp.serve(t.deliver) })
+	}
 	select {
 	case <-p.stop: // a concurrent Close may have missed s
 		_ = s.Shutdown() // returns the transport's error, which is always nil
@@ -302,7 +308,7 @@ func (p *Pool) serfConfig(t *transport) *serf.Config {
 	m.ProbeInterval, m.ProbeTimeout, m.GossipInterval, m.PushPullInterval = probe, probe/2, probe/5, 30*probe
 	m.GossipToTheDeadTime = 30 * probe
 	m.TCPTimeout = 10 * time.Second
-	m.DisableTcpPings = true                                 // packets already use TCP
+	m.DisableTcpPings = true                                 // the transport repeats a lost datagram over TCP
 	m.UDPBufferSize, m.EnableCompression = packetSize, false // compression takes a tenth of the CPU time and saves no packets
 	m.DeadNodeReclaimTime = time.Nanosecond                  // a failed node may return at a new address immediately, because it is authenticated
 
@@ -576,6 +582,9 @@ func (p *Pool) Close() {
 			}
 			_ = s.Shutdown() // returns the transport's error, which is always nil
 			close(done)
+		}
+		if p.cfg.Socket != nil {
+			_ = p.cfg.Socket.Close() // its reader sees it
 		}
 	})
 	p.wg.Wait()

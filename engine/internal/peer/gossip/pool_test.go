@@ -23,6 +23,12 @@ type lan struct {
 	key   []byte
 	pools sync.Map    // by address
 	lossy atomic.Bool // packets are lost, streams are not
+
+	hasUDP     func(name string) bool // nil if no node has a socket
+	sockets    sync.Map               // by address
+	firewall   atomic.Bool            // datagrams are lost
+	distrust   atomic.Bool            // past handshakes no longer hold
+	handshakes atomic.Int32           // of packet connections
 }
 
 func onLAN(t *testing.T, test func(*testing.T, *lan)) {
@@ -38,6 +44,7 @@ func addressOf(name string) string { return fmt.Sprintf("127.0.0.%d:8300", name[
 func (l *lan) start(name, role string) *Pool {
 	p := Start(Config{
 		Node: name, Address: addressOf(name), Tags: map[string]string{"role": role}, Dir: l.dir + "/" + name, Key: l.key,
+		Socket: l.listen(name), Recheck: func(net.Conn, string) func() bool { return func() bool { return !l.distrust.Load() } },
 		Seeds: func(context.Context) []Seed { return []Seed{{"a", addressOf("a")}, {"b", addressOf("b")}} },
 		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 			to, ok := l.pools.Load(address)
@@ -45,7 +52,7 @@ func (l *lan) start(name, role string) *Pool {
 				return nil, errors.New("connection refused")
 			}
 			near, far := net.Pipe()
-			to.(*Pool).Take(far)
+			to.(*Pool).Take(far, name)
 			return &lanConn{Conn: near, lan: l}, nil
 		},
 	})
@@ -65,6 +72,9 @@ type lanConn struct {
 func (c *lanConn) Write(b []byte) (int, error) {
 	if c.kind == 0 {
 		c.kind = b[0]
+		if c.kind == forPackets {
+			c.lan.handshakes.Add(1)
+		}
 	} else if c.kind == forPackets && c.lan.lossy.Load() {
 		return len(b), nil
 	}

@@ -16,11 +16,16 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
 // Dial opens a gossip connection to a node. An empty name accepts any node at the address.
 type Dial func(ctx context.Context, name, address string) (net.Conn, error)
+
+// Recheck returns a function that reports whether the node at the other end of a connection is still authenticated. That
+// function outlives the connection, and must not block.
+type Recheck func(conn net.Conn, node string) func() bool
 
 const (
 	forPackets = 'p'
@@ -33,8 +38,8 @@ const (
 
 	dialTime  = 2 * time.Second
 	writeTime = 2 * time.Second
-	// idleTime is how long an idle packet connection stays open. With 100 members, each probes every other once in 100
-	// s, so about a third of the pairs are connected.
+	// idleTime is how long an idle packet connection stays open. Without datagrams, a pool of more than 30
+	// members needs a new one for most probes.
 	idleTime = 30 * time.Second
 	// redialDelay is how long packets to an address are dropped after a failure.
 	redialDelay = 500 * time.Millisecond
@@ -42,11 +47,13 @@ const (
 	maxWaiting = 64
 )
 
-// transport implements memberlist's transport over connections to the server port.
+// transport implements memberlist's transport over connections and datagrams to the server port.
 //
-// It runs one goroutine per destination (outlet) and one per incoming packet connection. Shutdown stops them.
+// It runs one goroutine per destination (outlet), one per incoming packet connection, and one per grant in transit.
+// Shutdown stops them.
 type transport struct {
 	dial    Dial
+	udp     *datagrams // nil without a socket
 	ip      net.IP
 	port    int
 	packets chan *memberlist.Packet // to memberlist; never closed
@@ -64,8 +71,11 @@ type transport struct {
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
-func newTransport(dial Dial, ip net.IP, port int) *transport {
-	t := &transport{dial: dial, ip: ip, port: port, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{})}
+func newTransport(dial Dial, udp *datagrams, ip net.IP, port int) *transport {
+	t := &transport{
+		dial: dial, udp: udp, ip: ip, port: port,
+		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{}),
+	}
 	t.mu.outlets, t.mu.conns = map[memberlist.Address]*outlet{}, map[net.Conn]struct{}{}
 	return t
 }
@@ -176,7 +186,7 @@ func (t *transport) connect(to memberlist.Address, kind byte, timeout time.Durat
 }
 
 // take takes ownership of an incoming connection. It does not block.
-func (t *transport) take(conn net.Conn) {
+func (t *transport) take(conn net.Conn, from string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mu.closed {
@@ -184,11 +194,11 @@ func (t *transport) take(conn net.Conn) {
 		return
 	}
 	t.mu.conns[conn] = struct{}{}
-	t.wg.Go(func() { t.read(conn) })
+	t.wg.Go(func() { t.read(conn, from) })
 }
 
 // read delivers a connection's packets to memberlist, or hands the connection over if it is a stream.
-func (t *transport) read(conn net.Conn) {
+func (t *transport) read(conn net.Conn, from string) {
 	defer t.forget(conn)
 	var kind [1]byte
 	_ = conn.SetReadDeadline(time.Now().Add(writeTime)) // the read reports a broken connection
@@ -213,6 +223,9 @@ func (t *transport) read(conn net.Conn) {
 	if kind[0] != forPackets {
 		return
 	}
+	if t.udp != nil {
+		t.wg.Go(func() { t.udp.offer(conn, from) })
+	}
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(2 * idleTime))
 		var head [2]byte
@@ -223,11 +236,19 @@ func (t *transport) read(conn net.Conn) {
 		if _, err := io.ReadFull(conn, b); err != nil {
 			return
 		}
-		select {
-		case t.packets <- &memberlist.Packet{Buf: b, From: conn.RemoteAddr(), Timestamp: time.Now()}:
-		case <-t.done:
+		if !t.deliver(b, conn.RemoteAddr()) {
 			return
 		}
+	}
+}
+
+// deliver passes a packet to memberlist. It returns false if the transport shuts down.
+func (t *transport) deliver(packet []byte, from net.Addr) bool {
+	select {
+	case t.packets <- &memberlist.Packet{Buf: packet, From: from, Timestamp: time.Now()}:
+		return true
+	case <-t.done:
+		return false
 	}
 }
 
@@ -266,6 +287,9 @@ func (o *outlet) run() {
 	for {
 		select {
 		case b := <-o.waiting:
+			if o.sendDatagram(b[2:]) {
+				continue
+			}
 			idle.Reset(idleTime)
 			var err error
 			if conn, err = o.send(conn, b); err != nil && !o.backOff() {
@@ -282,12 +306,22 @@ func (o *outlet) run() {
 	}
 }
 
+// sendDatagram reports whether a packet needs no connection.
+func (o *outlet) sendDatagram(packet []byte) bool {
+	repeat := func() { _, _ = o.t.WriteToAddress(packet, o.to) } // fails only after Shutdown
+	return o.t.udp != nil && o.t.udp.send(o.to, packet, repeat)
+}
+
 // send writes a packet, and dials first if conn is nil.
 func (o *outlet) send(conn net.Conn, b []byte) (net.Conn, error) {
 	if conn == nil {
 		var err error
 		if conn, err = o.t.connect(o.to, forPackets, dialTime); err != nil {
 			return nil, err
+		}
+		telemetry.Process().Counter("gossip.handshakes").Add(1)
+		if o.t.udp != nil {
+			o.t.wg.Go(func() { o.t.udp.await(conn, o.to) })
 		}
 	}
 	err := conn.SetWriteDeadline(time.Now().Add(writeTime))

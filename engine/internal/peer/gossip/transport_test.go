@@ -17,17 +17,17 @@ import (
 
 // Packets and streams arrive unchanged. Dialing fails if the connection breaks immediately.
 func TestTransport(t *testing.T) {
-	to := newTransport(nil, nil, 0)
+	to := newTransport(nil, nil, nil, 0)
 	broken := true
 	from := newTransport(func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		if broken {
 			_ = far.Close()
 		} else {
-			to.take(far)
+			to.take(far, "a")
 		}
 		return near, nil
-	}, nil, 0)
+	}, nil, nil, 0)
 	defer func() { _, _ = from.Shutdown(), to.Shutdown() }()
 	if conn, err := from.DialTimeout("b", time.Minute); err == nil {
 		t.Errorf("DialTimeout returned a broken connection: %v", conn)
@@ -56,7 +56,7 @@ func TestShutdownClosesDialedStreams(t *testing.T) {
 		near, far := net.Pipe()
 		defer func() { _ = far.Close() }()
 		go func() { _, _ = io.Copy(io.Discard, far) }()
-		tr := newTransport(func(context.Context, string, string) (net.Conn, error) { return near, nil }, nil, 0)
+		tr := newTransport(func(context.Context, string, string) (net.Conn, error) { return near, nil }, nil, nil, 0)
 		conn, err := tr.DialTimeout("b", time.Minute)
 		if err != nil {
 			t.Fatal(err)

@@ -5,6 +5,7 @@ package peernet
 
 import (
 	"context"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -14,7 +15,7 @@ import (
 type ConnSet struct {
 	mu struct {
 		sync.Mutex
-		listeners []net.Listener
+		listeners []io.Closer
 		conns     map[*trackedConn]struct{}
 		closed    bool
 	}
@@ -38,13 +39,18 @@ func (s *ConnSet) Add(conn net.Conn) (net.Conn, bool) {
 
 // Listen tracks a listener and every connection that it accepts.
 func (s *ConnSet) Listen(ln net.Listener) net.Listener {
+	s.AddSocket(ln)
+	return &trackedListener{ln, s}
+}
+
+// AddSocket tracks a socket that stays open for as long as the set.
+func (s *ConnSet) AddSocket(socket io.Closer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
-		_ = ln.Close() // the first Accept reports it
+		_ = socket.Close() // its first use reports it
 	}
-	s.mu.listeners = append(s.mu.listeners, ln)
-	return &trackedListener{ln, s}
+	s.mu.listeners = append(s.mu.listeners, socket)
 }
 
 // Close closes all listeners and connections synchronously. It returns false if the set was already closed.

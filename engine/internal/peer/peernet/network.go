@@ -30,6 +30,12 @@ type Network interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
+// A PacketNetwork is a Network that also carries datagrams, which gossip prefers.
+type PacketNetwork interface {
+	// ListenPacket opens a UDP socket on host:port.
+	ListenPacket(address string) (net.PacketConn, error)
+}
+
 // TCP is the network of the operating system.
 type TCP struct{}
 
@@ -41,6 +47,11 @@ var KeepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 func (TCP) Listen(address string) (net.Listener, error) {
 	lc := net.ListenConfig{KeepAliveConfig: KeepAlive}
 	return lc.Listen(context.Background(), "tcp", address)
+}
+
+// ListenPacket implements PacketNetwork.
+func (TCP) ListenPacket(address string) (net.PacketConn, error) {
+	return net.ListenPacket("udp", address)
 }
 
 // Dial implements Network.

@@ -6,6 +6,7 @@ package peernet
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
 	"slices"
@@ -55,7 +56,8 @@ type authenticated interface {
 // secure performs the TLS handshake on a dialed connection. It closes the connection unless the peer proves to be node
 // before ctx is done, and to have a role that may accept the kind.
 func secure(ctx context.Context, raw net.Conn, s Security, node string, kind Kind) (net.Conn, error) {
-	conn := &securedConn{tls.Client(raw, fullRecords(s.Dial(node))), s}
+	roots := rootsOf(s)
+	conn := &securedConn{tls.Client(raw, fullRecords(s.Dial(node))), s, roots}
 	err := conn.HandshakeContext(ctx)
 	if err == nil && kind != KindGossip && !conn.MayServe() {
 		err = errClientNode
@@ -113,12 +115,13 @@ func (l *securedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &securedConn{tls.Server(raw, l.cfg), l.security}, nil
+	return &securedConn{tls.Server(raw, l.cfg), l.security, rootsOf(l.security)}, nil
 }
 
 type securedConn struct {
 	*tls.Conn
 	security Security
+	roots    *x509.CertPool // the trusted CAs before the handshake
 }
 
 // Node implements authenticated.

@@ -55,7 +55,7 @@ func TestHandshakeTimeout(t *testing.T) {
 			raw, peer := net.Pipe()
 			defer func() { _ = peer.Close() }()
 			m := &Mux{node: "a", log: hclog.NewNullLogger()}
-			conn := &securedConn{tls.Server(raw, noCerts{}.Server()), noCerts{}}
+			conn := &securedConn{tls.Server(raw, noCerts{}.Server()), noCerts{}, nil}
 			start := time.Now()
 			_, _, err := m.handshake(conn)
 			if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != HandshakeTimeout {

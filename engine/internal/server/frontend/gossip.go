@@ -92,6 +92,7 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 		},
 		Node: o.Node, Address: o.AdvertiseAddress, Tags: tags, Trust: f.trust(role, signs), Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
 		JoinEvery: g.JoinEvery, ReconnectTimeout: g.ReconnectTimeout, Probe: g.Probe, Logger: f.log.Named("gossip"),
+		Socket: f.listenDatagrams(), Recheck: f.mux.Recheck,
 		Dial: func(ctx context.Context, name, address string) (net.Conn, error) {
 			return f.mux.Dial(ctx, peernet.Peer{ID: name, Addr: address}, route)
 		},
@@ -106,11 +107,26 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 		},
 	})
 	f.serveStatements(pool) // first, or the node would appear to be of an earlier release
-	f.mux.Handle(route, o.Node, func(conn net.Conn, _ string) { pool.Take(conn) })
+	f.mux.Handle(route, o.Node, pool.Take)
 	f.gossip.Store(pool)
 	if f.Draining().Err() != nil { // Drain may have missed it
 		pool.Close()
 	}
+}
+
+// listenDatagrams opens the server port for UDP. It returns nil if that is impossible.
+func (f *Frontend) listenDatagrams() net.PacketConn {
+	network, ok := f.opts.Network.(peernet.PacketNetwork)
+	if !ok {
+		return nil
+	}
+	socket, err := network.ListenPacket(f.opts.ServerAddress)
+	if err != nil {
+		f.log.Warn("cannot open the server port for UDP: gossip uses TCP, which needs more CPU time in a large cluster", "error", err)
+		return nil
+	}
+	f.sockets.AddSocket(socket)
+	return socket
 }
 
 // Gossip returns the gossip pool, or nil before StartGossip and without gossip.
