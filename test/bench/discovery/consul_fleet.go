@@ -24,6 +24,16 @@ func (c consul) simulator(t *trial) (simulator, error) {
 	if c.before(10) {
 		return nil, fmt.Errorf("%w: this version has no streaming", errUnsupported)
 	}
+	config, err := consulClientTLS(t)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, server *node, service, token string, report func(uint64)) error {
+		return subscribe(ctx, server, config, subscribeRequest(service, token), report)
+	}, nil
+}
+
+func consulClientTLS(t *trial) (*tls.Config, error) {
 	ca, certFile, keyFile := consulCertificates(t.testbed, "client")
 	cert, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
@@ -35,13 +45,11 @@ func (c consul) simulator(t *trial) (simulator, error) {
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: x509.NewCertPool(), ServerName: "server.dc1.consul"}
 	config.RootCAs.AppendCertsFromPEM(authority)
-	return func(ctx context.Context, server *node, service, token string, report func(uint64)) error {
-		return subscribe(ctx, server, config, subscribeRequest(service, token), report)
-	}, nil
+	return config, nil
 }
 
 // The bytes that select a protocol on Consul's RPC port.
-const consulTLS, consulGRPC = 3, 8
+const consulTLS, consulMultiplex, consulGRPC = 3, 4, 8
 
 func subscribe(ctx context.Context, server *node, config *tls.Config, request []byte, report func(uint64)) error {
 	address := net.JoinHostPort(server.ip, serverPort)

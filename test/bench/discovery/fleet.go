@@ -143,9 +143,10 @@ func (f *fleet) awaitCurrent(ctx context.Context, nodes []int) (time.Time, error
 	return f.await(ctx, nodes, index)
 }
 
-// fleetChange changes one check of the service that the fleet follows.
-func fleetChange(ctx context.Context, f *fleet) error {
-	t, watched, number := f.t, f.service.fanOut(nil, ""), 0
+var waitingCPU = figure{"server CPU while they wait", perSecondCPU}
+
+// calibrateFleet makes what a waiting fleet costs part of the background.
+func (t *trial) calibrateFleet(ctx context.Context) error {
 	// Nodes that have connected together also ping together, so the background must be a mean over whole intervals.
 	idle, _, err := t.writeMeanwhile(ctx, func() error { return sleep(ctx, 20*t.duration) })
 	if err != nil {
@@ -154,7 +155,17 @@ func fleetChange(ctx context.Context, f *fleet) error {
 	for n, spent := range idle.spent {
 		t.background[n] = cost{spent.cpu / idle.length.Seconds(), spent.written / idle.length.Seconds()}
 	}
-	t.record(figure{"server CPU while they wait", perSecondCPU}, t.background.sum(t.servers).cpu)
+	return nil
+}
+
+// fleetChange changes one check of the service that the fleet follows.
+func fleetChange(ctx context.Context, f *fleet) error {
+	t, watched, number := f.t, f.service.fanOut(nil, ""), 0
+	err := t.calibrateFleet(ctx)
+	if err != nil {
+		return err
+	}
+	t.record(waitingCPU, t.background.sum(t.servers).cpu)
 	resident, _ := memory(t.servers...)
 	t.record(figure{"resident memory of a server", megabytes}, resident)
 	err = t.repeat(ctx, func() error {

@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/viewtest"
@@ -37,4 +39,37 @@ func (holdfast) simulator(t *trial) (simulator, error) {
 			}
 		}
 	}, nil
+}
+
+// keyAgents gives each node a certificate of its own, because servers limit what one node may hold.
+func (h holdfast) keyAgents(t *trial) (startAgent, error) {
+	dir := pki.Dir(h.ca(t.dir.Path).Dir)
+	ca, err := pki.OpenCA(dir.CA(), dir.CAKey(), dir.HostKey(), time.Now())
+	if err != nil {
+		return nil, err
+	}
+	key, err := pki.NewKey()
+	if err != nil {
+		return nil, err
+	}
+	keyFile := filepath.Join(string(dir), "simulated.key")
+	return func(i int, token string) (keyAgent, error) {
+		name := fmt.Sprint("simulated-", i)
+		cert, err := ca.SignClientNode(key.Public(), name, []string{"127.0.0.1"}, time.Now(), 24*time.Hour)
+		if err != nil {
+			return nil, err
+		}
+		paths := dir.Node()
+		paths.Key = keyFile
+		paths.Cert = filepath.Join(string(dir), name+".crt")
+		err = os.WriteFile(paths.Cert, pki.EncodeCerts(cert), 0o600)
+		if err != nil {
+			return nil, err
+		}
+		certs, err := pki.Open(paths, pki.Identity{Role: pki.Node, Name: name}, pki.Options{})
+		if err != nil {
+			return nil, err
+		}
+		return viewtest.StartKeyNode(viewtest.KeyConfig{Node: name, Servers: t.serverAddresses(), Security: certs, Token: token}), nil
+	}, pki.WriteKey(keyFile, key)
 }

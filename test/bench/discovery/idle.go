@@ -5,6 +5,9 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
@@ -53,4 +56,48 @@ func idle(roles ...role) measurement {
 			return nil
 		})
 	}
+}
+
+var (
+	idleCPU     = figure{"CPU of all nodes", perSecondCPU}
+	idleTraffic = figure{"bytes between nodes per second", kilobytes}
+)
+
+// idleCluster measures all nodes together, for long enough to include their periodic work.
+func idleCluster(ctx context.Context, t *trial) error {
+	t.http.CloseIdleConnections()
+	err := sleep(ctx, 20*t.duration) // until gossip has spread the joins
+	if err != nil {
+		return err
+	}
+	return t.repeat(ctx, func() error {
+		before, err := loopbackBytes()
+		if err != nil {
+			return err
+		}
+		end := t.meter()
+		err = sleep(ctx, 20*t.duration)
+		if err != nil {
+			return err
+		}
+		w := end()
+		after, err := loopbackBytes()
+		if err != nil {
+			return err
+		}
+		t.record(idleCPU, w.spent.sum(t.nodes()).cpu/w.length.Seconds())
+		t.record(idleTraffic, (after-before)/1e3/w.length.Seconds())
+		return nil
+	})
+}
+
+// loopbackBytes returns the traffic of the network namespace's loopback interface. The counters of a process omit datagrams.
+func loopbackBytes() (total float64, err error) {
+	text, err := os.ReadFile("/proc/net/dev")
+	if err != nil {
+		return 0, err
+	}
+	_, counters, _ := strings.Cut(string(text), " lo:")
+	_, err = fmt.Sscan(counters, &total)
+	return total, err
 }

@@ -113,7 +113,7 @@ func TestShare(t *testing.T) {
 }
 
 func TestParse(t *testing.T) {
-	o, err := parse([]string{"-workloads", "idle, targets,-read,-dns,-fleet,-session,-watch,watch/large"}, io.Discard)
+	o, err := parse([]string{"-workloads", "idle, targets,-read,-dns,-token,-keywatch,-churn,-idle/cluster,-fleet,-session,-watch,watch/large"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}

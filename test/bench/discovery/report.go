@@ -139,7 +139,8 @@ func (r *report) heading() string {
 	b.WriteString("Figures are medians, with the lowest and highest run. With a ratio above 1, Holdfast is better.\n")
 	b.WriteString("An error or an election of Holdfast misses all targets of its workload.\n")
 	b.WriteString("The client nodes of the fleet workloads are simulated for both systems: each has its own TLS connection, token and\n")
-	b.WriteString("subscription (views for Holdfast, gRPC streaming for Consul). They do not gossip, and only the servers' costs count.\n\n")
+	b.WriteString("subscription (views for Holdfast, gRPC streaming for Consul). They do not gossip, and only the servers' costs count.\n")
+	b.WriteString("So are those of the keywatch workloads, which use views and the relay for Holdfast, and multiplexed RPC for Consul.\n\n")
 	fmt.Fprintf(&b, rowFormat, "", "unit", holdfastName, consulName, "runs", "ratio", "target", "verdict")
 	return b.String()
 }

@@ -34,6 +34,8 @@ type system interface {
 	ready(ctx context.Context, server caller, index uint64) error
 	// simulator may return errUnsupported.
 	simulator(t *trial) (simulator, error)
+	// keyAgents returns a function that starts simulated client nodes for watches of keys.
+	keyAgents(t *trial) (startAgent, error)
 }
 
 // nodeConfig is a configuration file, with shortcuts to the objects in it.

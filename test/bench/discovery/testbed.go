@@ -247,12 +247,16 @@ func (b *testbed) setUp(ctx context.Context, n *node, path string, body any) err
 	return b.await(ctx, "a write", func(ctx context.Context) error { return b.root(n).put(ctx, path, body, nil) })
 }
 
+func (b *testbed) serverAddresses() (all []string) {
+	for _, n := range b.servers {
+		all = append(all, net.JoinHostPort(n.ip, serverPort))
+	}
+	return all
+}
+
 // roles returns the leader and one follower.
 func (b *testbed) roles(ctx context.Context) (leader, follower *node, err error) {
-	var servers []string
-	for _, n := range b.servers {
-		servers = append(servers, net.JoinHostPort(n.ip, serverPort))
-	}
+	servers := b.serverAddresses()
 	err = b.await(ctx, "a leader", func(ctx context.Context) error {
 		var address string
 		if err := b.root(b.servers[0]).get(ctx, "/v1/status/leader", &address); err != nil {
@@ -262,7 +266,7 @@ func (b *testbed) roles(ctx context.Context) (leader, follower *node, err error)
 		if err != nil {
 			return err
 		}
-		leader, follower = b.servers[i], b.servers[(i+1)%serverCount]
+		leader, follower = b.servers[i], b.servers[(i+1)%len(b.servers)]
 		return nil
 	})
 	return leader, follower, err

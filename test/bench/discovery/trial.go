@@ -122,23 +122,45 @@ func (t *trial) repeat(ctx context.Context, run func() error) error {
 func (t *trial) profile(ctx context.Context, run func() error, length time.Duration) error {
 	t.profiling = true
 	defer func() { t.profiling = false }()
-	seconds := int(math.Ceil(max(length, 4*t.duration).Seconds()))
+	kind := cpuProfile(max(length, 4*t.duration))
+	saved := t.saveProfiles(ctx, t.nodes(), kind)
+	var err error
+	for end := time.Now().Add(kind.length - length/2); err == nil && time.Now().Before(end); {
+		err = run()
+	}
+	return errors.Join(err, saved())
+}
+
+type profileKind struct {
+	path   string // below /debug/pprof/
+	suffix string // of the file
+	length time.Duration
+}
+
+var heapProfile = profileKind{path: "heap?gc=1", suffix: "heap.pprof"}
+
+func cpuProfile(atLeast time.Duration) profileKind {
+	seconds := int(math.Ceil(atLeast.Seconds()))
+	return profileKind{fmt.Sprint("profile?seconds=", seconds), "pprof", time.Duration(seconds) * time.Second}
+}
+
+// saveProfiles starts to take a profile of some nodes, if -profiles applies to them.
+func (t *trial) saveProfiles(ctx context.Context, nodes []*node, kind profileKind) (wait func() error) {
 	var profiles errgroup.Group
-	for _, n := range t.nodes() {
-		file := filepath.Join(t.profiles, fmt.Sprintf("%s.%s.pprof", strings.ReplaceAll(t.workload.name, "/", "-"), n.name))
+	if t.profiles == "" || t.system.name() != holdfastName {
+		return profiles.Wait
+	}
+	for _, n := range nodes {
+		file := filepath.Join(t.profiles, fmt.Sprintf("%s.%s.%s", strings.ReplaceAll(t.workload.name, "/", "-"), n.name, kind.suffix))
 		profiles.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, time.Duration(seconds)*time.Second+t.timeout)
+			ctx, cancel := context.WithTimeout(ctx, kind.length+t.timeout)
 			defer cancel()
-			return t.root(n).send(ctx, http.MethodGet, fmt.Sprint("/debug/pprof/profile?seconds=", seconds), nil, func(r response) error {
+			return t.root(n).send(ctx, http.MethodGet, "/debug/pprof/"+kind.path, nil, func(r response) error {
 				return os.WriteFile(file, r.body, 0o600)
 			})
 		})
 	}
-	var err error
-	for end := time.Now().Add(time.Duration(seconds)*time.Second - length/2); err == nil && time.Now().Before(end); {
-		err = run()
-	}
-	return errors.Join(err, profiles.Wait())
+	return profiles.Wait
 }
 
 // each calls f for the numbers 0 to n-1 from several goroutines. It stops at the first error.

@@ -29,6 +29,7 @@ type stage int
 
 const (
 	catalogStage stage = iota
+	hostStage          // has no catalog, so that memory and idle costs depend on the client nodes alone
 	keyStage           // has its own cluster, so that memory and restarts depend on the keys alone
 	churnStage         // has a catalog of another size
 )
@@ -85,6 +86,7 @@ func workloads(s size) []workload {
 				targets: goals{answeredDNS: atLeast(100), answeredUseCache: atLeast(100), answeredCached: atLeast(100)},
 			},
 		},
+		hostWorkloads(s),
 	)
 	for _, w := range keyWorkloads(s) {
 		w.stage = keyStage
