@@ -56,6 +56,10 @@ func newWorld(t *testing.T) *world {
 		cfg.Restrictions.ACL.InitialManagementToken = rootToken
 		cfg.Logger = nil
 		cfg.Timing = node.Timing{SnapshotThreshold: 1024, TrailingLogs: 512} // a round has about 3,000 entries
+		cfg.RaftLogStore.WAL.SegmentSizeMB = 1
+		if !virtual.Active(t) {
+			cfg.Timing.HeartbeatTimeout = 5 * time.Second // keeps a leader in place on a busy machine
+		}
 		cfg.Gossip = &node.Gossip{}
 		cfg.Backup = options.Backup{Destination: "file://" + backups, Interval: "5m", RetainCount: 3}
 	}})
