@@ -95,7 +95,7 @@ func (r *Run) startAll() {
 // startDurable starts the workloads that a restore interrupts.
 func (r *Run) startDurable(parent *epoch) *epoch {
 	e := r.newEpoch(parent.ctx)
-	all := []workload{newRegisters(e), newKeys(e), newCatalog(e), newLocks(e), newLocks(e), newViews(e)}
+	all := []workload{newRegisters(e), newKeys(e), newCatalog(e), newLocks(e), newLocks(e), newViews(e), newKeyViews(e)}
 	if r.cfg.Token != "" {
 		all = append(all, newTokens(e), newServiceTokens(e))
 	}

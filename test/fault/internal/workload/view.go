@@ -17,6 +17,7 @@ import (
 // nodes, policy and token, so that a write that takes effect late cannot disturb another round.
 type views struct {
 	e      *epoch
+	ofKeys bool
 	rounds records[*viewRound]
 }
 
@@ -24,6 +25,7 @@ type views struct {
 type viewRound struct {
 	e       *epoch
 	service string
+	ofKeys  bool   // see newKeyViews
 	token   token  // restricted
 	policy  string // the ID of the token's only policy, which DNS also uses
 	// byPolicy means that the revocation deletes the policy. Otherwise it deletes the token, which does not affect DNS.
@@ -46,7 +48,7 @@ func (w *views) run() {
 	e := w.e
 	for e.awaitNode() && e.think(1) {
 		if !e.oldLevel.Load() { // an older release does not keep these guarantees
-			r := &viewRound{e: e, service: e.name + "-view-" + e.unique(), byPolicy: e.oneIn(2)}
+			r := &viewRound{e: e, service: e.name + "-view-" + e.unique(), ofKeys: w.ofKeys, byPolicy: e.oneIn(2)}
 			w.rounds.add(r)
 			r.run(e.cfg.Duration / viewRounds)
 		}
@@ -72,6 +74,9 @@ func (r *viewRound) hasACLs() bool { return r.e.cfg.Token != "" }
 
 func (r *viewRound) readers() []reader {
 	acls := r.hasACLs()
+	if r.ofKeys {
+		return []reader{{defaultMode, acls, acls}, {staleMode, acls, acls}, {mode: defaultMode}}
+	}
 	all := []reader{{defaultMode, acls, acls}, {staleMode, acls, acls}, {cachedMode, acls, acls}, {dnsMode, acls, acls && r.byPolicy}}
 	if acls {
 		all = append(all, reader{mode: pick(r.e.rnd, defaultMode, staleMode, cachedMode)})
@@ -86,6 +91,9 @@ func (r *viewRound) grant() bool {
 	e := r.e
 	rules := fmt.Sprintf("service %q { policy = \"read\" }\nnode %q { policy = \"read\" }\nnode %q { policy = \"read\" }",
 		r.service, r.nodeName(steadyHost), r.nodeName(flakyHost))
+	if r.ofKeys {
+		rules = r.keyRules()
+	}
 	retry := func(what string, do request) bool {
 		return e.retry(func() error { return e.send(what, e.anyNode(), do).err })
 	}
@@ -97,7 +105,7 @@ func (r *viewRound) grant() bool {
 		created, err := c.CreateACLToken(ctx, api.ACLToken{Description: e.name, Policies: []api.ACLLink{{ID: r.policy}}})
 		r.token.accessor, r.token.secret = created.AccessorID, created.SecretID
 		return err
-	}) && retry("anonymous token update", r.grantDNS)
+	}) && (r.ofKeys || retry("anonymous token update", r.grantDNS))
 }
 
 // grantDNS makes the policy the only one of the anonymous token.
@@ -164,8 +172,13 @@ func (r *viewRound) write() error {
 		service["Address"], w.instances = in.address, append(w.instances, in)
 		ops = append(ops, object{"Service": object{"Verb": "set", "Node": r.nodeName(h), "Service": service}}, check(h, in.id, in.id, in.critical))
 	}
+	what := "catalog transaction"
+	if r.ofKeys {
+		what = "watched transaction"
+		ops = r.asKeys(w.instances)
+	}
 	to := e.anyNode()
-	w.op = e.send("catalog transaction", to, func(ctx context.Context, _ *api.Client) error {
+	w.op = e.send(what, to, func(ctx context.Context, _ *api.Client) error {
 		_, err := to.call(ctx, http.MethodPut, "/v1/txn", ops, nil)
 		return err
 	})
@@ -215,7 +228,9 @@ func (w *views) verify() {
 			return
 		}
 		if len(r.revocations.all()) == 0 {
-			w.e.mustSend("anonymous token update", r.grantDNS) // an earlier round's update may have taken effect late
+			if !r.ofKeys {
+				w.e.mustSend("anonymous token update", r.grantDNS) // an earlier round's update may have taken effect late
+			}
 			r.awaitReaders(false)
 		}
 		w.e.eventually("a revocation succeeds", r.revoke)
@@ -257,6 +272,9 @@ func (w *views) cleanup(live *epoch) {
 		}
 		if r.policy != "" {
 			live.mustSend("cleanup", r.removePolicy)
+		}
+		if r.ofKeys { // the epoch deletes its prefix
+			continue
 		}
 		for _, h := range []host{steadyHost, flakyHost, hiddenHost} {
 			live.mustSend("cleanup", func(ctx context.Context, c *api.Client) error {

@@ -26,7 +26,7 @@ const (
 
 // read sends one query, which blocks if index is not 0, and is abandoned when watching is canceled.
 func (r *viewRound) read(watching context.Context, to *target, by reader, index uint64) viewRead {
-	e, got := r.e, viewRead{reader: by}
+	e, got := r.e, viewRead{reader: by, ofKeys: r.ofKeys}
 	before, local := e.eventsOf(to.Name), false
 	got.op = e.sendWithin(viewWait+requestTimeout, "view, "+string(by.mode), to, func(ctx context.Context, _ *api.Client) (err error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -40,10 +40,14 @@ func (r *viewRound) read(watching context.Context, to *target, by reader, index 
 			ctx = withToken(ctx, r.token.secret)
 		}
 		var header http.Header
-		got.instances, header, err = r.health(ctx, to, by.mode, index)
+		got.instances, header, err = r.get(ctx, to, by.mode, index)
 		got.index, _ = strconv.ParseUint(header.Get("X-Consul-Index"), 10, 64) // an error has none
 		fromView := header.Get("X-Consul-Query-Backend") == "streaming"
-		if local = fromView || !to.Client && by.mode == staleMode; fromView {
+		local = fromView || (!to.Client && by.mode == staleMode)
+		got.forwarded = r.ofKeys && !local
+		if fromView && r.ofKeys {
+			e.cfg.Count("responses from views of keys")
+		} else if fromView {
 			e.cfg.Count("responses from views")
 		}
 		return err
@@ -58,7 +62,7 @@ func (r *viewRound) read(watching context.Context, to *target, by reader, index 
 	return got
 }
 
-func (r *viewRound) health(ctx context.Context, to *target, mode readMode, index uint64) (found []instance, _ http.Header, _ error) {
+func (r *viewRound) get(ctx context.Context, to *target, mode readMode, index uint64) (found []instance, _ http.Header, _ error) {
 	query := url.Values{}
 	if mode != defaultMode {
 		query.Set(string(mode), "")
@@ -66,6 +70,9 @@ func (r *viewRound) health(ctx context.Context, to *target, mode readMode, index
 	if index > 0 {
 		query.Set("index", strconv.FormatUint(index, 10))
 		query.Set("wait", viewWait.String())
+	}
+	if r.ofKeys {
+		return r.list(ctx, to, query)
 	}
 	var entries []api.ServiceEntry
 	header, err := to.call(ctx, http.MethodGet, "/v1/health/service/"+r.service+"?"+query.Encode(), nil, &entries)
