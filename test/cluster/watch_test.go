@@ -49,7 +49,8 @@ func TestWatches(t *testing.T) {
 	}
 }
 
-// watchedNodes starts a cluster, and returns a follower, a client node and, in the long form, the leader.
+// watchedNodes starts a cluster, and returns a follower, a client node and the leader. The short form has only the client
+// node, which relays most routes to a server.
 func watchedNodes(t *testing.T) []watchcheck.Node {
 	issue := ownCA(t)
 	c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
@@ -71,7 +72,7 @@ func watchedNodes(t *testing.T) []watchcheck.Node {
 		{Name: "the leader", URL: "http://" + c.Node(c.Leader("default")).HTTPAddr(), Client: client},
 	}
 	if testing.Short() {
-		return nodes[:2]
+		return nodes[1:2]
 	}
 	return nodes
 }

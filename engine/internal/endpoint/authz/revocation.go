@@ -41,6 +41,15 @@ func onlyDenied(err error) error {
 // ErrModeChanged ends the wait of a request that must be authorized again.
 var ErrModeChanged = errors.New("the ACL settings changed")
 
+// ModeOf returns the ACL settings under which a request was last authorized.
+func ModeOf(ctx context.Context) acl.Mode {
+	c, _ := ctx.Value(callerKey{}).(*caller)
+	if c == nil {
+		return acl.Mode{}
+	}
+	return c.decided.Load().Mode()
+}
+
 // AfterRevocation calls revoke once the token of a request is deleted or has expired. It also calls revoke, with
 // ErrModeChanged, if the settings that determine how the token's rules are evaluated change.
 func (g *Guard) AfterRevocation(ctx context.Context, revoke func(error)) (stop func()) {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
@@ -40,6 +41,7 @@ type Query struct {
 	recheck   time.Duration // maximum wait before the next read; 0 until this node has seen a change
 	// reauthorized means that the wait is over because the ACL settings have changed.
 	reauthorized bool
+	mode         *acl.Mode // at the first wait
 }
 
 // waitJitter lengthens a wait by up to one sixteenth, so that clients that started together do not return simultaneously.
@@ -122,6 +124,13 @@ func (b *Query) Changed(index uint64) bool { return b == nil || b.over || index 
 // or with ErrNoLeader. The last case matters because a partitioned node sees no changes, and a lock holder would take
 // that as proof that it still holds the lock.
 func (b *Query) Wait(ctx context.Context) error {
+	if b.mode == nil {
+		b.mode = new(authz.ModeOf(ctx))
+	}
+	if *b.mode != authz.ModeOf(ctx) { // the last read has seen the change before AfterRevocation did
+		b.reauthorize()
+		return nil
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer b.guard.AfterRevocation(ctx, fail)()
@@ -139,9 +148,8 @@ func (b *Query) Wait(ctx context.Context) error {
 	if errors.Is(context.Cause(ctx), contract.ErrNoLeader) {
 		return contract.ErrNoLeader
 	}
-	if errors.Is(context.Cause(ctx), authz.ErrModeChanged) { // the client may now see less, although the index is the same
-		b.over = true
-		b.reauthorized = true
+	if errors.Is(context.Cause(ctx), authz.ErrModeChanged) {
+		b.reauthorize()
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -157,4 +165,10 @@ func (b *Query) Wait(ctx context.Context) error {
 		b.over = err != nil // the wait time has passed, or the node is stopping: the client gets the current state
 	}
 	return b.guard.AdmitDuringMigration(ctx, 0)
+}
+
+// reauthorize ends the wait after a change of the ACL settings. The client may now see less, whatever the index.
+func (b *Query) reauthorize() {
+	b.over = true
+	b.reauthorized = true
 }

@@ -84,7 +84,7 @@ func TestUnchangedResponses(t *testing.T) {
 		"an outdated index from another node": {first: "/other", watch: "/list?", body: "[1]", gap: time.Second},
 		"an outdated index from this node":    {first: "/list", watch: "/list?", body: "[1]", gap: time.Second, waits: true},
 		"an index of another token":           {first: "/list?token=a", watch: "/list?token=b", body: "[1]", gap: time.Second},
-		"a prefix":                            {first: "/v1/kv/?recurse", watch: "/v1/kv/?recurse", gap: time.Second, waits: true, keepsIndex: true},
+		"a prefix":                            {first: "/?recurse", watch: "/?recurse", gap: time.Second, waits: true, keepsIndex: true},
 		"a key that stays missing":            {first: "/v1/kv/k", watch: "/v1/kv/k?", waits: true},
 		"a key that may have existed":         {first: "/v1/kv/k", watch: "/v1/kv/k?", gap: time.Second},
 		"no changes":                          {first: "/other", watch: "/v1/kv/?recurse&since=1", body: "[]", gap: time.Second, waits: true},
