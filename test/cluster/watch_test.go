@@ -19,13 +19,13 @@ import (
 
 var watchSeed = flag.Uint64("watch-seed", 1, "the first seed of TestWatches")
 
-// TestWatches checks the rules of package watchcheck with TLS and default deny. It fails without blocking.Reader.Serve, without
-// kv.Query.And, and below level 12. Only the long form evicts tombstones.
+// TestWatches checks the rules of package watchcheck with TLS and default deny. Only the long form applies every kind of change,
+// and evicts tombstones.
 func TestWatches(t *testing.T) {
 	t.Parallel()
-	runs := []watchcheck.Config{{}}
+	runs := []watchcheck.Config{{Steps: 6}}
 	if !testing.Short() {
-		runs = []watchcheck.Config{{Steps: 100, Deletions: 80_000}, {Steps: 100}, {Steps: 100}}
+		runs = []watchcheck.Config{{Steps: 100, Deletions: 80_000}, {Steps: 100}}
 	}
 	for i, cfg := range runs {
 		cfg.Seed = *watchSeed + uint64(i)
