@@ -28,8 +28,6 @@ import (
 //	x                               node     the nodes below a domain: names with a dot, reversed
 //	m str key │ str value           node     the nodes with a pair of metadata
 //	t str service │ str folded tag  service  the instances of a service with a tag
-//	n str Service                   none     the names of the services, as they were registered
-//	n str Service │ str Tag         none     and their tags
 //	M                               node     the nodes whose metadata is too large to index
 //	T str service                   service  the instances whose tags are too large to index
 type catalogIndex struct {
@@ -48,7 +46,6 @@ const (
 	termDomain         = 'x'
 	termMeta           = 'm'
 	termTag            = 't'
-	termName           = 'n'
 	termLargeMeta      = 'M'
 	termLargeTags      = 'T'
 )
@@ -146,7 +143,7 @@ func serviceKeys(name []byte, r *row) ([][]byte, *summary) {
 	stored := rowOf(tableServices, r)
 	var keys [][]byte
 	for _, tag := range s.Tags {
-		keys = append(keys, append(term(termTag, string(stored.ref), fold(tag)), name...), term(termName, s.Service, tag))
+		keys = append(keys, append(term(termTag, string(stored.ref), fold(tag)), name...))
 	}
 	if tooLarge(keys, name, r) || slices.ContainsFunc(s.Tags, func(tag string) bool { return len(tag) > maxIndexedTag }) {
 		keys = [][]byte{append(term(termLargeTags, string(stored.ref)), name...)}
@@ -157,7 +154,7 @@ func serviceKeys(name []byte, r *row) ([][]byte, *summary) {
 	for i, tag := range sum.tags {
 		sum.tags[i] = shareBytes(tag, &rest)
 	}
-	return append(keys, term(termName, s.Service)), sum
+	return keys, sum
 }
 
 // shareBytes returns a string equal to s that uses the memory of an immutable row, and advances rest beyond it. If s is

@@ -344,7 +344,7 @@ func TestIndexOfManyTagsStaysSmall(t *testing.T) {
 	}
 	m := New()
 	apply(t, m, registration(t, &r))
-	if entries := indexEntries(m.Catalog()); len(entries) != 3 {
+	if entries := indexEntries(m.Catalog()); len(entries) != 2 {
 		t.Errorf("%d entries", len(entries))
 	}
 	if found := m.Catalog().Instances(long, []string{"7:"}, []string{"3999"}); len(found) != 1 {

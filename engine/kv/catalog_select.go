@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
 // The queries in this file select rows through the catalog's index (catalog_index.go), and leave decoding to the caller.
@@ -133,28 +132,11 @@ func (c Catalog) ServicesAt(address netip.Addr) iter.Seq2[Row, Row] {
 }
 
 // ServiceTags returns the name of every service, with the sorted union of its instances' tags. nodeMeta is as for
-// NodeRows. The result belongs to the caller.
+// NodeRows. It visits every instance on those nodes without decoding it. The result belongs to the caller.
 func (c Catalog) ServiceTags(nodeMeta ...string) map[string][]string {
 	all := tagSets{}
-	if len(nodeMeta) > 0 {
-		for _, r := range c.metaFilter(nodeMeta).rows(tableServices) {
-			s := c.wrap(tableServices, r)
-			all.add(s.Name(), s.Tags()...)
-		}
-		return all.sorted()
-	}
-	for it := range c.v.catalog.entries.Under([]byte{termName}) {
-		r := wire.Reader{Rest: it.Key[1:]}
-		if name := string(r.Bytes()); len(r.Rest) == 0 {
-			all.add(name)
-		} else {
-			all.add(name, string(r.Bytes()))
-		}
-	}
-	for _, rest := range c.v.catalog.rows([]byte{termLargeTags}) {
-		r := wire.Reader{Rest: rest}
-		r.Bytes() // the service
-		s := c.row(tableServices, r.Rest)
+	for _, r := range c.metaFilter(nodeMeta).rows(tableServices) {
+		s := c.wrap(tableServices, r)
 		all.add(s.Name(), s.Tags()...)
 	}
 	return all.sorted()
