@@ -79,6 +79,9 @@ func TestKeyViewsRespondLikeAServer(t *testing.T) {
 
 // Watches of keys continue across the loss of each server, a restore and an outage, and end with their token.
 func TestKeyViews(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it restarts every server twice")
+	}
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const key, prefix = "/v1/kv/app/k?raw&token=" + appToken, "/v1/kv/app/?recurse&token=" + appToken
