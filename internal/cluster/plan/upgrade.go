@@ -164,6 +164,7 @@ func lackedBy(binary build.Support, want spec.Cluster) (lacks []string) {
 			return slices.ContainsFunc(n.Stores, platform.Device.UsesCloudFields) || n.SideDisk.UsesCloudFields()
 		}), build.RevisionObservers, "link, ebs_volume_id, azure_lun or allow_ephemeral of a disk"},
 		{want.Options.DNSTokenVersion != "", build.RevisionTokens, "dns_token"},
+		{slices.Contains(attributes, "check_update_interval"), build.RevisionTokens, "check_update_interval"},
 		{len(attributes) > 0, build.RevisionLineage, strings.Join(attributes, ", ")},
 	} {
 		if need.used && binary.Revision < need.since {

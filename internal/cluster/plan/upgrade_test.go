@@ -9,6 +9,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 func TestUpgrade(t *testing.T) {
@@ -43,5 +45,25 @@ func TestUpgradeNotice(t *testing.T) {
 	want.KeepLevel = true
 	if p := upgradeNotice(want, upgrades); p == nil || strings.Contains(p.Why, "3. ") {
 		t.Errorf("%+v", p)
+	}
+}
+
+// 0.3.0 would refuse these options in a new spec, and ignore them in a stored one.
+func TestOptionsThatNeedARevision(t *testing.T) {
+	released := build.Support{Level: formatlevel.V11, Revision: build.RevisionObservers}
+	if err := CheckConfiguration(released, spec.Cluster{}); err != nil {
+		t.Fatalf("without options: %v", err)
+	}
+	for name, options := range map[string]agentapi.Options{
+		"dns_token":             {DNSTokenVersion: "1"},
+		"check_update_interval": {CheckUpdateInterval: "1m"},
+	} {
+		want := spec.Cluster{Options: options}
+		if err := CheckConfiguration(released, want); err == nil || !strings.Contains(err.Why, name) {
+			t.Errorf("0.3.0 with %s: got %v", name, err)
+		}
+		if err := CheckConfiguration(build.Own(), want); err != nil {
+			t.Errorf("this version with %s: got %v", name, err)
+		}
 	}
 }
