@@ -29,7 +29,7 @@ var consulCodec = new(codec.MsgpackHandle)
 func (consul) keyAgents(t *trial) (startAgent, error) {
 	config, err := consulClientTLS(t)
 	return func(i int, token string) (keyAgent, error) {
-		return &consulAgent{servers: t.serverAddresses(), next: i, tls: config, token: token}, nil
+		return &consulAgent{servers: t.serverAddresses(), next: i, tls: config, token: token, stale: t.staleKeys}, nil
 	}, err
 }
 
@@ -37,6 +37,7 @@ type consulAgent struct {
 	servers []string
 	tls     *tls.Config
 	token   string
+	stale   bool
 
 	mu      sync.Mutex // guards the fields below
 	next    int        // selects the server of the next connection
@@ -69,7 +70,7 @@ func (a *consulAgent) get(ctx context.Context, key string, after uint64) (uint64
 	if err != nil {
 		return 0, err
 	}
-	query := object{"Datacenter": "dc1", "Key": key, "Token": a.token, "AllowStale": true, "MinQueryIndex": after}
+	query := object{"Datacenter": "dc1", "Key": key, "Token": a.token, "AllowStale": a.stale, "MinQueryIndex": after}
 	err = errors.Join(s.encoder.Encode(&rpc.Request{ServiceMethod: "KVS.Get"}), s.encoder.Encode(query), s.out.Flush())
 	if err != nil {
 		return 0, err

@@ -70,6 +70,7 @@ func (h holdfast) keyAgents(t *trial) (startAgent, error) {
 		if err != nil {
 			return nil, err
 		}
-		return viewtest.StartKeyNode(viewtest.KeyConfig{Node: name, Servers: t.serverAddresses(), Security: certs, Token: token}), nil
+		config := viewtest.KeyConfig{Node: name, Servers: t.serverAddresses(), Security: certs, Token: token, Stale: t.staleKeys}
+		return viewtest.StartKeyNode(config), nil
 	}, pki.WriteKey(keyFile, key)
 }

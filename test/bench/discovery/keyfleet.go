@@ -18,7 +18,7 @@ import (
 
 // A keyAgent is a client node, real or simulated, as an application with one token uses it. It is safe for concurrent use.
 type keyAgent interface {
-	// Watch returns the index of a stale read that waits for a greater one than after.
+	// Watch returns the index of a read that waits for a greater one than after.
 	Watch(ctx context.Context, key string, after uint64) (uint64, error)
 	// Close ends the calls of Watch, whose contexts must be canceled.
 	Close()
@@ -28,16 +28,23 @@ type keyAgent interface {
 type startAgent func(i int, token string) (keyAgent, error)
 
 // A realAgent sends requests to a node of the testbed.
-type realAgent struct{ caller }
+type realAgent struct {
+	caller
+	stale bool
+}
 
 func (b *testbed) realAgents(i int, token string) (keyAgent, error) {
 	c := b.app(b.clients[i%len(b.clients)])
 	c.token = token
-	return realAgent{c}, nil
+	return realAgent{c, b.staleKeys}, nil
 }
 
 func (a realAgent) Watch(ctx context.Context, key string, after uint64) (index uint64, err error) {
-	err = a.send(ctx, http.MethodGet, fmt.Sprintf("/v1/kv/%s?stale&index=%d", key, after), nil, func(r response) error {
+	path := fmt.Sprintf("/v1/kv/%s?index=%d", key, after)
+	if a.stale {
+		path += "&stale"
+	}
+	err = a.send(ctx, http.MethodGet, path, nil, func(r response) error {
 		var pairs []api.KVPair
 		err := r.decode(&pairs)
 		if err == nil && (len(pairs) != 1 || pairs[0].Key != key) {

@@ -25,7 +25,7 @@ var (
 // hosts is the number of simulated client nodes with key watches, and of tokens in use.
 func (s size) hosts() int { return s.Nodes / 10 }
 
-// hostWorkloads are those of hostStage. Memory is measured with the first fleet, because servers reuse what that has left.
+// hostWorkloads need no catalog. Memory is measured with the first fleet, because servers reuse what that has left.
 func hostWorkloads(s size) []workload {
 	fleet := fmt.Sprintf("%d simulated client nodes with %d key watches each", s.hosts(), watchesPerNode)
 	return []workload{
@@ -34,8 +34,8 @@ func hostWorkloads(s size) []workload {
 			targets: goals{idleCPU: better(1), idleTraffic: better(1)},
 		},
 		{
-			name: "token/new", title: fmt.Sprintf("a new token while %d are in use", s.hosts()), stage: hostStage, measure: newToken,
-			targets: goals{tokenCPU: better(1)},
+			name: "token/new", title: fmt.Sprintf("a new token while %d are in use", s.hosts()), stage: tokenStage, measure: newToken,
+			targets: goals{creationCPU: better(1), nextReadCPU: better(1)},
 		},
 		{
 			name: "keywatch/change", title: fleet + "; one key changes", stage: hostStage, measure: keyWatchChange,

@@ -44,6 +44,7 @@ type options struct {
 	timeout   time.Duration
 	total     time.Duration // 0 means no limit
 	gzip      bool
+	staleKeys bool
 	json      bool
 	profiles  string
 }
@@ -92,6 +93,7 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	f.DurationVar(&o.timeout, "timeout", 90*time.Second, "time after which a request, a change or a restart counts as failed")
 	f.DurationVar(&o.total, "time", 0, "skip what has not finished after this time, of which Consul leaves a third to Holdfast; 0 means no limit")
 	f.BoolVar(&o.gzip, "gzip", true, "accept gzip, as Consul's Go client does")
+	f.BoolVar(&o.staleKeys, "stale-keys", false, "use stale reads in the workloads keywatch and token")
 	f.BoolVar(&o.json, "json", false, "print the report as JSON")
 	f.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of Holdfast's nodes, which are taken in additional runs")
 	if err := f.Parse(args); err != nil {

@@ -15,10 +15,13 @@ import (
 // tokensPerRun is the number of tokens that one run creates.
 const tokensPerRun = 5
 
-var tokenCPU = figure{"server CPU per new token", millis}
+var (
+	creationCPU = figure{"server CPU for its creation", millis}
+	nextReadCPU = figure{"server CPU for the next read of all other tokens", millis}
+)
 
 // newToken creates tokens while others are in use: each of those holds a watch at a client node, and reads at the leader. The
-// cost of a token is that of its creation, plus what the next read of every other token costs more than the read after that.
+// reads are reported with and without a creation before them, because the difference of the two can be less than the noise.
 func newToken(ctx context.Context, t *trial) error {
 	return t.withKeyFleet(ctx, t.size.hosts(), 1, func(f *keyFleet) error {
 		leader, _, err := t.roles(ctx)
@@ -29,7 +32,7 @@ func newToken(ctx context.Context, t *trial) error {
 			return each(ctx, t.size.hosts(), 4, func(ctx context.Context, i int) error {
 				c := t.app(leader)
 				c.token = t.watcherTokens[i]
-				_, err := realAgent{c}.Watch(ctx, watchedKey(0), 0)
+				_, err := realAgent{c, t.staleKeys}.Watch(ctx, watchedKey(0), 0)
 				return err
 			})
 		}
@@ -42,15 +45,13 @@ func newToken(ctx context.Context, t *trial) error {
 			return err
 		}
 		return t.repeat(ctx, func() error {
-			cpu, err := t.medianCPU(tokensPerRun, pause, create, read, read)
+			cpu, err := t.medianCPU(tokensPerRun, pause, read, create, read)
 			if err != nil {
 				return err
 			}
-			creation := max(cpu[1]-cpu[0], cpu[1]/10)
-			t.record(tokenCPU, creation+max(cpu[2]-cpu[3], 0))
-			t.record(figure{"of which for its creation", millis}, creation)
-			t.record(figure{"the next read of all other tokens", millis}, cpu[2])
-			t.record(figure{"the read after that", millis}, cpu[3])
+			t.record(creationCPU, max(cpu[2]-cpu[0], cpu[2]/10))
+			t.record(nextReadCPU, cpu[3])
+			t.record(figure{"the same reads without a new token", millis}, cpu[1])
 			return nil
 		})
 	})

@@ -30,6 +30,7 @@ type stage int
 const (
 	catalogStage stage = iota
 	hostStage          // has no catalog, so that memory and idle costs depend on the client nodes alone
+	tokenStage         // has its own cluster, because hostStage would reuse the memory of its watches
 	keyStage           // has its own cluster, so that memory and restarts depend on the keys alone
 	churnStage         // has a catalog of another size
 )

@@ -31,12 +31,14 @@ type KeyConfig struct {
 	Servers  []string // host:port of their server ports
 	Security peernet.Security
 	Token    string
+	Stale    bool // keys are read with ?stale
 }
 
 // A KeyNode is a simulated client node that also has the relay of a real one: it chooses and probes its server, fails over,
 // relays what no view serves, and watches its own entry in the catalog. It is safe for concurrent use.
 type KeyNode struct {
 	token string
+	mode  views.Mode
 	relay *relay.Relay
 	store *views.Store
 	stop  func()
@@ -58,7 +60,10 @@ func StartKeyNode(cfg KeyConfig) *KeyNode {
 	members.Relay = &relay.Relay{
 		Context: ctx, Servers: members.List, Window: holdTimeout, Logger: log, Transport: transport, Retire: transport.Retire,
 	}
-	n := &KeyNode{token: cfg.Token, relay: members.Relay}
+	n := &KeyNode{token: cfg.Token, mode: views.Leader, relay: members.Relay}
+	if cfg.Stale {
+		n.mode = views.Stale
+	}
 	n.store = views.New(views.Config{Servers: relayServers{members}, Logger: log, Window: holdTimeout, Discard: true})
 	var wg sync.WaitGroup
 	wg.Go(func() { members.Run(ctx) })
@@ -75,24 +80,24 @@ func StartKeyNode(cfg KeyConfig) *KeyNode {
 // Close drops the node's connections.
 func (n *KeyNode) Close() { n.stop() }
 
-// Watch returns the index of a stale read of a key that waits for a greater index than after.
+// Watch returns the index of a read of a key that waits for a greater index than after.
 func (n *KeyNode) Watch(ctx context.Context, key string, after uint64) (uint64, error) {
 	if after > 0 {
 		result, err := n.store.Read(ctx, &views.Query{
-			Topic: viewproto.NewTopic(viewproto.Key, key), Secret: n.token, Mode: views.Stale,
+			Topic: viewproto.NewTopic(viewproto.Key, key), Secret: n.token, Mode: n.mode,
 			After: after, Until: time.Now().Add(5 * time.Minute),
 		})
 		if !errors.Is(err, views.ErrNoView) {
 			return result.Meta.Index, err
 		}
 	}
-	return n.relayed(ctx, "/v1/kv/"+key, after)
+	return n.relayed(ctx, "/v1/kv/"+key, after, n.mode)
 }
 
 func (n *KeyNode) watchOwnEntry(ctx context.Context, name string) {
 	var index uint64
 	for {
-		index, _ = n.relayed(ctx, "/v1/health/node/"+name, index) // a real node only retries, too
+		index, _ = n.relayed(ctx, "/v1/health/node/"+name, index, views.Stale) // a real node only retries, too
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
@@ -101,8 +106,12 @@ func (n *KeyNode) watchOwnEntry(ctx context.Context, name string) {
 	}
 }
 
-func (n *KeyNode) relayed(ctx context.Context, path string, after uint64) (uint64, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://cluster%s?stale&index=%d", path, after), nil)
+func (n *KeyNode) relayed(ctx context.Context, path string, after uint64, mode views.Mode) (uint64, error) {
+	url := fmt.Sprintf("http://cluster%s?index=%d", path, after)
+	if mode == views.Stale {
+		url += "&stale"
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return 0, err
 	}
