@@ -22,7 +22,10 @@ type discoveryRow struct {
 
 var lastWatcher = discoveryRow{"watch/large", "time to the last watcher", "One change among {large_service} instances: time until the last watcher has it", millis, false}
 
-var discoveryRows = []discoveryRow{
+// A discoveryTable is the rows that one step measures.
+type discoveryTable []discoveryRow
+
+var discoveryRows = discoveryTable{
 	lastWatcher,
 	{"watch/large", "CPU of all nodes per change", "The same: CPU time of all nodes", millis, false},
 	{"fleet/change", "server CPU per change", "One change among {medium_service} instances, with a simulated client node per watcher: CPU time of the servers", millis, false},
@@ -44,21 +47,28 @@ func (d discoveryRow) name() string { return d.workload + ", " + d.figure }
 const allWorkloads = "workloads"
 
 func discoveryStep() step {
+	return step{
+		name: allWorkloads, program: discoveryProgram, runsFlag: "-runs", runs: minRuns, takes: 200 * time.Second,
+		parse: discoveryRows.parse, reportsFailures: true,
+		args:      "-size 2000 " + discoveryRows.args(),
+		smokeArgs: discoverySmoke,
+	}
+}
+
+const discoverySmoke = "-size 100 -duration 100ms -limit 1s"
+
+// args selects the workloads of the rows.
+func (rows discoveryTable) args() string {
 	var workloads []string
-	for _, row := range discoveryRows {
+	for _, row := range rows {
 		workloads = append(workloads, row.workload)
 	}
-	return step{
-		name: allWorkloads, program: discoveryProgram, runsFlag: "-runs", runs: minRuns, takes: 200 * time.Second, parse: parseDiscovery,
-		reportsFailures: true,
-		args:            "-systems holdfast,consul -size 2000 -limit 1m -workloads " + strings.Join(slices.Compact(workloads), ","),
-		smokeArgs:       "-size 100 -duration 100ms -limit 1s",
-	}
+	return "-systems holdfast,consul -limit 1m -workloads " + strings.Join(slices.Compact(workloads), ",")
 }
 
 var discoverySizes = []string{"nodes", "watchers", "large_service", "medium_service"}
 
-func parseDiscovery(output []byte) (runs []run, err error) {
+func (rows discoveryTable) parse(output []byte) (runs []run, err error) {
 	var report struct {
 		Versions  map[string]string
 		Size      map[string]float64
@@ -83,7 +93,7 @@ func parseDiscovery(output []byte) (runs []run, err error) {
 			return ""
 		}
 		for _, row := range w.Rows {
-			i := slices.IndexFunc(discoveryRows, func(d discoveryRow) bool { return d.workload == w.Name && d.figure == row.Name })
+			i := slices.IndexFunc(rows, func(d discoveryRow) bool { return d.workload == w.Name && d.figure == row.Name })
 			if i < 0 {
 				continue
 			}
@@ -91,8 +101,8 @@ func parseDiscovery(output []byte) (runs []run, err error) {
 				if n == len(runs) {
 					runs = append(runs, run{Peer: strings.Replace(report.Versions["consul"], " v", " ", 1)})
 				}
-				if runs[n].set(discoveryRows[i].name(), holdfast, value, trouble(holdfast)); n < len(row.Consul.Runs) {
-					runs[n].set(discoveryRows[i].name(), peer, row.Consul.Runs[n], trouble("consul"))
+				if runs[n].set(rows[i].name(), holdfast, value, trouble(holdfast)); n < len(row.Consul.Runs) {
+					runs[n].set(rows[i].name(), peer, row.Consul.Runs[n], trouble("consul"))
 					compared = true
 				}
 			}
@@ -120,7 +130,13 @@ func withSizes(runs []run, text string) string {
 func renderDiscovery(rec record) string {
 	runs := rec.Steps[allWorkloads]
 	t := table{{"measurement", "Holdfast", runs[0].Peer, "ratio", "better"}}
-	for _, row := range discoveryRows {
+	t = append(t, discoveryRows.compare(runs)...)
+	return withSizes(runs, fmt.Sprintf("The catalog has {nodes} nodes with five services each, and there are {watchers} watchers. Runs: %d.\n\n", len(runs))) + t.String()
+}
+
+// compare returns the rows with their cells.
+func (rows discoveryTable) compare(runs []run) (t table) {
+	for _, row := range rows {
 		ours, theirs := seriesOf(runs, row.name(), holdfast), seriesOf(runs, row.name(), peer)
 		ratios := ours.overUnpaired(theirs)
 		t = append(t, []string{
@@ -128,7 +144,7 @@ func renderDiscovery(rec record) string {
 			better(ratios, row.moreIsBetter, "**Consul**"),
 		})
 	}
-	return withSizes(runs, fmt.Sprintf("The catalog has {nodes} nodes with five services each, and there are {watchers} watchers. Runs: %d.\n\n", len(runs))) + t.String()
+	return t
 }
 
 // better names the system that is ahead in every run, and by more than a tenth in the median. ratios are Holdfast's

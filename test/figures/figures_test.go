@@ -261,11 +261,11 @@ func TestHeadlines(t *testing.T) {
 func TestErrorsReachTheCell(t *testing.T) {
 	const discovery = `{"workloads": [{"name": "watch/large", "problems": {"holdfast": {"elections": 1}},
 		"rows": [{"name": "time to the last watcher", "holdfast": {"runs": [5]}, "consul": {"runs": [7]}}]}]}`
-	runs, err := parseDiscovery([]byte(discovery))
+	runs, err := discoveryRows.parse([]byte(discovery))
 	if got, want := compare("", runs, lastWatcher.name(), millis)[1:3], []string{"5 ms, with errors", "7 ms"}; err != nil || !cmp.Equal(got, want) {
 		t.Errorf("discovery: got %q, %v; want %q", got, err, want)
 	}
-	if _, err := parseDiscovery([]byte(strings.Replace(discovery, "[7]", "[]", 1))); !errors.Is(err, errNoResult) {
+	if _, err := discoveryRows.parse([]byte(strings.Replace(discovery, "[7]", "[]", 1))); !errors.Is(err, errNoResult) {
 		t.Errorf("discovery without Consul: got %v, want %v", err, errNoResult)
 	}
 

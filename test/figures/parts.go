@@ -47,6 +47,7 @@ func parts() []part {
 		{"stall", []step{stallStep("cluster"), stallStep("leader")}, renderStall},
 		{"regions", regionSteps(), renderRegions},
 		{"discovery", []step{discoveryStep()}, renderDiscovery},
+		{"fleets", fleetSteps(), renderFleets},
 		{"zones", zoneSteps(), renderZones},
 		{"snapshots", []step{snapshotStep()}, renderSnapshots},
 		{"loopback", []step{loopbackStep()}, renderLoopback},

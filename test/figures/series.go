@@ -66,6 +66,7 @@ type unit string
 
 const (
 	millis    unit = " ms" // shown in seconds from 1,000, and in microseconds below 0.1
+	kilobytes unit = " kB"
 	megabytes unit = " MB"
 	times     unit = "×"
 	plain     unit = ""
