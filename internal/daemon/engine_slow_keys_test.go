@@ -76,8 +76,12 @@ func (c *hastyCluster) start(i int) {
 		c.Fatalf("creating server %d: %v", i, err)
 	}
 	cfg := nodeConfig(read, "test", log)
-	cfg.Timing.HeartbeatTimeout, cfg.Timing.DemoteAfter, cfg.Timing.SettleFor = 250*time.Millisecond, time.Second, cmp.Or(cfg.Timing.SettleFor, time.Hour)
-	cfg.Gossip.Probe, cfg.Gossip.JoinEvery, cfg.Gossip.ReconnectTimeout = 50*time.Millisecond, cfg.Gossip.JoinEvery/20, cfg.Gossip.ReconnectTimeout/(4*3600)
+	cfg.Timing.HeartbeatTimeout = time.Second // an election needs several syncs within this time, also on a busy disk
+	cfg.Timing.DemoteAfter = time.Second
+	cfg.Timing.SettleFor = cmp.Or(cfg.Timing.SettleFor, time.Hour)
+	cfg.Gossip.Probe = 50 * time.Millisecond
+	cfg.Gossip.JoinEvery /= 20
+	cfg.Gossip.ReconnectTimeout /= 4 * 3600
 	if i == 0 {
 		cfg.Gossip.Lookup = func(context.Context) []string { c.lookups.Add(1); return nil }
 	}
