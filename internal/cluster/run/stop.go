@@ -78,12 +78,7 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 		if len(left) == 0 {
 			return nil, nil //nolint:nilnil // no step is left
 		}
-		// A machine that was down goes first: the stop may repair it, and no other may stop until then.
-		first := slices.IndexFunc(left, func(s platform.Stop) bool { return w.stillSilent(ctx, s.Node) })
-		if first < 0 {
-			first = slices.IndexFunc(left, func(s platform.Stop) bool { return slices.Contains(w.members.silent, s.Node) })
-		}
-		stop := left[max(0, first)]
+		stop := w.nextStop(ctx, left)
 		s := &step.Step{
 			Text: plan.StopOperation(stop).String(),
 			Do:   func(ctx context.Context) error { return p.Stop(ctx, w.request(), stop.Node, w.report) },
@@ -98,6 +93,16 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 		}
 		return w.drainFirst(s, w.Platform, stop.Node), w.ensureOthers(ctx, stop)
 	}
+}
+
+// nextStop chooses one of the remaining stops. A machine that is down goes first: the stop may repair it, and no other may
+// stop until then. Then come those that were down at the start of the apply.
+func (w *Apply) nextStop(ctx context.Context, left []platform.Stop) platform.Stop {
+	first := slices.IndexFunc(left, func(s platform.Stop) bool { return w.stillSilent(ctx, s.Node) })
+	if first < 0 {
+		first = slices.IndexFunc(left, func(s platform.Stop) bool { return slices.Contains(w.members.silent, s.Node) })
+	}
+	return left[max(0, first)]
 }
 
 // ensureOthers sets up all nodes except the one that is about to be stopped, so that nodes on replaced machines rejoin

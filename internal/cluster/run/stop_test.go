@@ -106,3 +106,26 @@ func TestStops(t *testing.T) {
 		})
 	}
 }
+
+func TestNextStop(t *testing.T) {
+	for name, tc := range map[string]struct {
+		wereDown     []string
+		isDown, want string
+	}{
+		"all are up":              {want: "a"},
+		"one has returned":        {wereDown: []string{"b"}, want: "b"},
+		"one of two has returned": {wereDown: []string{"b", "c"}, isDown: "c", want: "c"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {}, "b": {}, "c": {}}}
+			delete(p.Agents, tc.isDown)
+			p.Serve(t)
+			w := &Apply{Platform: p, Want: clustertest.OnMachines(), Step: t.Logf}
+			w.members.silent = tc.wereDown
+			got := w.nextStop(t.Context(), []platform.Stop{{Node: "a"}, {Node: "b"}, {Node: "c"}})
+			if got.Node != tc.want {
+				t.Errorf("node %s stops first, want %s", got.Node, tc.want)
+			}
+		})
+	}
+}
