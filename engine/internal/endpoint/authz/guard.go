@@ -364,6 +364,12 @@ func (g *Guard) Read(ctx context.Context, partition string, q kv.Query, c contra
 			a.Entries[i].Value = filterTxnResult(ctx, id, a.Entries[i].Value)
 		}
 	case kv.QuerySession, kv.QuerySessions:
+		if err == nil {
+			id, err = g.identityAt(ctx, partition, c, a.Index)
+		}
+		if err != nil {
+			return kv.Answer{}, contract.Meta{}, err
+		}
 		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool {
 			s, err := kv.SessionOf(e)
 			return err == nil && id.May(acl.Session, s.Node, acl.Read)
@@ -390,42 +396,4 @@ func filterTxnResult(ctx context.Context, id *acl.Identity, result []byte) []byt
 	}
 	res.Entries = chosen
 	return kv.AppendTxnResult(nil, &res)
-}
-
-// List authorizes a list, passes it to Lister.List and filters each piece.
-func (g *Guard) List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error {
-	id, err := g.reader(ctx, c)
-	if err == nil {
-		err = id.CheckList(q.Key)
-	}
-	if err != nil {
-		return err
-	}
-	if id == nil || id.MayAll(acl.Key, q.Key, acl.Read) {
-		return g.backend.List(ctx, partition, q, c, piece)
-	}
-	// Apply the separator only after filtering, so that the prefixes of unreadable keys are not revealed either.
-	separator, last := q.Separator, ""
-	q.Separator = ""
-	found := false
-	may := func(key string) bool { return id.May(acl.Key, key, acl.Read) }
-	return g.backend.List(ctx, partition, q, c, func(a kv.Answer, m contract.Meta) error {
-		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool { return may(e.Key) })
-		keys := FilterReadable(ctx, a.Keys, func(k *string) bool { return may(*k) })
-		a.Keys = make([]string, 0, len(keys))
-		for _, k := range keys {
-			if separator != "" {
-				if i := strings.Index(k[len(q.Key):], separator); i >= 0 {
-					k = k[:len(q.Key)+i+len(separator)]
-				}
-			}
-			if k != last || !found {
-				a.Keys = append(a.Keys, k)
-			}
-			last, found = k, true
-		}
-		found = found || len(a.Entries) > 0
-		a.Found = found
-		return piece(a, m)
-	})
 }

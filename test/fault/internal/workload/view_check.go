@@ -74,9 +74,9 @@ type viewRead struct {
 	instances []instance // sorted by address
 	// source identifies a replica or a client node's views, whose index never decreases. It is empty if that is not known.
 	source string
-	// A follower checks a read of keys against its own tokens, which may lag. forwarded means that the keys may nevertheless be
-	// the leader's.
-	ofKeys, forwarded bool
+	// ofKeys means that a default read need not reflect a revocation that no write has followed.
+	ofKeys bool
+	after  uint64 // the index that the request sent
 }
 
 // expected returns what a reader gets for a state of the service.
@@ -131,7 +131,7 @@ func (h viewHistory) checkContent(r viewRead) error {
 			return errUnknownState
 		}
 		shown = h.writes[i].op
-		if (!r.forwarded && revokedBefore(shown)) || (!r.ofKeys && r.mode == defaultMode && revokedBefore(r.op)) {
+		if revokedBefore(shown) || (!r.ofKeys && r.mode == defaultMode && revokedBefore(r.op)) {
 			return fmt.Errorf("%w %v, written %v", errAfterRevocation, h.revocations, shown)
 		}
 	}
@@ -155,7 +155,7 @@ func (r viewRead) checkIndex(earlier viewRead) error {
 	switch {
 	case r.mode == dnsMode || earlier.mode == dnsMode || r.restricted != earlier.restricted:
 	case r.revocable && (len(r.instances) == 0 || len(earlier.instances) == 0):
-	case r.ofKeys && slices.Equal(r.instances, earlier.instances): // an unchanged list keeps the client's index
+	case r.ofKeys && r.index == r.after && slices.Equal(r.instances, earlier.instances): // an unchanged list keeps the client's index
 	case r.index == earlier.index && !slices.Equal(r.instances, earlier.instances):
 		return errIndexReused
 	case ordered && earlier.precedes(r.op) && r.index < earlier.index:

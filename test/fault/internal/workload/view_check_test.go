@@ -40,6 +40,11 @@ func TestViewChecker(t *testing.T) {
 		r.source = source
 		return r
 	}
+	keys := func(after uint64, r viewRead) viewRead {
+		r.ofKeys = true
+		r.after = after
+		return r
+	}
 	record := func(address string) instance { return instance{address: address} }
 	for name, tc := range map[string]struct {
 		reads []viewRead
@@ -55,6 +60,11 @@ func TestViewChecker(t *testing.T) {
 		"revocation with unknown outcome":   {[]viewRead{read(26, holder, 6, two, down), read(27, holder, 6)}, nil},
 		"other tokens outlast a revocation": {[]viewRead{read(41, manager, 7, three)}, nil},
 		"two sources":                       {[]viewRead{from("x/1", read(21, cached, 6, two, down)), from("x/2", read(22, cached, 5, one, up))}, nil},
+
+		"keys from before a revocation": {[]viewRead{keys(0, read(31, holder, 6, two, down))}, nil},
+		"keys from after a revocation":  {[]viewRead{keys(0, read(41, holder, 7, three))}, errAfterRevocation},
+		"keys with the client's index":  {[]viewRead{read(41, manager, 9, three), keys(7, read(42, manager, 7, three))}, nil},
+		"keys with another old index":   {[]viewRead{read(41, manager, 9, three), keys(7, read(42, manager, 8, three))}, errIndexDecreased},
 
 		"hidden instance":           {[]viewRead{read(11, holder, 5, one, up, hidden)}, errForbiddenInstance},
 		"hidden instance in DNS":    {[]viewRead{read(11, dns, 0, record("1"), record("6"), record("7"))}, errForbiddenInstance},

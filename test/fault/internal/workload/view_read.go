@@ -26,7 +26,7 @@ const (
 
 // read sends one query, which blocks if index is not 0, and is abandoned when watching is canceled.
 func (r *viewRound) read(watching context.Context, to *target, by reader, index uint64) viewRead {
-	e, got := r.e, viewRead{reader: by, ofKeys: r.ofKeys}
+	e, got := r.e, viewRead{reader: by, ofKeys: r.ofKeys, after: index}
 	before, local := e.eventsOf(to.Name), false
 	got.op = e.sendWithin(viewWait+requestTimeout, "view, "+string(by.mode), to, func(ctx context.Context, _ *api.Client) (err error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -44,7 +44,6 @@ func (r *viewRound) read(watching context.Context, to *target, by reader, index 
 		got.index, _ = strconv.ParseUint(header.Get("X-Consul-Index"), 10, 64) // an error has none
 		fromView := header.Get("X-Consul-Query-Backend") == "streaming"
 		local = fromView || (!to.Client && by.mode == staleMode)
-		got.forwarded = r.ofKeys && !local
 		if fromView && r.ofKeys {
 			e.cfg.Count("responses from views of keys")
 		} else if fromView {
