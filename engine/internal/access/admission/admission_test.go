@@ -293,3 +293,21 @@ func TestRefusalClosesTheConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsentResponseIsReleased(t *testing.T) {
+	c := newController(Limits{Memory: 1 << 30})
+	conn := &Conn{standard: true}
+	x := &exchange{controller: c, conn: conn, confirmed: true, held: budget.Cost{Bytes: watchBytes}}
+	if refusal := cmp.Or(conn.Admit(c.ledger), x.admit(true)); refusal != nil {
+		t.Fatal(refusal)
+	}
+	waiting := c.ledger.Usage(0).Used
+	for _, bytes := range []int{unsharedBytes, unsharedBytes, 1 << 20} {
+		err := Share(x, new(int), bytes)
+		sending := c.ledger.Usage(0).Used
+		Release(x)
+		if after := c.ledger.Usage(0).Used; err != nil || sending == waiting || after != waiting {
+			t.Errorf("%d bytes: the charge went from %v to %v and %v: %v", bytes, waiting, sending, after, err)
+		}
+	}
+}

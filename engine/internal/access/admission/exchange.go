@@ -288,6 +288,19 @@ func Hold(w http.ResponseWriter, bytes int) error {
 // Reserve is Hold for the buffer that the response will be written from. Only the largest buffer of a response counts.
 func Reserve(w http.ResponseWriter, bytes int) error { return grow(w, budget.Cost{}, bytes) }
 
+// Release reverses Reserve and Share, for a response that was not sent.
+func Release(w http.ResponseWriter) {
+	x := exchangeOf(w)
+	if x == nil {
+		return
+	}
+	x.controller.shares.leave(x)
+	if x.buffer > 0 {
+		x.buffer = 0
+		_ = x.charge(x.held) // a decrease
+	}
+}
+
 // Require is Reserve for a request that may have had an effect, or whose response may have started. If it fails, it has ended
 // the response.
 func Require(w http.ResponseWriter, bytes int) error {

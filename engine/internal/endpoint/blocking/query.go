@@ -41,7 +41,7 @@ type Query struct {
 	recheck   time.Duration // maximum wait before the next read; 0 until this node has seen a change
 	// reauthorized means that the wait is over because the ACL settings have changed.
 	reauthorized bool
-	mode         *acl.Mode // at the first wait
+	mode         *acl.Mode // of the last withheld response, or else at the first wait
 }
 
 // waitJitter lengthens a wait by up to one sixteenth, so that clients that started together do not return simultaneously.

@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
 
@@ -44,7 +46,7 @@ var (
 //
 // It has no effect unless the handler passes its ResponseWriter to Query or QueryOn.
 func (rd *Reader) Serve(w http.ResponseWriter, r *http.Request, handler func(http.ResponseWriter) error) error {
-	x := &watch{ResponseWriter: w, request: r, answers: &rd.answers}
+	x := &watch{ResponseWriter: w, request: r, answers: &rd.answers, stopping: rd.node.Stopping}
 	for {
 		err := handler(x)
 		if err != nil {
@@ -80,15 +82,17 @@ const (
 // A watch is the ResponseWriter of a request, and its state between the calls of its handler.
 type watch struct {
 	http.ResponseWriter
-	request *http.Request
-	answers *answers
-	attempt attemptState
+	request  *http.Request
+	answers  *answers
+	stopping <-chan struct{}
+	attempt  attemptState
 
 	started  bool
 	question uint64
 	relative bool // the response lists the changes since an index
 	entries  bool // the response lists keys with their own indexes
-	oneKey   bool
+	ofKeys   bool
+	staleKey bool // it is one key, from a state that may lack writes that preceded the request
 
 	// The remaining fields are zero unless the request blocks.
 	index   uint64   // the client's
@@ -98,6 +102,7 @@ type watch struct {
 	headers []string // the names of those that precede every attempt
 	until   time.Time
 	due     time.Time // the earliest start of the next attempt
+	mode    *acl.Mode // the ACL settings of the last withheld response
 	query   *Query    // of this attempt
 }
 
@@ -111,6 +116,7 @@ func (x *watch) begin(p *request.Params, q *Query) {
 	if q == nil {
 		return
 	}
+	q.mode = x.mode
 	q.until = x.until
 	q.after = x.after
 	if x.probing {
@@ -123,7 +129,8 @@ func (x *watch) start(p *request.Params, q *Query) {
 	x.started = true
 	x.question = questionOf(x.request)
 	x.entries = p.Recurse && !p.Keys
-	x.oneKey = !p.Recurse && !p.Keys && strings.HasPrefix(x.request.URL.Path, "/v1/kv/")
+	x.ofKeys = strings.HasPrefix(x.request.URL.Path, "/v1/kv/")
+	x.staleKey = x.ofKeys && p.Stale && !p.Recurse && !p.Keys
 	x.relative = x.entries && p.HasSince
 	if q == nil {
 		return
@@ -159,11 +166,12 @@ func (x *watch) Withholds(digest uint64) bool {
 	}
 	if x.keepsWaiting(index, digest) {
 		x.attempt = withheld
+		x.mode = new(authz.ModeOf(x.request.Context()))
 		return true
 	}
 	// A client that finds a key missing may fail to lock it, and then wait with the index that it has. If the winner has already
 	// deleted the key, the response is the same, but the client must receive it.
-	if x.relative || (x.oneKey && digest == notFound) {
+	if x.relative || (x.ofKeys && digest == notFound) {
 		return false
 	}
 	// Some clients reload their configuration at every new index. Others watch a summary, such as the names of services, to
@@ -181,7 +189,7 @@ func (x *watch) holds(digest uint64) bool { return digest != incomparable && dig
 // keepsWaiting reports whether the request continues after a response, and advances it if so.
 func (x *watch) keepsWaiting(index, digest uint64) bool {
 	switch {
-	case x.query == nil, !time.Now().Before(x.until):
+	case x.query == nil, !time.Now().Before(x.until), x.stopped():
 		return false
 	case x.probing:
 		x.probing = false
@@ -189,20 +197,32 @@ func (x *watch) keepsWaiting(index, digest uint64) bool {
 			x.held = digest
 		}
 		return index <= x.index
+	case x.staleKey && digest == notFound && index > x.index: // the client may have lost a lock that the probe did not see
+		return false
 	case !x.holds(digest):
 		return false
-	case index <= x.after && !x.query.reauthorized: // the wait has ended without a change, as when the node stops
+	case (index <= x.after || x.query.over) && !x.query.reauthorized: // no change has ended the wait
 		return false
 	}
 	x.after = max(x.after, index)
 	return true
 }
 
+// stopped reports whether the node stops. A request that finds a new index at each attempt never waits, and would not notice.
+func (x *watch) stopped() bool {
+	select {
+	case <-x.stopping:
+		return true
+	default:
+		return false
+	}
+}
+
 // discard removes the traces of a withheld response.
 func (x *watch) discard() {
 	x.attempt = passing
 	maps.DeleteFunc(x.Header(), func(name string, _ []string) bool { return !slices.Contains(x.headers, name) })
-	_ = admission.Share(x, nil, 0) // releases the body, and charges nothing
+	admission.Release(x)
 }
 
 // pace waits until the next attempt is due.
@@ -214,6 +234,8 @@ func (x *watch) pace(ctx context.Context) error {
 	x.due = x.due.Add(attemptInterval)
 	select {
 	case <-time.After(min(x.due.Sub(now), x.until.Sub(now))):
+		return nil
+	case <-x.stopping:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -12,7 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -42,7 +44,7 @@ func (b *busyRoute) Changed(context.Context, string, kv.Query, uint64) (uint64, 
 func (b *busyRoute) get(t *testing.T, target string) *httptest.ResponseRecorder {
 	t.Helper()
 	r := httptest.NewRequest(http.MethodGet, target, nil)
-	p, err := request.ParseParams(r.URL.RawQuery + "&stale")
+	p, err := request.ParseParams(r.URL.RawQuery)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,6 +89,10 @@ func TestUnchangedResponses(t *testing.T) {
 		"a prefix":                            {first: "/?recurse", watch: "/?recurse", gap: time.Second, waits: true, keepsIndex: true},
 		"a key that stays missing":            {first: "/v1/kv/k", watch: "/v1/kv/k?", waits: true},
 		"a key that may have existed":         {first: "/v1/kv/k", watch: "/v1/kv/k?", gap: time.Second},
+		"a key at a replica that may lag":     {first: "/v1/kv/k", watch: "/v1/kv/k?stale"},
+		"a prefix that may have existed":      {first: "/v1/kv/p?recurse", watch: "/v1/kv/p?recurse", gap: time.Second},
+		"names that may have existed":         {first: "/v1/kv/p?keys", watch: "/v1/kv/p?keys", gap: time.Second},
+		"a prefix that stays missing":         {first: "/v1/kv/p?recurse", watch: "/v1/kv/p?recurse", waits: true},
 		"no changes":                          {first: "/other", watch: "/v1/kv/?recurse&since=1", body: "[]", gap: time.Second, waits: true},
 		"a stream":                            {first: "/other", watch: "/list?", body: "[1]", streams: true},
 	} {
@@ -131,4 +137,61 @@ func TestAnswers(t *testing.T) {
 	if digest, _ := a.get(oldest); digest != incomparable {
 		t.Errorf("an index with two responses has the digest %d", digest)
 	}
+}
+
+func TestBusyWatchEndsWithItsNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stopAt = 3050 * time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), stopAt)
+		defer cancel()
+		b := newBusyRoute("[1]", time.Hour)
+		b.reader.node.Stopping = ctx.Done()
+		w := b.get(t, "/list?index=1")
+		if took := time.Since(b.start); took != stopAt || w.Body.String() != "[1]" {
+			t.Errorf("%q after %v", w.Body, took)
+		}
+	})
+}
+
+// defaultPolicy resolves every token to the anonymous one. It is also a Waiter whose index never moves.
+type defaultPolicy struct {
+	authz.NodeAccess
+	allows bool
+}
+
+func (d *defaultPolicy) On() (on, allows bool) { return true, d.allows }
+
+func (d *defaultPolicy) Who(context.Context, string) (*acl.Identity, error) {
+	return new(acl.Authority).Resolve(kv.New().Catalog(), "", d.allows)
+}
+
+func (*defaultPolicy) Changed(ctx context.Context, _ string, _ kv.Query, after uint64) (uint64, error) {
+	<-ctx.Done()
+	return after, ctx.Err()
+}
+
+func TestSettingsChangeBetweenAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		access := &defaultPolicy{allows: true}
+		guard := &authz.Guard{Access: access}
+		reader := NewReader(&request.Node{Times: request.Times{}.WithDefaults()}, guard, nil)
+		recorder := httptest.NewRecorder()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		r := guard.Identify(recorder, httptest.NewRequestWithContext(ctx, http.MethodGet, "/list", nil))
+		err := reader.Serve(recorder, r, func(w http.ResponseWriter) error {
+			_, _ = guard.Identity(r.Context()) // the anonymous token always exists
+			wait, err := reader.QueryOn(w, &request.Params{Index: "1"}, access, kv.Query{})
+			if !wait.Ready(1) {
+				err = wait.Wait(r.Context())
+			}
+			request.WriteMeta(w.Header(), 1, contract.Meta{}, contract.Stale)
+			request.WriteJSONBytes(w, fmt.Append(nil, access.allows), false)
+			access.allows = false
+			return err
+		})
+		if err != nil || recorder.Body.String() != "false" {
+			t.Errorf("got %q, %v", recorder.Body, err)
+		}
+	})
 }
