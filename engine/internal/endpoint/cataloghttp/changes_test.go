@@ -8,8 +8,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -86,7 +88,7 @@ func (l listRoute) read(t *testing.T, e *Endpoints, query string, maxCost int) s
 }
 
 // Readers skip versions, some read an older one than the cache holds, and the smallest cache evicts the steps of a list
-// separately. The test fails if narrow keeps a sight whose mask differs.
+// separately. The test fails if representative keeps a sight whose mask differs.
 func TestListsEqualListsFromScratch(t *testing.T) {
 	for seed, tc := range []struct{ nodes, cacheBytes, steps int }{{4, 0, 120}, {12, 100 << 10, 40}, {100, 0, 20}} {
 		if !testing.Short() {
@@ -191,5 +193,25 @@ func TestCostOfAFilterIsAveragedOverTheList(t *testing.T) {
 	}
 	if got, want := route.read(t, e, query, 2), `{"large":["v1"],"web":["v1"]}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestCacheRetainsNoIdentity(t *testing.T) {
+	catalog := liststest.New(t, 12)
+	cache := memo.New(memo.Config{})
+	for _, route := range listRoutes {
+		read := func() (string, weak.Pointer[acl.Identity]) {
+			id := catalog.Tokens()[2]
+			e := &Endpoints{cache: cache, source: fixedSource{All: catalog.Catalog(), ID: id}}
+			return route.read(t, e, "", 0), weak.Make(id)
+		}
+		want, id := read()
+		runtime.GC()
+		if id.Value() != nil {
+			t.Errorf("%s retains the identity", route.name)
+		}
+		if got, _ := read(); got != want {
+			t.Errorf("%s for another identity with the same rules: got %s, want %s", route.name, got, want)
+		}
 	}
 }

@@ -53,21 +53,22 @@ type members struct {
 // classes holds one sight for each digest of a mask, which stands for all that hide the same members.
 type classes struct {
 	mu     sync.Mutex
-	byMask map[string]lists.Sight
+	byMask map[string]lists.WeakSight
 }
 
 // maxClasses limits the sights that members retain. Further ones stand only for themselves.
 const maxClasses = 1024
 
-// join returns the sight that stands for a mask. The first caller's candidate does.
+// join returns the sight that stands for a mask. The first caller's candidate does, for as long as its identity exists.
 func (c *classes) join(mask lists.Mask, candidate lists.Sight) lists.Sight {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if known, ok := c.byMask[mask.Digest]; ok {
-		return known
+	known, exists := c.byMask[mask.Digest]
+	if exists {
+		candidate, _ = known.Or(candidate)
 	}
-	if len(c.byMask) < maxClasses {
-		c.byMask[mask.Digest] = candidate
+	if exists || len(c.byMask) < maxClasses {
+		c.byMask[mask.Digest] = candidate.Weak()
 	}
 	return candidate
 }
@@ -89,22 +90,40 @@ func (e *Endpoints) narrow(ctx context.Context, p *request.Params, c acl.View, s
 	if s.SeesAll() {
 		return s, nil
 	}
-	s, err = memo.Get(ctx, e.cache, memo.Key(key, s.Nodes, s.Services), m.version, func(previous lists.Sight) (lists.Sight, int, error) {
-		own, err := e.mask(ctx, key, m, s)
-		if err != nil || own.Digest == "" {
-			return lists.Sight{}, 0, err
-		}
-		// A response is updated under the key of its sight, so that must stay the same for as long as it can.
-		kept, err := e.mask(ctx, key, m, previous)
-		if err != nil || kept.Digest != own.Digest {
-			return m.classes.join(own, s), 0, err
-		}
-		return m.classes.join(own, previous), 0, nil
-	})
+	s, err = e.representative(ctx, key, m, s)
 	if err == nil && !s.SeesAll() && c.Hidden != nil {
 		c.Hidden()
 	}
 	return s, err
+}
+
+// representative returns the sight that stands for s among the members that have a cache key.
+func (e *Endpoints) representative(ctx context.Context, key string, m *members, s lists.Sight) (lists.Sight, error) {
+	classify := func(previous lists.WeakSight) (lists.WeakSight, int, error) {
+		own, err := e.mask(ctx, key, m, s)
+		if err != nil || own.Digest == "" {
+			return lists.WeakSight{}, 0, err
+		}
+		// A response is updated under the key of its sight, so that must stay the same for as long as it can.
+		candidate, _ := previous.Or(s)
+		kept, err := e.mask(ctx, key, m, candidate)
+		if err != nil || kept.Digest != own.Digest {
+			candidate = s
+		}
+		return m.classes.join(own, candidate).Weak(), 0, err
+	}
+	class, err := memo.Get(ctx, e.cache, memo.Key(key, s.Nodes, s.Services), m.version, classify)
+	if err != nil {
+		return s, err
+	}
+	if shared, alive := class.Or(s); alive {
+		return shared, nil
+	}
+	own, err := e.mask(ctx, key, m, s)
+	if err != nil {
+		return s, err
+	}
+	return m.classes.join(own, s), nil
 }
 
 func (e *Endpoints) members(ctx context.Context, key string, c kv.Catalog, of scope) (*members, error) {
@@ -125,7 +144,7 @@ func (e *Endpoints) members(ctx context.Context, key string, c kv.Catalog, of sc
 		if previous == nil || !m.list.Same(m.Names) {
 			m.Members = m.Next(m.list.Map)
 			m.version = of.version
-			m.classes = &classes{byMask: map[string]lists.Sight{}}
+			m.classes = &classes{byMask: map[string]lists.WeakSight{}}
 		}
 		return &m, memberBytes * m.list.Len(), nil
 	})

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"strings"
+	"weak"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
@@ -44,6 +45,24 @@ func SightOf(id *acl.Identity) Sight {
 
 // NodeSightOf is SightOf for entries that need no permission for a service.
 func NodeSightOf(id *acl.Identity) Sight { return Sight{Rules{Nodes: id.Fingerprint(acl.Node)}, id} }
+
+// A WeakSight is a Sight for caches, which do not count the memory of rules. It does not keep the identity alive.
+type WeakSight struct {
+	rules Rules
+	id    weak.Pointer[acl.Identity]
+}
+
+// Weak returns the sight in that form.
+func (s Sight) Weak() WeakSight { return WeakSight{s.Rules, weak.Make(s.id)} }
+
+// Or returns the sight, or fallback if its identity is gone.
+func (w WeakSight) Or(fallback Sight) (_ Sight, alive bool) {
+	s := Sight{w.rules, w.id.Value()}
+	if s.id == nil && !s.SeesAll() {
+		return fallback, false
+	}
+	return s, true
+}
 
 // SeesAll reports whether the sight hides nothing, whatever the entries are.
 func (s Sight) SeesAll() bool { return s.Rules == Rules{} }
