@@ -4,10 +4,14 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,7 +125,7 @@ func TestKeyViews(t *testing.T) {
 			c.Kill(name)
 		}
 		start := time.Now()
-		if r := <-waiting; r.body != httpapi.ErrNoLeader.Error() || time.Since(start) > 11*time.Second {
+		if r := <-waiting; r.body != httpapi.ErrNoLeader.Error() || time.Since(start) > 10*time.Second {
 			t.Errorf("a watch without servers, after %v: %+v", time.Since(start), r)
 		}
 		time.Sleep(2 * time.Minute)
@@ -154,6 +158,65 @@ func TestKeyViewsShowInUsage(t *testing.T) {
 		c.awaitResponse(c.Node("a"), "/v1/agent/usage", `"watches":1`)
 		if views := c.Node("a").Stores().Views; views == nil || views.Keys != 1 {
 			t.Errorf("the server's status has %+v", views)
+		}
+	})
+}
+
+// A muteNetwork can drop all that a node sends, without an error.
+type muteNetwork struct {
+	node.Network
+	muted atomic.Bool
+}
+
+func (n *muteNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	raw, err := n.Network.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return muteConn{raw, &n.muted}, nil
+}
+
+type muteConn struct {
+	net.Conn
+	muted *atomic.Bool
+}
+
+func (c muteConn) Write(b []byte) (int, error) {
+	if c.muted.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+// The holder of a lock learns of a silent partition within 10 seconds, whenever its wait ends and the node has last sent a ping.
+func TestCutOffWatchesFailInTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts eleven client nodes")
+	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{} }})
+		c.Put("a", "lock", "")
+		for phase := range 11 {
+			name := fmt.Sprint("web", phase)
+			network := &muteNetwork{Network: &view{net: c.net, node: name}}
+			web := c.clientOn(network, name, "a")
+			index := c.awaitView(web, "/v1/kv/lock?index=1&wait=1ms", "lock").index()
+			quiet := 5*time.Second + time.Duration(phase)*470*time.Millisecond
+			cut := time.Now().Add(quiet)
+			var watches sync.WaitGroup
+			for rest := 100 * time.Millisecond; rest < 12*time.Second; rest += 500 * time.Millisecond {
+				watches.Go(func() {
+					r := c.read(web, fmt.Sprintf("/v1/kv/lock?index=%s&wait=%v", index, quiet+rest))
+					if took := time.Since(cut); r.body != httpapi.ErrNoLeader.Error() || took > 10*time.Second {
+						t.Errorf("cut after %v, with %v left to wait: %q after %v", quiet, rest, r.body, took)
+					}
+				})
+			}
+			time.Sleep(quiet) // virtual
+			network.muted.Store(true)
+			watches.Wait()
+			c.stopClient(web)
 		}
 	})
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 )
 
 // viewed reports whether a client node tries to serve a request from a view before it relays it.
@@ -38,6 +40,9 @@ func (rt *Router) serveView(w http.ResponseWriter, r *http.Request, route *route
 	}
 	if err := rt.guard.RequireDeny(r.Context()); err != nil {
 		return err
+	}
+	if lost, ok := errors.AsType[views.UnconfirmedError](err); ok { // the holder of a lock must not wait for a leader twice
+		r = r.WithContext(relay.WithUnserved(r.Context(), lost.Since))
 	}
 	rt.reader.Relay(w, rt.withRemainingWait(r, &p, time.Since(start)), &p, rt.cfg.Relay)
 	return nil

@@ -34,10 +34,21 @@ var (
 	errNoServer = errors.New("no server is reachable")
 )
 
+type unservedKey struct{}
+
+// WithUnserved returns the context for a blocking query that has already waited for a server since the given time, which then
+// counts against Relay.Window.
+func WithUnserved(ctx context.Context, since time.Time) context.Context {
+	return context.WithValue(ctx, unservedKey{}, since)
+}
+
 // send tries one server after another until one serves the request or the window closes.
 func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) {
 	defer req.release()
 	req.started = time.Now()
+	if since, ok := ctx.Value(unservedKey{}).(time.Time); ok && req.blocking {
+		req.served.Store(int64(since.Sub(req.started)))
+	}
 	var (
 		tried     []string // in this round
 		declined  []string // servers that responded that they cannot serve it

@@ -127,7 +127,7 @@ func TestKeysWithoutALeader(t *testing.T) {
 			n.expectOutcome(watch, "app/a="+value+" app/b=1 after 0s")
 		}
 		start := time.Now()
-		if got := <-lock; !strings.HasPrefix(got, noLeader) || time.Since(start) > 11*time.Second {
+		if got := <-lock; !strings.HasPrefix(got, noLeader) || time.Since(start) > 10*time.Second {
 			t.Errorf("the holder of a lock got %q", got)
 		}
 		c.use("")

@@ -6,6 +6,7 @@ package views
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -21,6 +22,16 @@ const (
 
 // ErrNoView means that no view can serve a read, which must be relayed to a server.
 var ErrNoView = errors.New("no view can serve the request")
+
+// UnconfirmedError is ErrNoView for a read in the mode Leader.
+type UnconfirmedError struct {
+	// Since is when the read arrived, or when the node last had contact with a leader if that is later.
+	Since time.Time
+}
+
+func (UnconfirmedError) Error() string { return ErrNoView.Error() }
+
+func (UnconfirmedError) Unwrap() error { return ErrNoView }
 
 // Mode is how recent the result of a read must be.
 type Mode int
@@ -68,8 +79,12 @@ type Result struct {
 // Read returns the state of a view. The error is contract.ErrNoLeader if the cluster has lost its leader during the wait of a
 // read in the mode Leader, and otherwise ErrNoView.
 func (s *Store) Read(ctx context.Context, q *Query) (Result, error) {
+	arrival := time.Now()
 	s.mu.Lock()
 	result, err := s.readLocked(ctx, q)
+	if q.Mode == Leader && errors.Is(err, ErrNoView) {
+		err = UnconfirmedError{slices.MaxFunc([]time.Time{arrival, s.mu.contact, s.mu.presumed}, time.Time.Compare)}
+	}
 	s.mu.Unlock()
 	unwatched := q.Existing && q.Topic.Kind.HasKeys() // most keys are not expected to have a view
 	if err == nil {
