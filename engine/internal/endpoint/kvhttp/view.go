@@ -54,18 +54,20 @@ func (e *Endpoints) listFromView(w http.ResponseWriter, r *http.Request, p *requ
 		w.WriteHeader(http.StatusNotFound)
 		return nil
 	}
-	body, err := content.Body(memo.Key(q.key(p.Partition), strconv.FormatBool(p.Pretty)), func() (*memo.Body, error) {
-		work := e.cache.Work(r.Context())
-		defer work.Done()
-		if err := work.Spend(content.Keys.Bytes); err != nil {
-			return nil, err
-		}
-		return request.Format(p, memo.NewBody(q.encodeView(content.Keys)))
-	})
+	body, err := e.viewBody(r, p, &q, content)
 	if err != nil {
 		return err
 	}
 	return request.WriteBody(w, r, e.cache, body)
+}
+
+func (e *Endpoints) viewBody(r *http.Request, p *request.Params, q *listQuery, content *views.Content) (*memo.Body, error) {
+	work := e.cache.Work(r.Context())
+	defer work.Done()
+	awaitTurn := func() error { return work.Spend(content.Keys.Bytes) }
+	return content.Body(memo.Key(q.key(p.Partition), strconv.FormatBool(p.Pretty)), awaitTurn, func() (*memo.Body, error) {
+		return request.Format(p, memo.NewBody(q.encodeView(content.Keys)))
+	})
 }
 
 // encodeView returns the JSON array for a whole list, from which the server has removed the unreadable keys.

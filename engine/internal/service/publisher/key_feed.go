@@ -11,9 +11,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 )
 
-// maxKeyBytesPerSession limits the topics of keys of one connection. It thereby limits an update, and the outdated versions
-// that a slow client node retains.
-const maxKeyBytesPerSession = 64 << 20
+// keyRoom returns the memory that a connection has left for topics of keys, which may be negative. Its share also limits an
+// update, and the outdated versions that a slow client node retains.
+func (s *session) keyRoom() int { return s.publisher.keys.limit()/4 - s.keys.bytes }
 
 // keyFeeds holds a connection's subscriptions to keys. It belongs to the session's writer.
 type keyFeeds struct {
@@ -99,7 +99,7 @@ func (s *session) joinFeed(sub *keySubscription, scope keyScope) bool {
 	isNew := f == nil
 	if isNew {
 		f = &keyFeed{session: s, list: viewproto.NoKeys}
-		version := s.publisher.keys.attach(f, scope, sub.who, maxKeyBytesPerSession-k.bytes)
+		version := s.publisher.keys.attach(f, scope, sub.who, s.keyRoom())
 		if version.content == nil {
 			return false
 		}
@@ -108,7 +108,7 @@ func (s *session) joinFeed(sub *keySubscription, scope keyScope) bool {
 	}
 	sub.feed = f
 	f.subscriptions = append(f.subscriptions, sub)
-	return !isNew || k.bytes <= maxKeyBytesPerSession
+	return !isNew || s.keyRoom() >= 0
 }
 
 // authorizeKeys gives a subscription the feed that its token may read, and reports whether there is one. The token is checked
@@ -150,7 +150,7 @@ func (s *session) publishKeys(ctx context.Context, all bool, u *viewproto.Update
 		}
 	}
 	for _, f := range k.dirty {
-		outgrown := k.bytes > maxKeyBytesPerSession && f.version.memory() > f.list.Memory()
+		outgrown := f.version.memory() > f.list.Memory() && s.keyRoom() < 0
 		if f.version.content == nil || outgrown {
 			for _, sub := range slices.Clone(f.subscriptions) {
 				end(sub)

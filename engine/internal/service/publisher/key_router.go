@@ -12,6 +12,7 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
@@ -21,6 +22,8 @@ import (
 const (
 	// maxKeyBytes limits the memory of all topics of keys, including the values that they share with the state machine.
 	maxKeyBytes = 256 << 20
+	// largeTopicBytes is the memory above which a topic makes way for smaller ones.
+	largeTopicBytes = 64 << 10
 	// keyBatchTime is the least time between two searches for changes, so that a stream of writes causes few wake-ups.
 	keyBatchTime = 2 * time.Millisecond
 )
@@ -29,6 +32,7 @@ const (
 // other topics cost nothing.
 type keyRouter struct {
 	replica Replica
+	ledger  *budget.Ledger // may be nil
 	rounds  *keyRounds
 	// added tells follow that there is a topic. Depth 1; never closed.
 	added chan struct{}
@@ -40,13 +44,24 @@ type keyRouter struct {
 		topics   *iradix.Tree[[]*keyTopic] // by name. Invariant: each has a feed and content.
 		position uint64                    // the index of the last change of any key
 		bytes    int
+		large    map[*keyTopic]struct{} // those above largeTopicBytes, which are few enough to be searched
 	}
 }
 
-func newKeyRouter(replica Replica) *keyRouter {
-	r := &keyRouter{replica: replica, rounds: newKeyRounds(replica), added: make(chan struct{}, 1)}
+func newKeyRouter(replica Replica, ledger *budget.Ledger) *keyRouter {
+	r := &keyRouter{replica: replica, ledger: ledger, rounds: newKeyRounds(replica), added: make(chan struct{}, 1)}
 	r.mu.topics = iradix.New[[]*keyTopic]()
+	r.mu.large = map[*keyTopic]struct{}{}
 	return r
+}
+
+// limit returns the memory that all topics may use. Clients share them, so the ledger has no account to charge, and only sets
+// the scale.
+func (r *keyRouter) limit() int {
+	if forClients := r.ledger.Usage(0).Limit.Bytes; forClients > 0 {
+		return int(min(forClients/2, maxKeyBytes))
+	}
+	return maxKeyBytes
 }
 
 // follow applies changes until ctx is canceled. Without topics, writes do not wake it.
@@ -80,16 +95,21 @@ func (r *keyRouter) advanceLocked() kv.Keyspace {
 	}
 	var changed []*session
 	for t := range r.touchedLocked(keys, since) {
-		if !r.updateLocked(t, keys, since) {
-			continue
-		}
-		for f := range t.feeds {
-			f.markLocked()
-			changed = append(changed, f.session)
+		if r.updateLocked(t, keys, since) {
+			changed = t.markLocked(changed)
 		}
 	}
 	r.rounds.add(changed...)
 	return keys
+}
+
+// markLocked marks the topic's feeds, and appends their sessions.
+func (t *keyTopic) markLocked(sessions []*session) []*session {
+	for f := range t.feeds {
+		f.markLocked()
+		sessions = append(sessions, f.session)
+	}
+	return sessions
 }
 
 // touchedLocked returns the topics whose keys or index may have changed since a position.
@@ -133,28 +153,55 @@ func (r *keyRouter) touchedLocked(keys kv.Keyspace, since uint64) map[*keyTopic]
 // updateLocked replaces the version of a topic, and reports whether it differs. It drops a topic that exceeds a limit.
 func (r *keyRouter) updateLocked(t *keyTopic, keys kv.Keyspace, since uint64) bool {
 	old := t.version
+	if old.content == nil { // it has just made way for another
+		return false
+	}
 	var next keyVersion
-	if r.fits(t.scope, viewproto.MaxKeyListBytes) {
+	if r.loadable(t.scope) {
 		next = t.next(keys, since)
 	}
-	growth := next.memory() - old.memory()
-	if next.content == nil || r.mu.bytes+growth > maxKeyBytes {
+	if next.content == nil {
 		r.dropLocked(t)
 		return true
 	}
-	r.mu.bytes += growth
-	t.version = next
+	r.setVersionLocked(t, next)
+	if next.memory() > old.memory() {
+		r.makeRoomLocked(t)
+	}
 	return next != old
 }
 
-// fits reports whether a prefix is small enough to be loaded, without visiting its keys.
-func (r *keyRouter) fits(scope keyScope, limit int) bool {
-	return scope.Kind == viewproto.Key || r.replica.State().PrefixBytes(scope.Name) <= int64(limit)
+// makeRoomLocked drops the largest topics until one that has grown fits the limit, or is dropped itself.
+func (r *keyRouter) makeRoomLocked(grown *keyTopic) {
+	for limit := r.limit(); r.mu.bytes > limit && grown.version.content != nil; {
+		largest := grown
+		for t := range r.mu.large {
+			if t.version.memory() > largest.version.memory() {
+				largest = t
+			}
+		}
+		r.dropLocked(largest)
+		r.rounds.add(largest.markLocked(nil)...)
+	}
+}
+
+// loadable reports whether a prefix is small enough for its keys to be visited.
+func (r *keyRouter) loadable(scope keyScope) bool {
+	return scope.Kind == viewproto.Key || r.replica.State().PrefixBytes(scope.Name) <= viewproto.MaxKeyListBytes
+}
+
+func (r *keyRouter) setVersionLocked(t *keyTopic, v keyVersion) {
+	r.mu.bytes += v.memory() - t.version.memory()
+	t.version = v
+	if v.memory() > largeTopicBytes {
+		r.mu.large[t] = struct{}{}
+	} else {
+		delete(r.mu.large, t)
+	}
 }
 
 func (r *keyRouter) dropLocked(t *keyTopic) {
-	r.mu.bytes -= t.version.memory()
-	t.version = keyVersion{}
+	r.setVersionLocked(t, keyVersion{})
 	name := []byte(t.scope.Name)
 	topics, _ := r.mu.topics.Get(name)
 	topics = slices.DeleteFunc(topics, func(other *keyTopic) bool { return other == t })
@@ -177,11 +224,14 @@ func (r *keyRouter) attach(f *keyFeed, scope keyScope, who *acl.Identity, room i
 	version, free := r.join(f, scope)
 	state := r.replica.State()
 	// Below level 6, the state does not tell which keys have changed.
-	if version.content != nil || state.Level() < formatlevel.V6 || !r.fits(scope, min(room, free, viewproto.MaxKeyListBytes)) {
+	if version.content != nil || state.Level() < formatlevel.V6 || !r.loadable(scope) {
 		return version
 	}
 	t := newKeyTopic(scope, who)
 	loaded := state.Keyspace()
+	if !t.fitsIn(loaded, min(room, free)) {
+		return keyVersion{}
+	}
 	t.version = t.next(loaded, 0) // without the lock, so that a large prefix delays no change of another
 	if t.version.content == nil {
 		return keyVersion{}
@@ -194,18 +244,22 @@ func (r *keyRouter) attach(f *keyFeed, scope keyScope, who *acl.Identity, room i
 	r.mu.topics, _, _ = r.mu.topics.Insert([]byte(scope.Name), append(topics, t))
 	r.mu.bytes += t.version.memory()
 	r.updateLocked(t, keys, loaded.Index(""))
+	r.makeRoomLocked(t)
 	f.topic = t
 	t.feeds[f] = struct{}{}
 	signal(r.added)
 	return t.version
 }
 
-// join is like attach, but creates no topic. free is the memory that remains for new ones.
+// join is like attach, but creates no topic. free is the memory that a new one may use.
 func (r *keyRouter) join(f *keyFeed, scope keyScope) (_ keyVersion, free int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	keys := r.advanceLocked()
-	free = maxKeyBytes - r.mu.bytes
+	free = r.limit() - r.mu.bytes
+	if len(r.mu.large) > 0 {
+		free = max(free, largeTopicBytes)
+	}
 	topics, _ := r.mu.topics.Get([]byte(scope.Name))
 	at := slices.IndexFunc(topics, func(t *keyTopic) bool { return t.scope == scope })
 	if at < 0 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
@@ -117,7 +118,7 @@ func TestKeyLimits(t *testing.T) {
 		excess int
 	}{
 		"topic":      {func(keyFixture, *session) {}, viewproto.MaxKeyListBytes},
-		"connection": {func(_ keyFixture, s *session) { s.keys.bytes += maxKeyBytesPerSession - room }, room},
+		"connection": {func(_ keyFixture, s *session) { s.keys.bytes += s.keyRoom() - room }, room},
 		"server":     {func(f keyFixture, _ *session) { f.keys.mu.bytes += maxKeyBytes - room }, room},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -172,5 +173,49 @@ func TestNodeClockAllowsForDrift(t *testing.T) {
 	}
 	if got := (nodeClock{}).atLeast(later); got != 0 {
 		t.Errorf("got %d without a ping", got)
+	}
+}
+
+func TestLargestTopicMakesWay(t *testing.T) {
+	for name, need := range map[string]func(keyFixture) *session{
+		"a topic grows": func(f keyFixture) *session {
+			s := f.connect(viewproto.Prefix, "small/")
+			f.fill("small/", 1, 40<<10)
+			return s
+		},
+		"a new topic": func(f keyFixture) *session {
+			f.fill("small/", 1, 40<<10)
+			return f.connect(viewproto.Prefix, "small/")
+		},
+	} {
+		f := newKeyFixture(t, kv.LatestLevel())
+		f.keys.ledger = budget.New(budget.Cost{Bytes: 2 << 20}, nil)
+		var sessions []*session
+		for i := range 4 {
+			sessions = append(sessions, f.connect(viewproto.Prefix, f.fill(fmt.Sprint("large", i), 1, (250-i)<<10)...))
+		}
+		for i, s := range append(sessions, need(f)) {
+			f.update(s)
+			if ended := len(s.keys.subscriptions) == 0; ended != (i == 0) {
+				t.Errorf("%s: subscription %d has ended: %t", name, i, ended)
+			}
+		}
+	}
+}
+
+// A topic that is loaded and then dropped would be hashed again at each retry of each client node.
+func TestTopicIsMeasuredBeforeItIsLoaded(t *testing.T) {
+	f := newKeyFixture(t, kv.LatestLevel())
+	f.fill("k", 100, 50)
+	keys := f.cfg.Replica.State().Keyspace()
+	for _, kind := range []viewproto.Kind{viewproto.Key, viewproto.Prefix, viewproto.Names} {
+		scope := keyScope{Topic: viewproto.NewTopic(kind, "k1")}
+		needed := newKeyTopic(scope, nil).next(keys, 0).memory()
+		for _, room := range []int{needed - 1, needed} {
+			version := f.keys.attach(&keyFeed{}, scope, nil, room)
+			if loaded := version.content != nil; loaded != (room == needed) {
+				t.Errorf("kind %v needs %d bytes, and was loaded into %d: %t", kind, needed, room, loaded)
+			}
+		}
 	}
 }

@@ -70,6 +70,22 @@ func newKeyTopic(scope keyScope, who *acl.Identity) *keyTopic {
 	return t
 }
 
+// fitsIn reports whether the topic would need at most room bytes. That is far cheaper than loading it, which hashes its values.
+func (t *keyTopic) fitsIn(keys kv.Keyspace, room int) bool {
+	for c := range t.changes(keys, 0) {
+		if t.scope.Kind == viewproto.Names {
+			c.Value = nil
+		}
+		if c.Kind == kv.Written && t.who.May(acl.Key, c.Key, acl.Read) {
+			room -= viewproto.KeyMemory(c.Entry)
+		}
+		if room < 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // next returns the topic's version in a state. since is the position at which the present one was current, or 0.
 func (t *keyTopic) next(keys kv.Keyspace, since uint64) keyVersion {
 	var edits []viewproto.KeyEdit

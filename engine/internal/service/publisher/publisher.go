@@ -100,7 +100,7 @@ func New(cfg Config) *Publisher {
 	p := &Publisher{cfg: cfg, connections: m.Gauge("views.connections"), subscriptions: m.Gauge("views.subscriptions"), updates: m.Counter("views.updates")}
 	p.mu.sessions, p.mu.topics = map[*session]struct{}{}, map[viewproto.Topic]*topic{}
 	p.mu.byNode = map[string]int{}
-	p.keys = newKeyRouter(cfg.Replica)
+	p.keys = newKeyRouter(cfg.Replica, cfg.Ledger)
 	return p
 }
 

@@ -64,6 +64,9 @@ func (l *KeyList) sealed() *KeyList {
 // Memory estimates the bytes that the list retains.
 func (l *KeyList) Memory() int { return l.Bytes + keyItemBytes*l.Items.Len() }
 
+// KeyMemory returns what an entry adds to KeyList.Memory.
+func KeyMemory(e kv.Entry) int { return len(e.Key) + len(e.Value) + keyBytes + keyItemBytes }
+
 // With returns the list after some edits, of which the last for a key counts. It returns l if they change nothing, and
 // overwrites the slice.
 func (l *KeyList) With(edits []KeyEdit) *KeyList {

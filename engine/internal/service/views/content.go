@@ -43,7 +43,18 @@ func (c *Content) empty() bool {
 
 // Body returns a response that is built once for each form. Unlike one in the node's cache, it is released together with the
 // content, so a value does not outlive the permission to read it.
-func (c *Content) Body(form string, build func() (*memo.Body, error)) (*memo.Body, error) {
+//
+// If the response is missing, Body calls awaitTurn before build. It holds no lock meanwhile, so other readers do not wait too.
+func (c *Content) Body(form string, awaitTurn func() error, build func() (*memo.Body, error)) (*memo.Body, error) {
+	c.mu.Lock()
+	known := c.mu.bodies[form]
+	c.mu.Unlock()
+	if known != nil {
+		return known, nil
+	}
+	if err := awaitTurn(); err != nil {
+		return nil, err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if body := c.mu.bodies[form]; body != nil {

@@ -12,6 +12,7 @@
 package views
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -51,6 +52,10 @@ const (
 	// defaultMaxBytes limits the memory of all views. itemBytes is that of an instance besides its encoding.
 	defaultMaxBytes = 128 << 20
 	itemBytes       = 512
+	// A server charges views to the node, and closes the whole connection if it evicts one. Further watches of keys are relayed,
+	// and thus charged to their tokens.
+	maxKeyViews         = viewproto.MaxSubscriptions / 2
+	maxKeyViewsPerToken = maxKeyViews / 4
 	// evictionSample is the number of views of which the least useful makes way for a new one.
 	evictionSample = 32
 )
@@ -97,6 +102,9 @@ type Store struct {
 		bytes int              // at the last sweep
 		// tokens counts the views for which a server has checked the token, by secret.
 		tokens map[string]int
+		// keyViews counts the views of keys, and keyViewsOf does so by secret.
+		keyViews   int
+		keyViewsOf map[string]int
 
 		active   bool      // Run is connecting or connected
 		down     bool      // the last attempt to connect has failed
@@ -156,6 +164,7 @@ func New(cfg Config) *Store {
 	s.metrics.held, s.metrics.bytes, s.metrics.reads, s.metrics.relayed = m.Gauge("views.held"), m.Gauge("views.bytes"), m.Counter("views.reads"), m.Counter("views.relayed")
 	s.mu.views, s.mu.byID, s.mu.tokens = map[key]*view{}, map[uint64]*view{}, map[string]int{}
 	s.mu.progress, s.mu.noLeader = make(chan struct{}), make(chan struct{})
+	s.mu.keyViewsOf = map[string]int{}
 	return s
 }
 
@@ -231,8 +240,17 @@ func closed(c <-chan struct{}) bool {
 
 // createLocked adds a view and subscribes to it. It returns nil if that is impossible at present.
 func (s *Store) createLocked(k key, now time.Time) *view {
-	if now.Before(s.mu.refused) || len(k.topic.Name) > viewproto.MaxNameBytes || len(k.secret) > viewproto.MaxNameBytes ||
-		len(s.mu.views) >= viewproto.MaxSubscriptions && !s.evictLocked() {
+	if now.Before(s.mu.refused) || len(k.topic.Name) > viewproto.MaxNameBytes || len(k.secret) > viewproto.MaxNameBytes {
+		return nil
+	}
+	displaces := idleService
+	if k.topic.Kind.HasKeys() {
+		if s.mu.keyViews >= maxKeyViews || s.mu.keyViewsOf[k.secret] >= maxKeyViewsPerToken {
+			return nil
+		}
+		displaces = idleKeys
+	}
+	if len(s.mu.views) >= viewproto.MaxSubscriptions && !s.evictLocked(displaces) {
 		return nil
 	}
 	k.secret = strings.Clone(k.secret) // it can be part of a long query or header, which the view would retain
@@ -240,6 +258,7 @@ func (s *Store) createLocked(k key, now time.Time) *view {
 	s.mu.last++
 	v := &view{key: k, id: s.mu.last, created: s.mu.sent, changed: make(chan struct{})}
 	s.mu.views[k], s.mu.byID[v.id] = v, v
+	s.countKeyViewLocked(k, 1)
 	s.requestLocked(viewproto.Request{Op: viewproto.Subscribe, ID: v.id, Topic: k.topic, Secret: k.secret})
 	s.mu.ping = true
 	if !s.mu.active {
@@ -289,6 +308,18 @@ func (s *Store) endLocked(v *view) {
 func (s *Store) removeLocked(v *view) {
 	s.endLocked(v)
 	delete(s.mu.views, v.key)
+	s.countKeyViewLocked(v.key, -1)
+}
+
+func (s *Store) countKeyViewLocked(k key, delta int) {
+	if !k.topic.Kind.HasKeys() {
+		return
+	}
+	s.mu.keyViews += delta
+	s.mu.keyViewsOf[k.secret] += delta
+	if s.mu.keyViewsOf[k.secret] == 0 {
+		delete(s.mu.keyViewsOf, k.secret)
+	}
 }
 
 func (s *Store) removeAllLocked() {
@@ -311,26 +342,40 @@ func (v *view) unused(idle time.Duration, current bool) bool {
 	return (v.empty() && idle >= emptyTime) || (current && idle >= idleTime)
 }
 
-// compareValue orders views from the least to the most useful. Any client can invent names and tokens, which must not displace
-// the views that have instances.
-func compareValue(a, b *view) int {
-	rank := func(v *view) int {
-		switch {
-		case v.readers > 0:
-			return 2
-		case !v.empty():
-			return 1
-		}
-		return 0
+// A rank is how useful a view is. Any client can invent names and tokens, or watch many keys. That must not displace the views
+// that have instances, which DNS needs in an outage.
+type rank int
+
+const (
+	idleEmpty rank = iota
+	idleKeys
+	busyKeys
+	idleService
+	busyService
+)
+
+func (v *view) rank() rank {
+	ofKeys := v.key.topic.Kind.HasKeys()
+	switch {
+	case v.readers > 0 && ofKeys:
+		return busyKeys
+	case v.readers > 0:
+		return busyService
+	case v.empty():
+		return idleEmpty
+	case ofKeys:
+		return idleKeys
 	}
-	if order := rank(a) - rank(b); order != 0 {
-		return order
-	}
-	return a.used.Compare(b.used)
+	return idleService
 }
 
-// evictLocked removes a view that is not being read, and reports whether it found one.
-func (s *Store) evictLocked() bool {
+// compareValue orders views from the least to the most useful.
+func compareValue(a, b *view) int {
+	return cmp.Or(cmp.Compare(a.rank(), b.rank()), a.used.Compare(b.used))
+}
+
+// evictLocked removes a view of at most a rank, and reports whether it found one.
+func (s *Store) evictLocked(highest rank) bool {
 	sample := make([]*view, 0, evictionSample)
 	for _, v := range s.mu.views { // in random order
 		if sample = append(sample, v); len(sample) == evictionSample {
@@ -338,10 +383,11 @@ func (s *Store) evictLocked() bool {
 		}
 	}
 	v := slices.MinFunc(sample, compareValue)
-	if v.readers == 0 {
-		s.removeLocked(v)
+	if v.rank() > highest {
+		return false
 	}
-	return v.readers == 0
+	s.removeLocked(v)
+	return true
 }
 
 // sweep discards views, and reports whether any remain.
