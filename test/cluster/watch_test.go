@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,10 +40,8 @@ func TestWatches(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				for route := range report.Unchanged {
-					if report.Changed[route] == 0 && !testing.Short() {
-						t.Errorf("no change has affected %s: add one to test/watchcheck", route)
-					}
+				if paths := report.Unaffected(); len(paths) > 0 && !testing.Short() {
+					t.Errorf("no change has affected %q: add one to test/watchcheck", paths)
 				}
 			})
 		})
@@ -102,6 +101,29 @@ func TestUnchangedWriteKeepsIndex(t *testing.T) {
 		a := c.Start("a")
 		for path, want := range last { // each write is replayed as it was applied
 			c.awaitResponse(a, path, want)
+		}
+	})
+}
+
+// A follower learns of a commit later than the client does, and meanwhile forwards lists to the leader.
+func TestForwardedListsUseCurrentRules(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		leader := c.Node(c.Leader("default"))
+		follower := c.Node(c.Follower("default"))
+		accessor := c.createAppToken(leader, `key_prefix "" { policy = "read" } session_prefix "" { policy = "read" }`)
+		c.Put("a", "app/marker/k", "")
+		c.apply("a", kv.NewSession(&kv.Session{ID: clusterID, Name: "marker", Node: "a"}))
+		for _, path := range []string{"/v1/kv/app/?recurse", "/v1/kv/app/?keys&separator=/", "/v1/session/list?"} {
+			for _, policy := range []string{"", `{"Name": "app"}`} {
+				time.Sleep(time.Second) // virtual
+				c.expectResponse(leader, "PUT /v1/acl/token/"+accessor+asRoot, `{"Policies": [`+policy+`]}`, http.StatusOK, "")
+				r := c.read(follower, path+"&token="+appToken)
+				if r.index() == "" || strings.Contains(r.body, "marker") != (policy != "") {
+					t.Errorf("%s with the policies [%s]: %+v", path, policy, r)
+				}
+			}
 		}
 	})
 }

@@ -35,12 +35,14 @@ type activity struct {
 // batch is the number of things that the bulk activities write together.
 const batch = 64
 
-// The count of each bulk activity is the largest bound that it must reach.
+// The count of each bulk activity is at least the largest bound that it must reach. Views expire between the rounds, so
+// they exceed theirs in each.
 var bulk = []activity{
 	{"tombstones", 1 << 16, batch, (*world).deleteKeys},
-	{"catalog changes", 1 << 14, 3 * batch, (*world).replaceInstances},
+	{"catalog changes", 1 << 15, 3 * batch, (*world).replaceInstances},
 	{"cached tokens and rules", 10_000, batch, (*world).useTokens},
-	{"views", 1 << 14, 1, func(w *world) { w.get(w.client + "/v1/health/service/" + w.name("absent") + "?cached") }},
+	{"views of keys", 2500, 1, func(w *world) { w.get(w.client + "/v1/kv/" + w.name("absent") + "?stale&index=1&wait=1ms") }},
+	{"views", 20_000, 1, func(w *world) { w.get(w.client + "/v1/health/service/" + w.name("absent") + "?cached") }},
 	{"remembered answers", 1 << 16, 1, func(w *world) { w.get(w.server + "/v1/session/node/" + w.name("absent") + "?stale") }},
 	{"cached responses", 1, 1, (*world).shrinkCaches},
 	{"events", 512, 1, (*world).fireEvent},
@@ -48,14 +50,15 @@ var bulk = []activity{
 	{"expiring tokens", 100, 1, func(w *world) { w.put(w.client+"/v1/acl/token", fmt.Sprintf(`{"ExpirationTTL": %q}`, longestTTL)) }},
 }
 
-// The connecting activities open connections or files.
+// The connecting activities open connections or files. Each kind of event occurs at least six times, so that one leak per event
+// exceeds the slack within the three rounds that separate the compared ones.
 var connecting = []activity{
 	{"abandoned watches", 10, 1, (*world).abandonWatches},
 	{"services", 20, 1, (*world).runService},
-	{"client nodes", 4, 1, (*world).hostGuest},
-	{"archives", 4, 1, func(w *world) { w.get(w.client + "/v1/snapshot") }},
-	{"transfers", 4, 1, func(w *world) { w.do(http.MethodPost, w.server+"/v1/operator/raft/transfer-leader", rootToken, "") }},
-	{"stalls", 4, 1, (*world).stallDisk},
+	{"client nodes", 12, 1, (*world).hostGuest},
+	{"archives", 6, 1, func(w *world) { w.get(w.client + "/v1/snapshot") }},
+	{"transfers", 6, 1, func(w *world) { w.do(http.MethodPost, w.server+"/v1/operator/raft/transfer-leader", rootToken, "") }},
+	{"stalls", 6, 1, (*world).stallDisk},
 }
 
 // run runs one round of some activities, and logs their CPU times.

@@ -57,11 +57,14 @@ func TestAgedCluster(t *testing.T) {
 			time.Sleep(max(time.Duration(float64(s)*float64(roundTime)), longestTTL))
 		}, heap, goroutines, series, diskUse(w.dir))
 		time.Sleep(longestTTL) // expiries would be writes during the check
-		_, err := watchcheck.Run(t.Context(), watchcheck.Config{
+		report, err := watchcheck.Run(t.Context(), watchcheck.Config{
 			Nodes: []watchcheck.Node{{Name: "a", URL: w.server, Client: w.http}, {Name: "web", URL: w.client, Client: w.http}},
-			Token: rootToken, Seed: 1, Steps: s.of(40), Wait: 2 * time.Second, Restores: true,
+			Token: rootToken, Seed: 1, Steps: 40, Wait: 2 * time.Second, Restores: true,
 		})
 		must(t, err)
+		if report.Changed["/v1/kv/@/?recurse"] == 0 {
+			t.Errorf("no change has affected %q", report.Unaffected())
+		}
 	})
 }
 

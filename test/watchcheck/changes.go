@@ -34,6 +34,12 @@ const (
 	roleBody  = `{"Name": "@", "Description": "$unique", "ServiceIdentities": [<|{"ServiceName": "@-a"}>]}`
 	tokenBody = `{"AccessorID": "$token", "SecretID": "$secret", "Description": "$unique", "Policies": [{"Name": "@"}], ` +
 		`"Roles": [<|{"Name": "@"}>]}`
+	// The spare objects are deleted, and return with a restore.
+	sparePolicyBody = `{"Name": "@-spare", "Rules": "key_prefix \"@/b/\" { policy = \"read\" } node \"@-b\" { policy = \"read\" }"}`
+	spareRoleBody   = `{"Name": "@-spare", "ServiceIdentities": [{"ServiceName": "@-b"}]}`
+	firstTokenBody  = `{"AccessorID": "$token", "SecretID": "$secret", "Policies": [{"Name": "@"}, {"Name": "@-spare"}], ` +
+		`"Roles": [{"Name": "@-spare"}]}`
+
 	methodBody = `{"Name": "@", "Type": "jwt", "Description": "$unique", ` +
 		`"Config": {"JWTValidationPubKeys": [$key], "JWTSupportedAlgs": ["ES256"], "BoundAudiences": ["@"]}}`
 	ruleBody    = `{"AuthMethod": "@", "Description": "$unique", "BindType": "role", "BindName": "@"}`
@@ -45,6 +51,8 @@ const (
 	anyNode    = `"Node": "@-<a|b>", "Address": "192.0.2.1", "SkipNodeUpdate": true`
 	anyStatus  = `"Status": "<passing|passing|critical>"`
 )
+
+const settingChange = "an ACL setting"
 
 var changes = []change{
 	write("PUT /v1/kv/@/<a|b>/1", "$unique"),
@@ -71,6 +79,10 @@ var changes = []change{
 	write("PUT /v1/acl/role/$role", roleBody),
 	write("PUT /v1/acl/token/$token", tokenBody),
 	{name: "a new token", apply: write("PUT /v1/acl/token", "{}").apply, quiet: true},
+	attempt("DELETE /v1/acl/policy/$sparepolicy", ""),
+	attempt("DELETE /v1/acl/role/$sparerole", ""),
+	attempt("DELETE /v1/acl/token/$sparetoken", ""),
+	{name: settingChange, apply: write("PUT /v1/operator/settings", `{"settings": {"acl.exact_rules": "<true|false>"}}`).apply},
 	write("PUT /v1/acl/auth-method/@", methodBody),
 	write("PUT /v1/acl/binding-rule/$rule", ruleBody),
 	{name: "a restore", apply: (*checker).restore},
@@ -124,10 +136,14 @@ var initial = []struct{ id, request, body string }{
 	{"", register, instance("b", "a", "")},
 	{"", register, instance("b", "b", "")},
 	{"$session", "PUT /v1/session/create", sessionBody},
+	{"", "PUT /v1/kv/@/b/1?acquire=$session", "same"},
 	{"$query", "POST /v1/query", queryBody},
 	{"$policy", "PUT /v1/acl/policy", policyBody},
 	{"$role", "PUT /v1/acl/role", roleBody},
-	{"", "PUT /v1/acl/token", tokenBody},
+	{"$sparepolicy", "PUT /v1/acl/policy", sparePolicyBody},
+	{"$sparerole", "PUT /v1/acl/role", spareRoleBody},
+	{"", "PUT /v1/acl/token", `{"AccessorID": "$sparetoken"}`},
+	{"", "PUT /v1/acl/token", firstTokenBody},
 	{"", "PUT /v1/acl/auth-method", methodBody},
 	{"$rule", "PUT /v1/acl/binding-rule", ruleBody},
 }
@@ -143,7 +159,7 @@ func (c *checker) setUp(ctx context.Context) error {
 		return err
 	}
 	c.names = map[string]string{"@": fmt.Sprint("watch", c.Seed), "$key": strconv.Quote(key)}
-	for _, name := range []string{"$absent", "$node", "$token", "$secret"} {
+	for _, name := range []string{"$absent", "$node", "$token", "$secret", "$sparetoken"} {
 		c.names[name] = fmt.Sprintf("%08x-0000-4000-8000-%012x", c.rand.Uint32(), c.rand.Uint32())
 	}
 	for _, object := range initial {

@@ -22,7 +22,7 @@ const eventRoute = "/v1/event/list"
 // watched has what is appended to each blocking route. See checker.expand for the placeholders.
 var watched = map[string][]string{
 	"/v1/kv/": {
-		"github.com/holdfastdb/terraform-provider-holdfast/a/1", "github.com/holdfastdb/terraform-provider-holdfast/b/1", "github.com/holdfastdb/terraform-provider-holdfast/a/1-missing", "github.com/holdfastdb/terraform-provider-holdfast/?recurse", "github.com/holdfastdb/terraform-provider-holdfast/a/?recurse", "github.com/holdfastdb/terraform-provider-holdfast/?keys", "github.com/holdfastdb/terraform-provider-holdfast/?keys&separator=/", "github.com/holdfastdb/terraform-provider-holdfast/?recurse&locked",
+		"@/a/1", "@/b/1", "@/a/1-missing", "@/?recurse", "@/a/?recurse", "@/?keys", "@/?keys&separator=/", "@/?recurse&locked",
 		"@-quiet/?recurse", "@-absent/?recurse",
 	},
 	"/v1/session/info/": {"$session", "$absent"},
@@ -37,7 +37,7 @@ var watched = map[string][]string{
 	"/v1/health/node/":           {"@-a", "$node"},
 	"/v1/health/checks/":         {"@-a"},
 	"/v1/health/state/":          {"any", "critical", "passing?node-meta=rack:a"},
-	"/v1/health/service/":        {"@-a", "@-b?passing", "@-a?filter=Node.Meta.rack==a", "@-absent"},
+	"/v1/health/service/":        {"@-a", "@-b?passing", "@-a?filter=Node.Meta.rack==a", "@-b?cached", "@-absent"},
 	"/v1/query":                  {""},
 	"/v1/query/":                 {"$query", "$absent"},
 	eventRoute:                   {"?name=@-a"},
@@ -90,12 +90,14 @@ func (c *checker) checkCoverage(ctx context.Context) error {
 func (c *checker) startWatchers(ctx context.Context) error {
 	for _, route := range httpapi.Routes() {
 		for _, rest := range watched[route.Path] {
-			c.addWatchers(route.Path, c.expand(rest))
+			c.addWatchers(route.Path, rest)
 		}
 	}
 	time.Sleep(c.Wait) // as after each step, stale reads get time to catch up
 	for _, w := range c.watchers {
-		w.mode = c.pick("", "", "&stale", "&consistent")
+		if !strings.Contains(w.path, "cached") { // that is a mode itself
+			w.mode = c.pick("", "", "&stale", "&consistent")
+		}
 		now := w.read(ctx, "")
 		if !now.valid() {
 			return fmt.Errorf("%v: %v", w, now)
@@ -106,14 +108,14 @@ func (c *checker) startWatchers(ctx context.Context) error {
 }
 
 func (c *checker) addWatchers(route, rest string) {
-	path := route + rest
+	path := route + c.expand(rest)
 	if !strings.Contains(path, "?") {
 		path += "?"
 	}
 	for _, node := range c.Nodes {
-		c.watchers = append(c.watchers, &watcher{node: node, role: "management", token: c.Token, route: route, path: path})
+		c.watchers = append(c.watchers, &watcher{node: node, role: "management", token: c.Token, route: route, rest: rest, path: path})
 		if !strings.HasPrefix(route, "/v1/acl/") {
-			c.watchers = append(c.watchers, &watcher{node: node, role: "restricted", token: c.names["$secret"], route: route, path: path})
+			c.watchers = append(c.watchers, &watcher{node: node, role: "restricted", token: c.names["$secret"], route: route, rest: rest, path: path})
 		}
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -47,9 +49,23 @@ type Config struct {
 	Deletions int
 }
 
-// A Report counts the blocking queries that were checked, by route.
+// A Report counts the blocking queries that were checked, by path with its placeholders.
 type Report struct {
 	Changed, Unchanged map[string]int
+}
+
+// constantPath matches the paths that no change is meant to affect.
+var constantPath = regexp.MustCompile(`absent|missing|quiet`)
+
+// Unaffected returns the other paths whose response has never changed.
+func (r Report) Unaffected() (paths []string) {
+	for path := range r.Unchanged {
+		if r.Changed[path] == 0 && !constantPath.MatchString(path) {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
 }
 
 // maxViolations limits the length of an error.
@@ -127,7 +143,7 @@ func (c *checker) judge(ctx context.Context, applied change, prompt bool) error 
 	first := map[[2]string]response{} // by token and path
 	for _, w := range c.watchers {
 		now := w.read(ctx, "")
-		problem := w.violation(now, prompt)
+		problem := w.violation(applied, now, prompt)
 		key := [2]string{w.token, w.path}
 		other, seen := first[key]
 		switch {
@@ -143,9 +159,9 @@ func (c *checker) judge(ctx context.Context, applied change, prompt bool) error 
 			violations = append(violations, fmt.Errorf("%v: %s\n\thad %v\n\tgot %v\n\tnow %v", w, problem, w.held, w.received, now))
 		}
 		if now.same(w.held) {
-			c.report.Unchanged[w.route]++
+			c.report.Unchanged[w.route+w.rest]++
 		} else {
-			c.report.Changed[w.route]++
+			c.report.Changed[w.route+w.rest]++
 		}
 		w.advance(now)
 	}

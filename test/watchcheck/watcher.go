@@ -55,6 +55,7 @@ type watcher struct {
 	node        Node
 	role, token string
 	route, path string
+	rest        string // what follows the route, with its placeholders
 	mode        string // the parameter of its consistency mode
 
 	last     response // of the last read that did not block
@@ -79,32 +80,41 @@ func (w *watcher) watch(ctx context.Context, wait time.Duration) {
 }
 
 // violation returns the rule that the last blocking query has broken, or "".
-func (w *watcher) violation(now response, prompt bool) string {
+func (w *watcher) violation(applied change, now response, prompt bool) string {
 	advanced := func(from, to response) bool {
 		return to.index > from.index || (w.route == eventRoute && to.index != from.index)
 	}
 	switch {
 	case !now.valid() || !w.received.valid():
 		return "a request has failed"
-	case w.held.index == 0 || w.received.index == 0 || now.index == 0: // a denial has no index
+	case w.held.index == 0: // a denial has no index, so the query did not wait
+		return ""
+	case w.ofOneKey() && now.index == 0 && w.received.same(now): // permissions do not raise the index of one key
+		return ""
+	case prompt && !w.early && !now.same(w.held):
+		return "the query has slept through a change"
+	case prompt && !w.received.same(w.held) && !w.received.same(now):
+		return "the response is neither the old nor the new one"
+	case w.received.index == 0 || now.index == 0:
 		return ""
 	case now.index != w.last.index && !advanced(w.last, now), w.received.index != w.held.index && !advanced(w.held, w.received):
 		return "the index has decreased"
 	case !now.same(w.last) && !advanced(w.last, now), !w.received.same(w.held) && !advanced(w.held, w.received):
 		return "the response has changed, but not its index"
+	case w.route == eventRoute && applied.name == settingChange: // it ends the wait, and a node compares no lists of events
 	case w.early && w.received.same(w.held) && !w.mayHaveMissedKey():
 		return "the query returned early with an unchanged response"
-	case prompt && !w.early && !now.same(w.held):
-		return "the query has slept through a change"
 	}
 	return ""
 }
 
+func (w *watcher) ofOneKey() bool { return w.route == "/v1/kv/" && strings.HasSuffix(w.path, "?") }
+
 // mayHaveMissedKey reports whether a missing key may have been created and deleted between two queries. The second must then
 // return, because the client may have tried to lock the key.
 func (w *watcher) mayHaveMissedKey() bool {
-	oneKey := w.route == "/v1/kv/" && strings.HasSuffix(w.path, "?")
-	return oneKey && w.late && w.held.status == http.StatusNotFound && w.received.index > w.held.index
+	mayLag := w.mode == "&stale" && w.ofOneKey()
+	return w.route == "/v1/kv/" && (w.late || mayLag) && w.held.status == http.StatusNotFound && w.received.index > w.held.index
 }
 
 // advance prepares the next step.
