@@ -51,6 +51,14 @@ resource "aws_security_group" "nodes" {
     }
   }
 
+  ingress {
+    description = "Gossip"
+    protocol    = "udp"
+    from_port   = var.ports.server
+    to_port     = var.ports.server
+    self        = true
+  }
+
   dynamic "ingress" {
     for_each = [for rule in local.ingress : rule if rule.port != null && length(rule.ranges) > 0]
 

@@ -1,14 +1,18 @@
 locals {
   health_port = try(var.load_balancer.health_port, null)
   node_ports  = [var.ports.server, var.ports.https]
+  node_ips    = [for interface in azurerm_network_interface.node : interface.private_ip_address]
 
   # Azure rejects overlapping sources within a rule, so each kind has its own.
   allowed = {
     ssh         = { priority = 100, protocol = "Tcp", ports = [22], sources = var.ssh_ranges }
-    nodes       = { priority = 110, protocol = "Tcp", ports = local.node_ports, sources = [for interface in azurerm_network_interface.node : interface.private_ip_address] }
+    nodes       = { priority = 110, protocol = "Tcp", ports = local.node_ports, sources = local.node_ips }
     other-nodes = { priority = 120, protocol = "Tcp", ports = local.node_ports, sources = var.node_ranges }
     clients     = { priority = 130, protocol = "Tcp", ports = concat([var.ports.https], local.health_port[*]), sources = var.client_ranges }
     dns         = { priority = 140, protocol = "*", ports = var.ports.dns[*], sources = var.dns_ranges }
+
+    gossip       = { priority = 111, protocol = "Udp", ports = [var.ports.server], sources = local.node_ips }
+    other-gossip = { priority = 121, protocol = "Udp", ports = [var.ports.server], sources = var.node_ranges }
   }
   ranges = { for name, rule in local.allowed : name => [for source in rule.sources : strcontains(source, "/") ? source : "${source}/32"] }
 

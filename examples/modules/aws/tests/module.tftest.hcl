@@ -188,7 +188,7 @@ run "changes_replace_nothing" {
     error_message = "Existing machines and volumes must not change."
   }
   assert {
-    condition     = length(aws_security_group.nodes.ingress) == 7 && jsondecode(aws_iam_role_policy.backups.policy).Statement[2].Resource == ["arn:aws:s3:::acme-backups", "arn:aws:s3:::acme-backups/*"]
+    condition     = length(aws_security_group.nodes.ingress) == 8 && jsondecode(aws_iam_role_policy.backups.policy).Statement[2].Resource == ["arn:aws:s3:::acme-backups", "arn:aws:s3:::acme-backups/*"]
     error_message = "DNS, health checks and the other bucket must be reachable."
   }
   assert {

@@ -90,7 +90,7 @@ run "defaults" {
     error_message = "The host must not cache writes."
   }
   assert {
-    condition     = toset(keys(azurerm_network_security_rule.allow)) == toset(["ssh", "nodes", "clients"]) && length(azurerm_network_security_rule.health_probes) == 0 && azurerm_network_security_rule.deny.access == "Deny"
+    condition     = toset(keys(azurerm_network_security_rule.allow)) == toset(["ssh", "nodes", "gossip", "clients"]) && length(azurerm_network_security_rule.health_probes) == 0 && azurerm_network_security_rule.deny.access == "Deny"
     error_message = "Everything but SSH, nodes and clients must be denied."
   }
   assert {
@@ -168,7 +168,7 @@ run "changes_replace_nothing" {
     error_message = "Existing machines and disks must not change."
   }
   assert {
-    condition     = length(azurerm_network_security_rule.allow) == 5 && length(azurerm_network_security_rule.health_probes) == 1
+    condition     = length(azurerm_network_security_rule.allow) == 7 && length(azurerm_network_security_rule.health_probes) == 1
     error_message = "DNS, health probes and other nodes must be admitted."
   }
 }

@@ -54,7 +54,7 @@ func TestDriftIsRepaired(t *testing.T) {
 		c.settled(p, cl)
 	}
 	repaired(c.open(func(c *Config) { c.Scopes, c.BootSizeGB = []string{model.DefaultScope + ".read-only"}, 20 }),
-		"change firewall rule holdfast-orders-nodes (protocols: udp → tcp; source tags: web → holdfast-orders)",
+		"change firewall rule holdfast-orders-nodes (protocols: udp → tcp, udp; source tags: web → holdfast-orders)",
 		"change firewall rule holdfast-orders-ssh (source tags: bastion → (none))",
 		"node a: set scheduling orders-a (automatic restart: false → true)",
 		"node a: set auto-delete orders-a (boot disk: false → true)",

@@ -125,7 +125,7 @@ func firstBlocked(n emulator.Network, flows []flow) error {
 		n.Instances[tag] = emulator.Endpoint{Network: n.Instances[names[0]].Network, Tags: []string{tag}}
 	}
 	for _, from := range names {
-		flows = slices.Concat(flows, []flow{{from, "tcp", 8300}, {from, "tcp", 8501}})
+		flows = slices.Concat(flows, []flow{{from, "tcp", 8300}, {from, "udp", 8300}, {from, "tcp", 8501}})
 	}
 	for _, to := range names {
 		for _, f := range flows {

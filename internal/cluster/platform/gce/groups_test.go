@@ -66,7 +66,7 @@ func TestSourceRules(t *testing.T) {
 		}
 		return all
 	}
-	own := []string{"nodes tcp 8300,8501 holdfast-orders", "ssh tcp 22 from 203.0.113.0/24"}
+	own := []string{"nodes tcp udp 8300,8501,8300,8501 holdfast-orders", "ssh tcp 22 from 203.0.113.0/24"}
 	if diff := cmp.Diff([]string{"clients tcp 8501,8502 from 10.1.0.0/16 api web", "dns tcp udp 8600,8600 resolver", "health tcp 8502 from 130.211.0.0/22,35.191.0.0/16",
 		own[0], "other-dc tcp 8501 from 10.2.0.0/16", own[1]}, rules()); diff != "" {
 		t.Error(diff)

@@ -21,7 +21,7 @@ import (
 
 // whole is the expected summary of a complete three-node cluster.
 var whole = []string{
-	"firewall holdfast-orders-nodes: 8300,8501",
+	"firewall holdfast-orders-nodes: 8300,8501,8300,8501",
 	"firewall holdfast-orders-ssh: 22 from 203.0.113.0/24",
 	"disk us-east4-a/orders-a: boot of node a, pd-balanced, 10 GB, with orders-a",
 	"disk us-east4-a/orders-a-data-1: data-1 of node a, hyperdisk-balanced, 100 GB, 3000 IOPS, 140 MiB/s, with orders-a",

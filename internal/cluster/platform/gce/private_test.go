@@ -157,7 +157,7 @@ func TestUnmanagedFirewall(t *testing.T) {
 	if err := p.Preflight(t.Context(), cl); err != nil {
 		t.Fatal(err)
 	}
-	const rules = "tcp 8300, 8501 from holdfast-orders to holdfast-orders; tcp 22 from 203.0.113.0/24 to holdfast-orders"
+	const rules = "tcp/udp 8300, 8501 from holdfast-orders to holdfast-orders; tcp 22 from 203.0.113.0/24 to holdfast-orders"
 	if notices := p.Notices(t.Context(), cl, nil); len(notices) != 1 || !strings.HasSuffix(notices[0].Why, rules) {
 		t.Errorf("the first plan: %v", notices)
 	}

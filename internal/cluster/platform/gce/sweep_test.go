@@ -72,7 +72,7 @@ var scenarios = []scenario{
 	{name: "create", prepare: func(*cloud) {},
 		run: func(ctx context.Context, p *Platform) error { _, err := ensureAll(ctx, p, sweepNodes, nil); return err },
 		want: []string{
-			"firewall holdfast-orders-nodes: 8300,8501",
+			"firewall holdfast-orders-nodes: 8300,8501,8300,8501",
 			"firewall holdfast-orders-ssh: 22 from 203.0.113.0/24",
 			"disk us-east4-a/orders-a: boot of node a, pd-balanced, 10 GB, with orders-a",
 			"disk us-east4-a/orders-a-data-1: data-1 of node a, hyperdisk-balanced, 100 GB, 3000 IOPS, 140 MiB/s, with orders-a",
@@ -88,7 +88,7 @@ var scenarios = []scenario{
 	{name: "update", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) }, change: other,
 		run: func(ctx context.Context, p *Platform) error { _, err := ensureAll(ctx, p, larger(), nil); return err },
 		want: []string{
-			"firewall holdfast-orders-nodes: 8300,8501",
+			"firewall holdfast-orders-nodes: 8300,8501,8300,8501",
 			"firewall holdfast-orders-ssh: 22 from 198.51.100.0/24",
 			"disk us-east4-a/orders-a: boot of node a, pd-balanced, 10 GB, with orders-a",
 			"disk us-east4-a/orders-a-data-1: data-1 of node a, hyperdisk-balanced, 200 GB, 4000 IOPS, 200 MiB/s, with orders-a",
@@ -103,7 +103,7 @@ var scenarios = []scenario{
 			return err
 		},
 		want: []string{
-			"firewall holdfast-orders-nodes: 8300,8501",
+			"firewall holdfast-orders-nodes: 8300,8501,8300,8501",
 			"firewall holdfast-orders-ssh: 22 from 203.0.113.0/24",
 			"disk us-east4-a/orders-a: boot of node a, pd-balanced, 10 GB, with orders-a",
 			"disk us-east4-a/orders-a-data-1: data-1 of node a, hyperdisk-balanced, 100 GB, 3000 IOPS, 140 MiB/s, with orders-a",
@@ -119,7 +119,7 @@ var scenarios = []scenario{
 			return err
 		},
 		want: []string{
-			"firewall holdfast-orders-nodes: 8300,8501",
+			"firewall holdfast-orders-nodes: 8300,8501,8300,8501",
 			"firewall holdfast-orders-ssh: 22 from 203.0.113.0/24",
 			"disk us-east4-a/orders-a: boot of node a, pd-balanced, 10 GB, with orders-a",
 			"disk us-east4-a/orders-a-data-1: data-1 of node a, hyperdisk-balanced, 100 GB, 3000 IOPS, 140 MiB/s, with orders-a",

@@ -94,6 +94,9 @@ func (c *Config) readRules(rules []Firewall, into *platform.Cluster) {
 			continue
 		}
 		c.ByServiceAccount = len(f.TargetAccounts) > 0
+		if f.uniform() {
+			f.Ports = f.portsPerProtocol()
+		}
 		for i, at := range []*int{&into.Ports.Server, &into.Ports.HTTPS} {
 			if i < len(f.Ports) {
 				*at, _ = strconv.Atoi(f.Ports[i]) // the rule contains only single port numbers

@@ -52,7 +52,7 @@ func (c Config) FirewallRules(id string, ports agentapi.Ports, network string) [
 			nodes.Ports = append(nodes.Ports, fmt.Sprint(p))
 		}
 	}
-	all := []Firewall{nodes}
+	all := []Firewall{nodes.withUDP()} // for gossip
 	if len(c.SSHRanges) > 0 {
 		f := rule("-ssh", "The nodes of the cluster "+c.Cluster+" are reached by SSH.")
 		f.Ranges, f.Ports = slices.Sorted(slices.Values(c.SSHRanges)), []string{"22"}
@@ -64,6 +64,18 @@ func (c Config) FirewallRules(id string, ports agentapi.Ports, network string) [
 		}
 	}
 	return all
+}
+
+// withUDP returns a rule for TCP that also admits UDP to its ports.
+func (f Firewall) withUDP() Firewall {
+	f.Protocols = []string{"tcp", "udp"}
+	f.Ports = slices.Repeat(f.Ports, 2)
+	return f
+}
+
+// uniform reports whether all protocols of a rule have the same ports.
+func (f Firewall) uniform() bool {
+	return len(f.Protocols) > 0 && slices.Equal(f.Ports, slices.Repeat(f.portsPerProtocol(), len(f.Protocols)))
 }
 
 // RuleNames returns all names that the cluster's rules may have.
@@ -107,6 +119,10 @@ func planFirewall(want, have []Firewall) Task {
 
 // firewallDrift lists what differs in a rule, and reports whether one of its lists must be emptied.
 func firewallDrift(want, have Firewall) (why string, empties bool) {
+	if want.uniform() && have.uniform() { // another protocol is not a change of ports
+		want.Ports = want.portsPerProtocol()
+		have.Ports = have.portsPerProtocol()
+	}
 	var d differences
 	d.compare("network", have.Network, want.Network)
 	d.compare("direction", have.Direction, want.Direction)
@@ -166,7 +182,7 @@ func (in ingress) rule(f Firewall) (rule Firewall, ok bool) {
 	}
 	ok = !in.sources.Empty() && len(f.Ports) > 0
 	if in.udp {
-		f.Protocols, f.Ports = []string{"tcp", "udp"}, slices.Concat(f.Ports, f.Ports)
+		f = f.withUDP()
 	}
 	return f, ok
 }

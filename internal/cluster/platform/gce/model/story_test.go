@@ -450,7 +450,9 @@ func editRule(t *testing.T, o *model.Observed, name string, words []string) {
 			key, value, _ := strings.Cut(w, "=")
 			switch key {
 			case "ports":
-				f.Ports = strings.Split(value, ",")
+				f.Ports = slices.Repeat(strings.Split(value, ","), len(f.Protocols))
+			case "protocols":
+				f.Protocols = strings.Split(value, ",")
 			case "disabled":
 				f.Disabled = true
 			case "foreign":
