@@ -16,14 +16,14 @@ const (
 	multiplexBytes = 32 << 10
 )
 
-// Multiplex charges a client node's connection for carrying streams, and reports whether that fits.
-func (c *Conn) Multiplex() bool {
+// Multiplex charges a client node's connection for carrying streams, or returns why that does not fit.
+func (c *Conn) Multiplex() *Refusal {
 	if c.Refusal != nil {
-		return false
+		return c.Refusal
 	}
 	cost := c.cost(budget.Cost{})
 	cost.Bytes += multiplexBytes
-	return c.holding.Load().Change(c.Peer, budget.Response, cost) == nil
+	return asRefusal(c.holding.Load().Change(c.Peer, budget.Response, cost))
 }
 
 // Stream returns the account of one request on a multiplexed connection. Controller.Handler charges it to the request's

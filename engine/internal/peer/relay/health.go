@@ -241,7 +241,7 @@ func (r *Relay) probeURL(server, path string) string {
 
 // get sends a request without a token to one server, and decodes the response into out unless that is nil.
 func (r *Relay) get(ctx context.Context, server, path string, out any) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(withPurpose(ctx, forProbe), probeTimeout)
 	defer cancel()
 	resp, err := jsonclient.Client{Transport: r.Transport, MaxBytes: maxKept}.Get(ctx, r.probeURL(server, path))
 	if err != nil {

@@ -32,7 +32,7 @@ var errLargePackets = errors.New("large packets are lost, although small ones ar
 
 // testPath returns why large requests cannot reach a server that responds to probes, or nil.
 func (r *Relay) testPath(server string) error {
-	ctx, cancel := context.WithTimeout(r.Context, probeTimeout)
+	ctx, cancel := context.WithTimeout(withPurpose(r.Context, forProbe), probeTimeout)
 	defer cancel()
 	padding := strings.Repeat("X", paddingBytes) // HTTP/2's Huffman code does not shorten this letter
 	padded := jsonclient.Client{Transport: r.Transport, Header: http.Header{paddingHeader: {padding}}, MaxBytes: maxKept}

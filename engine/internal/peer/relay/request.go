@@ -120,6 +120,9 @@ func (q *request) keep(length int64) int64 {
 
 // to builds one attempt. A blocking query that moves to another server waits only for the rest of its time.
 func (q *request) to(ctx context.Context, server string) *http.Request {
+	if q.traits.Has(trait.Archive) {
+		ctx = withPurpose(ctx, forArchive)
+	}
 	out := q.out.Clone(ctx)
 	out.URL.Host = server
 	if q.body != nil {

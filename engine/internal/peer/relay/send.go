@@ -155,6 +155,9 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	resp, err := a.relay.Transport.RoundTrip(a.req.to(traced, a.server))
 	if err != nil {
 		finish()
+		if refused := refusalIn(err); refused != nil {
+			return refused.response(), refused.body, nil
+		}
 		return nil, nil, err
 	}
 	if a.relay.Observe != nil {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/turns"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 const (
@@ -26,11 +26,10 @@ const (
 	pingTimeout = 12 * time.Second
 	// offerInterval is how often a server that has declined streams is offered them again. It may have been upgraded.
 	offerInterval = 10 * time.Second
-
-	// These apply to such a server. Twice maxHandshakes is below the number that it admits with 1,024 file descriptors.
-	maxHandshakes = 32
-	maxIdleConns  = 256
-	idleTimeout   = time.Minute
+	// retryInterval applies instead if that offer has failed, or if a server had no room.
+	retryInterval = time.Second
+	// forgetAfter is how long a node remembers that a server which it does not use has declined streams.
+	forgetAfter = time.Hour
 )
 
 var errUnusable = errors.New("the server's new connection accepts no requests")
@@ -38,11 +37,9 @@ var errUnusable = errors.New("the server's new connection accepts no requests")
 // A Transport sends a client node's requests to each server as streams on one connection. If a server declines that, each
 // request has a connection to itself. It never sends a write twice, and is safe for concurrent use.
 type Transport struct {
-	ctx        context.Context //nolint:containedctx // the node's lifetime
-	dial       func(ctx context.Context, address string) (net.Conn, error)
-	plain      *http.Transport // HTTP/1.1
-	streams    *http.Transport // only creates connections: its own pool would dial one for each request of a burst
-	handshakes turns.Queues[handshakeQueue]
+	ctx     context.Context //nolint:containedctx // the node's lifetime
+	plain   *plainTransport
+	streams *http.Transport // only creates connections: its own pool would dial one for each request of a burst
 
 	mu struct {
 		sync.Mutex
@@ -52,7 +49,7 @@ type Transport struct {
 
 // A link is one attempt to connect to a server, which all requests share, and then its result.
 type link struct {
-	declined bool          // the server declined the previous attempt, so requests do not wait for this one
+	declined bool          // the server declined an earlier attempt, so requests do not depend on this one
 	done     chan struct{} // closed when the remaining fields are set
 	at       time.Time
 	conn     *http.ClientConn // nil if err is set
@@ -68,6 +65,14 @@ func (l *link) isDone() bool {
 	}
 }
 
+// lacksStreams reports whether the server has declined streams, and not accepted them since. A failure proves neither.
+func (l *link) lacksStreams() bool {
+	if !l.isDone() {
+		return l.declined
+	}
+	return errors.Is(l.err, errDeclined) || (l.declined && l.err != nil)
+}
+
 // expired reports whether a request needs a new attempt.
 func (l *link) expired() bool {
 	switch {
@@ -75,19 +80,20 @@ func (l *link) expired() bool {
 		return false
 	case errors.Is(l.err, errDeclined):
 		return time.Since(l.at) >= offerInterval
+	case l.lacksStreams(), refusalIn(l.err) != nil:
+		return time.Since(l.at) >= retryInterval
 	}
 	return l.err != nil || l.conn.Err() != nil
 }
 
 // NewTransport returns a transport that works until ctx is canceled. dial opens an authenticated connection to a server.
 func NewTransport(ctx context.Context, dial func(ctx context.Context, address string) (net.Conn, error)) *Transport {
-	t := &Transport{ctx: ctx, dial: dial}
+	t := &Transport{ctx: ctx, plain: newPlainTransport(dial)}
 	t.mu.links = map[string]*link{}
-	t.plain = &http.Transport{
-		DialContext: t.dialPlain, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdleConns,
-	}
 	t.streams = &http.Transport{
-		DialContext:        func(ctx context.Context, _, server string) (net.Conn, error) { return upgrade(ctx, t.plain, server) },
+		DialContext: func(ctx context.Context, _, server string) (net.Conn, error) {
+			return upgrade(ctx, t.plain.probes, server)
+		},
 		DisableCompression: true, IdleConnTimeout: unusedAfter,
 	}
 	t.streams.Protocols, t.streams.HTTP2 = streamSettings()
@@ -98,13 +104,15 @@ func NewTransport(ctx context.Context, dial func(ctx context.Context, address st
 
 // RoundTrip implements http.RoundTripper. Like http.Transport, it calls the GotConn hook before a server can receive the request.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if req.Header.Get("Upgrade") != "" {
+	ctx := req.Context()
+	if req.Header.Get("Upgrade") != "" || purposeOf(ctx) == forArchive {
 		return t.plain.RoundTrip(req)
 	}
-	ctx := req.Context()
 	conn, err := t.reserve(ctx, req.URL.Host)
-	if errors.Is(err, errDeclined) {
-		return t.plain.RoundTrip(req.WithContext(context.WithValue(ctx, requestKey{}, req)))
+	// A server without room for one lasting connection has none for one per blocking query. It keeps some for short requests.
+	if errors.Is(err, errDeclined) || (refusalIn(err) != nil && !admission.IsWatch(req)) {
+		telemetry.Process().Counter("relay.fallbacks").Add(1)
+		return t.plain.RoundTrip(req)
 	}
 	if err != nil {
 		if req.Body != nil {
@@ -122,7 +130,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 func (t *Transport) reserve(ctx context.Context, server string) (*http.ClientConn, error) {
 	for range 2 {
 		l := t.linkTo(server)
-		if l.declined && !l.isDone() {
+		if l.lacksStreams() {
 			return nil, errDeclined
 		}
 		select {
@@ -149,8 +157,10 @@ func (t *Transport) linkTo(server string) *link {
 	if last != nil && !last.expired() {
 		return last
 	}
-	maps.DeleteFunc(t.mu.links, func(_ string, l *link) bool { return l.expired() })
-	l := &link{declined: last != nil && errors.Is(last.err, errDeclined), done: make(chan struct{})}
+	maps.DeleteFunc(t.mu.links, func(_ string, l *link) bool {
+		return l.expired() && (!l.lacksStreams() || time.Since(l.at) >= forgetAfter)
+	})
+	l := &link{declined: last != nil && last.lacksStreams(), done: make(chan struct{})}
 	t.mu.links[server] = l
 	go func() { // it outlasts the request, so that a slow handshake is not repeated
 		defer close(l.done)
@@ -201,28 +211,8 @@ func (t *Transport) retire(server string, l *link) {
 	}
 }
 
-// CloseIdleConnections closes the idle connections to servers that have declined streams.
-func (t *Transport) CloseIdleConnections() { t.plain.CloseIdleConnections() }
-
-type requestKey struct{}
-
-// dialPlain lets blocking queries take turns, whose bursts would fill a server's queue of handshakes until all of them time
-// out. Other requests have a queue of their own, and probes have none.
-func (t *Transport) dialPlain(ctx context.Context, _, server string) (net.Conn, error) {
-	req, ok := ctx.Value(requestKey{}).(*http.Request)
-	if !ok || req.URL.Path == readyPath {
-		return t.dial(ctx, server)
-	}
-	// Unlike ctx, the request's context is canceled when the connection is no longer needed.
-	leave, err := t.handshakes.Take(req.Context(), handshakeQueue{server, admission.IsWatch(req)}, maxHandshakes)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
-	return t.dial(ctx, server)
-}
-
-type handshakeQueue struct {
-	server   string
-	blocking bool
+// CloseIdleConnections closes the idle connections that carry no streams.
+func (t *Transport) CloseIdleConnections() {
+	t.plain.requests.CloseIdleConnections()
+	t.plain.probes.CloseIdleConnections()
 }

@@ -4,6 +4,7 @@
 package relay
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -38,6 +39,29 @@ const (
 // errDeclined means that a server has responded, but serves only one request at a time on each connection.
 var errDeclined = errors.New("the server declined to multiplex requests")
 
+// A refusal is the response of a server that has no room for a connection with streams.
+type refusal struct {
+	header http.Header
+	body   []byte
+}
+
+// Error implements error.
+func (r *refusal) Error() string { return string(r.body) }
+
+// response returns a copy of the server's response.
+func (r *refusal) response() *http.Response {
+	return &http.Response{
+		StatusCode: http.StatusTooManyRequests, Header: r.header.Clone(),
+		ContentLength: int64(len(r.body)), Body: io.NopCloser(bytes.NewReader(r.body)),
+	}
+}
+
+// refusalIn returns nil if err is not a refusal.
+func refusalIn(err error) *refusal {
+	r, _ := errors.AsType[*refusal](err)
+	return r
+}
+
 // streamSettings returns what both ends of a connection have in common.
 func streamSettings() (*http.Protocols, *http.HTTP2Config) {
 	protocols := new(http.Protocols)
@@ -71,7 +95,8 @@ func headerBytes(r *http.Request) int {
 	return size
 }
 
-// upgrade returns a connection on which a server awaits HTTP/2, or errDeclined.
+// upgrade returns a connection on which a server awaits HTTP/2. If the server responds otherwise, the error is errDeclined or
+// a *refusal.
 func upgrade(ctx context.Context, via *http.Transport, server string) (net.Conn, error) {
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { conn = got.Conn }})
@@ -88,11 +113,17 @@ func upgrade(ctx context.Context, via *http.Transport, server string) (net.Conn,
 		return conn, nil // nothing is buffered, because the client speaks first
 	}
 	defer resp.Body.Close()
-	_, _ = io.CopyN(io.Discard, resp.Body, minKept) // so that the connection can be reused
+	body, err := io.ReadAll(io.LimitReader(resp.Body, minKept)) // also so that the connection can be reused
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode == http.StatusTooManyRequests {
+		return nil, &refusal{resp.Header, body}
+	}
 	return nil, errDeclined
 }
 
-// WantsStreams reports whether a request offers to upgrade its connection. A server declines by serving it as any other.
+// WantsStreams reports whether a request offers to upgrade its connection. A server without room responds with 429.
 func WantsStreams(r *http.Request) bool {
 	return r.URL.Path == readyPath && r.Header.Get("Upgrade") == streamsProtocol
 }

@@ -41,9 +41,15 @@ func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handl
 	ln := peernet.NewListener(f.mux.Addr())
 	f.serve(s, ln)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		account := admission.ConnOf(r.Context())
-		if !relay.WantsStreams(r) || !account.Multiplex() {
+		if !relay.WantsStreams(r) {
 			next.ServeHTTP(w, r)
+			return
+		}
+		account := admission.ConnOf(r.Context())
+		refusal := account.Multiplex()
+		if refusal != nil { // any other response would mean that each request needs a connection
+			w.Header().Set("Connection", "close")
+			refusal.Respond(w)
 			return
 		}
 		conn, err := relay.AcceptStreams(w)

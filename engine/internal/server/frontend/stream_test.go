@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strconv"
 	"strings"
@@ -174,6 +175,21 @@ func TestStreamDeadlines(t *testing.T) {
 		defer resp.Body.Close()
 		if text, err := io.ReadAll(resp.Body); string(text) != "late" || resp.ContentLength != 4 || err != nil {
 			t.Errorf("%q of %d bytes: %v", text, resp.ContentLength, err)
+		}
+	})
+}
+
+// The test fails if the offer is served as a probe, which is how a server without streams responds.
+func TestOfferWithoutRoomIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rig := newStreamRig(t, 0, respondWithSize)
+		ctx := admission.WithConn(t.Context(), &admission.Conn{Refusal: &admission.Refusal{Limit: admission.MaxConns}})
+		offer := httptest.NewRequestWithContext(ctx, http.MethodGet, "/_status/ready", nil)
+		offer.Header.Set("Upgrade", "holdfast-streams/1")
+		w := httptest.NewRecorder()
+		rig.front.withStreams(new(http.Server), http.HandlerFunc(respondWithSize)).ServeHTTP(w, offer)
+		if w.Code != http.StatusTooManyRequests {
+			t.Errorf("status %d", w.Code)
 		}
 	})
 }

@@ -1,0 +1,171 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package relay
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+// A transportRig is a relay with a Transport, and a server that has every address. That responds with the name of the protocol,
+// and never to the path /wait.
+type transportRig struct {
+	t         *testing.T
+	relay     *Relay
+	offers    atomic.Int32 // the status of the response to an offer; with 0 there is none
+	handshake atomic.Int64 // a time.Duration
+	dials     atomic.Int32
+}
+
+func withTransport(t *testing.T, offers int32, test func(*testing.T, *transportRig)) {
+	synctest.Test(t, func(t *testing.T) {
+		rig := &transportRig{t: t}
+		rig.offers.Store(offers)
+		plain := peernet.NewListener(peernet.Addr("a:1"))
+		upgraded := peernet.NewListener(peernet.Addr("a:1"))
+		handler := rig.handler(upgraded)
+		t.Cleanup(func() { time.Sleep(time.Hour) }) // for handshakes in progress
+		for ln, s := range map[net.Listener]*http.Server{plain: {Handler: handler}, upgraded: NewStreamServer(handler)} {
+			go func() { _ = s.Serve(ln) }()
+			t.Cleanup(func() { _ = s.Close() })
+		}
+		transport := NewTransport(t.Context(), func(context.Context, string) (net.Conn, error) {
+			rig.dials.Add(1)
+			time.Sleep(time.Duration(rig.handshake.Load()))
+			near, far := net.Pipe()
+			plain.Offer(far, "web")
+			return near, nil
+		})
+		rig.relay = &Relay{
+			Context: t.Context(), Servers: func() []string { return []string{"a:1"} }, Window: 7 * time.Second,
+			Transport: transport, Retire: transport.Retire, Traits: traitsOf, Logger: hclog.NewNullLogger(),
+		}
+		if !rig.relay.Ready(t.Context()) {
+			t.Fatal("the server is not ready")
+		}
+		test(t, rig)
+	})
+}
+
+func (rig *transportRig) handler(upgraded *peernet.Listener) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		switch status := int(rig.offers.Load()); {
+		case r.URL.Path == "/wait", WantsStreams(r) && status == 0:
+			<-r.Context().Done()
+		case !WantsStreams(r):
+			_, _ = io.WriteString(w, r.Proto)
+		case status == http.StatusSwitchingProtocols:
+			conn, _ := AcceptStreams(w)
+			upgraded.Offer(conn, "web")
+		default:
+			respond(w, status, "no streams")
+		}
+	}
+}
+
+func (rig *transportRig) get(client, target string) *httptest.ResponseRecorder {
+	ctx := admission.WithConn(rig.t.Context(), &admission.Conn{Peer: budget.Token(client)})
+	w := httptest.NewRecorder()
+	rig.relay.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, target, nil))
+	return w
+}
+
+func (rig *transportRig) expect(target string, status int, body string, within time.Duration) {
+	rig.t.Helper()
+	start := time.Now()
+	w := rig.get("light", target)
+	if w.Code != status || w.Body.String() != body || time.Since(start) > within {
+		rig.t.Fatalf("%s: status %d and %q after %v", target, w.Code, w.Body, time.Since(start))
+	}
+}
+
+// burst starts blocking queries of one client, for which the server needs the time of ten handshakes.
+func (rig *transportRig) burst(handshake time.Duration) {
+	rig.handshake.Store(int64(handshake))
+	for range 10 * maxHandshakes {
+		go rig.get("heavy", "/wait?index=1")
+	}
+	synctest.Wait()
+}
+
+// The test fails if probes use the pool of other requests.
+func TestBurstLeavesProbesTheirConnection(t *testing.T) {
+	withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
+		rig.burst(2 * probeTimeout)
+		for second := range 30 {
+			time.Sleep(time.Second)
+			err := rig.relay.get(t.Context(), "a:1", "/v1/status/peers", nil)
+			if err != nil || !rig.relay.Ready(t.Context()) {
+				t.Fatalf("the server seems to have failed after %d s: %v", second, err)
+			}
+		}
+	})
+}
+
+// The test fails without the queues, and if all clients or all kinds of request wait in one.
+func TestBurstOfWatchesDelaysNoOtherRequest(t *testing.T) {
+	for target, within := range map[string]time.Duration{"/v1/kv/k": time.Second, "/v1/kv/k?index=1": 2 * time.Second} {
+		withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
+			rig.dials.Store(0)
+			rig.burst(time.Second)
+			if dials := rig.dials.Load(); dials != maxHandshakes {
+				t.Errorf("%d handshakes are in progress", dials)
+			}
+			rig.expect(target, http.StatusOK, "HTTP/1.1", within)
+		})
+	}
+}
+
+// The test fails if a failed offer, or a link to another server, makes the node forget that a server has declined streams.
+func TestFailedOffersDelayNoRequest(t *testing.T) {
+	withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
+		time.Sleep(2 * offerInterval)
+		_, _ = rig.relay.check(t.Context(), "b:1")
+		rig.offers.Store(0)
+		for range 30 {
+			rig.expect("/v1/kv/k", http.StatusOK, "HTTP/1.1", 0)
+			time.Sleep(time.Second)
+		}
+		rig.offers.Store(http.StatusSwitchingProtocols)
+		time.Sleep(connectTimeout + retryInterval)
+		rig.get("light", "/v1/kv/k")
+		synctest.Wait()
+		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/2.0", 0)
+	})
+}
+
+// The test fails if a refusal counts as errDeclined.
+func TestFullServerGetsNoConnectionPerWatch(t *testing.T) {
+	withTransport(t, http.StatusTooManyRequests, func(t *testing.T, rig *transportRig) {
+		rig.burst(0)
+		if dials := rig.dials.Load(); dials > 2 {
+			t.Errorf("%d connections were dialed", dials)
+		}
+		rig.expect("/v1/kv/k?index=1", http.StatusTooManyRequests, "no streams", 0)
+		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/1.1", 0)
+		rig.offers.Store(http.StatusSwitchingProtocols)
+		time.Sleep(retryInterval)
+		rig.expect("/v1/kv/k?index=1", http.StatusOK, "HTTP/2.0", 0)
+	})
+}
+
+func TestSnapshotsUseNoStream(t *testing.T) {
+	withTransport(t, http.StatusSwitchingProtocols, func(_ *testing.T, rig *transportRig) {
+		rig.expect("/v1/snapshot", http.StatusOK, "HTTP/1.1", 0)
+		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/2.0", 0)
+	})
+}
