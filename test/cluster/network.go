@@ -36,6 +36,7 @@ type network struct {
 	hello map[[2]string]bool
 	// dropResponse holds the nodes that will lose the response to their next forwarded request, along with the connection.
 	dropResponse map[string]bool
+	sockets      map[string]*socket // by node
 }
 
 // hop is the one-way delay of the network in memory.
@@ -43,7 +44,8 @@ const hop = 500 * time.Microsecond
 
 func newNetwork(tb testing.TB) *network {
 	n := &network{base: node.TCP{}, lastPort: 10000, names: make(map[string]string), cut: make(map[[2]string]bool),
-		hello: make(map[[2]string]bool), conns: make(map[*conn]struct{}), dropResponse: make(map[string]bool)}
+		hello: make(map[[2]string]bool), conns: make(map[*conn]struct{}), dropResponse: make(map[string]bool),
+		sockets: make(map[string]*socket)}
 	if virtual.Active(tb) {
 		n.base = virtual.NewNetwork(hop, map[string]string{"localhost": "127.0.0.1"}).Attach("localhost")
 		n.listenHTTP = n.base.Listen

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,23 +24,31 @@ import (
 )
 
 // A sniffer finds the requests in what a client node without TLS writes to one connection.
-type sniffer struct{ headers *hpack.Decoder }
+type sniffer struct {
+	headers *hpack.Decoder
+	rest    []byte // an incomplete frame
+}
 
 var requestLine = regexp.MustCompile(`^(GET|PUT|POST|DELETE) /`)
 
-// requests returns a text for each request that starts with its method and path, and contains the names of its headers. No frame
-// may span several writes.
+// requests returns a text for each request that starts with its method and path, and contains the names of its headers.
 func (s *sniffer) requests(b []byte) (all []string) {
 	const frameHead, typeHeaders = 9, 1
 	switch {
 	case bytes.HasPrefix(b, []byte("PRI * HTTP/2.0")):
 		s.headers = hpack.NewDecoder(4096, nil)
-		return nil
-	case requestLine.Match(b):
+		b = b[len("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"):]
+	case s.headers == nil && requestLine.Match(b):
 		return []string{string(b)}
+	case s.headers == nil:
+		return nil
 	}
-	for s.headers != nil && len(b) >= frameHead {
-		end := frameHead + int(b[1])<<8 + int(b[2])
+	b = slices.Concat(s.rest, b)
+	for len(b) >= frameHead {
+		end := frameHead + int(b[0])<<16 + int(b[1])<<8 + int(b[2])
+		if end > len(b) {
+			break
+		}
 		if b[3] == typeHeaders {
 			fields, _ := s.headers.DecodeFull(b[frameHead:end]) // the server decodes the same bytes
 			values := map[string]string{}
@@ -50,6 +59,7 @@ func (s *sniffer) requests(b []byte) (all []string) {
 		}
 		b = b[end:]
 	}
+	s.rest = b
 	return all
 }
 

@@ -115,6 +115,34 @@ func TestOnlyServersFireEvents(t *testing.T) {
 // zeroEvent returns a value of the event's type, which is internal to the engine.
 func zeroEvent[E any](func(E) (E, error)) (event E) { return event }
 
+// With TLS, probes are datagrams until a certificate is revoked. The server then neither sends any nor confirms any.
+func TestDatagramsEndWithRevocation(t *testing.T) {
+	withEachCA(t, func(t *testing.T, issue issuer) {
+		const probes = 20
+		e := &enrolling{Cluster: New(t, Options{Servers: 1, ID: clusterID, Configure: secured(issue)}), t: t}
+		e.securedClient(&view{net: e.net, node: "web"}, "web", issue(clientNodeRole, "web"))
+		e.net.mu.Lock()
+		server := e.net.sockets["a"]
+		e.net.mu.Unlock()
+		count := func() int64 {
+			server.sent.Store(0)
+			time.Sleep(probes * e.probe()) // virtual time
+			return server.sent.Load()
+		}
+		count() // the keys are exchanged
+		sent := count()
+		// A ping, a response, and the receipts for those of the other node. With two members, memberlist skips up to half of its turns.
+		if sent < 4*(probes/2-1) {
+			t.Errorf("the server sent %d datagrams during %d probes", sent, probes)
+		}
+		e.check(e.apiClientWithToken("", "a").SetSettings(t.Context(), map[string]*string{settings.RevokedNode + "web": new("true")}))
+		sent = count()
+		if sent > 0 {
+			t.Errorf("the server sent %d datagrams after the revocation", sent)
+		}
+	})
+}
+
 func TestRevocation(t *testing.T) {
 	withEachCA(t, func(t *testing.T, issue issuer) {
 		e := &enrolling{Cluster: New(t, Options{Servers: 1, ID: clusterID, Configure: secured(issue)}), t: t}
