@@ -246,8 +246,7 @@ func (f *progressTracker) update(st agentapi.Status, now time.Time) (done bool, 
 		if f.running.IsZero() {
 			f.running = now
 		}
-		// An overload is caused by clients, so it does not mean that the machine differs from the spec.
-		if !slices.ContainsFunc(st.Problems, func(pr agentapi.Problem) bool { return pr.Kind != string(health.Overloaded) }) {
+		if !slices.ContainsFunc(st.Problems, differsFromSpec) {
 			return true, nil
 		}
 		if now.Sub(f.running) > problemGracePeriod {
@@ -283,4 +282,11 @@ func (p *provisioning) printNextSteps(st agentapi.Status) {
 		fmt.Fprintf(out, "  $ export HOLDFAST_HTTP_ADDR=%s\n", st.Engine.HTTPAddress)
 	}
 	fmt.Fprintf(out, "  $ holdfast kv put greeting hello\n  $ holdfast status\n")
+}
+
+// differsFromSpec reports whether a problem means that the machine differs from the spec. A notice does not, nor does an
+// overload, which clients cause.
+func differsFromSpec(p agentapi.Problem) bool {
+	kind := health.KindOf(p.Kind)
+	return kind != health.Overloaded && !kind.Advisory()
 }

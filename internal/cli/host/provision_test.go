@@ -67,14 +67,17 @@ func TestProgressTracker(t *testing.T) {
 	}
 }
 
-func TestOverloadDoesNotFailProvisioning(t *testing.T) {
+func TestOverloadAndNoticesDoNotFailProvisioning(t *testing.T) {
 	var said []string
 	f := progressTracker{report: func(s string) { said = append(said, s) }, problems: map[string]bool{}}
 	st := agentapi.Status{
-		Engine:   agentapi.Engine{State: agentapi.EngineRunning},
-		Problems: []agentapi.Problem{{Kind: string(health.Overloaded), What: "a client is refused", Beside: true}},
+		Engine: agentapi.Engine{State: agentapi.EngineRunning},
+		Problems: []agentapi.Problem{
+			{Kind: string(health.Overloaded), What: "a client is refused", Beside: true},
+			{Kind: string(health.LenientDefault), What: "a default is old", Beside: true},
+		},
 	}
-	if done, err := f.update(st, time.Unix(1000, 0)); !done || err != nil || len(said) != 1 {
+	if done, err := f.update(st, time.Unix(1000, 0)); !done || err != nil || len(said) != 2 {
 		t.Errorf("done: %v, error: %v, printed: %q", done, err, said)
 	}
 }

@@ -121,9 +121,7 @@ func reported(r *api.NodeStores) (all []Finding) {
 		switch {
 		case p.Failing, f.Kind == Diverged:
 			f.Severity = Critical
-		case f.Kind == Placement, f.Kind == NotLocked, f.Kind == LenientDefault, f.Kind == ReadableSecrets, f.Kind == Revoked, f.Kind == CorruptionKept:
-			f.Severity = Notice
-		case f.Kind == PrefixQuota: // one team that fills its prefix must not make the cluster degraded
+		case f.Kind.Advisory():
 			f.Severity = Notice
 		}
 		all = append(all, f)

@@ -57,6 +57,7 @@ const (
 	Joining            Kind = "joining"
 	Lagging            Kind = "lagging"
 	PartialPartition   Kind = "partial_partition"
+	UDPBlocked         Kind = "udp_blocked"
 	DataQuota          Kind = "data_quota"
 	PrefixQuota        Kind = "prefix_quota"
 	Overloaded         Kind = "overloaded"
@@ -151,6 +152,7 @@ var kinds = []kindInfo{
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens"},
 	{Revoked, 0, "Certificates of client nodes are revoked"},
 	{NotLocked, 0, "The program is not locked in memory"},
+	{UDPBlocked, 0, "UDP is blocked between the nodes"},
 	{CorruptionKept, 0, "Corrupt files are kept after a repair"},
 	{Placement, 0, "The voters are not spread over enough localities"},
 }
@@ -172,6 +174,12 @@ func (k Kind) Title() string { return kinds[k.rank()].title }
 
 // Repairable reports whether an apply resolves findings of this kind.
 func (k Kind) Repairable() bool { return k.has(repairable) }
+
+// Advisory reports whether an engine's problem of this kind is only a notice. One team that fills its prefix, for example, must
+// not make the cluster degraded.
+func (k Kind) Advisory() bool {
+	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, UDPBlocked}, k)
+}
 
 // Finding is one problem and its remedy.
 type Finding struct {

@@ -20,6 +20,10 @@ const (
 	receiptTime = 100 * time.Millisecond
 	// maxDatagram exceeds a sealed packet of packetSize.
 	maxDatagram = 2 * packetSize
+	// maxUnfragmented is the largest packet that, sealed and with the headers of UDP and IPv6, fits the smallest MTU of IPv6.
+	maxUnfragmented = 1280 - 48 - headBytes - tagBytes
+	// reorderWindow is the number of bits in channel.seen.
+	reorderWindow = 64
 	// maxChannels limits the memory for nodes that never become members. Each member needs two.
 	maxChannels = 1 << 15
 )
@@ -51,10 +55,13 @@ type channel struct {
 	to      netip.AddrPort // if it is outgoing
 	opened  time.Time
 
-	last    uint64                 // the number of the last datagram
+	last    uint64                 // the highest number of a datagram
+	seen    uint64                 // if it is incoming, bit n is set once datagram last-n has arrived
 	timeout time.Duration          // for a receipt; 0 before the first has arrived
-	failed  bool                   // a receipt was late
 	pending map[uint64]*time.Timer // by number; nil while it is empty
+	// The numbers of the last datagrams whose receipts are overdue, or 0. Large ones count separately, because some networks
+	// drop only fragments.
+	overdue, overdueLarge uint64
 }
 
 // newDatagrams returns nil without a socket.
@@ -127,13 +134,14 @@ func (d *datagrams) await(conn net.Conn, to memberlist.Address) {
 	}
 }
 
-// send reports whether it has sent a packet. If no receipt follows, it calls lost, and sends no more until the next grant.
-// Calls for one node must not be concurrent.
+// send reports whether it has sent a packet. If no receipt follows, it calls lost, and sends no more such packets until
+// that receipt or the next grant arrives. Calls for one node must not be concurrent.
 func (d *datagrams) send(to memberlist.Address, packet []byte, lost func()) bool {
 	address, _ := netip.ParseAddrPort(to.Addr) // no channel has an invalid one
+	large := len(packet) > maxUnfragmented
 	d.mu.Lock()
 	c := d.mu.byPeer[direction{to.Name, true}]
-	if c == nil || c.to != address || c.timeout == 0 || c.failed || !c.trusted() {
+	if c == nil || c.to != address || !c.carries(large) || !c.trusted() {
 		d.mu.Unlock()
 		return false
 	}
@@ -144,7 +152,11 @@ func (d *datagrams) send(to memberlist.Address, packet []byte, lost func()) bool
 	}
 	c.pending[number] = time.AfterFunc(c.timeout, func() {
 		d.mu.Lock()
-		c.failed = true
+		if large {
+			c.overdueLarge = number
+		} else {
+			c.overdue = number
+		}
 		delete(c.pending, number)
 		d.mu.Unlock()
 		lost()
@@ -199,15 +211,43 @@ func (d *datagrams) receive(datagram []byte) (packet, receipt []byte) {
 	case !ok:
 	case c.outgoing && h.kind == kindReceipt:
 		c.confirm(h.number)
-	case !c.outgoing && h.kind == kindPacket && h.number > c.last && c.trusted(): // one that was overtaken counts as lost
-		c.last = h.number
+	case !c.outgoing && h.kind == kindPacket && c.isNew(h.number) && c.trusted():
+		c.markSeen(h.number)
 		return packet, c.grant.seal(kindReceipt, h.number, nil)
 	}
 	return nil, nil
 }
 
+// carries reports whether packets of a size are expected to arrive.
+func (c *channel) carries(large bool) bool {
+	return c.timeout > 0 && c.overdue == 0 && (!large || c.overdueLarge == 0)
+}
+
+// isNew reports whether a datagram has certainly not arrived before.
+func (c *channel) isNew(number uint64) bool {
+	if number > c.last {
+		return true
+	}
+	age := c.last - number
+	return age < reorderWindow && c.seen&(1<<age) == 0
+}
+
+func (c *channel) markSeen(number uint64) {
+	if number > c.last {
+		c.seen <<= number - c.last
+		c.last = number
+	}
+	c.seen |= 1 << (c.last - number)
+}
+
 // confirm records a receipt.
 func (c *channel) confirm(number uint64) {
+	switch number {
+	case c.overdue:
+		c.overdue = 0
+	case c.overdueLarge:
+		c.overdueLarge = 0
+	}
 	if c.timeout == 0 {
 		c.timeout = min(receiptTime+2*time.Since(c.opened), dialTime)
 	}

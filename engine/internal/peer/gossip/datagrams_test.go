@@ -6,6 +6,7 @@ package gossip
 import (
 	"bytes"
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"testing"
@@ -81,6 +82,9 @@ func TestProbesNeedNoHandshakes(t *testing.T) {
 			if n := l.handshakes.Load(); (n > 0) != blocked {
 				t.Errorf("blocked is %v: %d handshakes in a minute", blocked, n)
 			}
+			if a.UDPBlocked() != blocked {
+				t.Errorf("blocked is %v, but the pool reports the opposite", blocked)
+			}
 		}
 		if a.Changed() != changed || len(a.Members()) != 45 {
 			t.Errorf("the members have changed: %v", a.Members())
@@ -125,6 +129,55 @@ func TestPacketsFallBackToConnections(t *testing.T) {
 			}
 			send(0)
 		})
+	}
+}
+
+// The test fails if every overdue receipt stops all datagrams until the next grant.
+func TestOverdueReceipts(t *testing.T) {
+	const small, large = maxUnfragmented, maxUnfragmented + 1
+	for _, tc := range []struct {
+		size                   int
+		receipt                uint64 // arrives late; 1 is a repetition of an earlier one
+		sendsSmall, sendsLarge bool
+	}{{small, 1, false, false}, {large, 1, true, false}, {small, 2, true, true}, {large, 2, true, true}} {
+		onLAN(t, func(t *testing.T, l *lan) {
+			to := memberlist.Address{Name: "b", Addr: addressOf("b")}
+			c := &channel{
+				direction: direction{"b", true}, grant: newGrant(), trusted: func() bool { return true },
+				to: netip.MustParseAddrPort(to.Addr), last: 1, timeout: receiptTime,
+			}
+			d := newDatagrams(&lanSocket{lan: l}, nil)
+			d.add(c)
+			lost := make(chan struct{})
+			d.send(to, make([]byte, tc.size), func() { close(lost) })
+			<-lost
+			d.receive(c.grant.seal(kindReceipt, tc.receipt, nil))
+			for size, want := range map[int]bool{small: tc.sendsSmall, large: tc.sendsLarge} {
+				sent := d.send(to, make([]byte, size), func() {})
+				if sent != want {
+					t.Errorf("%+v: sending %d bytes returned %v", tc, size, sent)
+				}
+			}
+		})
+	}
+}
+
+// The test fails if only ascending numbers are accepted.
+func TestReorderedDatagramsArriveOnce(t *testing.T) {
+	g := newGrant()
+	d := newDatagrams(&lanSocket{}, nil)
+	d.add(&channel{grant: g, trusted: func() bool { return true }})
+	random := rand.New(rand.NewPCG(1, 1))
+	sent := map[uint64]bool{}
+	var highest uint64
+	for i := range uint64(2000) {
+		number := 1 + i + random.Uint64N(2*reorderWindow)
+		packet, _ := d.receive(g.seal(kindPacket, number, []byte("ping")))
+		if want := !sent[number] && number+reorderWindow > highest; (packet != nil) != want {
+			t.Fatalf("datagram %d after %d yields %q", number, highest, packet)
+		}
+		sent[number] = true
+		highest = max(highest, number)
 	}
 }
 

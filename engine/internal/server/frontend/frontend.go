@@ -222,6 +222,12 @@ func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 		if err := pool.KeyringErr(); err != nil {
 			found = append(found, api.Problem{Kind: string(health.Other), What: "this node does not gossip", Why: err.Error(), Next: "Gossip starts within a minute after the file is restored"})
 		}
+		if pool.UDPBlocked() {
+			found = append(found, api.Problem{
+				Kind: string(health.UDPBlocked), What: "gossip needs a new connection for most probes",
+				Why: "most nodes do not respond over UDP", Next: "To save CPU time, open the server port for UDP between all nodes",
+			})
+		}
 	}
 	if p := f.balancer.Problem(); p != nil {
 		p.Kind = string(health.Draining)
