@@ -52,7 +52,11 @@ const (
 	anyStatus  = `"Status": "<passing|passing|critical>"`
 )
 
-const settingChange = "an ACL setting"
+// The names of the changes to which the rules refer.
+const (
+	settingChange = "an ACL setting"
+	restoreChange = "a restore"
+)
 
 var changes = []change{
 	write("PUT /v1/kv/@/<a|b>/1", "$unique"),
@@ -85,7 +89,7 @@ var changes = []change{
 	{name: settingChange, apply: write("PUT /v1/operator/settings", `{"settings": {"acl.exact_rules": "<true|false>"}}`).apply},
 	write("PUT /v1/acl/auth-method/@", methodBody),
 	write("PUT /v1/acl/binding-rule/$rule", ruleBody),
-	{name: "a restore", apply: (*checker).restore},
+	{name: restoreChange, apply: (*checker).restore},
 }
 
 // write returns the change that sends a request, which is a method and a path.

@@ -84,6 +84,8 @@ func (w *watcher) violation(applied change, now response, prompt bool) string {
 	advanced := func(from, to response) bool {
 		return to.index > from.index || (w.route == eventRoute && to.index != from.index)
 	}
+	// After a restore, nodes write what the snapshot lacks of their own entries.
+	superseded := applied.name == restoreChange && w.received.index < now.index
 	switch {
 	case !now.valid() || !w.received.valid():
 		return "a request has failed"
@@ -93,7 +95,7 @@ func (w *watcher) violation(applied change, now response, prompt bool) string {
 		return ""
 	case prompt && !w.early && !now.same(w.held):
 		return "the query has slept through a change"
-	case prompt && !w.received.same(w.held) && !w.received.same(now):
+	case prompt && !superseded && !w.received.same(w.held) && !w.received.same(now):
 		return "the response is neither the old nor the new one"
 	case w.received.index == 0 || now.index == 0:
 		return ""
