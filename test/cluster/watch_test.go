@@ -105,19 +105,22 @@ func TestUnchangedWriteKeepsIndex(t *testing.T) {
 	})
 }
 
-// A follower learns of a commit later than the client does, and meanwhile forwards lists to the leader.
+// A follower that lacks a change of permissions forwards lists to the leader.
 func TestForwardedListsUseCurrentRules(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
 		leader := c.Node(c.Leader("default"))
-		follower := c.Node(c.Follower("default"))
+		name := c.Follower("default")
+		follower := c.Node(name)
 		accessor := c.createAppToken(leader, `key_prefix "" { policy = "read" } session_prefix "" { policy = "read" }`)
 		c.Put("a", "app/marker/k", "")
 		c.apply("a", kv.NewSession(&kv.Session{ID: clusterID, Name: "marker", Node: "a"}))
 		for _, path := range []string{"/v1/kv/app/?recurse", "/v1/kv/app/?keys&separator=/", "/v1/session/list?"} {
 			for _, policy := range []string{"", `{"Name": "app"}`} {
 				time.Sleep(time.Second) // virtual
+				c.Data(name).Freeze()
+				time.AfterFunc(300*time.Millisecond, c.Data(name).Thaw)
 				c.expectResponse(leader, "PUT /v1/acl/token/"+accessor+asRoot, `{"Policies": [`+policy+`]}`, http.StatusOK, "")
 				r := c.read(follower, path+"&token="+appToken)
 				if r.index() == "" || strings.Contains(r.body, "marker") != (policy != "") {

@@ -154,7 +154,8 @@ var initial = []struct{ id, request, body string }{
 
 func instance(node, service, nodeID string) string {
 	return fmt.Sprintf(`{"Node": "@-%[1]s", "ID": %[3]q, "Address": "192.0.2.1", "NodeMeta": {"rack": %[1]q},
-		"Service": {"Service": "@-%[2]s"}, "Check": {"CheckID": %[2]q, "ServiceID": "@-%[2]s", "Status": "passing"}}`, node, service, nodeID)
+		"Service": {"Service": "@-%[2]s", "Tags": ["a"]},
+		"Check": {"CheckID": %[2]q, "ServiceID": "@-%[2]s", "Status": "passing"}}`, node, service, nodeID)
 }
 
 func (c *checker) setUp(ctx context.Context) error {
