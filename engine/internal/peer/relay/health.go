@@ -182,7 +182,8 @@ func (r *Relay) refresh(server string, p *probe) {
 	case h != ready:
 		tested, pathErr = time.Time{}, nil
 	case r.Retire != nil && prompt && (last.suspect || pathErr != nil || time.Since(tested) >= pathInterval):
-		tested, pathErr = time.Now(), r.testPath(server)
+		tested = time.Now()
+		pathErr = r.testPath(server, last)
 	}
 	r.mu.Lock()
 	was := p.health

@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -30,18 +32,27 @@ const (
 
 var errLargePackets = errors.New("large packets are lost, although small ones arrive")
 
-// testPath returns why large requests cannot reach a server that responds to probes, or nil.
-func (r *Relay) testPath(server string) error {
-	ctx, cancel := context.WithTimeout(withPurpose(r.Context, forProbe), probeTimeout)
+// testPath returns why requests cannot reach a server that responds to probes, or nil. last is the previous result.
+func (r *Relay) testPath(server string, last probe) error {
+	ctx, cancel := context.WithTimeout(r.Context, probeTimeout)
 	defer cancel()
+	// Without streams, requests need new connections, which a firewall may block. Those are tested only after a failure,
+	// because a burst of handshakes delays them too.
+	if !last.suspect && last.pathErr == nil {
+		ctx = withPurpose(ctx, forProbe)
+	}
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	padding := strings.Repeat("X", paddingBytes) // HTTP/2's Huffman code does not shorten this letter
 	padded := jsonclient.Client{Transport: r.Transport, Header: http.Header{paddingHeader: {padding}}, MaxBytes: maxKept}
 	_, err := padded.Get(ctx, r.probeURL(server, readyPath))
 	switch {
 	case err == nil:
 		return nil
-	case ctx.Err() != nil:
+	case ctx.Err() != nil && (connected.Load() || errors.Is(last.pathErr, errLargePackets)): // a handshake has large packets too
 		return errLargePackets
+	case !connected.Load():
+		return fmt.Errorf("new connections fail, although an established one works: %w", err)
 	}
 	return fmt.Errorf("a large request failed, although a small one succeeded: %w", err)
 }

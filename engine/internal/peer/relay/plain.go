@@ -100,7 +100,7 @@ func (t *plainTransport) dialInTurn(ctx context.Context, _, server string) (net.
 	if !ok {
 		return t.dial(ctx, server)
 	}
-	// Unlike ctx, the request's context is canceled when the connection is no longer needed.
+	// Unlike ctx, the request's context is canceled when the request ends.
 	leaveOwn, err := t.byClient.Take(w.req.Context(), w.queue, maxHandshakes)
 	if err != nil {
 		return nil, err

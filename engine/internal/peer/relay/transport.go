@@ -130,7 +130,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 func (t *Transport) reserve(ctx context.Context, server string) (*http.ClientConn, error) {
 	for range 2 {
 		l := t.linkTo(server)
-		if l.lacksStreams() {
+		full := l.isDone() && refusalIn(l.err) != nil
+		if l.lacksStreams() && !full {
 			return nil, errDeclined
 		}
 		select {

@@ -5,10 +5,12 @@ package relay
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -167,5 +169,31 @@ func TestSnapshotsUseNoStream(t *testing.T) {
 	withTransport(t, http.StatusSwitchingProtocols, func(_ *testing.T, rig *transportRig) {
 		rig.expect("/v1/snapshot", http.StatusOK, "HTTP/1.1", 0)
 		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/2.0", 0)
+	})
+}
+
+// The test fails if the path is always tested on the connection of the probes.
+func TestBlockedNewConnectionsWithoutStreams(t *testing.T) {
+	withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
+		rig.handshake.Store(int64(30 * time.Minute))
+		rig.relay.distrust("a:1") // as a failed request does
+		for range 10 {
+			time.Sleep(time.Second)
+			rig.relay.Ready(t.Context())
+		}
+		got := rig.relay.probed(t.Context(), "a:1")
+		if got.health == ready || !strings.Contains(fmt.Sprint(got.pathErr), "new connections fail") {
+			t.Errorf("the server is %v: %v", got.health, got.pathErr)
+		}
+	})
+}
+
+func TestServerIsFullAfterItsUpgrade(t *testing.T) {
+	withTransport(t, http.StatusOK, func(_ *testing.T, rig *transportRig) {
+		rig.offers.Store(http.StatusTooManyRequests)
+		time.Sleep(offerInterval)
+		rig.get("light", "/v1/kv/k")
+		synctest.Wait()
+		rig.expect("/v1/kv/k?index=1", http.StatusTooManyRequests, "no streams", 0)
 	})
 }
