@@ -24,6 +24,9 @@ const (
 	maxKeyBytes = 256 << 20
 	// largeTopicBytes is the memory above which a topic makes way for smaller ones.
 	largeTopicBytes = 64 << 10
+	// A refusal for lack of room is remembered for at most refusalTime, and for maxRefusals scopes.
+	refusalTime = 5 * time.Second
+	maxRefusals = 256
 	// keyBatchTime is the least time between two searches for changes, so that a stream of writes causes few wake-ups.
 	keyBatchTime = 2 * time.Millisecond
 )
@@ -37,7 +40,12 @@ type keyRouter struct {
 	// added tells follow that there is a topic. Depth 1; never closed.
 	added chan struct{}
 	// loading makes new topics take turns, so that a fleet that subscribes to a prefix loads it once. It precedes mu.
-	loading sync.Mutex
+	loading struct {
+		sync.Mutex
+		// tooLarge has the room in which a scope did not fit, so that a fleet's retries do not measure it each time.
+		tooLarge map[keyScope]int
+		since    time.Time // when tooLarge was last emptied
+	}
 
 	mu struct {
 		sync.Mutex
@@ -229,7 +237,7 @@ func (r *keyRouter) attach(f *keyFeed, scope keyScope, who *acl.Identity, room i
 	}
 	t := newKeyTopic(scope, who)
 	loaded := state.Keyspace()
-	if !t.fitsIn(loaded, min(room, free)) {
+	if !r.fits(t, loaded, min(room, free)) {
 		return keyVersion{}
 	}
 	t.version = t.next(loaded, 0) // without the lock, so that a large prefix delays no change of another
@@ -249,6 +257,23 @@ func (r *keyRouter) attach(f *keyFeed, scope keyScope, who *acl.Identity, room i
 	t.feeds[f] = struct{}{}
 	signal(r.added)
 	return t.version
+}
+
+// fits reports whether a new topic needs at most room. The caller holds r.loading.
+func (r *keyRouter) fits(t *keyTopic, keys kv.Keyspace, room int) bool {
+	if time.Since(r.loading.since) >= refusalTime || len(r.loading.tooLarge) >= maxRefusals {
+		r.loading.tooLarge = map[keyScope]int{}
+		r.loading.since = time.Now()
+	}
+	tried, refused := r.loading.tooLarge[t.scope]
+	if refused && room <= tried {
+		return false
+	}
+	if t.fitsIn(keys, room) {
+		return true
+	}
+	r.loading.tooLarge[t.scope] = room
+	return false
 }
 
 // join is like attach, but creates no topic. free is the memory that a new one may use.

@@ -245,12 +245,12 @@ func (s *Store) createLocked(k key, now time.Time) *view {
 	}
 	displaces := idleService
 	if k.topic.Kind.HasKeys() {
-		if s.mu.keyViews >= maxKeyViews || s.mu.keyViewsOf[k.secret] >= maxKeyViewsPerToken {
+		if !s.makeRoomForKeysLocked(k.secret) {
 			return nil
 		}
 		displaces = idleKeys
 	}
-	if len(s.mu.views) >= viewproto.MaxSubscriptions && !s.evictLocked(displaces) {
+	if len(s.mu.views) >= viewproto.MaxSubscriptions && !s.evictLocked(displaces, func(key) bool { return true }) {
 		return nil
 	}
 	k.secret = strings.Clone(k.secret) // it can be part of a long query or header, which the view would retain
@@ -374,11 +374,25 @@ func compareValue(a, b *view) int {
 	return cmp.Or(cmp.Compare(a.rank(), b.rank()), a.used.Compare(b.used))
 }
 
-// evictLocked removes a view of at most a rank, and reports whether it found one.
-func (s *Store) evictLocked(highest rank) bool {
+// makeRoomForKeysLocked reports whether a token may have another view of keys. At a limit, an idle one makes way for it.
+func (s *Store) makeRoomForKeysLocked(secret string) bool {
+	switch {
+	case s.mu.keyViewsOf[secret] >= maxKeyViewsPerToken:
+		return s.evictLocked(idleKeys, func(k key) bool { return k.topic.Kind.HasKeys() && k.secret == secret })
+	case s.mu.keyViews >= maxKeyViews:
+		return s.evictLocked(idleKeys, func(k key) bool { return k.topic.Kind.HasKeys() })
+	}
+	return true
+}
+
+// evictLocked removes a matching view of at most a rank, and reports whether it found one. Some view must match.
+func (s *Store) evictLocked(highest rank, matches func(key) bool) bool {
 	sample := make([]*view, 0, evictionSample)
-	for _, v := range s.mu.views { // in random order
-		if sample = append(sample, v); len(sample) == evictionSample {
+	for k, v := range s.mu.views { // in random order
+		if matches(k) {
+			sample = append(sample, v)
+		}
+		if len(sample) == evictionSample {
 			break
 		}
 	}

@@ -25,6 +25,12 @@ func TestKeyViewsLeaveRoom(t *testing.T) {
 		}
 		return created
 	}
+	for token := range 5 { // these views are idle, so they make way at both limits
+		if got := create(viewproto.Prefix, strconv.Itoa(token), 2100, 0); got != 2100 || s.mu.keyViews > maxKeyViews {
+			t.Errorf("token %d could create %d views, and the node has %d", token, got, s.mu.keyViews)
+		}
+	}
+	s.removeAllLocked()
 	for token, want := range []int{2048, 2048, 2048, 2048, 0} {
 		if got := create(viewproto.Key, strconv.Itoa(token), 2100, 1); got != want {
 			t.Errorf("token %d has %d views, want %d", token, got, want)
