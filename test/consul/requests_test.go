@@ -89,15 +89,23 @@ func (g generator) keys() request {
 
 func (g generator) transaction() request {
 	var ops []string
+	// Consul's plain write resets LockIndex, and so changes a key that was once locked even if its value stays the same.
+	// Holdfast's does not, so a later operation must not depend on whether the index has moved.
+	written := map[string]bool{}
 	for range 1 + g.IntN(3) {
 		key, verb := g.key(), g.of("set", "set", "cas", "get", "get-tree", "delete", "delete-tree", "delete-cas", "check-index", "check-not-exists", "lock", "unlock", "check-session")
 		fields := fmt.Sprintf(`"Verb": %q, "Key": %q, "Value": %q`, verb, key, base64.StdEncoding.EncodeToString([]byte(g.of("", "t"))))
 		switch verb {
 		case "cas", "delete-cas", "check-index":
-			fields += `, "Index": ` + g.index(key)
+			index := g.index(key)
+			if written[key] {
+				index = "0"
+			}
+			fields += `, "Index": ` + index
 		case "lock", "unlock", "check-session":
 			fields += `, "Session": "` + g.session() + `"`
 		}
+		written[key] = written[key] || verb == "set" || verb == "cas"
 		ops = append(ops, `{"KV": {`+fields+`}}`)
 	}
 	return put("/v1/txn", "["+strings.Join(ops, ", ")+"]")
