@@ -29,12 +29,13 @@ var consulCodec = new(codec.MsgpackHandle)
 func (consul) keyAgents(t *trial) (startAgent, error) {
 	config, err := consulClientTLS(t)
 	return func(i int, token string) (keyAgent, error) {
-		return &consulAgent{servers: t.serverAddresses(), next: i, tls: config, token: token, stale: t.staleKeys}, nil
+		return &consulAgent{servers: t.serverAddresses(), source: hostAddress(i), next: i, tls: config, token: token, stale: t.staleKeys}, nil
 	}, err
 }
 
 type consulAgent struct {
 	servers []string
+	source  net.Addr
 	tls     *tls.Config
 	token   string
 	stale   bool
@@ -123,7 +124,8 @@ func (a *consulAgent) stream(ctx context.Context) (*consulStream, error) {
 }
 
 func (a *consulAgent) connect(ctx context.Context, address string) (*yamux.Session, error) {
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	dialer := net.Dialer{LocalAddr: a.source}
+	raw, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -70,7 +70,9 @@ func (h holdfast) keyAgents(t *trial) (startAgent, error) {
 		if err != nil {
 			return nil, err
 		}
-		config := viewtest.KeyConfig{Node: name, Servers: t.serverAddresses(), Security: certs, Token: token, Stale: t.staleKeys}
+		config := viewtest.KeyConfig{
+			Node: name, Source: hostAddress(i), Servers: t.serverAddresses(), Security: certs, Token: token, Stale: t.staleKeys,
+		}
 		return viewtest.StartKeyNode(config), nil
 	}, pki.WriteKey(keyFile, key)
 }

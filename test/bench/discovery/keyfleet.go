@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -26,6 +27,11 @@ type keyAgent interface {
 
 // startAgent starts the agent with a number. It is safe for concurrent use.
 type startAgent func(i int, token string) (keyAgent, error)
+
+// hostAddress returns the source address of a simulated node. Each has its own, because servers limit what one address may do.
+func hostAddress(i int) net.Addr {
+	return &net.TCPAddr{IP: net.IPv4(127, 1, byte(i/250), byte(1+i%250))}
+}
 
 // A realAgent sends requests to a node of the testbed.
 type realAgent struct {
@@ -169,7 +175,7 @@ func (f *keyFleet) stop() {
 	f.cancel()
 	for _, agent := range f.agents {
 		if agent != nil {
-			agent.Close()
+			f.running.Go(agent.Close) // together, because the others would compete with each one for the CPUs
 		}
 	}
 	f.running.Wait()

@@ -28,6 +28,7 @@ const holdTimeout = 7 * time.Second
 // KeyConfig configures a KeyNode.
 type KeyConfig struct {
 	Node     string   // the name in its certificate
+	Source   net.Addr // of its connections
 	Servers  []string // host:port of their server ports
 	Security peernet.Security
 	Token    string
@@ -48,7 +49,7 @@ type KeyNode struct {
 func StartKeyNode(cfg KeyConfig) *KeyNode {
 	log := hclog.NewNullLogger()
 	ctx, cancel := context.WithCancel(context.Background())
-	mux := peernet.NewMux(peernet.Options{Node: cfg.Node, Network: peernet.TCP{}, Security: cfg.Security, Logger: log})
+	mux := peernet.NewMux(peernet.Options{Node: cfg.Node, Network: hostNetwork{source: cfg.Source}, Security: cfg.Security, Logger: log})
 	transport := relay.NewTransport(ctx, func(ctx context.Context, address string) (net.Conn, error) {
 		return mux.Dial(ctx, peernet.Peer{Addr: address}, peernet.Route{Kind: peernet.KindAPI})
 	})
@@ -138,4 +139,15 @@ func (s relayServers) Choose(ctx context.Context) (string, bool) { return s.Rela
 
 func (s relayServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {
 	return viewproto.Dial(ctx, s.Relay.Transport, server)
+}
+
+// A hostNetwork dials from one address.
+type hostNetwork struct {
+	peernet.TCP
+	source net.Addr
+}
+
+func (n hostNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: n.source, KeepAliveConfig: peernet.KeepAlive}
+	return dialer.DialContext(ctx, "tcp", address)
 }
