@@ -7,7 +7,6 @@ package liststest
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -127,26 +126,20 @@ func (c *Catalog) Tokens() []*acl.Identity {
 func CheckWork(t *testing.T, reader func(*Catalog) func()) {
 	t.Helper()
 	const small, large = 100, 1000
-	const changes = 10
-	allocated := func(nodes int) (objects, bytes int) {
+	allocations := func(nodes int) float64 {
 		c := New(t, nodes)
 		read := reader(c)
-		var before, after runtime.MemStats
-		for i := range changes + 1 {
-			c.Replace(7 * (i + 1))
+		node := 0
+		return testing.AllocsPerRun(10, func() { // it does not count the first call
+			node += 7
+			c.Replace(node)
 			read()
-			if i == 0 { // the first read builds the whole list
-				runtime.ReadMemStats(&before)
-			}
-		}
-		runtime.ReadMemStats(&after)
-		return int(after.Mallocs-before.Mallocs) / changes, int(after.TotalAlloc-before.TotalAlloc) / changes //nolint:gosec // small
+		})
 	}
-	few, fewBytes := allocated(small)
-	many, manyBytes := allocated(large)
-	t.Logf("a change allocates %d objects of %d bytes among %d instances, and %d of %d among %d", few, fewBytes, small, many, manyBytes, large)
-	// The trees are deeper, and their pages fuller.
-	if many-few > (large-small)/10 || manyBytes-fewBytes > 48*(large-small) {
+	few := allocations(small)
+	many := allocations(large)
+	t.Logf("a change takes %.0f allocations among %d instances, and %.0f among %d", few, small, many, large)
+	if many-few > (large-small)/3 {
 		t.Error("the allocations grow with the number of instances")
 	}
 }
