@@ -68,11 +68,14 @@ func TestUsageOfServers(t *testing.T) {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
-	watcher.Go(func() {
-		for ctx.Err() == nil {
-			s.as(ctx, secret, "GET", "/v1/kv/team/?recurse&stale&index=1000000", "")
-		}
-	})
+	// The first watch is relayed. The second is served from a view, which counts for its prefix but is charged to the node.
+	for _, mode := range []string{"consistent", "stale"} {
+		watcher.Go(func() {
+			for ctx.Err() == nil {
+				s.as(ctx, secret, "GET", "/v1/kv/team/?recurse&index=1000000&"+mode, "")
+			}
+		})
+	}
 
 	cluster.Eventually(t, "the usage of the team", func() error {
 		text := send(secret, "GET", path, "", http.StatusOK)
@@ -96,7 +99,7 @@ func TestUsageOfServers(t *testing.T) {
 				}
 			}
 		}
-		if len(servers) != 3 || prefix.Requests < 4 || prefix.Watches != 1 || prefix.Refusals < 2 || client.Watches != 1 {
+		if len(servers) != 3 || prefix.Requests < 4 || prefix.Watches != 2 || prefix.Refusals < 2 || client.Watches != 1 {
 			return fmt.Errorf("the prefix has %+v, and the token %+v: %s", prefix, client, text)
 		}
 		return nil

@@ -20,9 +20,10 @@ var assertable = map[string][]string{
 	"aclhttp":   {"ttl"},                       // a JSON value
 	"agenthttp": {"e.node.Log"},                // the caller's logger
 	"authz":     {"about.Next"},                // a row of the catalog
+	"blocking":  {"w"},                         // a ResponseWriter
 	"compress":  {"compressors.Get()"},         // a sync.Pool
 	"kvhttp":    {"buffers.Get()", "row", "v"}, // a sync.Pool, a row of the catalog, a JSON value
-	"request":   {"v"},                         // a request's body
+	"request":   {"v", "w"},                    // a request's body, a ResponseWriter
 }
 
 // TestNoAssertionsOnBackends keeps the wiring visible to the compiler. It refuses every type assertion and type switch
