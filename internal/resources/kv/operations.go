@@ -91,9 +91,10 @@ func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	if err != nil && !errors.Is(err, api.ErrOutcomeUnknown) && !unavailable(err) {
 		return err
 	}
-	// Read the key back, because a write does not return the new index. This also resolves a lost response.
+	// Read the key back, because a write does not return the new index. This also resolves a lost response. The index
+	// proves nothing, because a write of an unchanged value can keep it.
 	pair, _, gerr := c.Get(ctx, key, m.read())
-	ours := gerr == nil && pair.ModifyIndex != index && bytes.Equal(pair.Value, value) && pair.Flags == flags
+	ours := gerr == nil && bytes.Equal(pair.Value, value) && pair.Flags == flags
 	switch {
 	case ours && (ok || err != nil):
 		m.ModifyIndex = types.Int64Value(int64(pair.ModifyIndex))

@@ -42,6 +42,9 @@ type engine struct {
 }
 
 func (e *engine) set(value string, flags uint64) {
+	if e.pair != nil && string(e.pair.Value) == value && e.pair.Flags == flags {
+		return
+	}
 	e.index++
 	if e.pair == nil {
 		e.pair = &api.KVPair{Key: "k", CreateIndex: e.index}
@@ -124,6 +127,7 @@ func TestWrite(t *testing.T) {
 	}{
 		"a new key":                                  {holds: mine},
 		"an existing key":                            {there: true, index: 1, holds: mine},
+		"an unchanged value":                         {index: 1, engine: &engine{before: func(e *engine) { e.set(mine, 7) }}, holds: mine},
 		"a new key that already exists":              {there: true, holds: old, err: errConflict},
 		"another client writes first":                {there: true, index: 1, engine: &engine{before: other}, holds: theirs, err: errConflict},
 		"another client deletes first":               {there: true, index: 1, engine: &engine{before: (*engine).remove}, err: errConflict},
