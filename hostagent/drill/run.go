@@ -256,9 +256,16 @@ func (s *session) stall(ctx context.Context, thawer *stall.Thawer, dirs []*os.Fi
 	return err
 }
 
+// put creates a key. It uses a check-and-set, because a plain write that is applied twice can keep the key's index.
 func (s *session) put(ctx context.Context, client, seq int) error {
+	c := s.clients[client%len(s.clients)]
 	key := s.keys.key(client, seq)
-	return s.clients[client%len(s.clients)].Put(ctx, key, value(key), api.Write{})
+	created, err := c.CAS(ctx, key, value(key), 0, api.Write{})
+	if created || err != nil {
+		return err
+	}
+	// Only this request can have created the key. A second version makes keys.check count it.
+	return c.Put(ctx, key, value(key), api.Write{Flags: 1})
 }
 
 func (s *session) record(o pace.Op) {
