@@ -69,8 +69,11 @@ func (c *cluster) throughput(ctx context.Context, w workload, duration time.Dura
 	errs, start := make([]error, 64), time.Now()
 	for i := range errs {
 		wg.Go(func() {
-			target := fmt.Sprint(c.address(i%servers), "/v1/kv/k", i)
 			for errs[i] == nil && time.Since(start) < duration {
+				target := fmt.Sprint(c.address(i%servers), "/v1/kv/k", i)
+				if w.method == http.MethodPut {
+					target += fmt.Sprint("?flags=", requests.Load()) // so that each write is a change
+				}
 				errs[i] = c.flooder.call(ctx, w.method, target, padding[:w.size], nil)
 				requests.Add(1)
 			}

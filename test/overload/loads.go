@@ -42,7 +42,7 @@ var fixedLoads = []fixedLoad{
 	{"services", 16, managementToken, viaServer, 10 * time.Millisecond, put(func(n int) (string, string) {
 		return "/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d.flood", "Address": %q, "Service": {"Service": "s%d", "Tags": [%q]}}`, n/100, flooderIP, n, padding[:1000])
 	})},
-	{"large", 64, managementToken, viaServer, 10 * time.Millisecond, put(func(int) (string, string) { return "/v1/kv/flood", padding })},
+	{"large", 64, managementToken, viaServer, 10 * time.Millisecond, put(func(n int) (string, string) { return fmt.Sprint("/v1/kv/flood?flags=", n), padding })},
 	{"unfinished", 3 * 1100, noToken, viaServer, time.Second, unfinished},
 	{"watches", 3000, managementToken, viaClient, time.Second, func(ctx context.Context, c *cluster, _ int) response {
 		return c.flooder.try(ctx, http.MethodGet, c.address(servers)+"/v1/catalog/services?index=999999999", "")

@@ -84,8 +84,9 @@ func measureLoadKeys(ctx context.Context, t *trial) error {
 // An access reads or writes a key.
 type access func(ctx context.Context, c caller, key string) error
 
+// putKey changes the flags, because reads verify the value, and both systems skip a write that changes nothing.
 func putKey(ctx context.Context, c caller, key string) error {
-	return c.write(ctx, "/v1/kv/"+key, valueOf(key))
+	return c.write(ctx, fmt.Sprintf("/v1/kv/%s?flags=%d", key, time.Now().UnixNano()), valueOf(key))
 }
 
 func getKey(parameters string) access {

@@ -93,7 +93,7 @@ func serveProbe(ctx context.Context, in io.Reader, out io.Writer) error {
 	results := json.NewEncoder(out)
 	var started error
 	r, err := writeSteadily(ctx, p.Timeout, func(ctx context.Context) error {
-		return writer.write(ctx, "/v1/kv/app/unrelated", []byte("value"))
+		return writer.write(ctx, "/v1/kv/app/unrelated", fmt.Append(nil, time.Now().UnixNano()))
 	}, func() {
 		started = results.Encode(probeResult{})
 		_, _ = io.Copy(io.Discard, in) // an error also ends the input

@@ -13,7 +13,9 @@
 package load
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -113,7 +115,7 @@ func fill(ctx context.Context, spec Spec, client func(int) Client) (Result, erro
 		value := randomValue(spec, i)
 		wg.Go(func() {
 			for k := i; k < max(spec.Keys, spec.Writes) && ctx.Err() == nil; k += spec.Clients {
-				one(ctx, spec.Timeout, m, func(ctx context.Context) error { return c.Put(ctx, Key(k%spec.Keys), value) })
+				one(ctx, spec.Timeout, m, func(ctx context.Context) error { return c.Put(ctx, Key(k%spec.Keys), Varied(value)) })
 			}
 		})
 	}
@@ -136,7 +138,7 @@ func loop(ctx context.Context, spec Spec, client func(int) Client) (Result, erro
 				key := Key(keys.IntN(spec.Keys))
 				one(ctx, spec.Timeout, m, func(ctx context.Context) error {
 					if spec.Operation == Put {
-						return c.Put(ctx, key, value)
+						return c.Put(ctx, key, Varied(value))
 					}
 					return c.Get(ctx, key, spec.Consistency)
 				})
@@ -230,4 +232,11 @@ func (m *meter) result(window time.Duration) Result {
 		r.FirstError = m.mu.first.Error()
 	}
 	return r
+}
+
+// Varied returns a copy of a value that starts with random bytes. A store can skip the write of an unchanged value.
+func Varied(value []byte) []byte {
+	varied := bytes.Clone(value)
+	copy(varied, binary.BigEndian.AppendUint64(nil, rand.Uint64()))
+	return varied
 }

@@ -43,7 +43,7 @@ func startWriter(ctx context.Context, p *Plan, c *cluster.Cluster, rate float64,
 	plan := pace.Plan{Clients: min(int(rate*writeTimeout.Seconds()), 1000), Rate: rate, Timeout: writeTimeout}
 	var err error
 	w.load, err = pace.Start(ctx, plan, func(ctx context.Context, client, _ int) error {
-		return clients[client%len(clients)].Put(ctx, load.Key(client%keys), value)
+		return clients[client%len(clients)].Put(ctx, load.Key(client%keys), load.Varied(value))
 	}, func(op pace.Op) {
 		op.Due = op.Sent // a late timer is not the store's latency
 		w.mu.Lock()
