@@ -77,7 +77,7 @@ func (e *TxnError) Error() string {
 }
 
 // Txn applies the operations atomically and in order. If one fails, nothing is applied and the error is a *TxnError.
-// Each operation sees the effects of earlier ones, and all writes get the same ModifyIndex. The result holds the pairs
+// Each operation sees the effects of earlier ones, and changed keys get the same ModifyIndex. The result holds the pairs
 // that were read, and, without their values, those that were written or checked.
 func (c *Client) Txn(ctx context.Context, ops []TxnOp, partition string) ([]KVPair, error) {
 	type wrapped struct{ KV TxnOp }

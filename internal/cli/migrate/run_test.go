@@ -166,6 +166,7 @@ func cutover(before func()) func() <-chan struct{} {
 func TestMigration(t *testing.T) {
 	t.Parallel()
 	ctx, from, to := t.Context(), start(t), start(t)
+	from.ok(from.SetSettings(ctx, map[string]*string{"kv.keep_unchanged_index": new("false")}))
 	from.put("app/a=1", "app/b=2", "secret=3")
 	p := must(from.SetACLPolicy(ctx, api.ACLPolicy{Name: "app", Rules: `key_prefix "app/" { policy = "read" }`}))(t)
 	role := must(from.SetACLRole(ctx, api.ACLRole{Name: "app", Policies: []api.ACLLink{{ID: p.ID}}}))(t)

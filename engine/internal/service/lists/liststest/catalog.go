@@ -139,7 +139,7 @@ func CheckWork(t *testing.T, reader func(*Catalog) func()) {
 	few := allocations(small)
 	many := allocations(large)
 	t.Logf("a change takes %.0f allocations among %d instances, and %.0f among %d", few, small, many, large)
-	if many-few > (large-small)/3 {
+	if many-few > (large-small)/3 { // deeper trees add up to 200 for a dozen reads
 		t.Error("the allocations grow with the number of instances")
 	}
 }
