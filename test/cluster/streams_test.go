@@ -167,6 +167,9 @@ func TestWatchesShareAConnection(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				const watches = 150
 				c := New(t, Options{Configure: gossiping})
+				// A node changes servers while they become ready, and its own watch would keep the first connection open.
+				c.Put(c.Leader("default"), "k", "first")
+				time.Sleep(2 * time.Second) // virtual
 				network := newRelayNetwork(c, false)
 				client := c.clientOn(network, "web", "a")
 				c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
