@@ -45,7 +45,7 @@ var fleetTables = []struct {
 func fleetSteps() (steps []step) {
 	for _, t := range fleetTables {
 		s := step{
-			name: t.step, program: discoveryProgram, runsFlag: "-runs", runs: minRuns, takes: 5 * time.Minute,
+			name: t.step, program: discoveryProgram, runsFlag: "-runs", runs: minRuns, takes: 8 * time.Minute,
 			parse: t.rows.parse, reportsFailures: true, args: t.rows.args(), smokeArgs: discoverySmoke,
 		}
 		if t.freshClusters {
