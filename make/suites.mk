@@ -41,9 +41,9 @@ SWEEPS := ./test/cluster ./engine/failover ./engine/kv ./engine/logstore $(GCE) 
 .PHONY: testsweeps testsweeps-short
 testsweeps-short: $(BIN)/testreport
 	@$(UNIT) -short $(SWEEPS) | $(REPORT)
-# The full tier runs replica only under the race detector, and therefore only in its short form.
+# The full tier runs engine/internal only under the race detector, and therefore only in its short form.
 testsweeps: $(BIN)/testreport ## the long form of the tests of clusters, the state machine and the log store, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
-	@$(UNIT) $(SWEEPS) ./engine/internal/consensus/replica | $(REPORT)
+	@$(UNIT) $(SWEEPS) ./engine/internal/... | $(REPORT)
 	@$(UNIT) ./test/cluster -run '$(call suite,long-stall,./test/cluster)' -stall 1h | $(REPORT)
 
 .PHONY: testbaddisk testbaddisk-processes
