@@ -257,6 +257,7 @@ func (s *session) stall(ctx context.Context, thawer *stall.Thawer, dirs []*os.Fi
 }
 
 // put creates a key. It uses a check-and-set, because a plain write that is applied twice can keep the key's index.
+// It notices a duplicate that is applied before the attempt that responds. A later one fails, and leaves no trace.
 func (s *session) put(ctx context.Context, client, seq int) error {
 	c := s.clients[client%len(s.clients)]
 	key := s.keys.key(client, seq)
