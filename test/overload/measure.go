@@ -98,7 +98,7 @@ func (c *cluster) observe(ctx context.Context, res *result, duration time.Durati
 }
 
 func (c *cluster) write(ctx context.Context, node int) error {
-	return c.second.call(ctx, http.MethodPut, c.secureAddress(node)+"/v1/kv/second", "value", nil)
+	return c.second.call(ctx, http.MethodPut, c.secureAddress(node)+"/v1/kv/second", time.Now().Format(time.StampNano), nil)
 }
 
 // probe overwrites a small key through the nodes in turn, with pauses. It returns the highest median latency of a
