@@ -11,6 +11,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 )
 
 // Interval is the time between two checks of a key.
@@ -62,11 +64,9 @@ func (w *Watcher[K]) Watch(key K, check func(context.Context) error, revoke func
 }
 
 func (g *group) poll(check func(context.Context) error) {
-	tick := time.NewTicker(Interval)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-beat.Next(Interval): // one wake-up of the process for all keys
 		case <-g.ctx.Done():
 			return
 		}

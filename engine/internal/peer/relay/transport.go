@@ -123,7 +123,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.GotConn != nil {
 		trace.GotConn(httptrace.GotConnInfo{Reused: true})
 	}
-	return conn.RoundTrip(req)
+	return conn.RoundTrip(shortenProbe(req))
 }
 
 // reserve returns a connection on which one stream is reserved.

@@ -139,3 +139,26 @@ func AcceptStreams(w http.ResponseWriter) (net.Conn, error) {
 	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+streamsProtocol+"\r\n\r\n")
 	return conn, nil
 }
+
+// shortenProbe sends a readiness probe on a stream as HEAD, whose response takes one frame instead of three. Other requests
+// are returned unchanged.
+func shortenProbe(r *http.Request) *http.Request {
+	if purposeOf(r.Context()) != forProbe || r.URL.Path != readyPath {
+		return r
+	}
+	return withMethod(r, http.MethodHead)
+}
+
+// AcceptProbe reverses shortenProbe for the handler of a stream. The HTTP server still omits the body of the response.
+func AcceptProbe(r *http.Request) *http.Request {
+	if r.Method != http.MethodHead || r.URL.Path != readyPath {
+		return r
+	}
+	return withMethod(r, http.MethodGet)
+}
+
+func withMethod(r *http.Request, method string) *http.Request {
+	changed := *r
+	changed.Method = method
+	return &changed
+}

@@ -65,7 +65,7 @@ func streamHandler(next http.Handler, readTimeout, writeTimeout time.Duration) h
 		r = r.WithContext(admission.WithConn(ctx, account))
 		r.Body = streamBody{r.Body, s}
 
-		next.ServeHTTP(s, r)
+		next.ServeHTTP(s, relay.AcceptProbe(r))
 
 		if !s.started && r.Method != http.MethodHead && w.Header().Get("Content-Length") == "" {
 			w.Header().Set("Content-Length", strconv.Itoa(len(s.short)))
@@ -127,6 +127,7 @@ func (s *stream) send(p []byte, flush bool) (int, error) {
 	if !s.started {
 		s.started = true
 		s.w.Header().Del("Connection")
+		s.w.Header()["Date"] = nil // the client node adds it, and each value would stay in the table of compressed headers
 		s.w.WriteHeader(cmp.Or(s.status, http.StatusOK))
 		_, _ = s.w.Write(s.short) // it fits the buffer, and is dropped if the status allows no body
 		s.short = nil

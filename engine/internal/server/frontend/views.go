@@ -29,12 +29,17 @@ func (f *Frontend) serveViews(w http.ResponseWriter, r *http.Request, views *pub
 		return
 	}
 	conn, err := viewproto.Accept(w)
-	if conn != nil {
+	if conn == nil {
+		return
+	}
+	node := peernet.Caller(r.Context())
+	version := viewproto.VersionOf(r)
+	go func() { // the handler returns, so that the HTTP server frees the buffers of the connection
 		defer f.limiter.release(conn)
 		defer conn.Close()
-	}
-	if err == nil {
-		err = views.Serve(f.Draining(), conn, peernet.Caller(r.Context()), viewproto.VersionOf(r))
-	}
-	f.log.Debug("stopped updating the views of a client node", "node", peernet.Caller(r.Context()), "error", err)
+		if err == nil {
+			err = views.Serve(f.Draining(), conn, node, version)
+		}
+		f.log.Debug("stopped updating the views of a client node", "node", node, "error", err)
+	}()
 }
