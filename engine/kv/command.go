@@ -102,13 +102,15 @@ type Command struct {
 	// KeepUnchanged leaves a key and its ModifyIndex alone if the command would change neither its value, its flags nor its
 	// lock. It needs level 12. See With.
 	KeepUnchanged bool
+	// AlwaysWrite exempts the command from the setting that With turns into KeepUnchanged. It is not encoded.
+	AlwaysWrite bool
 }
 
 // With returns the command as the cluster's settings require it for a partition at a level. Only the partition "default" has
 // the settings, and the logs of two partitions have no common order, so the command itself must carry their effect.
 func (c Command) With(s Settings, level uint64) Command {
 	writesKeys := c.Op == OpPut || c.Op == OpCAS || c.Op == OpLock || c.Op.hasTxn()
-	c.KeepUnchanged = writesKeys && level >= watchLevel && s.Enabled(SettingKeepUnchangedIndex)
+	c.KeepUnchanged = writesKeys && !c.AlwaysWrite && level >= watchLevel && s.Enabled(SettingKeepUnchangedIndex)
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -103,6 +104,49 @@ func TestUnchangedWriteKeepsIndex(t *testing.T) {
 			c.awaitResponse(a, path, want)
 		}
 	})
+}
+
+// Providers before 0.4.0 report a conflict if a check-and-set keeps the index. Their client sends the same headers as today's.
+func TestOwnClientAdvancesIndexWithCAS(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		for _, n := range watchedNodes(t) {
+			for _, own := range []bool{false, true} {
+				client, err := api.New(api.Config{
+					Addresses: []string{n.URL}, DialContext: n.Client.Transport.(*http.Transport).DialContext,
+					Authorize: func(r *http.Request) {
+						r.Header.Set("X-Consul-Token", "root")
+						if !own {
+							r.Header.Set("Accept-Encoding", "identity")
+						}
+					},
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(client.Close)
+				client.AuthorizeAll()
+				key := fmt.Sprint(n.Name, own)
+				created := indexAfterCAS(t, client, key, 0)
+				if next := indexAfterCAS(t, client, key, created); (next > created) != own {
+					t.Errorf("at %s, with own = %t: the index %d became %d", n.Name, own, created, next)
+				}
+			}
+		}
+	})
+}
+
+func indexAfterCAS(t *testing.T, client *api.Client, key string, index uint64) uint64 {
+	t.Helper()
+	written, err := client.CAS(t.Context(), key, []byte("same"), index, api.Write{})
+	if !written {
+		t.Fatalf("%s was not written: %v", key, err)
+	}
+	pair, _, err := client.Get(t.Context(), key, api.Read{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pair.ModifyIndex
 }
 
 // A follower that lacks a change of permissions forwards lists to the leader.

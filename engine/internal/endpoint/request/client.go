@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// FromGoClient reports whether a request appears to come from package api, whose releases before 0.3.0 expect some responses
-// that differ from Consul's. They do not identify themselves, but unlike Consul's Go client they disable compression.
+// FromGoClient reports whether a request appears to come from package api, whose earlier releases expect some behaviour
+// that differs from Consul's. They do not identify themselves, but unlike Consul's Go client they disable compression.
 // A caller can choose the result, so it must never decide access.
 func FromGoClient(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept-Encoding") == ""
