@@ -42,7 +42,8 @@ type lossyConn struct {
 // Write implements net.Conn.
 func (c *lossyConn) Write(b []byte) (int, error) {
 	for _, request := range c.sniffer.requests(b) {
-		if !strings.HasPrefix(request, "GET ") && !strings.Contains(request, "Holdfast-Retry") {
+		isRead := strings.HasPrefix(request, "GET ") || strings.HasPrefix(request, "HEAD ")
+		if !isRead && !strings.Contains(request, "Holdfast-Retry") {
 			c.lose.Store(true)
 		}
 	}
