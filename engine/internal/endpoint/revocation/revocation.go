@@ -11,8 +11,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
 )
 
 // Interval is the time between two checks of a key.
@@ -22,7 +20,8 @@ const Interval = time.Second
 type Watcher[K comparable] struct {
 	mu struct {
 		sync.Mutex
-		groups map[K]*group
+		groups  map[K]*group
+		started time.Time // of the first group
 	}
 }
 
@@ -43,9 +42,10 @@ func (w *Watcher[K]) Watch(key K, check func(context.Context) error, revoke func
 		g.ctx, g.cancel = context.WithCancelCause(context.Background())
 		if w.mu.groups == nil {
 			w.mu.groups = map[K]*group{}
+			w.mu.started = time.Now()
 		}
 		w.mu.groups[key] = g
-		go g.poll(check)
+		go g.poll(w.mu.started, check)
 	}
 	g.requests++
 	unregister := context.AfterFunc(g.ctx, func() { revoke(context.Cause(g.ctx)) })
@@ -63,10 +63,12 @@ func (w *Watcher[K]) Watch(key K, check func(context.Context) error, revoke func
 	}
 }
 
-func (g *group) poll(check func(context.Context) error) {
+// poll checks at whole intervals after started, so that one wake-up of the process serves all keys. Package beat would also
+// align all client nodes, whose checks ask the servers.
+func (g *group) poll(started time.Time, check func(context.Context) error) {
 	for {
 		select {
-		case <-beat.Next(Interval): // one wake-up of the process for all keys
+		case <-time.After(Interval - time.Since(started)%Interval):
 		case <-g.ctx.Done():
 			return
 		}
