@@ -6,6 +6,7 @@ package frontend
 import (
 	"errors"
 	"net/http"
+	"runtime/debug"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -37,6 +38,11 @@ func (f *Frontend) serveViews(w http.ResponseWriter, r *http.Request, views *pub
 	go func() { // the handler returns, so that the HTTP server frees the buffers of the connection
 		defer f.limiter.release(conn)
 		defer conn.Close()
+		defer func() { // as in a handler: the client node would send the same request to the next server
+			if v := recover(); v != nil {
+				f.log.Error("serving views panicked", "node", node, "panic", v, "stack", string(debug.Stack()))
+			}
+		}()
 		if err == nil {
 			err = views.Serve(f.Draining(), conn, node, version)
 		}
