@@ -13,6 +13,7 @@
 //   - A non-numeric ?cas or ?flags returns 400 rather than 500.
 //   - A key is limited to [kv.MaxKeyBytes] bytes (400). Consul has no limit.
 //   - Writing an unchanged value assigns a new ModifyIndex, unless the setting kv.keep_unchanged_index is true.
+//     A check-and-set from package api does so with either setting.
 //   - A chunked value has the same size limit as one with a Content-Length.
 //   - /v1/operator/raft/configuration is served from this node's memory.
 //

@@ -117,7 +117,7 @@ func TestOwnClientAdvancesIndexWithCAS(t *testing.T) {
 					Authorize: func(r *http.Request) {
 						r.Header.Set("X-Consul-Token", "root")
 						if !own {
-							r.Header.Set("Accept-Encoding", "identity")
+							r.Header.Set("User-Agent", "") // a client node must not add its own
 						}
 					},
 				})
