@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
@@ -218,4 +219,24 @@ func TestTopicIsMeasuredBeforeItIsLoaded(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The prefix shrinks after its refusal, so it is accepted exactly if it is measured again.
+func TestRefusedTopicIsRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newKeyFixture(t, kv.LatestLevel())
+		scope := keyScope{Topic: viewproto.NewTopic(viewproto.Prefix, "k")}
+		for i, step := range []struct {
+			after    time.Duration
+			bytes    int
+			accepted bool
+		}{{0, 20 << 10, false}, {refusalTime / 2, 1, false}, {refusalTime / 2, 1, true}} {
+			time.Sleep(step.after)
+			f.fill("k", 1, step.bytes)
+			version := f.keys.attach(&keyFeed{}, scope, nil, 10<<10)
+			if accepted := version.content != nil; accepted != step.accepted {
+				t.Errorf("step %d: accepted = %t", i, accepted)
+			}
+		}
+	})
 }
