@@ -235,7 +235,7 @@ func TestRefusedTopicIsRemembered(t *testing.T) {
 			f.fill("k", 1, step.bytes)
 			version := f.keys.attach(&keyFeed{}, scope, nil, 10<<10)
 			if accepted := version.content != nil; accepted != step.accepted {
-				t.Errorf("step %d: accepted = %t", i, accepted)
+				t.Fatalf("step %d: accepted = %t", i, accepted)
 			}
 		}
 	})
