@@ -14,7 +14,7 @@ type feed struct {
 	version       *version
 	subscriptions map[uint64]*subscription
 	streams       map[*stream]struct{}
-	dirty         bool // the version or the subscriptions have changed since publish
+	dirty         bool // it is in session.dirty
 }
 
 type subscription struct {

@@ -240,3 +240,15 @@ func TestRefusedTopicIsRemembered(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise a client node's subscriptions would take quadratic time. A visit would restore the version that the test removes.
+func TestSubscriptionVisitsNoOtherFeed(t *testing.T) {
+	f := newKeyFixture(t, kv.LatestLevel())
+	s := f.connect(viewproto.Service, "old")
+	old := s.subscriptions[0]
+	old.version = nil
+	s.mu.pending = []viewproto.Request{{Op: viewproto.Subscribe, ID: 1, Topic: viewproto.NewTopic(viewproto.Service, "new")}}
+	if u := f.update(s); len(u.Grants) != 1 || old.version != nil {
+		t.Errorf("the grants are %v, and the other feed was visited: %t", u.Grants, old.version != nil)
+	}
+}

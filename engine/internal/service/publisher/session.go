@@ -63,6 +63,7 @@ type session struct {
 
 	feeds         map[viewproto.Topic]*feed
 	subscriptions map[uint64]*feed
+	dirty         []*feed // the feeds that the next update publishes
 	keys          keyFeeds
 	lastStream    uint64
 	position      uint64    // the catalog's index when the feeds were last compared with it
@@ -266,15 +267,14 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 		}
 	}
 
-	var changed, recheck bool
+	var recheck bool
 	for attempt := 1; ; attempt++ {
 		permissions := p.cfg.Replica.State().Keyspace().PermissionsIndex()
-		advanced, err := s.readVersions(ctx, len(requests) > 0, u)
+		err := s.readVersions(ctx, u)
 		if err != nil {
 			return nil, err
 		}
-		changed = changed || advanced
-		if s.checkTokens(ctx, advanced, u) {
+		if s.checkTokens(ctx, u) {
 			recheck = true
 		}
 		// A change of permissions raises every index. The instances that it hides or reveals must not be sent with the old one.
@@ -286,16 +286,13 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 			break
 		}
 	}
-	if changed || recheck {
-		for _, f := range s.feeds {
-			if f.dirty || recheck {
-				f.publish(u, &s.lastStream)
-			}
-			if len(f.subscriptions) == 0 {
-				delete(s.feeds, f.topic.name)
-			}
+	for _, f := range s.dirty {
+		f.publish(u, &s.lastStream)
+		if len(f.subscriptions) == 0 {
+			delete(s.feeds, f.topic.name)
 		}
 	}
+	s.dirty = nil
 	if u.Keys != nil {
 		s.publishKeys(ctx, recheck, u)
 		u.Keys.Position = p.cfg.Replica.State().Keyspace().Index("")
@@ -305,34 +302,41 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 	return u, nil
 }
 
-// readVersions gives the feeds their newest versions, and reports whether a feed of the catalog may be dirty. requested means
-// that subscriptions were added or removed.
-func (s *session) readVersions(ctx context.Context, requested bool, u *viewproto.Update) (changed bool, _ error) {
+func (s *session) markDirty(f *feed) {
+	if !f.dirty {
+		f.dirty = true
+		s.dirty = append(s.dirty, f)
+	}
+}
+
+// readVersions gives the feeds their newest versions. While the catalog is unchanged, it visits only the dirty ones.
+func (s *session) readVersions(ctx context.Context, u *viewproto.Update) error {
 	p := s.publisher
 	c, meta, err := p.cfg.Replica.Catalog(ctx, contract.Stale)
 	if err != nil {
-		return false, err
+		return err
 	}
 	u.KnownLeader = meta.KnownLeader
 	u.LastContact = meta.LastContact
-	changed = requested || c.Index(catalogQuery) != s.position
-	s.position = c.Index(catalogQuery)
-	if changed {
+	if c.Index(catalogQuery) != s.position {
+		s.position = c.Index(catalogQuery)
 		for _, f := range s.feeds {
-			if v := f.topic.at(c); v != f.version {
-				f.version = v
-				f.dirty = true
+			if f.topic.at(c) != f.version {
+				s.markDirty(f)
 			}
 		}
+	}
+	for _, f := range s.dirty {
+		f.version = f.topic.at(c)
 	}
 	if len(s.keys.feeds) > 0 {
 		p.keys.collect(&s.keys)
 	}
-	return changed, p.cfg.Closed()
+	return p.cfg.Closed()
 }
 
 // checkTokens authorizes the subscriptions to the catalog after readVersions, and reports whether it had to check all of them.
-func (s *session) checkTokens(ctx context.Context, changed bool, u *viewproto.Update) (all bool) {
+func (s *session) checkTokens(ctx context.Context, u *viewproto.Update) (all bool) {
 	access := s.publisher.cfg.Access
 	c := s.publisher.catalog()
 	now := rules{settings: c.Settings().Index}
@@ -343,13 +347,12 @@ func (s *session) checkTokens(ctx context.Context, changed bool, u *viewproto.Up
 		s.tokens.reset()
 		s.rules = now
 		s.expires = time.Time{}
-	}
-	if changed || all {
 		for _, f := range s.feeds {
-			if f.dirty || all {
-				s.authorize(ctx, f, all, u)
-			}
+			s.markDirty(f)
 		}
+	}
+	for _, f := range s.dirty {
+		s.authorize(ctx, f, all, u)
 	}
 	return all
 }
@@ -392,7 +395,7 @@ func (s *session) subscribe(ctx context.Context, r *viewproto.Request) bool {
 		s.feeds[name] = f
 	}
 	f.topic = s.publisher.subscribe(s, name) // a new one if the feed had lost all its subscriptions
-	f.dirty = true
+	s.markDirty(f)
 	f.subscriptions[r.ID] = &subscription{subscriber: by}
 	s.subscriptions[r.ID] = f
 	return true
@@ -401,7 +404,7 @@ func (s *session) subscribe(ctx context.Context, r *viewproto.Request) bool {
 func (s *session) remove(f *feed, id uint64) {
 	delete(s.subscriptions, id)
 	delete(f.subscriptions, id)
-	f.dirty = true
+	s.markDirty(f)
 	s.publisher.unsubscribe(s, f.topic, 1)
 	s.release(f.topic.name, 1)
 }
