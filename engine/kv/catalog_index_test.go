@@ -323,15 +323,15 @@ func TestNodesChangedSinceReportsLostChanges(t *testing.T) {
 	for i := range uint64(maxRecent + 1) {
 		c.v.catalog.record(rowChange{index: i + 1, table: tableNodes, name: "n"})
 	}
-	if _, ok := c.NodesChangedSince(maxRecent/2 - 1); ok {
+	if _, ok := c.NodesChangedSince(droppedAtOnce - 1); ok {
 		t.Error("a dropped change is reported as known")
 	}
-	for recorded, want := range map[int64]bool{maxRecent/2 - 1: false, maxRecent / 2: true} {
+	for recorded, want := range map[int64]bool{droppedAtOnce - 1: false, droppedAtOnce: true} {
 		if _, ok := c.touchedSince(Position{c.Position().journal, recorded}); ok != want {
 			t.Errorf("the changes after the first %d are known: %v", recorded, ok)
 		}
 	}
-	if names, ok := c.NodesChangedSince(maxRecent / 2); !ok || len(names) != maxRecent/2+1 {
+	if names, ok := c.NodesChangedSince(droppedAtOnce); !ok || len(names) != maxRecent-droppedAtOnce+1 {
 		t.Errorf("%d changes, %v", len(names), ok)
 	}
 }

@@ -11,8 +11,12 @@ import (
 	"sync/atomic"
 )
 
-// maxRecent limits the changes in a journal. When it is reached, the older half is dropped.
-const maxRecent = 1 << 15
+// maxRecent limits the changes in a journal. When it is reached, the oldest droppedAtOnce are dropped. That is a small part, so
+// that the journal's memory stays level.
+const (
+	maxRecent     = 1 << 15
+	droppedAtOnce = maxRecent / 8
+)
 
 // journals numbers the journals of the process.
 var journals atomic.Uint64
@@ -66,9 +70,9 @@ func (x *catalogIndex) record(change rowChange) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.mu.changes) == maxRecent {
-		j.mu.floor = j.mu.changes[maxRecent/2-1].index
-		j.mu.dropped += maxRecent / 2
-		j.mu.changes = slices.Clone(j.mu.changes[maxRecent/2:])
+		j.mu.floor = j.mu.changes[droppedAtOnce-1].index
+		j.mu.dropped += droppedAtOnce
+		j.mu.changes = append(make([]rowChange, 0, maxRecent), j.mu.changes[droppedAtOnce:]...)
 	}
 	j.mu.changes = append(j.mu.changes, change)
 }

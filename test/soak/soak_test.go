@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"testing"
@@ -50,6 +51,7 @@ func must(t *testing.T, err error) {
 // keeps a series for each name of an event.
 func TestAgedCluster(t *testing.T) {
 	s := scaleOf(t)
+	runtime.MemProfileRate = 32 << 10 // the default is too coarse for a growth of a few megabytes
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		age(t, s, func() {

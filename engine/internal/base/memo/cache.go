@@ -16,6 +16,7 @@ import (
 	"container/list"
 	"context"
 	"encoding/binary"
+	"maps"
 	"reflect"
 	"runtime"
 	"runtime/debug"
@@ -65,6 +66,7 @@ type Cache struct {
 	mu struct {
 		sync.Mutex
 		entries map[entryKey]*entry // Invariant: each has a value or a flight.
+		peak    int                 // the most that entries has held
 		used    list.List           // the entries with a value, most recently used first
 		bytes   int                 // the total size of those entries
 	}
@@ -146,6 +148,7 @@ func (c *Cache) get(ctx context.Context, key entryKey, version uint64, build fun
 		if e == nil {
 			e = &entry{key: key, turn: make(gate, 1), flights: map[uint64]*flight{}}
 			c.mu.entries[key] = e
+			c.mu.peak = max(c.mu.peak, len(c.mu.entries))
 		}
 		if e.place != nil && e.version == version {
 			c.mu.used.MoveToFront(e.place)
@@ -212,6 +215,10 @@ func (c *Cache) complete(e *entry, version uint64, f *flight) {
 	for c.mu.bytes > limit {
 		oldest, _ := c.mu.used.Back().Value.(*entry)
 		c.evictLocked(oldest)
+	}
+	if len(c.mu.entries) < c.mu.peak/4 { // a map never shrinks, and only its present entries are counted
+		c.mu.entries = maps.Collect(maps.All(c.mu.entries))
+		c.mu.peak = len(c.mu.entries)
 	}
 	if c.metrics.Bytes != nil {
 		c.metrics.Bytes.Set(float64(c.mu.bytes))

@@ -8,7 +8,6 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/binary"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -122,8 +121,8 @@ type verifier struct {
 // A source is one process of a server that signs its events.
 type source struct {
 	tag   string
-	floor uint64          // events up to this number are not delivered
-	seen  map[uint64]bool // the delivered events above floor
+	floor uint64               // events up to this number are not delivered
+	seen  [replayWindow]uint64 // the highest delivered number with each remainder
 }
 
 type heldEvent struct {
@@ -143,7 +142,7 @@ func (v *verifier) trust(server string, s *Statement) {
 	if v.sources == nil {
 		v.sources = map[string]*source{}
 	}
-	v.strict, v.sources[server] = true, &source{tag: tag, floor: s.EventFloor, seen: map[uint64]bool{}}
+	v.strict, v.sources[server] = true, &source{tag: tag, floor: s.EventFloor}
 }
 
 // add queues an event for the next release.
@@ -176,12 +175,13 @@ func (v *verifier) release(now time.Time) (deliver []serf.UserEvent) {
 
 // first reports whether an event has not been delivered yet, and records it. Any member can broadcast a signed event again.
 func (s *source) first(number uint64) bool {
-	if number <= s.floor || s.seen[number] {
+	highest := &s.seen[number%replayWindow]
+	if number <= max(s.floor, *highest) {
 		return false
 	}
-	if s.seen[number] = true; number-s.floor > 2*replayWindow {
-		s.floor = number - replayWindow
-		maps.DeleteFunc(s.seen, func(n uint64, _ bool) bool { return n <= s.floor })
+	*highest = number
+	if number > replayWindow {
+		s.floor = max(s.floor, number-replayWindow-1)
 	}
 	return true
 }
