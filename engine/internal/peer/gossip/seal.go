@@ -8,6 +8,7 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/binary"
+	"math/big"
 	"slices"
 	"sync"
 	"time"
@@ -121,8 +122,8 @@ type verifier struct {
 // A source is one process of a server that signs its events.
 type source struct {
 	tag   string
-	floor uint64               // events up to this number are not delivered
-	seen  [replayWindow]uint64 // the highest delivered number with each remainder
+	floor uint64  // events up to this number are not delivered
+	seen  big.Int // a bit for each event above floor, which is set once that was delivered
 }
 
 type heldEvent struct {
@@ -175,14 +176,19 @@ func (v *verifier) release(now time.Time) (deliver []serf.UserEvent) {
 
 // first reports whether an event has not been delivered yet, and records it. Any member can broadcast a signed event again.
 func (s *source) first(number uint64) bool {
-	highest := &s.seen[number%replayWindow]
-	if number <= max(s.floor, *highest) {
+	if number <= s.floor {
 		return false
 	}
-	*highest = number
-	if number > replayWindow {
-		s.floor = max(s.floor, number-replayWindow-1)
+	offset := number - s.floor - 1
+	if offset > replayWindow {
+		s.seen.Rsh(&s.seen, uint(min(offset-replayWindow, replayWindow+1)))
+		s.floor += offset - replayWindow
 	}
+	bit := int(min(offset, replayWindow))
+	if s.seen.Bit(bit) == 1 {
+		return false
+	}
+	s.seen.SetBit(&s.seen, bit, 1)
 	return true
 }
 

@@ -68,3 +68,21 @@ func FuzzOpenSeal(f *testing.F) {
 		}
 	})
 }
+
+// An event is delivered exactly once, unless more than replayWindow others have overtaken it.
+func TestReplayWindow(t *testing.T) {
+	var s source
+	delivered := map[uint64]bool{}
+	highest := uint64(2 * replayWindow)
+	for _, step := range []uint64{0, 1, 2, 63, replayWindow - 1, replayWindow, replayWindow + 1, 1 << 40, 1} {
+		highest += step
+		for _, age := range []uint64{0, 1, 63, replayWindow, replayWindow + 1, 0, replayWindow} {
+			number := highest - age
+			want := !delivered[number] && age <= replayWindow
+			delivered[number] = true
+			if got := s.first(number); got != want || s.seen.BitLen() > replayWindow+1 {
+				t.Fatalf("event %d after %d: got %t with %d bits", number, highest, got, s.seen.BitLen())
+			}
+		}
+	}
+}
