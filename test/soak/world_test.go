@@ -138,7 +138,7 @@ func (w *world) startClient(name, dir, dns string) *node.Client {
 // name returns one that was never used.
 func (w *world) name(kind string) string {
 	w.serial++
-	return fmt.Sprint(kind, "-", w.serial)
+	return fmt.Sprintf("%s-%08d", kind, w.serial) // longer names in later rounds would need more memory
 }
 
 // retry outlasts an election, which a busy machine can cause in real time.
