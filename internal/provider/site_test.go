@@ -5,8 +5,10 @@ package provider_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -322,6 +324,7 @@ func (s *site) kill(pid int) {
 	if err != nil || !strings.Contains(string(cmdline), s.dir+"/") {
 		s.t.Fatalf("pid %d does not belong to this cluster: %q, %v", pid, cmdline, err)
 	}
+	s.keepNetwork()
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		s.t.Fatal(err)
 	}
@@ -331,6 +334,22 @@ func (s *site) kill(pid int) {
 		}
 		return nil
 	})
+}
+
+// keepNetwork takes the local platform's lock on the cluster's addresses until the test ends. Another test's new cluster could
+// otherwise choose them while no agent of this one runs.
+func (s *site) keepNetwork() {
+	var record struct {
+		Network int `json:"network"`
+	}
+	text, err := os.ReadFile(filepath.Join(s.dir, "cluster.json"))
+	if err != nil || json.Unmarshal(text, &record) != nil {
+		return // some tests damage the record
+	}
+	lock, err := net.ListenPacket("unixgram", fmt.Sprintf("@holdfast-local-127.0.%d.0", record.Network))
+	if err == nil { // otherwise an earlier call holds it
+		s.t.Cleanup(func() { _ = lock.Close() })
+	}
 }
 
 // serves waits until every engine of the cluster runs and one leads.
