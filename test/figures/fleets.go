@@ -5,7 +5,7 @@ package main
 
 import "time"
 
-// The part fleets, from test/bench/discovery at its full size.
+// The parts fleets and deployments, from test/bench/discovery at its full size.
 
 var keyWatchRows = discoveryTable{
 	{"keywatch/change", "connections per simulated node", "1,000 client nodes with 25 key watches each: connections per node", plain, false},
@@ -30,20 +30,21 @@ var quietRows = discoveryTable{
 	{"idle/cluster", "bytes between nodes per second", "The same: traffic per second", kilobytes, false},
 }
 
-// fleetTables has the steps of the part.
-var fleetTables = []struct {
+// fleetTables are the steps of a part.
+type fleetTables []struct {
 	step string
 	rows discoveryTable
 	// freshClusters is set if a cluster yields only one result, as for its memory.
 	freshClusters bool
-}{
-	{"keys", keyWatchRows, true},
-	{"churn", churnRows, false},
-	{"quiet", quietRows, false},
 }
 
-func fleetSteps() (steps []step) {
-	for _, t := range fleetTables {
+var (
+	fleets      = fleetTables{{"keys", keyWatchRows, true}}
+	deployments = fleetTables{{"churn", churnRows, false}, {"quiet", quietRows, false}}
+)
+
+func (tables fleetTables) steps() (steps []step) {
+	for _, t := range tables {
 		s := step{
 			name: t.step, program: discoveryProgram, runsFlag: "-runs", runs: minRuns, takes: 8 * time.Minute,
 			parse: t.rows.parse, reportsFailures: true, args: t.rows.args(), smokeArgs: discoverySmoke,
@@ -57,10 +58,10 @@ func fleetSteps() (steps []step) {
 	return steps
 }
 
-func renderFleets(rec record) string {
+func (tables fleetTables) render(rec record) string {
 	var rows table
 	var peerName string
-	for _, t := range fleetTables {
+	for _, t := range tables {
 		runs := rec.Steps[t.step]
 		if len(runs) > 0 {
 			peerName = runs[0].Peer
