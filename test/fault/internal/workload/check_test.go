@@ -117,6 +117,25 @@ func TestLockChecker(t *testing.T) {
 	}
 }
 
+func TestLockExplanationChecker(t *testing.T) {
+	const wrong = "does not name the holder"
+	for name, tc := range map[string]struct {
+		got  lockExplanation
+		want string
+	}{
+		"first holder":        {lockExplanation{acked(9), []string{"first"}}, ""},
+		"free while held":     {lockExplanation{acked(9), nil}, wrong},
+		"between two holders": {lockExplanation{acked(12), nil}, ""},
+		"second holder":       {lockExplanation{acked(16), []string{"second"}}, ""},
+		"former holder":       {lockExplanation{acked(16), []string{"first"}}, wrong},
+	} {
+		r := lockRound{session: "first", validUntil: 10 * time.Second}
+		r.wins.add(lockWin{acked(15), "second"})
+		r.explanations.add(tc.got)
+		wantFinding(t, name, r.check(), tc.want)
+	}
+}
+
 func TestWatchChecker(t *testing.T) {
 	older, newer := version{1, "x"}, version{2, "y"}
 	blocked := op{ret: time.Minute, outcome: rejected}

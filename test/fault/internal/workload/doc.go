@@ -13,6 +13,7 @@
 //	                  keys returns to an earlier list (changes_restore.go)
 //	catalog.go        catalog reads miss no acknowledged registration
 //	view.go           watchers, ?cached and DNS see only states of the catalog that their token may see (view_check.go)
+//	explain.go        explanations name the true holder of a lock, and follow the rules for DNS
 //	agent.go          services registered with an agent reach the catalog
 //	token.go          created tokens work, deleted tokens stay deleted
 //	service_token.go  no node becomes an instance of a service that its token does not allow

@@ -48,6 +48,7 @@ type lockRound struct {
 	gone         *op           // the first response that reported the session as invalid
 	invalidated  bool          // the session is invalid or will expire, so the key becomes available
 	wins         records[lockWin]
+	explanations records[lockExplanation]
 }
 
 // lockWin is a contender's successful acquisition.
@@ -74,7 +75,7 @@ func (r *lockRound) check() error {
 			return fmt.Errorf("mutual exclusion is violated: two sessions acquired %s, %v and %v", r.key, wins[0].op, w.op)
 		}
 	}
-	return nil
+	return r.checkExplanations()
 }
 
 func newLocks(e *epoch) *locks { return &locks{e: e, partition: e.anyPartition()} }
@@ -91,10 +92,12 @@ func (w *locks) run() {
 			continue
 		}
 		w.hold(r)
+		w.explain(r)
 		if !r.invalidated {
 			e.retry(func() error { return w.race(r) })
 		}
 		w.await(r)
+		w.explain(r)
 	}
 }
 

@@ -77,7 +77,10 @@ func (r *viewRound) readers() []reader {
 	if r.ofKeys {
 		return []reader{{defaultMode, acls, acls}, {staleMode, acls, acls}, {mode: defaultMode}}
 	}
-	all := []reader{{defaultMode, acls, acls}, {staleMode, acls, acls}, {cachedMode, acls, acls}, {dnsMode, acls, acls && r.byPolicy}}
+	all := []reader{
+		{defaultMode, acls, acls}, {staleMode, acls, acls}, {cachedMode, acls, acls},
+		{dnsMode, acls, acls && r.byPolicy}, {explainMode, acls, acls},
+	}
 	if acls {
 		all = append(all, reader{mode: pick(r.e.rnd, defaultMode, staleMode, cachedMode)})
 	}
@@ -192,7 +195,7 @@ func (r *viewRound) targets(by reader) []*target {
 	if slices.ContainsFunc(all, func(to *target) bool { return to.Client }) {
 		all = slices.DeleteFunc(all, func(to *target) bool { return !to.Client })
 	}
-	return slices.DeleteFunc(all, func(to *target) bool { return by.mode == dnsMode && to.DNS == "" })
+	return slices.DeleteFunc(all, func(to *target) bool { return by.mode.showsDNS() && to.DNS == "" })
 }
 
 // follow reads until watching is canceled. Most HTTP reads are blocking queries.
@@ -210,7 +213,8 @@ func (r *viewRound) follow(watching context.Context, by reader) {
 			index = 0
 		}
 		got := r.read(watching, to, by, index)
-		if index, pause = got.index, 1; got.err != nil || by.mode == dnsMode {
+		index, pause = got.index, 1
+		if got.err != nil || by.mode.showsDNS() {
 			pause = 5
 		}
 	}

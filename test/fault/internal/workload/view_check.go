@@ -58,7 +58,11 @@ const (
 	staleMode   readMode = "stale"
 	cachedMode  readMode = "cached"
 	dnsMode     readMode = "DNS"
+	explainMode readMode = "explanation"
 )
+
+// showsDNS reports whether a read returns only the addresses of the healthy instances, without an index.
+func (m readMode) showsDNS() bool { return m == dnsMode || m == explainMode }
 
 // A reader is a mode with its permissions.
 type reader struct {
@@ -84,7 +88,7 @@ func (r reader) expected(all []instance) (visible []instance) {
 	for _, in := range all {
 		switch {
 		case r.restricted && in.host == hiddenHost:
-		case r.mode != dnsMode:
+		case !r.mode.showsDNS():
 			visible = append(visible, in)
 		case !in.critical && !in.hostCritical:
 			visible = append(visible, instance{address: in.address})
@@ -153,7 +157,7 @@ func (h viewHistory) isHidden(seen instance) bool {
 func (r viewRead) checkIndex(earlier viewRead) error {
 	ordered := r.mode == defaultMode && earlier.mode == defaultMode || r.source != "" && r.source == earlier.source
 	switch {
-	case r.mode == dnsMode || earlier.mode == dnsMode || r.restricted != earlier.restricted:
+	case r.mode.showsDNS() || earlier.mode.showsDNS() || r.restricted != earlier.restricted:
 	case r.revocable && (len(r.instances) == 0 || len(earlier.instances) == 0):
 	case r.ofKeys && r.index == r.after && slices.Equal(r.instances, earlier.instances): // an unchanged list keeps the client's index
 	case r.index == earlier.index && !slices.Equal(r.instances, earlier.instances):

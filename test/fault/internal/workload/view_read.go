@@ -28,7 +28,7 @@ const (
 func (r *viewRound) read(watching context.Context, to *target, by reader, index uint64) viewRead {
 	e, got := r.e, viewRead{reader: by, ofKeys: r.ofKeys, after: index}
 	before, local := e.eventsOf(to.Name), false
-	got.op = e.sendWithin(viewWait+requestTimeout, "view, "+string(by.mode), to, func(ctx context.Context, _ *api.Client) (err error) {
+	got.op = e.sendWithin(viewWait+requestTimeout, "view, "+string(by.mode), to, func(ctx context.Context, c *api.Client) (err error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(watching, cancel)()
@@ -38,6 +38,10 @@ func (r *viewRound) read(watching context.Context, to *target, by reader, index 
 		}
 		if by.restricted {
 			ctx = withToken(ctx, r.token.secret)
+		}
+		if by.mode == explainMode {
+			got.instances, err = r.explain(ctx, c, by)
+			return err
 		}
 		var header http.Header
 		got.instances, header, err = r.get(ctx, to, by.mode, index)
