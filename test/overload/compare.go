@@ -60,7 +60,10 @@ func (c *cluster) apply(ctx context.Context, s settings) error {
 
 // compare runs two uncapped clusters without TLS, loads them in turn, and prints the ratios of their throughput.
 func compare(ctx context.Context, o options) error {
-	clusters := []*cluster{{binary: o.baseline, first: 11}, {binary: o.holdfast, first: 21}}
+	if o.pairs < 2 {
+		return errors.New("-pairs must be at least 2, because one pair has no standard error")
+	}
+	clusters := [2]*cluster{{binary: o.baseline, first: 11}, {binary: o.holdfast, first: 21}}
 	for i, c := range clusters {
 		defer c.stop() //nolint:gocritic,revive // both run until the end
 		if err := c.start(ctx); err != nil {
@@ -79,26 +82,67 @@ func compare(ctx context.Context, o options) error {
 				return err
 			}
 		}
-		var pairs [][2]float64
-		for pair := range max(o.pairs, 1) {
-			var rates [2]float64
-			for i := range rates {
-				which := (i + pair) % 2 // neither always runs first
-				var err error
-				if rates[which], err = clusters[which].throughput(ctx, w, o.duration); err != nil {
-					return err
-				}
-			}
-			pairs = append(pairs, rates)
+		if err := alternate(ctx, clusters, w, o); err != nil {
+			return err
 		}
-		ratio, margin := ratioOfTotals(pairs)
-		fmt.Printf("%-13s %.1f %% ± %.1f of the baseline (%d pairs, 95 %% interval)\n", w.name, 100*ratio, 100*margin, len(pairs))
 	}
 	return nil
 }
 
-// ratioOfTotals returns the sum of the second values divided by that of the first, and about half of its 95 % confidence
-// interval. A median would hide costs that occur in few runs, such as snapshots and garbage collections.
+// alternate measures one workload. A snapshot or a garbage collection that outlasts its cluster's turn slows the other
+// cluster down, which the throughput hides. The CPU time therefore covers the turns of both.
+func alternate(ctx context.Context, clusters [2]*cluster, w workload, o options) error {
+	before, err := efforts(clusters)
+	if err != nil {
+		return err
+	}
+	pairs := make([][2]float64, o.pairs)
+	for pair := range pairs {
+		for i := range clusters {
+			which := (i + pair) % 2 // neither always runs first
+			pairs[pair][which], err = clusters[which].throughput(ctx, w, o.duration)
+			if err != nil {
+				return err
+			}
+		}
+	}
+	after, err := efforts(clusters)
+	if err != nil {
+		return err
+	}
+	ratio, margin := ratioOfTotals(pairs)
+	cpu := after[1].perRequestSince(before[1]) / after[0].perRequestSince(before[0])
+	fmt.Printf("%-13s %.1f %% ± %.1f of the baseline's throughput (%d pairs, two standard errors), and %.1f %% of its CPU time per request\n",
+		w.name, 100*ratio, 100*margin, len(pairs), 100*cpu)
+	return nil
+}
+
+// An effort is what the servers of a cluster have used and served since their start.
+type effort struct {
+	cpu      time.Duration
+	requests int64
+}
+
+func efforts(clusters [2]*cluster) (all [2]effort, _ error) {
+	for i, c := range clusters {
+		all[i].requests = c.requests.Load()
+		for _, node := range c.nodes {
+			cpu, err := node.CPU()
+			if err != nil {
+				return all, err
+			}
+			all[i].cpu += cpu
+		}
+	}
+	return all, nil
+}
+
+func (e effort) perRequestSince(earlier effort) float64 {
+	return float64(e.cpu-earlier.cpu) / float64(e.requests-earlier.requests)
+}
+
+// ratioOfTotals returns the sum of the second values divided by that of the first, and twice its standard error.
+// A median would hide costs that occur in few runs, such as snapshots and garbage collections.
 func ratioOfTotals(pairs [][2]float64) (ratio, margin float64) {
 	var first, second, squares float64
 	for _, p := range pairs {
@@ -111,7 +155,7 @@ func ratioOfTotals(pairs [][2]float64) (ratio, margin float64) {
 		squares += residual * residual
 	}
 	n := float64(len(pairs))
-	return ratio, 2 * math.Sqrt(squares*n/max(n-1, 1)) / first
+	return ratio, 2 * math.Sqrt(squares*n/(n-1)) / first
 }
 
 // warmUp prepares a workload. It prints the size of the history, which is what makes two clusters with one binary differ.
