@@ -98,23 +98,31 @@ func report(in io.Reader, out, skipped io.Writer) error {
 var (
 	noise  = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) |\[(DEBUG|INFO)\] freeport: )`)
 	logged = regexp.MustCompile(`^\s+\S+\.go:\d+: (.+)`)
-	// A message of the test's own file, unless it ends with a colon, as the heading of a log does.
-	asserted = regexp.MustCompile(`^\s+\S+_test\.go:\d+: .*[^:\n]\n`)
+	// A message of the test's own file, as opposed to one of a harness.
+	asserted = regexp.MustCompile(`^\s+\S+_test\.go:\d+: `)
 )
 
 // recap repeats the messages of a failed test if a long log follows them, so that the end of the output has the reason.
 func recap(output []string) string {
 	const visible, repeated = 10, 3
-	var messages []string
+	var messages, headings []string
 	last := 0
 	for i, line := range output {
-		if asserted.MatchString(line) {
+		switch {
+		case !asserted.MatchString(line):
+		case strings.HasSuffix(line, ":\n"):
+			headings = append(headings, line)
+		default:
 			messages = append(messages, line)
+			headings = nil
 			last = i
 		}
 	}
 	if len(output)-last <= visible {
 		return ""
+	}
+	if len(headings) > 0 { // the first may be the reason, and the others those of the logs that the cleanup prints
+		messages = append(messages, headings[0])
 	}
 	return strings.Join(messages[max(0, len(messages)-repeated):], "")
 }

@@ -30,7 +30,13 @@ func TestReport(t *testing.T) {
 			events: slices.Concat([]event{output("TestA", "    a_test.go:7: wrong\n"), output("TestA", "    a_test.go:9: its log:\n")},
 				slices.Repeat([]event{output("TestA", "log\n")}, 20),
 				[]event{end("TestA", "fail")}),
-			out: "    a_test.go:7: wrong\n    a_test.go:9: its log:\n" + strings.Repeat("log\n", 20) + "    a_test.go:7: wrong\n",
+			out: "    a_test.go:7: wrong\n    a_test.go:9: its log:\n" + strings.Repeat("log\n", 20) + "    a_test.go:7: wrong\n    a_test.go:9: its log:\n",
+		},
+		"a reason with its own log is repeated, but no later heading": {
+			events: slices.Concat([]event{output("TestA", "    a_test.go:7: exit status 1:\n")},
+				slices.Repeat([]event{output("TestA", "    a_test.go:9: its log:\n")}, 20),
+				[]event{end("TestA", "fail")}),
+			out: "    a_test.go:7: exit status 1:\n" + strings.Repeat("    a_test.go:9: its log:\n", 20) + "    a_test.go:7: exit status 1:\n",
 		},
 		"a test that never finishes is shown": {
 			events: []event{output("TestA", "panic: test timed out\n"), output("", "FAIL p\n"), end("", "fail")},
