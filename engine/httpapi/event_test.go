@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
@@ -38,8 +39,12 @@ func TestGossipRequestsBeforeJoining(t *testing.T) {
 	for want, backend := range map[int]httpapi.Backend{http.StatusNotImplemented: without, http.StatusServiceUnavailable: newcomer{without}} {
 		address := serve(t, httpapi.Config{Backend: backend})
 		for path, method := range map[string]string{"/v1/event/fire/deploy": http.MethodPut, "/v1/operator/keyring": http.MethodGet} {
-			if status, text := do(t, method, address+path, nil); status != want || want == http.StatusServiceUnavailable && !strings.Contains(text, "not ready") {
+			status, header, text := doWithHeader(t, method, address+path, nil)
+			if status != want {
 				t.Errorf("%s %s: %d %s, want %d", method, path, status, text, want)
+			}
+			if want == http.StatusServiceUnavailable && header.Get(api.NotReadyHeader) == "" {
+				t.Errorf("%s %s lacks the header with which a client tries its next node", method, path)
 			}
 		}
 	}

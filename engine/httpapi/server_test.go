@@ -45,6 +45,12 @@ func serve(t *testing.T, cfg httpapi.Config) string {
 
 func do(t *testing.T, method, url string, body io.Reader) (int, string) {
 	t.Helper()
+	status, _, text := doWithHeader(t, method, url, body)
+	return status, text
+}
+
+func doWithHeader(t *testing.T, method, url string, body io.Reader) (int, http.Header, string) {
+	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, body)
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +64,7 @@ func do(t *testing.T, method, url string, body io.Reader) (int, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return resp.StatusCode, string(b)
+	return resp.StatusCode, resp.Header, string(b)
 }
 
 // TestBodies checks the size limit of a body, with and without a Content-Length.
