@@ -51,7 +51,7 @@ type fleetTables []struct {
 }
 
 var (
-	fleets      = fleetTables{{step: "keys", rows: keyWatchRows, takes: 8 * time.Minute, freshClusters: true}}
+	fleets      = fleetTables{{step: "keys", rows: keyWatchRows, takes: 18 * time.Minute, freshClusters: true}}
 	deployments = fleetTables{
 		{step: "churn", rows: churnRows, takes: 5 * time.Minute},
 		{step: "quiet", rows: quietRows, takes: 3 * time.Minute, countsTraffic: true},
