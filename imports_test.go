@@ -180,9 +180,31 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// TestLinkedWithCapnslog checks that every package that links capnslog also restores the standard logger.
+func TestLinkedWithCapnslog(t *testing.T) {
+	const capnslog, stdlog = "github.com/coreos/pkg/capnslog", "engine/internal/base/stdlog"
+	needed := false
+	for pkg, linked := range listPackages(t, ".Deps") {
+		if !slices.Contains(linked, capnslog) {
+			continue
+		}
+		needed = true
+		if pkg != stdlog && !slices.Contains(linked, stdlog) {
+			t.Errorf("importing %s replaces the standard logger: import %s next to raft-wal", pkg, stdlog)
+		}
+	}
+	if !needed {
+		t.Errorf("capnslog is no longer linked: delete %s", stdlog)
+	}
+}
+
 // listPackages returns a field of go list for each package of the module.
 func listPackages(t *testing.T, field string) map[string][]string {
 	t.Helper()
+	// Go's test cache notices only changes of files that this process has read.
+	for _, suffix := range []string{".go", ".mod"} {
+		walk(t, suffix, func(_, _ string) {})
+	}
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join `+field+` " "}}`, "./...").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)

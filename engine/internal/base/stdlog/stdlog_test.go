@@ -7,8 +7,6 @@ import (
 	"io"
 	"log"
 	"os"
-	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -29,29 +27,5 @@ func TestConfiguredLoggerIsKept(t *testing.T) {
 	l.Print("started")
 	if got := out.String(); got != "app: started\n" {
 		t.Errorf("got %q", got)
-	}
-}
-
-// TestLinkedWithCapnslog checks that no package of the module links capnslog without this package.
-func TestLinkedWithCapnslog(t *testing.T) {
-	const (
-		module = "github.com/holdfastdb/terraform-provider-holdfast"
-		self   = module + "/engine/internal/base/stdlog"
-	)
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, module+"/...").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	needed := false
-	for line := range strings.Lines(string(out)) {
-		if linked := strings.Fields(line); slices.Contains(linked, capnslog) {
-			needed = true
-			if !slices.Contains(linked, self) {
-				t.Errorf("importing %s replaces the standard logger: import %s next to raft-wal", linked[0], self)
-			}
-		}
-	}
-	if !needed {
-		t.Error("capnslog is no longer linked: delete this package")
 	}
 }
