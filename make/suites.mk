@@ -5,8 +5,10 @@
 SKIPPED := $(BIN)/skipped.txt
 TEST     = $(GO) test -vet=off -json
 # As root, packages that run side by side each get a mount namespace. Otherwise a test that creates a namespace or a
-# container would keep a copy of the other packages' mounts, and their disks could not be released.
-ISOLATED := $(shell unshare --mount true 2>/dev/null && echo "-exec 'unshare --mount'")
+# container would keep a copy of the other packages' mounts, and their disks could not be released. Go caches no
+# results of tests that run this way.
+UNSHARE  := $(shell unshare --mount true 2>/dev/null && echo unshare --mount)
+ISOLATED := $(if $(UNSHARE),-exec '$(UNSHARE)')
 REPORT   = $(BIN)/testreport $(SKIPPED)
 # Most tests wait more than they compute, so more of them run at once than there are processors.
 CPUS    := $(shell getconf _NPROCESSORS_ONLN)

@@ -20,15 +20,16 @@ TEST_TOOLS := $(addsuffix ...,$(filter-out $(patsubst %,./test/%/,bench clients 
 FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost ./internal/cluster/platform/local ./hostagent/agent
 
 # The short tier runs the short form of the unit tests. The full tier runs their long form, except in packages that one
-# of its suites covers. make lint tests docs/reference.
-UNIT_ARGS = $(if $(FULL),ELSEWHERE='./docs/reference ./test/gce $(RACE_WHOLE) $(SWEEPS)',SHORT=1 ELSEWHERE='./docs/reference $(FULL_ONLY)')
+# of its suites covers. make lint tests docs/reference. The short tier starts no machine or container that could keep a
+# mount in use, so its packages share one namespace, and Go can skip those that a change does not affect.
+UNIT_ARGS = $(if $(FULL),ELSEWHERE='./docs/reference ./test/gce $(RACE_WHOLE) $(SWEEPS)',SHORT=1 ISOLATED= ELSEWHERE='./docs/reference $(FULL_ONLY)')
 SUBMAKE   = --no-print-directory -o build -o deps -o terraform
 
 .PHONY: test test-all nightly nightly-suites
 test: ### run the tests (TIER=short, full or nightly; short needs no root)
 	@$(MAKE) --no-print-directory -j2 $(if $(FULL),deps-all,deps) build terraform $(BIN)/testreport
 	@: > $(SKIPPED)
-	@$(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
+	@$(if $(FULL),,$(UNSHARE)) $(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
 	@$(MAKE) $(SUBMAKE) -j2 $(if $(FULL),unit-modules compat) testacc-short
 ifneq ($(FULL),)
 	@$(MAKE) $(SUBMAKE) -o deps-race -o deps-tests -o deps-containers -j2 $(FULL_SUITES) SHORT=1
