@@ -76,7 +76,7 @@ func Find(ctx context.Context, dir string) (*Cluster, error) {
 		return nil, &agentapi.Error{
 			What: "no disk of cluster " + rec.Name + " can be stalled",
 			Why:  "it was created without root: its nodes use plain directories in " + full + ", and share one disk with everything else on this machine",
-			Next: "Recreate it with separate disks: destroy it (`make stop`), and apply as root (`sudo make run`). Then run the drill as root.",
+			Next: "Recreate it with separate disks: destroy it, and apply its configuration as root. For the cluster of the quick start, run `make stop` and `sudo make run`. Then run the drill as root.",
 		}
 	}
 	if os.Getuid() != 0 {

@@ -256,7 +256,7 @@ func TestAccKilledApply(t *testing.T) {
 		words string
 		disks bool // requires loop devices
 	}{
-		{"create machines", false},
+		{"prepare machines", false},
 		{"recorded cluster", false},
 		{"formatting disk", true},
 		{"attached disk", true},

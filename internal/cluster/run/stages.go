@@ -47,7 +47,7 @@ func (w *Apply) converge(ctx context.Context) error {
 
 // provide creates or repairs machines, disks and agents, and waits until the agents are idle.
 func (w *Apply) provide(ctx context.Context) (err error) {
-	w.Step("create machines, disks and agents: %s", plural.Count(len(w.Want.Nodes), "node"))
+	w.Step("prepare machines, disks and agents: %s", plural.Count(len(w.Want.Nodes), "node"))
 	for _, o := range w.Plan.Of(plan.KindCreate) {
 		if !w.Adopted {
 			w.Step("%s", o)
