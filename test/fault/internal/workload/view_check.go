@@ -121,15 +121,17 @@ func (h viewHistory) checkContent(r viewRead) error {
 	revokedBefore := func(o op) bool {
 		return r.revocable && slices.ContainsFunc(h.revocations, func(revocation op) bool { return revocation.precedes(o) })
 	}
+	if r.restricted && slices.ContainsFunc(r.instances, h.isHidden) {
+		return errForbiddenInstance
+	}
+	// An explanation filters the view of DNS with the caller's cached token, like other reads under /v1/agent. Until the node
+	// learns of a revocation, it may therefore show newer data, and at that moment only a part of it.
+	mayBeRevoked := r.revocable && slices.ContainsFunc(h.revocations, func(o op) bool { return o.mayAffect(r.op) })
+	if mayBeRevoked && (len(r.instances) == 0 || r.mode == explainMode) {
+		return nil
+	}
 	shown := op{outcome: acknowledged, ret: -1} // the initial state
-	if len(r.instances) == 0 {
-		if r.revocable && slices.ContainsFunc(h.revocations, func(o op) bool { return o.mayAffect(r.op) }) {
-			return nil
-		}
-	} else {
-		if r.restricted && slices.ContainsFunc(r.instances, h.isHidden) {
-			return errForbiddenInstance
-		}
+	if len(r.instances) > 0 {
 		i := slices.IndexFunc(h.writes, func(w viewWrite) bool { return slices.Equal(r.expected(w.instances), r.instances) })
 		if i < 0 || !h.writes[i].mayAffect(r.op) {
 			return errUnknownState

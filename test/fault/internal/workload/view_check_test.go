@@ -22,6 +22,7 @@ func TestViewChecker(t *testing.T) {
 		holder  = reader{mode: defaultMode, restricted: true, revocable: true}
 		cached  = reader{mode: cachedMode, restricted: true, revocable: true}
 		dns     = reader{mode: dnsMode, restricted: true, revocable: true}
+		explain = reader{mode: explainMode, restricted: true, revocable: true}
 	)
 	history := viewHistory{
 		writes: []viewWrite{
@@ -65,6 +66,10 @@ func TestViewChecker(t *testing.T) {
 		"keys from after a revocation":  {[]viewRead{keys(0, read(41, holder, 7, three))}, errAfterRevocation},
 		"keys with the client's index":  {[]viewRead{read(41, manager, 9, three), keys(7, read(42, manager, 7, three))}, nil},
 		"keys with another old index":   {[]viewRead{read(41, manager, 9, three), keys(7, read(42, manager, 8, three))}, errIndexDecreased},
+
+		"explanation with a cached token":    {[]viewRead{read(41, explain, 0, record("3"))}, nil},
+		"explanation with a hidden instance": {[]viewRead{read(41, explain, 0, record("7"))}, errForbiddenInstance},
+		"explanation that contradicts DNS":   {[]viewRead{read(21, explain, 0, record("2"), record("6"))}, errUnknownState},
 
 		"hidden instance":           {[]viewRead{read(11, holder, 5, one, up, hidden)}, errForbiddenInstance},
 		"hidden instance in DNS":    {[]viewRead{read(11, dns, 0, record("1"), record("6"), record("7"))}, errForbiddenInstance},
