@@ -18,8 +18,11 @@ import (
 // nodes return to a restarted server gradually.
 const (
 	minRebalanceInterval = 30 * time.Second
-	maxRebalanceInterval = 2 * time.Minute
+	maxRebalanceInterval = returnWithin - downTTL // an attempt within downTTL of the recovery may still find the server down
 )
+
+// returnWithin is the time after a server's recovery by which all its nodes have returned.
+const returnWithin = 2 * time.Minute
 
 // ranked returns the servers in a node's order of preference, by rendezvous hashing. Every server is first for an equal
 // share of the nodes, and the nodes of a failed server divide evenly among the others. Adding or removing a server does not

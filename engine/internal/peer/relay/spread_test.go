@@ -111,7 +111,7 @@ func TestNodesSpreadAndReturn(t *testing.T) {
 		if _, count = shares(); count["a"] > displaced/3 {
 			t.Errorf("%d of %d nodes returned within a second", count["a"], displaced)
 		}
-		time.Sleep(maxRebalanceInterval + probeTTL)
+		time.Sleep(returnWithin - time.Second)
 		if now, count := shares(); !slices.Equal(now, before) {
 			t.Errorf("not all nodes have returned: the servers have %v", count)
 		}
