@@ -21,7 +21,7 @@ const (
 	maxRebalanceInterval = returnWithin - downTTL // an attempt within downTTL of the recovery may still find the server down
 )
 
-// returnWithin is the time after a server's recovery by which all its nodes have returned.
+// returnWithin is the time after a server's recovery by which all its nodes have returned, not counting probes that time out.
 const returnWithin = 2 * time.Minute
 
 // ranked returns the servers in a node's order of preference, by rendezvous hashing. Every server is first for an equal
