@@ -124,10 +124,16 @@ func (h viewHistory) checkContent(r viewRead) error {
 	if r.restricted && slices.ContainsFunc(r.instances, h.isHidden) {
 		return errForbiddenInstance
 	}
+	mayBeRevoked := r.revocable && slices.ContainsFunc(h.revocations, func(o op) bool { return o.mayAffect(r.op) })
+	if mayBeRevoked && len(r.instances) == 0 {
+		return nil
+	}
 	// An explanation filters the view of DNS with the caller's cached token, like other reads under /v1/agent. Until the node
 	// learns of a revocation, it may therefore show newer data, and at that moment only a part of it.
-	mayBeRevoked := r.revocable && slices.ContainsFunc(h.revocations, func(o op) bool { return o.mayAffect(r.op) })
-	if mayBeRevoked && (len(r.instances) == 0 || r.mode == explainMode) {
+	if mayBeRevoked && r.mode == explainMode {
+		if !slices.ContainsFunc(h.writes, r.showsPartOf) {
+			return errUnknownState
+		}
 		return nil
 	}
 	shown := op{outcome: acknowledged, ret: -1} // the initial state
@@ -147,6 +153,17 @@ func (h viewHistory) checkContent(r viewRead) error {
 		}
 	}
 	return nil
+}
+
+// showsPartOf reports whether a write can be the source of every instance that the read returned.
+func (r viewRead) showsPartOf(w viewWrite) bool {
+	visible := r.expected(w.instances)
+	for _, in := range r.instances {
+		if !slices.Contains(visible, in) {
+			return false
+		}
+	}
+	return w.mayAffect(r.op)
 }
 
 func (h viewHistory) isHidden(seen instance) bool {

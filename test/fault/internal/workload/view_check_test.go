@@ -68,6 +68,9 @@ func TestViewChecker(t *testing.T) {
 		"keys with another old index":   {[]viewRead{read(41, manager, 9, three), keys(7, read(42, manager, 8, three))}, errIndexDecreased},
 
 		"explanation with a cached token":    {[]viewRead{read(41, explain, 0, record("3"))}, nil},
+		"explanation during a revocation":    {[]viewRead{read(30, explain, 0, record("6"))}, nil},
+		"explanation that mixes two states":  {[]viewRead{read(41, explain, 0, record("2"), record("3"))}, errUnknownState},
+		"explanation of a future write":      {[]viewRead{read(31, explain, 0, record("3"))}, errUnknownState},
 		"explanation with a hidden instance": {[]viewRead{read(41, explain, 0, record("7"))}, errForbiddenInstance},
 		"explanation that contradicts DNS":   {[]viewRead{read(21, explain, 0, record("2"), record("6"))}, errUnknownState},
 
