@@ -21,6 +21,9 @@ import (
 // clients is the number of concurrent writers. Their preferred nodes are spread over the cluster.
 const clients = 12
 
+// writeTimeout limits each write, from when it is sent.
+const writeTimeout = 30 * time.Second
+
 // underWrites returns a function that starts 200 writes per second through all nodes, and a check that stops them. The
 // check requires that no write failed and that every acknowledged write is readable. Like any API client, the writers
 // try the next node if one does not respond. Latency is logged but not asserted, because other tests run concurrently.
@@ -51,8 +54,11 @@ func (s *site) underWrites() (begin func(), check resource.TestCheckFunc) {
 			s.t.Cleanup(c.Close)
 		}
 		var err error
-		load, err = pace.Start(context.WithoutCancel(s.t.Context()), pace.Plan{Clients: clients, Rate: 200, Timeout: 30 * time.Second},
+		load, err = pace.Start(context.WithoutCancel(s.t.Context()), pace.Plan{Clients: clients, Rate: 200},
 			func(ctx context.Context, client, seq int) error {
+				// On a busy machine, the load ends with a backlog. That must not cancel a write that has been sent.
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
+				defer cancel()
 				return all[client].Put(ctx, key(client, seq), fmt.Append(nil, seq), api.Write{})
 			}, func(op pace.Op) {
 				mu.Lock()
@@ -64,7 +70,7 @@ func (s *site) underWrites() (begin func(), check resource.TestCheckFunc) {
 		}
 	}
 	return begin, func(*terraform.State) error {
-		unsent := load.Stop(30 * time.Second)
+		unsent := load.Stop(0)
 		newest := map[string]int{}
 		maybe := map[string][]string{} // values of writes with an unknown outcome
 		var errs []error
@@ -83,8 +89,10 @@ func (s *site) underWrites() (begin func(), check resource.TestCheckFunc) {
 		}
 		for key, seq := range newest {
 			got, err := all[0].GetValue(s.t.Context(), key, api.Read{Consistency: api.Consistent})
-			if err != nil || string(got) != fmt.Sprint(seq) && !slices.Contains(maybe[key], string(got)) {
-				errs = append(errs, fmt.Errorf("%s is %q, not %d: %w", key, got, seq, err))
+			if err != nil {
+				errs = append(errs, fmt.Errorf("reading %s: %w", key, err))
+			} else if string(got) != fmt.Sprint(seq) && !slices.Contains(maybe[key], string(got)) {
+				errs = append(errs, fmt.Errorf("%s is %q, not %d", key, got, seq))
 			}
 		}
 		slices.Sort(waited)
