@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Command report reads the output of `go test -json`. It prints one line per package and the output of tests that
-// failed, and appends the skipped tests to a file, one per line: the reason, a tab, and the test.
+// failed, and appends the skipped tests to a file, one per line: the reason, a tab, and the test. It also prints
+// the progress of a package that runs for a long time.
 //
 // Usage:
 //
@@ -21,6 +22,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 func main() {
@@ -44,11 +46,34 @@ func run(args []string) error {
 // event is a line of input; see `go doc test2json`.
 type event struct {
 	Action, Package, Test, Output string
+	Time                          time.Time
+}
+
+// progressInterval is the minimum time between two lines about the progress of a package.
+const progressInterval = 2 * time.Minute
+
+// progress is how far the tests of one package have come.
+type progress struct {
+	finished int       // including subtests
+	printed  time.Time // the time of the last line, or else of the package's first event
+}
+
+// record counts a test that has finished, and prints a line if one is due.
+func (p *progress) record(e event, out io.Writer) {
+	if e.Test == "" || (e.Action != "pass" && e.Action != "fail") {
+		return
+	}
+	p.finished++
+	if e.Time.Sub(p.printed) >= progressInterval {
+		p.printed = e.Time
+		fmt.Fprintf(out, "... \t%s\t%d finished, most recently %s\n", e.Package, p.finished, e.Test)
+	}
 }
 
 func report(in io.Reader, out, skipped io.Writer) error {
 	// Output of tests that have not finished, by package and test. The package's own is that of test "".
 	running := map[string]map[string][]string{}
+	packages := map[string]*progress{}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
@@ -59,7 +84,9 @@ func report(in io.Reader, out, skipped io.Writer) error {
 		}
 		if running[e.Package] == nil {
 			running[e.Package] = map[string][]string{}
+			packages[e.Package] = &progress{printed: e.Time}
 		}
+		packages[e.Package].record(e, out)
 		tests := running[e.Package]
 		output := tests[e.Test]
 		switch e.Action {

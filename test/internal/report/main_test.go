@@ -11,8 +11,10 @@ import (
 )
 
 func TestReport(t *testing.T) {
-	output := func(test, text string) event { return event{"output", "example/p", test, text} }
-	end := func(test, action string) event { return event{action, "example/p", test, ""} }
+	output := func(test, text string) event {
+		return event{Action: "output", Package: "example/p", Test: test, Output: text}
+	}
+	end := func(test, action string) event { return event{Action: action, Package: "example/p", Test: test} }
 	for name, tc := range map[string]struct {
 		events       []event
 		out, skipped string
@@ -71,5 +73,27 @@ func TestReport(t *testing.T) {
 				t.Errorf("printed %q and skipped %q, want %q and %q", &out, &skipped, tc.out, tc.skipped)
 			}
 		})
+	}
+}
+
+func TestProgressOfLongPackages(t *testing.T) {
+	const in = `{"Time":"2000-01-01T00:00:00Z","Action":"start","Package":"slow"}
+{"Time":"2000-01-01T00:01:59Z","Action":"pass","Package":"slow","Test":"TestA/1"}
+{"Time":"2000-01-01T00:02:00Z","Action":"skip","Package":"slow","Test":"TestA/2"}
+{"Time":"2000-01-01T00:02:00Z","Action":"pass","Package":"slow","Test":"TestA/3"}
+{"Time":"2000-01-01T00:03:00Z","Action":"start","Package":"quick"}
+{"Time":"2000-01-01T00:03:59Z","Action":"fail","Package":"slow","Test":"TestA"}
+{"Time":"2000-01-01T00:04:00Z","Action":"pass","Package":"quick","Test":"TestQ"}
+{"Time":"2000-01-01T00:04:00Z","Action":"pass","Package":"slow","Test":"TestB"}
+{"Time":"2000-01-01T00:09:00Z","Action":"fail","Package":"slow"}
+`
+	const want = "... \tslow\t2 finished, most recently TestA/3\n" +
+		"... \tslow\t4 finished, most recently TestB\n"
+	var out, skipped strings.Builder
+	if err := report(strings.NewReader(in), &out, &skipped); err != nil {
+		t.Fatal(err)
+	}
+	if out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
