@@ -127,6 +127,36 @@ func TestAccKilledSteps(t *testing.T) {
 	tf.must(0, "destroy", "-auto-approve")
 }
 
+// The leader's engine keeps running without its agent. One apply replaces that server, and another removes the next one.
+//
+//holdfast:suite testacc-long
+func TestAccLeaderWithoutAgentLeaves(t *testing.T) {
+	t.Parallel()
+	tf := newWorkdir(newSite(t, os.Geteuid() != 0))
+	tf.configure("")
+	tf.must(0, "apply", "-auto-approve")
+	names := []string{"a", "b", "c", "d"}
+	for range 2 {
+		tf.serves(time.Minute)
+		leader := tf.nodes().Leader()
+		if leader == "" {
+			t.Fatal("the cluster has no leader")
+		}
+		tf.killPart(leader, true)
+		names = slices.DeleteFunc(names, func(name string) bool { return name == leader })
+		tf.configureNodes("nodes = { "+strings.Join(names, " = {}, ")+" = {} }", "")
+		tf.must(0, "apply", "-auto-approve")
+		tf.must(0, "plan", "-detailed-exitcode")
+		if got := tf.nodes().Names(); !slices.Equal(got, names) {
+			t.Fatalf("the nodes are %v, want %v", got, names)
+		}
+	}
+	if progress, err := os.ReadFile(tf.progress); !strings.Contains(string(progress), "transfer the leadership") {
+		t.Errorf("neither apply transferred the leadership (%v):\n%s", err, progress)
+	}
+	tf.must(0, "destroy", "-auto-approve")
+}
+
 const onBoltDB = `raft_logstore = { backend = "boltdb" }`
 
 // newChanging creates a three-node cluster and writes to it until stop is called.

@@ -213,7 +213,8 @@ func (w *Apply) withoutServer(ctx context.Context, at platform.Platform, name, o
 	for _, p := range partitions {
 		leader := nodes.LeaderOf(p)
 		if leader == "" {
-			return fmt.Errorf("the partition %s has no leader", p)
+			w.moveUnavailableLeaders(ctx)
+			return missingLeader(nodes, p)
 		}
 		if err := removeFrom(ctx, observe.Nodes{leader: nodes[leader]}, at, p, name); err != nil {
 			return fmt.Errorf("partition %s: %w", p, err)

@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -37,6 +38,8 @@ type membership struct {
 	hadLeader bool
 	// leaverDown is set if a voter that is to be removed was down. No machine can be stopped until it has left.
 	leaverDown bool
+	// lastTransfer is when the apply last tried to take a leadership from an unavailable node.
+	lastTransfer time.Time
 
 	mu sync.Mutex // the lease is renewed concurrently
 	// unavailable has the reason for each node that is not contacted any more.
@@ -73,9 +76,11 @@ func (w *Apply) survey(ctx context.Context) {
 	}
 	admitted := m.listed
 	if leader := nodes.Leader(); leader != "" {
-		m.hadLeader = true
 		admitted = listedIn(nodes[leader].Status.Spec)
 		maps.Copy(m.listed, admitted) // a node that was skipped has an outdated spec
+	}
+	m.hadLeader = w.hasLeader(ctx, nodes)
+	if m.hadLeader {
 		// A server requests its own demotion, so a dead one keeps its vote whatever the specs say.
 		voters, _ := w.raftVoters(ctx, nodes) // the specs are the next best source
 		for name, s := range m.listed {

@@ -72,6 +72,9 @@ func (w *Apply) waitFor(ctx context.Context, names []string) error {
 				return err
 			}
 		}
+		if slices.ContainsFunc(names, func(name string) bool { return nodes[name].Waiting() != "" }) {
+			w.moveUnavailableLeaders(ctx)
+		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", w.withFirewallAdvice(why), context.Cause(ctx))

@@ -137,6 +137,11 @@ func (m *machine) respond(r *http.Request, body []byte) (status int, response an
 		return raft.changeSettings(body)
 	case route == "GET /v1/operator/raft/configuration":
 		return http.StatusOK, raft.configuration()
+	case route == "POST /v1/operator/raft/transfer-leader":
+		if !m.w.transferLeader(r.URL.Query().Get("id")) {
+			return http.StatusConflict, "the server is not a voter that responds"
+		}
+		return http.StatusOK, true
 	case route == "DELETE /v1/operator/raft/peer":
 		if !m.w.removeMember(r.URL.Query().Get("id")) {
 			return http.StatusConflict, "it is the leader, or the responding servers would not form a quorum without it"

@@ -54,6 +54,7 @@ type memory struct {
 	boot         string // the boot ID; empty without power
 	upAt         time.Time
 	killed       bool
+	lockedOut    bool // by World.LockOut
 	disconnected bool // by edits.Disconnect
 	connections  []io.Closer
 	leaseHeard   time.Time

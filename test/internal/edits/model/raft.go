@@ -198,6 +198,20 @@ func (r *raft) voters() []*member {
 	return slices.DeleteFunc(slices.Clone(r.members), func(s *member) bool { return !s.voter })
 }
 
+// transferLeader reports whether the leader accepts an operator's request to hand over to a server.
+func (w *World) transferLeader(id string) bool {
+	r := &w.raft
+	for _, s := range r.voters() {
+		if s.id == id && r.leader.reaches(s) {
+			r.term++
+			r.leader = w.machines[s.node]
+			w.log("%s leads", s.node)
+			return true
+		}
+	}
+	return false
+}
+
 // removeMember reports whether the leader accepts an operator's request to remove a server.
 func (w *World) removeMember(id string) bool {
 	r := &w.raft

@@ -44,7 +44,9 @@ func (w *World) connect(host string) net.Conn {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	all := w.sorted()
-	i := slices.IndexFunc(all, func(m *machine) bool { return m.address == host && m.up() && m.admits(operator, 22) })
+	i := slices.IndexFunc(all, func(m *machine) bool {
+		return m.address == host && m.up() && !m.lockedOut && m.admits(operator, 22)
+	})
 	if i < 0 {
 		return nil
 	}

@@ -150,6 +150,20 @@ func (w *World) Kill(node string) {
 	time.Sleep(restTime)
 }
 
+// LockOut makes a machine ignore new SSH connections until it reboots. Its engine keeps running.
+func (w *World) LockOut(node string) {
+	w.change(func() { w.machines[node].lockedOut = true })
+}
+
+// Elect makes a voter the leader.
+func (w *World) Elect(node string) {
+	w.change(func() {
+		if !w.transferLeader(w.disks[node].id) {
+			w.t.Errorf("%s cannot lead", node)
+		}
+	})
+}
+
 // Heal implements edits.World.
 func (w *World) Heal() {
 	w.change(func() {
