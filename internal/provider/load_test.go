@@ -70,7 +70,7 @@ func (s *site) underWrites() (begin func(), check resource.TestCheckFunc) {
 		}
 	}
 	return begin, func(*terraform.State) error {
-		unsent := load.Stop(0)
+		unsent := load.Stop(5 * time.Second)
 		newest := map[string]int{}
 		maybe := map[string][]string{} // values of writes with an unknown outcome
 		var errs []error
