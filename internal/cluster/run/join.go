@@ -19,7 +19,7 @@ import (
 // that serve learn only of the new servers and votes: the rest of their specs may have to wait until a dead server has left.
 func (w *Apply) join(ctx context.Context) error {
 	if !w.expectsQuorum(nil) {
-		return &problem.Cause{What: "no server can join or leave", Why: "the cluster has no leader, and too few of its voters respond",
+		return &problem.Cause{What: "no server can join or leave", Why: "neither a leader nor a majority of the voters responds",
 			Next: "Bring a majority of the voters back. If they are permanently lost, see `holdfast operator recover`."}
 	}
 	d := w.withLeaving()

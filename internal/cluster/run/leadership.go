@@ -20,18 +20,6 @@ import (
 // transferInterval is the minimum time between two attempts to move leaders, because writes wait during each attempt.
 const transferInterval = 15 * time.Second
 
-// hasLeader reports whether the cluster has a leader, even one whose agent does not respond. Followers also name a dead leader
-// for a while, so a consistent read must confirm their report.
-func (w *Apply) hasLeader(ctx context.Context, nodes observe.Nodes) bool {
-	if nodes.Leader() != "" {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, observe.AgentTimeout)
-	defer cancel()
-	reported := nodes.Health().Leaders[observe.DefaultPartition]
-	return reported != "" && nodes.Linearizable(ctx, w.cluster()) == nil
-}
-
 // missingLeader explains why none of the observed nodes leads a partition.
 func missingLeader(nodes observe.Nodes, partition string) error {
 	reported := nodes.Health().Leaders[partition]

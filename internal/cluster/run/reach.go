@@ -76,11 +76,9 @@ func (w *Apply) survey(ctx context.Context) {
 	}
 	admitted := m.listed
 	if leader := nodes.Leader(); leader != "" {
+		m.hadLeader = true
 		admitted = listedIn(nodes[leader].Status.Spec)
 		maps.Copy(m.listed, admitted) // a node that was skipped has an outdated spec
-	}
-	m.hadLeader = w.hasLeader(ctx, nodes)
-	if m.hadLeader {
 		// A server requests its own demotion, so a dead one keeps its vote whatever the specs say.
 		voters, _ := w.raftVoters(ctx, nodes) // the specs are the next best source
 		for name, s := range m.listed {

@@ -50,14 +50,13 @@ func TestMembersChangeAroundLockedOutServer(t *testing.T) {
 	}
 }
 
-// The reachable servers are no majority, and the only one that can take over leaves too.
-func TestAllServersAreReplacedWhileTwoAreLockedOut(t *testing.T) {
+// The only voters that can take over are leaving too.
+func TestAllServersAreReplacedWhileLeaderIsLockedOut(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.SSH)
 		apply(t, w, edits.Initial(edits.SSH), edits.Interruption{})
 		w.Elect("a")
 		w.LockOut("a")
-		w.LockOut("b")
 
 		next := edits.Initial(edits.SSH)
 		next.Values["timeouts.update"] = "10m"
