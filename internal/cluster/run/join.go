@@ -20,7 +20,8 @@ import (
 func (w *Apply) join(ctx context.Context) error {
 	if !w.expectsQuorum(nil) {
 		return &problem.Cause{What: "no server can join or leave", Why: "neither a leader nor a majority of the voters responds",
-			Next: "Bring a majority of the voters back. If they are permanently lost, see `holdfast operator recover`."}
+			Next: "Check that SSH and the host agents respond, and bring a majority of the voters back. " +
+				"If they are permanently lost, see `holdfast operator recover`."}
 	}
 	d := w.withLeaving()
 	observed := observe.Settled(ctx, w.cluster(), d.Servers())

@@ -4,6 +4,7 @@
 package model_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
@@ -67,6 +68,28 @@ func TestAllServersAreReplacedWhileLeaderIsLockedOut(t *testing.T) {
 		apply(t, w, next, edits.Interruption{})
 		if difference := w.Differs(next); difference != "" {
 			t.Error(difference)
+		}
+	})
+}
+
+// No reachable voter could finish the change, so the apply must not begin it.
+func TestNoServerJoinsWhileLeaderAndMajorityAreLockedOut(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.SSH)
+		apply(t, w, edits.Initial(edits.SSH), edits.Interruption{})
+		w.Elect("a")
+		w.LockOut("a")
+		w.LockOut("b")
+
+		next := fiveVoters()
+		delete(next.Nodes, "a")
+		delete(next.Nodes, "b")
+		if p := w.Plan(next); p.Refusal != "" {
+			t.Fatal(p.Refusal)
+		}
+		o := w.Apply(edits.Interruption{})
+		if !strings.Contains(o.Error, "neither a leader nor a majority") || o.Outage != "" {
+			t.Errorf("got %+v, want a refusal without an outage", o)
 		}
 	})
 }
