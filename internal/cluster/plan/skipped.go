@@ -16,7 +16,7 @@ import (
 
 // Outcome judges an apply that has done everything except the work on the skipped nodes, which are given with the reason.
 // Leaving a node as broken as it was is a warning. Not making a change that the configuration requests is an error.
-func Outcome(ops Operations, skipped map[string]error) (f Findings) {
+func Outcome(want spec.Cluster, ops Operations, skipped map[string]error) (f Findings) {
 	if len(skipped) == 0 {
 		return f
 	}
@@ -30,6 +30,10 @@ func Outcome(ops Operations, skipped map[string]error) (f Findings) {
 		}
 		missed = append(missed, own...)
 	}
+	skipsServer := slices.ContainsFunc(want.Servers(), func(name string) bool { return skipped[name] != nil })
+	if skipsServer && want.TLS != nil {
+		reasons = append(reasons, outdatedServerList)
+	}
 	why := strings.Join(reasons, "\n")
 	if len(missed) > 0 {
 		why += "\nThese steps remain:\n  " + strings.Join(missed.Lines(), "\n  ")
@@ -40,9 +44,14 @@ func Outcome(ops Operations, skipped map[string]error) (f Findings) {
 		why += "\nNew formats are not allowed until every node responds."
 	}
 	f.Warnings = []problem.Error{{What: "Unavailable nodes were skipped", Why: why,
-		Next: "The cluster serves without them, and the next plan shows them again. " + SkippedAdvice}}
+		Next: "The next plan shows them again. " + SkippedAdvice}}
 	return f
 }
+
+// outdatedServerList is conditional, because the list of a skipped server cannot be observed. An earlier apply may have
+// added a server too.
+const outdatedServerList = "If a server was added while another was skipped, the skipped one refuses its connections " +
+	"until an apply reaches it. Do not count on a skipped server for the quorum, even if it runs."
 
 // SkippedAdvice is the remedy for a node that an apply had to skip.
 const SkippedAdvice = "Bring their machines back, or replace or remove them in nodes, and apply again."

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -35,10 +36,29 @@ func TestOutcome(t *testing.T) {
 			if observed {
 				b.Machines = clustertest.Machines(old)
 			}
-			f := Outcome(For("an id", old, want, b), map[string]error{"c": errors.New("node c: dead")})
+			f := Outcome(want, For("an id", old, want, b), map[string]error{"c": errors.New("node c: dead")})
 			if (len(f.Errors) > 0) != tc.fails || len(f.Errors)+len(f.Warnings) != 1 {
 				t.Errorf("%s, observed %t: %+v", name, observed, f)
 			}
+		}
+	}
+}
+
+func TestOutcomeReportsOutdatedServerList(t *testing.T) {
+	nodes := map[string]spec.Node{"server": {Voter: true}, "client": {Client: true}}
+	for name, tc := range map[string]struct {
+		tls      *agentapi.TLS
+		skipped  string
+		reported bool
+	}{
+		"a server":      {tls: &agentapi.TLS{}, skipped: "server", reported: true},
+		"a client node": {tls: &agentapi.TLS{}, skipped: "client"},
+		"without TLS":   {skipped: "server"},
+	} {
+		want := spec.Cluster{Nodes: nodes, TLS: tc.tls}
+		f := Outcome(want, nil, map[string]error{tc.skipped: errors.New("dead")})
+		if len(f.Warnings) != 1 || strings.Contains(f.Warnings[0].Why, outdatedServerList) != tc.reported {
+			t.Errorf("%s: %+v", name, f)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (w *Apply) converge(ctx context.Context) error {
 		}
 	}
 	w.warnOfOpenBootstrap(ctx)
-	outcome := plan.Outcome(w.withoutPlatformDone(ctx), w.Skipped())
+	outcome := plan.Outcome(w.Want, w.withoutPlatformDone(ctx), w.Skipped())
 	w.Notices = append(w.Notices, outcome.Warnings...)
 	if len(outcome.Errors) > 0 {
 		return &outcome.Errors[0]
