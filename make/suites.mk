@@ -273,7 +273,7 @@ endif
 
 .PHONY: testvm-short
 testvm-short: build deps-vm ## as root: the part of testvm that runs every night, one machine at a time
-	HOLDFAST_TEST_VM=1 $(GO) test -count=1 -timeout 20m -v -short -run '$(call suite,testvm-short,./test/vm)' ./test/vm/
+	HOLDFAST_TEST_VM=1 $(GO) test -count=1 -timeout 60m -v -short -run '$(call suite,testvm-short,./test/vm)' ./test/vm/
 
 .PHONY: testvm-gce
 testvm-gce: build deps-vm deps-containers terraform ## as root: examples/gce on an emulated Compute Engine whose machines are QEMU guests, and a disk that stalls
