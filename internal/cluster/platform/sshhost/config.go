@@ -30,7 +30,7 @@ type Config struct {
 	Dial Dialer
 
 	// AttemptTimeout limits one attempt to connect and log in, including all jump hosts. The default is 15 s, or 30 s
-	// with a Proxy.
+	// with a Proxy. It starts once the private keys are loaded.
 	AttemptTimeout time.Duration
 	// BootTimeout is how long to retry a machine that refuses connections or does not respond, since it may be booting.
 	// The default is 2 min. A negative value disables retries.

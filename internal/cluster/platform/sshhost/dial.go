@@ -160,6 +160,17 @@ func (h *Host) attempt(ctx context.Context) (_ *connection, failure error) {
 			return nil, ended(ctx)
 		}
 	}
+	// Decrypting a key can take seconds, which must not count as the machine's silence.
+	endpoints := h.endpoints()
+	var loaded []*credentials
+	for _, e := range endpoints {
+		keys, err := e.Key.load()
+		if err != nil {
+			return nil, &attemptError{at: stepLogin, on: e, err: err}
+		}
+		defer keys.close()
+		loaded = append(loaded, keys)
+	}
 	ctx, cancel := context.WithTimeout(ctx, h.cfg.AttemptTimeout)
 	defer cancel()
 	var chain []*ssh.Client
@@ -170,17 +181,13 @@ func (h *Host) attempt(ctx context.Context) (_ *connection, failure error) {
 		}
 	}()
 	var last *watchedConn
-	for _, e := range h.endpoints() {
+	for i, e := range endpoints {
 		// Detect local problems before connecting.
 		check, err := newHostKeyCheck(e)
 		if err != nil {
 			return nil, &attemptError{at: stepKey, on: e, err: err}
 		}
-		keys, err := e.Key.load()
-		if err != nil {
-			return nil, &attemptError{at: stepLogin, on: e, err: err}
-		}
-		defer keys.close()
+		keys := loaded[i]
 		offer := newOffer(keys.signers, h.opened[e.target()])
 		var client *ssh.Client
 		for client == nil {

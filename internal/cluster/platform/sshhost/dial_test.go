@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
@@ -30,6 +31,12 @@ func serveAgent(t *testing.T, keys ...testKey) string {
 			t.Fatal(err)
 		}
 	}
+	return listenAsAgent(t, ring)
+}
+
+// listenAsAgent serves ring as an ssh-agent and returns its socket.
+func listenAsAgent(t *testing.T, ring agent.Agent) string {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "agent") //nolint:usetesting // t.TempDir may be too long for a socket
 	if err != nil {
 		t.Fatal(err)
@@ -195,6 +202,47 @@ func TestSilentServer(t *testing.T) {
 	cfg := Config{Endpoint: Endpoint{User: "u", Address: "127.0.0.1", Port: l.Addr().(*net.TCPAddr).Port, Key: Key{PEM: newKey(t).PEM},
 		HostKey: HostKey{Given: []string{newKey(t).Line()}}}, BootTimeout: -1, AttemptTimeout: 100_000_000}
 	wantError(t, newHost(t, cfg).Connect(within(t)), ErrUnreachable, "deadline")
+}
+
+// watchedAgent records when its keys were last listed.
+type watchedAgent struct {
+	agent.Agent
+
+	listed atomic.Pointer[time.Time]
+}
+
+func (a *watchedAgent) List() ([]*agent.Key, error) {
+	now := time.Now()
+	a.listed.Store(&now)
+	return a.Agent.List()
+}
+
+// However long the keys take to load, the machines get the whole timeout.
+func TestTimeoutStartsAfterKeysAreLoaded(t *testing.T) {
+	key := newKey(t)
+	hostKey := HostKey{Given: []string{newKey(t).Line()}}
+	jump := Endpoint{User: "u", Address: "127.0.0.2", Key: Key{PEM: key.PEM}, HostKey: hostKey}
+	for name, jumps := range map[string][]Endpoint{"direct": nil, "jump host": {jump}} {
+		t.Run(name, func(t *testing.T) {
+			ring := &watchedAgent{Agent: agent.NewKeyring()}
+			if err := ring.Add(agent.AddedKey{PrivateKey: key.Raw}); err != nil {
+				t.Fatal(err)
+			}
+			machine := Endpoint{User: "u", Address: "127.0.0.1", Key: Key{AgentSocket: listenAsAgent(t, ring)}, HostKey: hostKey}
+			cfg := Config{Endpoint: machine, Jump: jumps, BootTimeout: -1, AttemptTimeout: time.Hour}
+			var deadline time.Time
+			cfg.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+				deadline, _ = ctx.Deadline()
+				return nil, syscall.ECONNREFUSED
+			}
+			wantError(t, newHost(t, cfg).Connect(t.Context()), ErrUnreachable)
+
+			started := deadline.Add(-cfg.AttemptTimeout)
+			if listed := ring.listed.Load(); listed == nil || started.Before(*listed) {
+				t.Errorf("the timeout started at %v, but the keys were loaded at %v", started, listed)
+			}
+		})
+	}
 }
 
 func TestMayBoot(t *testing.T) {

@@ -100,7 +100,7 @@ func (k Key) parse(pem []byte, source string) (*credentials, error) {
 		if k.Passphrase == "" {
 			return nil, fmt.Errorf("%w, and none was given: %s", ErrPassphrase, source)
 		}
-		signer, err = ssh.ParsePrivateKeyWithPassphrase(pem, []byte(k.Passphrase))
+		signer, err = protectedKey{pem: string(pem), passphrase: k.Passphrase}.decrypt()
 		if errors.Is(err, x509.IncorrectPasswordError) {
 			return nil, fmt.Errorf("%w, and the configured one does not decrypt it: %s", ErrPassphrase, source)
 		}
