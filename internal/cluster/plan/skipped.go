@@ -51,7 +51,7 @@ func Outcome(want spec.Cluster, ops Operations, skipped map[string]error) (f Fin
 // outdatedServerList is conditional, because the list of a skipped server cannot be observed. An earlier apply may have
 // added a server too.
 const outdatedServerList = "If a server was added while another was skipped, the skipped one refuses its connections " +
-	"until an apply reaches it. Do not count on a skipped server for the quorum, even if it runs."
+	"until an apply reaches it. In that case, do not count on the skipped server for the quorum, even if it runs."
 
 // SkippedAdvice is the remedy for a node that an apply had to skip.
 const SkippedAdvice = "Bring their machines back, or replace or remove them in nodes, and apply again."
