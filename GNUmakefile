@@ -69,6 +69,7 @@ deps: ## install missing Debian packages for disk management
 
 .PHONY: deps-browser deps-race deps-tests
 deps-race:
+	@scripts/deps.sh
 	@scripts/deps.sh race
 deps-browser:
 	@scripts/deps.sh browser
@@ -82,7 +83,7 @@ deps-containers:
 # This is one recipe, because two runs of apt-get exclude each other.
 .PHONY: deps-all
 deps-all:
-	@for set in '' browser race tests containers; do scripts/deps.sh $$set; done
+	@for set in '' browser tests containers; do scripts/deps.sh $$set; done
 
 .PHONY: deps-vm
 deps-vm:

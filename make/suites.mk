@@ -39,13 +39,12 @@ skipped:
 
 # These packages have exhaustive tests, whose long form runs only in the nightly tier.
 GCE    := ./internal/cluster/platform/gce
-SWEEPS := ./test/cluster ./engine/failover ./engine/kv ./engine/logstore $(GCE) ./internal/provider
+SWEEPS := ./test/cluster ./engine/failover ./engine/kv ./engine/logstore ./engine/internal/... $(GCE) ./internal/provider
 .PHONY: testsweeps testsweeps-short
 testsweeps-short: $(BIN)/testreport
 	@$(UNIT) -short $(SWEEPS) | $(REPORT)
-# The full tier runs engine/internal only under the race detector, and therefore only in its short form.
 testsweeps: $(BIN)/testreport ## the long form of the tests of clusters, the state machine and the log store, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
-	@$(UNIT) $(SWEEPS) ./engine/internal/... | $(REPORT)
+	@$(UNIT) $(SWEEPS) | $(REPORT)
 	@$(UNIT) ./test/cluster -run '$(call suite,long-stall,./test/cluster)' -stall 1h | $(REPORT)
 
 .PHONY: testbaddisk testbaddisk-processes
@@ -116,19 +115,18 @@ testkilled-local: build deps terraform $(BIN)/testreport
 testkilled-gce: build deps deps-containers terraform $(BIN)/testreport
 	@$(KILLED) -run '$(call suite,testkilled-gce,./test/gce)' ./test/gce | $(REPORT)
 
-# The race detector runs the short form of every package: these in the full tier, and all others nightly. The packages of
-# RACE_WHOLE have no long form, or one in testsweeps, so the full tier does not run them a second time.
-RACE_SHORT  := ./engine/console/... ./engine/verify/...
-RACE_WHOLE  := ./engine/internal/... ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/...
-RACE         = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
+# The race detector runs the short form of every package: these also for pull requests, and all others only nightly.
+RACE_QUICK := ./engine/internal/... ./engine/node/... ./engine/console/... ./engine/verify/... ./hostagent/drill/... \
+  ./hostagent/supervise/... ./test/gcefake/metadata/...
+RACE        = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
 
 .PHONY: race race-long
 race: deps-race $(BIN)/testreport ## the tests of the engine's internals and of other quick, concurrent packages under the race detector
-	@$(RACE) $(RACE_WHOLE) $(RACE_SHORT) | $(REPORT)
+	@$(RACE) $(RACE_QUICK) | $(REPORT)
 
 # test/cluster alone needs more than 20 minutes of CPU time under the race detector.
 race-long: deps-race $(BIN)/testreport ## the tests of all other packages under the race detector
-	@$(RACE) -timeout 90m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(RACE_WHOLE) $(RACE_SHORT) $(ALONE))") | $(REPORT)
+	@$(RACE) -timeout 90m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(RACE_QUICK) $(ALONE))") | $(REPORT)
 	@$(RACE) $(ALONE) | $(REPORT)
 
 .PHONY: script

@@ -8,9 +8,9 @@ $(if $(filter short full nightly,$(TIER)),,$(error TIER=$(TIER) is not a tier: u
 FULL := $(filter-out short,$(TIER))
 
 # The suites that each tier adds. The full tier runs its suites in their short form.
-FULL_SUITES    := testgce testclients race testsweeps-short platforms
+FULL_SUITES    := testgce testclients testsweeps-short platforms
 # .github/workflows/nightly.yml runs each of these as a job.
-NIGHTLY_SUITES := testsweeps race-long testacc-main testacc-long testgce testconsul testdocs testmodule testpackage testupgrade \
+NIGHTLY_SUITES := testsweeps race race-long testacc-main testacc-long testgce testconsul testdocs testmodule testpackage testupgrade \
   testkilled-local testkilled-gce testvault testdiscovery soak monitoring lint-modules lint-peers fuzz fault \
   testbaddisk testbaddisk-processes teststartup testedits testedits-terraform testvm-short testimage testwine
 
@@ -22,7 +22,7 @@ FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost ./interna
 # The short tier runs the short form of the unit tests. The full tier runs their long form, except in packages that one
 # of its suites covers. make lint tests docs/reference. The short tier starts no machine or container that could keep a
 # mount in use, so its packages share one namespace, and Go can skip those that a change does not affect.
-UNIT_ARGS = $(if $(FULL),ELSEWHERE='./docs/reference ./test/gce $(RACE_WHOLE) $(SWEEPS)',SHORT=1 ISOLATED= ELSEWHERE='./docs/reference $(FULL_ONLY)')
+UNIT_ARGS = $(if $(FULL),ELSEWHERE='./docs/reference ./test/gce $(SWEEPS)',SHORT=1 ISOLATED= ELSEWHERE='./docs/reference $(FULL_ONLY)')
 SUBMAKE   = --no-print-directory -o build -o deps -o terraform
 
 .PHONY: test test-all nightly nightly-suites
@@ -32,13 +32,13 @@ test: ### run the tests (TIER=short, full or nightly; short needs no root)
 	@$(if $(FULL),,$(UNSHARE)) $(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
 	@$(MAKE) $(SUBMAKE) -j2 $(if $(FULL),unit-modules compat) testacc-short
 ifneq ($(FULL),)
-	@$(MAKE) $(SUBMAKE) -o deps-race -o deps-tests -o deps-containers -j2 $(FULL_SUITES) SHORT=1
+	@$(MAKE) $(SUBMAKE) -o deps-tests -o deps-containers -j2 $(FULL_SUITES) SHORT=1
 endif
 ifeq ($(TIER),nightly)
 	@$(MAKE) --no-print-directory nightly
 endif
 	@$(MAKE) $(SUBMAKE) skipped
-	@echo "make test passed: the $(TIER) tier."$(if $(FULL),," TIER=full adds the slower tests, the race detector and the end-to-end tests.")
+	@echo "make test passed: the $(TIER) tier."$(if $(FULL),," TIER=full adds the slower tests and the end-to-end tests.")
 
 test-all: test ## the same as make test TIER=full
 	@:

@@ -61,6 +61,17 @@ jobs:
       - uses: ./.github/actions/setup
       - run: sudo env "PATH=$PATH" make testacc-main
 
+  race:
+    name: make race, as root
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: sudo env "PATH=$PATH" make race
+
   root:
     name: .ci/run, as root
     runs-on: ubuntu-24.04
