@@ -28,8 +28,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// bound is the timeout of every wait in these tests.
-const bound = 30 * time.Second
+// bound is the timeout of every wait in these tests. It only ends a hang, so it leaves room for a busy machine.
+const bound = 2 * time.Minute
 
 // fixture is one cluster of a test.
 type fixture struct {
