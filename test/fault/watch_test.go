@@ -15,7 +15,7 @@ import (
 )
 
 // A follower that falls behind still receives heartbeats. A lock holder that watches its key there must not
-// take the silence as proof that it still has the lock.
+// take the silence as proof that it still has the lock. That also holds while the leader changes.
 func TestWatchAtStalledFollower(t *testing.T) {
 	for name, fault := range map[string]func(*server, *disks) func(){
 		"disk hangs":       func(s *server, ds *disks) func() { return ds.hang(s.dataDir(), vfstest.Before) },
@@ -40,13 +40,24 @@ func TestWatchAtStalledFollower(t *testing.T) {
 				if w.setUp(); w.failed() {
 					t.Fatal(w.found())
 				}
-				watchAtStalledFollower(t, w, fault)
+				watchAtStalledFollower(t, w, fault, func(*server) {})
+				watchAtStalledFollower(t, w, fault, func(follower *server) { moveLeaderPast(t, w, follower) })
 			})
 		})
 	}
 }
 
-func watchAtStalledFollower(t *testing.T, w *world, fault func(*server, *disks) func()) {
+// moveLeaderPast transfers leadership to the server that is neither the leader nor the given follower.
+func moveLeaderPast(t *testing.T, w *world, follower *server) {
+	leader := w.leader("default")
+	next := without(without(w.members(), leader), follower)[0]
+	if err := leader.api.TransferLeader(t.Context(), "default", next.name); err != nil {
+		t.Errorf("transferring leadership from %s to %s: %v", leader.name, next.name, err)
+	}
+}
+
+// watchAtStalledFollower calls meanwhile every four seconds during the watch, which is within the limit for a lag.
+func watchAtStalledFollower(t *testing.T, w *world, fault func(*server, *disks) func(), meanwhile func(follower *server)) {
 	leader := w.leader("default")
 	follower := without(w.members(), leader)[0]
 	watch := func() error {
@@ -54,10 +65,15 @@ func watchAtStalledFollower(t *testing.T, w *world, fault func(*server, *disks) 
 		return err
 	}
 	repair := w.onDisk(follower.name, fault)()
-	if err := leader.api.Put(t.Context(), "large", make([]byte, 256<<10), api.Write{}); err != nil {
+	if err := leader.api.Put(t.Context(), "large/"+time.Now().Format(time.TimeOnly), make([]byte, 256<<10), api.Write{}); err != nil {
 		t.Error(err)
 	}
+	var background sync.WaitGroup
+	watched := make(chan struct{})
+	background.Go(func() { every(4*time.Second, watched, func() { meanwhile(follower) }) })
 	err := watch()
+	close(watched)
+	background.Wait()
 	if e, ok := errors.AsType[*api.Error](err); !ok || e.Body != "No cluster leader" {
 		t.Errorf("watch during the fault: got %v, want No cluster leader", err)
 	}

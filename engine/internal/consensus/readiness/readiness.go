@@ -94,6 +94,16 @@ func (c *Contact) Update(at time.Time) {
 	}
 }
 
+// Excuse is like Update, but makes the last contact only as old as it was at an earlier time. If there was no contact yet, it
+// records the first one.
+func (c *Contact) Excuse(since time.Time) {
+	var age time.Duration
+	if last := c.Last(); !last.IsZero() {
+		age = max(0, since.Sub(last))
+	}
+	c.Update(time.Now().Add(-age))
+}
+
 // Last returns the time of the last contact, or the zero time.
 func (c *Contact) Last() time.Time {
 	c.mu.Lock()

@@ -147,8 +147,12 @@ func (r *Replica) publishSettings() {
 func (r *Replica) watchContact() {
 	r.Spawn(r.watchForwarding)
 	var lag readiness.Lag
+	var hadLeader time.Time // when a leader was last known
 	for previous := new(View); r.inService() == nil; {
 		v := r.view.Load()
+		if previous.Addr != "" {
+			hadLeader = time.Now()
+		}
 		var at time.Time
 		switch {
 		case v.Addr == "":
@@ -160,10 +164,15 @@ func (r *Replica) watchContact() {
 			at = r.raft.LastContact()
 		}
 		r.fresh.contact.Update(at)
-		if !at.IsZero() && !v.Self && v.sameLeader(previous) {
-			at = lag.CurrentAsOf(r.trans.LastCommit(), r.running.Applied())
+		switch {
+		case at.IsZero() || v.Self:
+			r.fresh.current.Update(at)
+		case v.sameLeader(previous):
+			r.fresh.current.Update(lag.CurrentAsOf(r.trans.LastCommit(), r.running.Applied()))
+		default:
+			// Only the time without a leader is excused. Otherwise each election would hide that a follower lags.
+			r.fresh.current.Excuse(hadLeader)
 		}
-		r.fresh.current.Update(at)
 		previous = v
 		select {
 		case <-beat.Next(contactInterval):
