@@ -124,10 +124,15 @@ func (es *engines) atLeader(begin func(*engine) (end func())) func(*rand.Rand) {
 	}
 }
 
+// maxAnsweredFlush is the slowest flush of real devices at which a write is answered within its 7 seconds. A write waits for
+// two syncs, and a sync on a busy file system for up to six flushes, because the device executes them one at a time.
+const maxAnsweredFlush = 500 * time.Millisecond
+
 // slowAll requires writes on slow disks, also after the leader is killed. Elections are counted only in virtual
 // time, because a busy machine causes some too.
 func (es *engines) slowAll(rnd *rand.Rand) {
-	leader, flush := es.anyLeader(rnd), drawFlushTime(rnd)
+	leader := es.anyLeader(rnd)
+	flush := min(drawFlushTime(rnd), maxAnsweredFlush)
 	defer onEach(es.servers(), func(e *engine) func() { return es.drag(flush, e.data, e.side) })()
 	es.endure(requestTime)
 	es.note("%s is killed", leader.name)
