@@ -50,6 +50,10 @@ func TestWatchAtStalledFollower(t *testing.T) {
 // moveLeaderPast transfers leadership to the server that is neither the leader nor the given follower.
 func moveLeaderPast(t *testing.T, w *world, follower *server) {
 	leader := w.leader("default")
+	if leader == nil {
+		t.Error("there is no leader")
+		return
+	}
 	next := without(without(w.members(), leader), follower)[0]
 	if err := leader.api.TransferLeader(t.Context(), "default", next.name); err != nil {
 		t.Errorf("transferring leadership from %s to %s: %v", leader.name, next.name, err)
@@ -65,7 +69,8 @@ func watchAtStalledFollower(t *testing.T, w *world, fault func(*server, *disks) 
 		return err
 	}
 	repair := w.onDisk(follower.name, fault)()
-	if err := leader.api.Put(t.Context(), "large/"+time.Now().Format(time.TimeOnly), make([]byte, 256<<10), api.Write{}); err != nil {
+	key := "large/" + time.Now().Format(time.TimeOnly) // an unchanged value would not enter the log
+	if err := leader.api.Put(t.Context(), key, make([]byte, 256<<10), api.Write{}); err != nil {
 		t.Error(err)
 	}
 	var background sync.WaitGroup

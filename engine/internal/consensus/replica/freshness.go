@@ -148,10 +148,11 @@ func (r *Replica) watchContact() {
 	r.Spawn(r.watchForwarding)
 	var lag readiness.Lag
 	var hadLeader time.Time // when a leader was last known
+	var leaderTerm uint64   // the term of that leader
 	for previous := new(View); r.inService() == nil; {
 		v := r.view.Load()
 		if previous.Addr != "" {
-			hadLeader = time.Now()
+			hadLeader, leaderTerm = time.Now(), previous.Term
 		}
 		var at time.Time
 		switch {
@@ -167,10 +168,10 @@ func (r *Replica) watchContact() {
 		switch {
 		case at.IsZero() || v.Self:
 			r.fresh.current.Update(at)
-		case v.sameLeader(previous):
+		case v.Term == leaderTerm:
 			r.fresh.current.Update(lag.CurrentAsOf(r.trans.LastCommit(), r.running.Applied()))
 		default:
-			// Only the time without a leader is excused. Otherwise each election would hide that a follower lags.
+			// An election excuses only the time without a known leader. Otherwise it would hide that a follower lags.
 			r.fresh.current.Excuse(hadLeader)
 		}
 		previous = v
