@@ -124,9 +124,9 @@ func (es *engines) atLeader(begin func(*engine) (end func())) func(*rand.Rand) {
 	}
 }
 
-// maxAnsweredFlush is the slowest flush of real devices at which a write is answered within its 7 seconds. A write waits for
-// two syncs, and a sync on a busy file system for up to six flushes, because the device executes them one at a time.
-const maxAnsweredFlush = 500 * time.Millisecond
+// maxAnsweredFlush limits the flush time of real devices, so that a write can be answered within its 7 seconds. A write waits
+// for two syncs, and a sync on a busy file system can take as long as six flushes.
+const maxAnsweredFlush = 400 * time.Millisecond
 
 // slowAll requires writes on slow disks, also after the leader is killed. Elections are counted only in virtual
 // time, because a busy machine causes some too.
