@@ -21,6 +21,11 @@ func TestWatchAtStalledFollower(t *testing.T) {
 		"disk hangs":       func(s *server, ds *disks) func() { return ds.hang(s.dataDir(), vfstest.Before) },
 		"disk is full":     func(s *server, ds *disks) func() { return ds.fail(full(s.dataDir())...) },
 		"bandwidth is low": func(s *server, _ *disks) func() { return s.w.net.Slow(s.name, 0, 80*time.Microsecond) },
+		"bandwidth is low after a silence": func(s *server, _ *disks) func() {
+			// The follower forgets its leader, and hears from it again in the same term.
+			time.AfterFunc(5*time.Second, s.w.isolate(s.name))
+			return s.w.net.Slow(s.name, 0, 80*time.Microsecond)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -65,7 +70,7 @@ func watchAtStalledFollower(t *testing.T, w *world, fault func(*server, *disks) 
 	leader := w.leader("default")
 	follower := without(w.members(), leader)[0]
 	watch := func() error {
-		_, _, err := follower.api.List(t.Context(), "k", api.Read{Index: 1 << 40, Wait: 10 * time.Second})
+		_, _, err := follower.api.List(t.Context(), "k", api.Read{Index: 1 << 40, Wait: 8 * time.Second})
 		return err
 	}
 	repair := w.onDisk(follower.name, fault)()
