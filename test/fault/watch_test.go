@@ -20,36 +20,54 @@ func TestWatchAtStalledFollower(t *testing.T) {
 	for name, fault := range map[string]func(*server, *disks) func(){
 		"disk hangs":       func(s *server, ds *disks) func() { return ds.hang(s.dataDir(), vfstest.Before) },
 		"disk is full":     func(s *server, ds *disks) func() { return ds.fail(full(s.dataDir())...) },
-		"bandwidth is low": func(s *server, _ *disks) func() { return s.w.net.Slow(s.name, 0, 80*time.Microsecond) },
-		"bandwidth is low after a silence": func(s *server, _ *disks) func() {
-			// The follower forgets its leader, and hears from it again in the same term.
-			time.AfterFunc(5*time.Second, s.w.isolate(s.name))
-			return s.w.net.Slow(s.name, 0, 80*time.Microsecond)
-		},
+		"bandwidth is low": lowBandwidth,
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			virtual.Test(t, func(t *testing.T) {
-				w, err := newWorld(dir, shape{servers: 3, partitions: 1, hop: virtual.LocalHop})
-				if err != nil {
-					t.Fatal(err)
-				}
-				var running sync.WaitGroup
-				defer running.Wait()
-				end := make(chan struct{})
-				defer close(end)
-				for _, s := range w.members() {
-					running.Go(func() { s.supervise(end) })
-					defer s.api.Close()
-				}
-				if w.setUp(); w.failed() {
-					t.Fatal(w.found())
-				}
+			withThreeServers(t, func(t *testing.T, w *world) {
 				watchAtStalledFollower(t, w, fault, func(*server) {})
 				watchAtStalledFollower(t, w, fault, func(follower *server) { moveLeaderPast(t, w, follower) })
 			})
 		})
 	}
+}
+
+// The follower forgets its leader, and hears from it again in the same term. The leader does not change here, because
+// an election would excuse the silence.
+func TestWatchAtStalledFollowerAfterSilence(t *testing.T) {
+	fault := func(s *server, ds *disks) func() {
+		time.AfterFunc(5*time.Second, s.w.isolate(s.name))
+		return lowBandwidth(s, ds)
+	}
+	withThreeServers(t, func(t *testing.T, w *world) {
+		watchAtStalledFollower(t, w, fault, func(*server) {})
+	})
+}
+
+func lowBandwidth(s *server, _ *disks) (repair func()) {
+	return s.w.net.Slow(s.name, 0, 80*time.Microsecond)
+}
+
+// withThreeServers runs test in virtual time, against a new cluster.
+func withThreeServers(t *testing.T, test func(*testing.T, *world)) {
+	dir := t.TempDir()
+	virtual.Test(t, func(t *testing.T) {
+		w, err := newWorld(dir, shape{servers: 3, partitions: 1, hop: virtual.LocalHop})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var running sync.WaitGroup
+		defer running.Wait()
+		end := make(chan struct{})
+		defer close(end)
+		for _, s := range w.members() {
+			running.Go(func() { s.supervise(end) })
+			defer s.api.Close()
+		}
+		if w.setUp(); w.failed() {
+			t.Fatal(w.found())
+		}
+		test(t, w)
+	})
 }
 
 // moveLeaderPast transfers leadership to the server that is neither the leader nor the given follower.
