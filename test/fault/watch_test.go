@@ -23,7 +23,7 @@ func TestWatchAtStalledFollower(t *testing.T) {
 		"bandwidth is low": lowBandwidth,
 	} {
 		t.Run(name, func(t *testing.T) {
-			withThreeServers(t, func(t *testing.T, w *world) {
+			inWorld(t, shape{servers: 3, partitions: 1, hop: virtual.LocalHop}, func(t *testing.T, w *world) {
 				watchAtStalledFollower(t, w, fault, func(*server) {})
 				watchAtStalledFollower(t, w, fault, func(follower *server) { moveLeaderPast(t, w, follower) })
 			})
@@ -32,42 +32,19 @@ func TestWatchAtStalledFollower(t *testing.T) {
 }
 
 // The follower forgets its leader, and hears from it again in the same term. The leader does not change here, because
-// an election would excuse the silence.
+// an election could excuse the silence.
 func TestWatchAtStalledFollowerAfterSilence(t *testing.T) {
 	fault := func(s *server, ds *disks) func() {
 		time.AfterFunc(5*time.Second, s.w.isolate(s.name))
 		return lowBandwidth(s, ds)
 	}
-	withThreeServers(t, func(t *testing.T, w *world) {
+	inWorld(t, shape{servers: 3, partitions: 1, hop: virtual.LocalHop}, func(t *testing.T, w *world) {
 		watchAtStalledFollower(t, w, fault, func(*server) {})
 	})
 }
 
 func lowBandwidth(s *server, _ *disks) (repair func()) {
 	return s.w.net.Slow(s.name, 0, 80*time.Microsecond)
-}
-
-// withThreeServers runs test in virtual time, against a new cluster.
-func withThreeServers(t *testing.T, test func(*testing.T, *world)) {
-	dir := t.TempDir()
-	virtual.Test(t, func(t *testing.T) {
-		w, err := newWorld(dir, shape{servers: 3, partitions: 1, hop: virtual.LocalHop})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var running sync.WaitGroup
-		defer running.Wait()
-		end := make(chan struct{})
-		defer close(end)
-		for _, s := range w.members() {
-			running.Go(func() { s.supervise(end) })
-			defer s.api.Close()
-		}
-		if w.setUp(); w.failed() {
-			t.Fatal(w.found())
-		}
-		test(t, w)
-	})
 }
 
 // moveLeaderPast transfers leadership to the server that is neither the leader nor the given follower.
