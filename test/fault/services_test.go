@@ -67,7 +67,9 @@ func inWorld(t *testing.T, sh shape, test func(*testing.T, *world)) {
 			running.Go(func() { s.supervise(end) })
 		}
 		w.setUp()
-		test(t, w)
+		if !w.failed() {
+			test(t, w)
+		}
 		if found := w.found(); found != "" {
 			t.Error(found)
 		}
