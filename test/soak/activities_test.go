@@ -43,11 +43,14 @@ var bulk = []activity{
 	{"restores and purges of keys", 300, 1, (*world).restoreKeys},
 	{"catalog changes", 1 << 15, 3 * batch, (*world).replaceInstances},
 	{"cached tokens and rules", 10_000, batch, (*world).useTokens},
+	{"accounts of clients", 1024, batch, (*world).openAccounts},
 	{"views of keys", 2500, 1, func(w *world) { w.get(w.client + "/v1/kv/" + w.name("absent") + "?stale&index=1&wait=1ms") }},
 	{"views", 20_000, 1, func(w *world) { w.get(w.client + "/v1/health/service/" + w.name("absent") + "?cached") }},
 	{"remembered answers", 1 << 16, 1, func(w *world) { w.get(w.server + "/v1/session/node/" + w.name("absent") + "?stale") }},
 	{"cached responses", 1, 1, (*world).shrinkCaches},
 	{"events", 512, 1, (*world).fireEvent},
+	{"timeline of locks and deletions", 1000, batch, (*world).deleteLocks},
+	{"timeline of checks", 1000, batch, (*world).failChecks},
 	{"sessions", 100, 1, (*world).holdLocks},
 	{"expiring tokens", 100, 1, func(w *world) { w.put(w.client+"/v1/acl/token", fmt.Sprintf(`{"ExpirationTTL": %q}`, longestTTL)) }},
 }
@@ -117,13 +120,13 @@ func (w *world) replaceInstances() {
 			fmt.Sprintf(`{"Service": {"Verb": "set", "Node": %[1]q, "Service": {"ID": %[1]q, "Service": %[1]q, "Tags": [%[1]q]}}}`, name))
 		deletions = append(deletions, fmt.Sprintf(`{"Node": {"Verb": "delete", "Node": {"Node": %q}}}`, name))
 	}
-	w.put(w.server+"/v1/txn", "["+strings.Join(writes, ",")+"]")
+	w.transact(writes)
 	w.get(w.server + "/v1/catalog/services?filter=ServicePort+%3D%3D+0")
-	w.put(w.server+"/v1/txn", "["+strings.Join(deletions, ",")+"]")
+	w.transact(deletions)
 }
 
-// useTokens gives each token its own rules, and has the client node and its server resolve it.
-func (w *world) useTokens() {
+// withTokens calls use with the secrets of new tokens, each with its own rules, and then deletes them.
+func (w *world) withTokens(use func(secrets []string)) {
 	var writes, deletions []kv.TxnOp
 	var secrets []string
 	for range batch {
@@ -137,11 +140,28 @@ func (w *world) useTokens() {
 		deletions = append(deletions, kv.ACL.Delete(token.Name))
 	}
 	w.apply(kv.OpObjects, writes)
-	for _, secret := range secrets {
-		w.do(http.MethodGet, w.client+"/v1/agent/services", secret, "")
-	}
-	w.do(http.MethodGet, w.client+"/v1/health/service/consul?cached", secrets[0], "")
+	use(secrets)
 	w.apply(kv.OpObjects, deletions)
+}
+
+// useTokens has the client node and its server resolve each token.
+func (w *world) useTokens() {
+	w.withTokens(func(secrets []string) {
+		for _, secret := range secrets {
+			w.do(http.MethodGet, w.client+"/v1/agent/services", secret, "")
+		}
+	})
+}
+
+// openAccounts sends two requests with each token. The client node knows the token after the first, and charges the second to
+// its account.
+func (w *world) openAccounts() {
+	w.withTokens(func(secrets []string) {
+		for _, secret := range secrets {
+			w.do(http.MethodGet, w.client+"/v1/agent/services", secret, "")
+			w.do(http.MethodGet, w.client+"/v1/health/service/consul?cached", secret, "")
+		}
+	})
 }
 
 // shrinkCaches makes each node evict all but 1 MiB of its cached responses. They do not expire, and would need most of the rounds
@@ -164,6 +184,33 @@ func (w *world) shrinkCaches() {
 func (w *world) fireEvent() {
 	w.put(w.client+"/v1/event/fire/"+w.name("deploy"), "")
 	time.Sleep(50 * time.Millisecond) // gossip drops what it cannot send
+}
+
+// deleteLocks deletes prefixes that each have a locked key. The timeline records both the deletion and the lost lock.
+func (w *world) deleteLocks() {
+	var session struct{ ID string }
+	must(w.t, json.Unmarshal([]byte(w.put(w.server+"/v1/session/create", "").body), &session))
+	var locks, deletions []string
+	for range batch {
+		prefix := w.name("election") + "/"
+		locks = append(locks, fmt.Sprintf(`{"KV": {"Verb": "lock", "Key": %q, "Session": %q}}`, prefix+"leader", session.ID))
+		deletions = append(deletions, fmt.Sprintf(`{"KV": {"Verb": "delete-tree", "Key": %q}}`, prefix))
+	}
+	w.transact(locks)
+	w.transact(deletions)
+	w.put(w.server+"/v1/session/destroy/"+session.ID, "")
+}
+
+// failChecks registers a node whose checks are critical, and deregisters it.
+func (w *world) failChecks() {
+	name := w.name("external")
+	writes := []string{fmt.Sprintf(`{"Node": {"Verb": "set", "Node": {"Node": %q, "Address": "192.0.2.1"}}}`, name)}
+	for range batch {
+		check := fmt.Sprintf(`{"Node": %q, "CheckID": %[2]q, "Name": %[2]q, "Status": "critical"}`, name, w.name("check"))
+		writes = append(writes, fmt.Sprintf(`{"Check": {"Verb": "set", "Check": %s}}`, check))
+	}
+	w.transact(writes)
+	w.put(w.server+"/v1/catalog/deregister", fmt.Sprintf(`{"Node": %q}`, name))
 }
 
 // holdLocks destroys one session and lets another expire, each with a lock and a prepared query.

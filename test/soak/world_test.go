@@ -181,6 +181,9 @@ func (w *world) get(url string) response { return w.do(http.MethodGet, url, root
 
 func (w *world) put(url, body string) response { return w.do(http.MethodPut, url, rootToken, body) }
 
+// transact sends a server one transaction with operations in JSON.
+func (w *world) transact(ops []string) { w.put(w.server+"/v1/txn", "["+strings.Join(ops, ",")+"]") }
+
 // apply writes without HTTP, which is several times cheaper.
 func (w *world) apply(op kv.Op, ops []kv.TxnOp) {
 	result, err := w.Node("a").Apply(w.t.Context(), "default", kv.Command{Op: op, Value: kv.AppendTxn(nil, ops)})
