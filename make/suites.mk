@@ -200,12 +200,9 @@ testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## i
 	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -count=1 -timeout 10m ./test/packages/ | $(REPORT)
 
 .PHONY: platforms
-# Compiling both programs for every platform is too slow for the full tier, so a separate job does that. Builds
-# without optimizations and debug information are faster.
-platforms: ## type-check both programs for every platform of a release, and compile holdfast for Windows and macOS
+# Compiling for another platform takes minutes without a cache, so pull requests do that in a separate job: make package ALL=1.
+platforms: ## type-check both programs for every platform of a release
 	@$(GO) -C tools/platforms run . $(CURDIR) $(filter-out $(PLATFORMS),$(ALL_PLATFORMS))
-	@for platform in windows_amd64 darwin_arm64; do \
-	  GOOS=$${platform%_*} GOARCH=$${platform#*_} $(GO) build -gcflags 'all=-N -l -dwarf=false' -ldflags '-s -w' -o /dev/null ./cmd/holdfast; done
 
 .PHONY: testimage
 testimage: ARCHS = $(shell $(GO) env GOHOSTARCH)
