@@ -44,3 +44,28 @@ func TestOnlyTheHarnessStartsEngines(t *testing.T) {
 		}
 	})
 }
+
+// directFileCall matches the functions of package os that read or change files. Those that only look at names are allowed.
+var directFileCall = regexp.MustCompile(`\bos\.(Create|CreateTemp|OpenFile|ReadFile|WriteFile|Truncate|Rename|Link|Remove|RemoveAll)\b`)
+
+// TestEngineUsesVFS fails if the engine reaches a file in a way that no simulated disk fault can affect.
+func TestEngineUsesVFS(t *testing.T) {
+	exceptions := []string{
+		"engine/vfs/",
+		"engine/logstore/logstoretest/",
+		// These files are not on a node's disks.
+		"engine/httpapi/server.go",                     // /etc/hosts
+		"engine/mountinfo/",                            // /proc
+		"engine/internal/server/frontend/listeners.go", // Unix sockets
+		"engine/internal/backup/",                      // the destinations of backups
+	}
+	walk(t, ".go", func(path, text string) {
+		excepted := slices.ContainsFunc(exceptions, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+		if excepted || !strings.HasPrefix(path, "engine/") || strings.HasSuffix(path, "_test.go") {
+			return
+		}
+		for _, call := range directFileCall.FindAllString(text, -1) {
+			t.Errorf("%s calls %s: use vfs.OS", path, call)
+		}
+	})
+}

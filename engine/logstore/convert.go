@@ -97,7 +97,7 @@ func convert(ctx context.Context, dir string, o Options, at func(step string)) (
 	}
 	err = c.copyLog(ctx, dir, watchedLog{old, o.progress}, o, at)
 	if err := errors.Join(err, old.Close()); err != nil {
-		return c, errors.Join(err, os.RemoveAll(filepath.Join(dir, convertingDir)))
+		return c, errors.Join(err, vfs.OS{}.RemoveAll(filepath.Join(dir, convertingDir)))
 	}
 	return c, exchange(dir, record{From: from, To: to}, at)
 }

@@ -44,7 +44,7 @@ func exchange(dir string, r record, at func(step string)) error {
 	disk := vfs.OS{}
 	made, place := filepath.Join(dir, convertingDir, fileOf(r.To)), filepath.Join(dir, fileOf(r.To))
 	at("clear the place")
-	if err := os.RemoveAll(place); err != nil { // an empty database, which Detect ignores
+	if err := (vfs.OS{}).RemoveAll(place); err != nil { // an empty database, which Detect ignores
 		return err
 	}
 	at("record")
@@ -88,7 +88,7 @@ func retire(dir string, r record, at func(step string)) error {
 		return err
 	}
 	at("delete the old log")
-	return os.RemoveAll(filepath.Dir(aside))
+	return vfs.OS{}.RemoveAll(filepath.Dir(aside))
 }
 
 // recoverConversion cleans up a conversion that a crash interrupted. It completes the conversion if the copy was already
@@ -112,7 +112,7 @@ func recoverConversion(dir string) error {
 			return err
 		}
 	}
-	return os.RemoveAll(filepath.Join(dir, convertingDir))
+	return vfs.OS{}.RemoveAll(filepath.Join(dir, convertingDir))
 }
 
 // readRecord reads conversion.json. found is false if the file does not exist.

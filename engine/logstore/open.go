@@ -136,7 +136,7 @@ func clearEmpty(dir string) error {
 		boltstore.FileName,
 		filepath.Join(walstore.DirName, walstore.MetaFileName),
 	} {
-		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := (vfs.OS{}).Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

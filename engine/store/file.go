@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 // LockName is the lock file's name in a store's directory.
@@ -28,23 +27,20 @@ func write(dir string, id Identity) error {
 	if err := writeSynced(tmp, data); err != nil {
 		return err
 	}
-	if err := os.Rename(tmp, filepath.Join(dir, FileName)); err != nil {
+	if err := (vfs.OS{}).Rename(tmp, filepath.Join(dir, FileName)); err != nil {
 		return err
 	}
 	return vfs.OS{}.SyncDir(dir)
 }
 
 func writeSynced(path string, data []byte) error {
-	if err := iohook.Before(iohook.Call{Op: iohook.Create, Path: path}); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := vfs.OS{}.Overwrite(path)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
+	_, err = f.WriteAt(data, 0)
 	if err == nil {
-		err = f.Sync()
+		err = f.SyncData()
 	}
 	return errors.Join(err, f.Close())
 }

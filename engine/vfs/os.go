@@ -49,9 +49,9 @@ func open(name string, flag int) (File, error) {
 	return osFile{f}, nil
 }
 
-// Rename implements FS.
+// Rename implements FS. It also moves files and directories to another directory of the same disk.
 func (OS) Rename(oldname, newname string) error {
-	if err := iohook.Before(iohook.Call{Op: iohook.Rename, Path: oldname}); err != nil {
+	if err := iohook.Before(iohook.Call{Op: iohook.Rename, Path: oldname, To: newname}); err != nil {
 		return err
 	}
 	return rename(oldname, newname)
@@ -64,6 +64,43 @@ func (OS) Remove(name string) error {
 	}
 	return os.Remove(name)
 }
+
+// RemoveAll removes a file, or a directory with everything in it. It does nothing if the name does not exist.
+func (OS) RemoveAll(name string) error {
+	if _, err := os.Lstat(name); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err := iohook.Before(iohook.Call{Op: iohook.Remove, Path: name}); err != nil {
+		return err
+	}
+	return os.RemoveAll(name)
+}
+
+// Link gives a file a second name on the same disk. That name is durable only after SyncDir.
+func (OS) Link(oldname, newname string) error {
+	if err := iohook.Before(iohook.Call{Op: iohook.Create, Path: newname}); err != nil {
+		return err
+	}
+	return os.Link(oldname, newname)
+}
+
+// Overwrite opens a file for writing and empties it, or creates it if it does not exist.
+func (fsys OS) Overwrite(name string) (File, error) {
+	f, err := fsys.OpenReadWrite(name)
+	if errors.Is(err, os.ErrNotExist) {
+		return fsys.Create(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := Truncate(f, 0); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// ReadFile returns the content of a small file. Unlike ReadAll, it does not report a failed read as corruption.
+func (fsys OS) ReadFile(name string) ([]byte, error) { return readAll(fsys.Open, name) }
 
 // List implements FS.
 func (OS) List(dir string) ([]string, error) {
@@ -140,6 +177,13 @@ func (f osFile) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	return f.File.WriteAt(p, off)
+}
+
+func (f osFile) Truncate(size int64) error {
+	if err := f.before(iohook.Truncate, size, 0); err != nil {
+		return err
+	}
+	return f.File.Truncate(size)
 }
 
 func (f osFile) Size() (int64, error) {

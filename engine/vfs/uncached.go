@@ -25,7 +25,11 @@ func OpenUncached(fsys FS, name string) (File, error) {
 
 // ReadAll returns the content of a small file, which it opens with a function such as FS.Open. It applies ReadError.
 func ReadAll(open func(name string) (File, error), name string) ([]byte, error) {
-	f, err := openClassified(open, name)
+	return readAll(func(name string) (File, error) { return openClassified(open, name) }, name)
+}
+
+func readAll(open func(name string) (File, error), name string) ([]byte, error) {
+	f, err := open(name)
 	if err != nil {
 		return nil, err
 	}

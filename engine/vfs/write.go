@@ -5,6 +5,7 @@ package vfs
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -128,3 +129,23 @@ func (p *Pacer) Wrote(n int) {
 
 // Sent returns the number of bytes that were written back.
 func (p *Pacer) Sent() int64 { return p.sent }
+
+// PacedWriter returns a writer that fills f from the start. For a file of OS, it uses a Pacer.
+func PacedWriter(f File) io.Writer {
+	w := io.NewOffsetWriter(f, 0)
+	if file, ok := f.(osFile); ok {
+		return pacedWriter{w, NewPacer(file.File)}
+	}
+	return w
+}
+
+type pacedWriter struct {
+	to    io.Writer
+	pacer *Pacer
+}
+
+func (w pacedWriter) Write(b []byte) (int, error) {
+	n, err := w.to.Write(b)
+	w.pacer.Wrote(n)
+	return n, err
+}

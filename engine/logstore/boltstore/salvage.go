@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"iter"
-	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
@@ -78,13 +77,13 @@ func (s *Salvage) Rewrite(batches iter.Seq2[[]*raft.Log, error]) (err error) {
 	disk := vfs.OS{}
 	dir := filepath.Dir(s.reader.path)
 	temp := filepath.Join(dir, rewriteDir)
-	if err := os.RemoveAll(temp); err != nil {
+	if err := (vfs.OS{}).RemoveAll(temp); err != nil {
 		return err
 	}
 	if err := disk.Mkdir(temp); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
+	defer func() { err = errors.Join(err, vfs.OS{}.RemoveAll(temp)) }()
 	next, err := Open(temp, Options{})
 	if err != nil {
 		return err

@@ -28,6 +28,7 @@ const (
 	Read     Op = "read"
 	Write    Op = "write"
 	Allocate Op = "fallocate"
+	Truncate Op = "truncate" // to the length Off
 	Sync     Op = "sync"
 )
 
@@ -36,7 +37,9 @@ type Call struct {
 	Op Op
 	// Path is the name that the file was opened with.
 	Path string
-	// File is nil for a call on a name, and for a write of a library.
+	// To is the new name of a Rename.
+	To string
+	// File is nil for a call on a name, and for a call of a library.
 	File     *os.File
 	Off, Len int64
 }

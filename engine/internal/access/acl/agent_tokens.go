@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -98,7 +97,7 @@ func (c *Config) LoadTokens(dir string) error {
 		return nil
 	}
 	name, record := filepath.Join(dir, TokensFile), tokensRecord{Version: tokensVersion}
-	text, err := os.ReadFile(name)
+	text, err := vfs.OS{}.ReadFile(name)
 	if err == nil {
 		err = checked.Unmarshal(text, &record)
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -44,7 +43,7 @@ func SaveServers(store string, k KnownServers) error {
 
 // SavedServers reads the ServersFile of a store. It returns no servers if the file does not exist.
 func SavedServers(store string) (k KnownServers, err error) {
-	b, err := os.ReadFile(filepath.Join(store, ServersFile))
+	b, err := vfs.OS{}.ReadFile(filepath.Join(store, ServersFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return k, nil
 	}

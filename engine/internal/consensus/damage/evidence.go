@@ -86,7 +86,7 @@ func (e Evidence) PathFor(path string) (string, error) {
 func (e Evidence) Move(path string) error {
 	to, err := e.PathFor(path)
 	if err == nil {
-		err = os.Rename(path, to)
+		err = vfs.OS{}.Rename(path, to)
 	}
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (e Evidence) Keep(path string, room int64) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(to); err != nil && (filepath.Ext(path) != ".wal" || os.Link(path, to) != nil) {
+	if _, err := os.Stat(to); err != nil && (filepath.Ext(path) != ".wal" || (vfs.OS{}).Link(path, to) != nil) {
 		if info.Size() > room {
 			return fmt.Errorf("%w for a copy of %s", ErrNoSpace, path)
 		}
@@ -133,25 +133,13 @@ func copyFile(from, to string) error {
 		return err
 	}
 	partial := to + ".partial"
-	out, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	out, err := vfs.OS{}.Overwrite(partial)
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyBuffer(pacedWriter{out, vfs.NewPacer(out)}, io.NewSectionReader(in, 0, size), make([]byte, 256<<10))
-	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
-		return errors.Join(err, os.Remove(partial))
+	_, err = io.CopyBuffer(vfs.PacedWriter(out), io.NewSectionReader(in, 0, size), make([]byte, 256<<10))
+	if err := errors.Join(err, out.SyncData(), out.Close()); err != nil {
+		return errors.Join(err, vfs.OS{}.Remove(partial))
 	}
-	return os.Rename(partial, to)
-}
-
-// pacedWriter keeps a large copy from delaying the syncs of the log.
-type pacedWriter struct {
-	file  *os.File
-	pacer *vfs.Pacer
-}
-
-func (w pacedWriter) Write(b []byte) (int, error) {
-	n, err := w.file.Write(b)
-	w.pacer.Wrote(n)
-	return n, err
+	return vfs.OS{}.Rename(partial, to)
 }

@@ -186,7 +186,7 @@ func (l *lineageTracker) switchTo(ctx context.Context, next lineage.Record) erro
 	l.suspended.Store(false)
 	l.use(next)
 	l.saving.Unlock()
-	if err := errors.Join(request.dispose(os.Remove), l.appendMembership(ctx)); err != nil {
+	if err := errors.Join(request.dispose((vfs.OS{}).Remove), l.appendMembership(ctx)); err != nil {
 		return err
 	}
 	l.m.log.Warn("continuing in a new lineage: writes that only the abandoned servers had are lost",
@@ -217,7 +217,7 @@ func (l *lineageTracker) appendMembership(ctx context.Context) error {
 // unusedSuffix marks a peers.json that was not executed.
 const unusedSuffix = ".unused"
 
-func markUnused(path string) error { return os.Rename(path, path+unusedSuffix) }
+func markUnused(path string) error { return vfs.OS{}.Rename(path, path+unusedSuffix) }
 
 // cancelRequest withdraws this server's request, if any, and keeps the file for inspection.
 func (l *lineageTracker) cancelRequest() error {

@@ -85,7 +85,7 @@ func OpenSnapshots(dir string, onCorrupt func(error), log hclog.Logger) (*Snapsh
 			s.add(found)
 		} else if strings.HasSuffix(e.Name(), incompleteSuffix) {
 			log.Info("removing an incomplete snapshot", "path", s.path(e.Name()))
-			if err := os.RemoveAll(s.path(e.Name())); err != nil {
+			if err := (vfs.OS{}).RemoveAll(s.path(e.Name())); err != nil {
 				return nil, err
 			}
 		}
@@ -175,10 +175,10 @@ func (s *Snapshots) deleteOld() {
 // remove deletes a snapshot's directory. After an error, it is unchanged.
 func (s *Snapshots) remove(id string) error {
 	doomed := s.path(id + incompleteSuffix) // so that a crash leaves no snapshot with missing files
-	if err := os.Rename(s.path(id), doomed); err != nil {
+	if err := (vfs.OS{}).Rename(s.path(id), doomed); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(doomed); err != nil {
+	if err := (vfs.OS{}).RemoveAll(doomed); err != nil {
 		s.log.Warn("could not delete an old snapshot: the next start retries", "snapshot", id, "error", err)
 	}
 	return nil
@@ -307,14 +307,29 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c r
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{SnapshotSink: sink, store: s, name: snapshotName{sink.ID(), term, index}}, nil
+	file := filepath.Join(s.path(sink.ID()+incompleteSuffix), stateFile)
+	return &snapshotSink{SnapshotSink: sink, store: s, name: snapshotName{sink.ID(), term, index}, file: file}, nil
 }
 
 type snapshotSink struct {
 	raft.SnapshotSink
 	store *Snapshots
 	name  snapshotName
+	file  string // the path of its state while it is written
 	done  bool
+}
+
+// report passes a call of raft's file store to a test's disk, as vfs.OS does for the engine's own calls.
+func (s *snapshotSink) report(op iohook.Op, size int) error {
+	return iohook.Before(iohook.Call{Op: op, Path: s.file, Len: int64(size)})
+}
+
+// Write implements io.Writer.
+func (s *snapshotSink) Write(b []byte) (int, error) {
+	if err := s.report(iohook.Write, len(b)); err != nil {
+		return 0, err
+	}
+	return s.SnapshotSink.Write(b)
 }
 
 // Close makes the snapshot durable, and deletes the oldest one. Raft calls it twice.
@@ -323,6 +338,9 @@ func (s *snapshotSink) Close() error {
 		return nil
 	}
 	s.done = true
+	if err := s.report(iohook.Sync, 0); err != nil {
+		return errors.Join(err, s.Cancel())
+	}
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
@@ -393,7 +411,7 @@ func (s *Snapshots) SetAside(suffix string) (string, error) {
 	if entries, err := os.ReadDir(s.dir); err != nil || len(entries) == 0 {
 		return "", err
 	}
-	if err := os.Rename(s.dir, s.dir+suffix); err != nil {
+	if err := (vfs.OS{}).Rename(s.dir, s.dir+suffix); err != nil {
 		return "", err
 	}
 	s.mu.Lock()

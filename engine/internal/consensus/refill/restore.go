@@ -308,7 +308,7 @@ func (r *restore) keepEvidence() error {
 		if err != nil {
 			return err
 		}
-		if err := os.Link(path, to); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := (vfs.OS{}).Link(path, to); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		if err := (vfs.OS{}).SyncDir(filepath.Dir(to)); err != nil {

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -67,7 +66,7 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 		err = l.SetAside(to, damage.JournalSuffix(now))
 	}
 	if err != nil {
-		_ = os.Remove(filepath.Dir(to)) // only if it is empty: each attempt would leave one
+		_ = vfs.OS{}.Remove(filepath.Dir(to)) // only if it is empty: each attempt would leave one
 		return fmt.Errorf("setting the data aside: %w. Check the disk; the next start continues the repair", err)
 	}
 	room.free(o.Logger)

@@ -80,7 +80,7 @@ func (c *Checker) saveState() error {
 // quarantine. If the log shows that the quarantine is unfounded, LoadQuarantine lifts it.
 func (c *Checker) LoadQuarantine(id string) (bool, error) {
 	path := filepath.Join(c.r.Log().Dir, quarantineFile)
-	data, err := os.ReadFile(path)
+	data, err := vfs.OS{}.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -94,7 +94,7 @@ func (c *Checker) LoadQuarantine(id string) (bool, error) {
 	}
 	if index := stoppedAt(c.r.Log(), q); index != 0 {
 		c.log.Warn("lifting a quarantine by an older version, which hashed its state after an entry that it could not apply", "path", path, "entry", index)
-		if err := os.Rename(path, path+liftedSuffix); err != nil {
+		if err := (vfs.OS{}).Rename(path, path+liftedSuffix); err != nil {
 			return false, fmt.Errorf("lifting a quarantine: %w", err)
 		}
 		return false, vfs.OS{}.SyncDir(filepath.Dir(path))

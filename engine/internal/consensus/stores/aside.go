@@ -72,7 +72,7 @@ func renameDir(from, to string) error {
 	if _, err := os.Lstat(from); err != nil { // on a read-only disk, a rename would fail with another error
 		return err
 	}
-	if err := os.Rename(from, to); err != nil {
+	if err := (vfs.OS{}).Rename(from, to); err != nil {
 		return err
 	}
 	return errors.Join(vfs.OS{}.SyncDir(filepath.Dir(to)), vfs.OS{}.SyncDir(filepath.Dir(from)))

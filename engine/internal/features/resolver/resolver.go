@@ -5,7 +5,6 @@ package resolver
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -233,7 +233,7 @@ func (a *Resolver) Holder(ctx context.Context, hash string) (*acl.Identity, erro
 // Again implements httpapi.Access.
 func (a *Resolver) Again() (number uint64, forget func()) {
 	path := filepath.Join(a.opts.Dir, ResetFile)
-	b, err := os.ReadFile(path)
+	b, err := vfs.OS{}.ReadFile(path)
 	if err == nil {
 		number, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
 	}
@@ -241,7 +241,7 @@ func (a *Resolver) Again() (number uint64, forget func()) {
 		return 0, func() {}
 	}
 	return number, func() {
-		if err := os.Remove(path); err != nil {
+		if err := (vfs.OS{}).Remove(path); err != nil {
 			a.opts.Logger.Warn("cannot remove the file that allows another ACL bootstrap: remove it manually", "file", path, "error", err)
 		}
 	}

@@ -77,14 +77,14 @@ func openKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile,
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), keyringPrefix) && !strings.HasPrefix(e.Name(), name) {
 			log.Warn("deleting a gossip keyring because encrypt has changed", "file", e.Name())
-			_ = os.Remove(filepath.Join(dir, e.Name())) // if this fails, the file remains but is never used
+			_ = vfs.OS{}.Remove(filepath.Join(dir, e.Name())) // if this fails, the file remains but is never used
 		}
 	}
 	return f, nil
 }
 
 func readKeyring(name string) (*memberlist.Keyring, error) {
-	text, err := os.ReadFile(name)
+	text, err := vfs.OS{}.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}

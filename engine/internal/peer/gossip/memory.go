@@ -74,7 +74,7 @@ func loadMembers(dir string) (savedMembers, error) {
 	if err != nil {
 		return savedMembers{}, err
 	}
-	b, err := os.ReadFile(name)
+	b, err := vfs.OS{}.ReadFile(name)
 	if err != nil {
 		return savedMembers{}, err
 	}

@@ -70,7 +70,7 @@ func readMemory(dir string) (memory, error) {
 		return memory{}, fs.ErrNotExist
 	}
 	name := filepath.Join(dir, modeFile)
-	text, err := os.ReadFile(name)
+	text, err := vfs.OS{}.ReadFile(name)
 	if err != nil {
 		return memory{}, err
 	}
@@ -110,11 +110,11 @@ func (c *Client) saveMemory(m memory) error {
 	if err == nil || c.startMemory().mode <= m.mode {
 		return err
 	}
-	f, openErr := os.OpenFile(filepath.Join(c.cfg.Dir, modeFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, openErr := vfs.OS{}.Overwrite(filepath.Join(c.cfg.Dir, modeFile))
 	if openErr != nil {
 		return errors.Join(err, openErr)
 	}
-	return errors.Join(err, f.Sync(), f.Close())
+	return errors.Join(err, f.SyncData(), f.Close())
 }
 
 // rememberMode sets the memory of the start, and keeps the file current until the node stops. It precedes the node's other

@@ -66,7 +66,7 @@ type states struct{ durable, committing *state }
 
 // Create atomically and durably creates an empty database at path, by way of the file temp.
 func Create(path, temp string, layout Layout) error {
-	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := (vfs.OS{}).Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	db, err := bbolt.Open(temp, 0o600, &bbolt.Options{Timeout: LockTimeout})
@@ -88,7 +88,7 @@ func Create(path, temp string, layout Layout) error {
 	if err := errors.Join(err, db.Close()); err != nil {
 		return fmt.Errorf("creating %s: %w", temp, err)
 	}
-	if err := os.Rename(temp, path); err != nil {
+	if err := (vfs.OS{}).Rename(temp, path); err != nil {
 		return err
 	}
 	return vfs.OS{}.SyncDir(filepath.Dir(path))
