@@ -181,6 +181,8 @@ type Config struct {
 	Issuer Issuer
 	// Disks open logs; the operating system's by default.
 	Disks Disks
+	// TimeOfDay is the clock for the times that enter the log, such as those of the history of keys; time.Now by default.
+	TimeOfDay func() time.Time
 }
 
 // The modes of Failover.
@@ -226,6 +228,9 @@ func (c *Config) setDefaults() {
 	setDefault(&t.EntriesInFlight, 1)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
+	}
+	if c.TimeOfDay == nil {
+		c.TimeOfDay = time.Now
 	}
 	if c.Network == nil {
 		c.Network = TCP{}

@@ -136,6 +136,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 		Node: cfg.Node, Address: cfg.AdvertiseAddress, Log: log, Endpoint: endpoint, Timing: cfg.Timing, LogStore: cfg.RaftLogStore,
 		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.front.Fail, OnCorrupt: findings.Report, Logger: n.log,
 		Quota: n.quota, Memory: cfg.Limits.Memory / int64(len(cfg.Stores)), DamagedFile: findings.Oldest, Author: authz.Author,
+		TimeOfDay: cfg.TimeOfDay,
 	}
 	if isDefault {
 		o.OnSettings = n.onSettings
@@ -173,6 +174,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	r.Use(p.catalog.Hooks())
 	p.history = history.New(r, history.Options{
 		Partition: log.Partition, Partitions: len(cfg.Stores), Default: cmp.Or(o.Default, r), Changed: &n.settingsChanged, Usage: n.quota.Usage, Spare: r.DiskSpare,
+		TimeOfDay: cfg.TimeOfDay,
 	})
 	r.Use(p.history.Hooks())
 	if isDefault {

@@ -30,11 +30,12 @@ import (
 // It adds no goroutine to the write path: a submitter that finds a free slot passes the entry to raft, and the state
 // machine, after applying one, passes on the next and replies. The reaper only handles entries that raft has abandoned.
 type coalescer struct {
-	apply  func([]byte) raft.ApplyFuture // never blocks: see maxInFlight
-	header func([]byte) []byte           // appends the header of an entry
-	pace   pacing
-	stats  *stats
-	wake   chan struct{} // launch → listen; depth 1; never closed
+	apply     func([]byte) raft.ApplyFuture // never blocks: see maxInFlight
+	header    func([]byte) []byte           // appends the header of an entry
+	timeOfDay func() time.Time
+	pace      pacing
+	stats     *stats
+	wake      chan struct{} // launch → listen; depth 1; never closed
 
 	mu struct {
 		sync.Mutex
@@ -69,7 +70,7 @@ type proposal struct {
 }
 
 func newCoalescer(apply func([]byte) raft.ApplyFuture, pace pacing, stats *stats) *coalescer {
-	return &coalescer{apply: apply, header: kv.AppendBatchHeader, pace: pace, stats: stats, wake: make(chan struct{}, 1)}
+	return &coalescer{apply: apply, header: kv.AppendBatchHeader, timeOfDay: time.Now, pace: pace, stats: stats, wake: make(chan struct{}, 1)}
 }
 
 // submit queues a copy of an encoded command. Unless submit returns an error, the sink receives the reply, and the claim,
@@ -192,7 +193,7 @@ func (c *coalescer) launchLocked() {
 	for c.dueLocked() {
 		e := c.nextLocked()
 		c.mu.launched = time.Now()
-		kv.StampBatch(e.data, c.mu.launched)
+		kv.StampBatch(e.data, c.timeOfDay())
 		c.mu.inFlight = append(c.mu.inFlight, e)
 		c.mu.futures = append(c.mu.futures, proposal{e, c.apply(e.data)})
 		c.stats.entry(len(e.sinks), len(e.data))

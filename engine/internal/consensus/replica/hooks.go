@@ -151,7 +151,7 @@ const proposeTimeout = 10 * time.Second
 func (r *Replica) Propose(ctx context.Context, cmds ...kv.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	entry, now := r.machine.AppendHeader(nil), time.Now()
+	entry, now := r.machine.AppendHeader(nil), r.opts.TimeOfDay()
 	kv.StampBatch(entry, now)
 	for _, cmd := range cmds {
 		entry = kv.AppendCommand(entry, new(cmd.At(now)))

@@ -39,6 +39,8 @@ type Options struct {
 	// or 0 if that is unknown.
 	Quota  *admission.Quota
 	Memory int64
+	// TimeOfDay is the clock for the times in log entries; time.Now by default.
+	TimeOfDay func() time.Time
 	// RetryWindow is how long a request waits for a leader and is retried across elections.
 	RetryWindow time.Duration
 	// Origin identifies this process in the IDs of its writes. It must be random and not 0.
@@ -126,6 +128,9 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	if o.Quota == nil {
 		o.Quota = admission.NewQuota(0, o.Logger)
 	}
+	if o.TimeOfDay == nil {
+		o.TimeOfDay = time.Now
+	}
 	r := &Replica{
 		opts: o, name: name, log: o.Logger.With("partition", name), stats: newStats(telemetry.Process(), name), started: time.Now(),
 		machine: kv.New(), snapshots: snapshots, window: forward.NewWindow(),
@@ -139,6 +144,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	r.transfers = make(chan *transferRequest)
 	r.confirmer = &confirmer{r: r}
 	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, newPacing(&o, r.QuorumRoundTrip), r.stats)
+	r.coalescer.timeOfDay = o.TimeOfDay
 	r.coalescer.header = r.machine.AppendHeader
 	r.tasks.init()
 	r.view.init(func(term uint64) feature.Leader { return &leadership{r, term} })

@@ -48,7 +48,7 @@ func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (k
 		return kv.Result{}, err
 	}
 	start := time.Now()
-	cmd = cmd.At(start)
+	cmd = cmd.At(r.opts.TimeOfDay())
 	if r.opts.Author != nil && r.machine.History().Enabled() {
 		cmd.Author = r.opts.Author(ctx)
 		cmd.Author.Node = cmp.Or(cmd.Author.Node, r.opts.Node)

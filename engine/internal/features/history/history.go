@@ -39,6 +39,8 @@ type Options struct {
 	// Usage returns the size of the server's data and its quota, and Spare the bytes that the partition's disk has left for data.
 	Usage func() *api.DataUsage
 	Spare func() int64
+	// TimeOfDay is the clock by which changes expire.
+	TimeOfDay func() time.Time
 }
 
 // A Keeper maintains the policy of one partition while its server leads.
@@ -113,7 +115,7 @@ func (k *Keeper) update(ctx context.Context, t *term) error {
 		}
 	}
 	history := state.History()
-	if _, due := k.plan(t, history, time.Now()); !due {
+	if _, due := k.plan(t, history, k.opts.TimeOfDay()); !due {
 		return nil
 	}
 	// A command deletes history for good, so it must not follow from the outdated settings of a server that is catching up.
@@ -122,7 +124,7 @@ func (k *Keeper) update(ctx context.Context, t *term) error {
 			return err
 		}
 	}
-	if cmd, due := k.plan(t, history, time.Now()); due {
+	if cmd, due := k.plan(t, history, k.opts.TimeOfDay()); due {
 		return t.leader.Propose(ctx, cmd)
 	}
 	return nil
@@ -149,7 +151,7 @@ func (k *Keeper) plan(t *term, history kv.History, now time.Time) (_ kv.Command,
 		data: *k.opts.Usage(), keys: k.replica.State().PrefixBytes(""), partitions: int64(k.opts.Partitions),
 		spare: k.opts.Spare(), history: usage.Bytes,
 	})
-	expired := t.expiry.until(usage.Oldest, now, now.Sub(t.began), wanted.retention)
+	expired := t.expiry.until(usage.Oldest, now, time.Since(t.began), wanted.retention)
 	return kv.SetHistory(policy, now, expired), !expired.IsZero() || !policy.Equal(history.Policy())
 }
 
