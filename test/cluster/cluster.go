@@ -131,7 +131,7 @@ const virtualSyncTime = 2 * time.Millisecond
 func (c *Cluster) prepare(name string, port int) {
 	c.tb.Helper()
 	m := c.nodes[name]
-	m.disks = newDisks()
+	m.disks = &disks{}
 	m.cfg = node.Config{
 		Cluster: cmp.Or(c.opts.Name, "test"), ClusterID: c.id, Node: name, NodeID: "node-" + name,
 		BindAddress: "127.0.0.1", ServerPort: port, HTTPAddress: "127.0.0.1:0",
@@ -293,6 +293,9 @@ func (c *Cluster) close() {
 	c.Thaw()
 	for _, name := range c.names {
 		c.Stop(name)
+		for _, d := range c.nodes[name].disks.all {
+			d.Close()
+		}
 	}
 }
 

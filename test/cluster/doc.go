@@ -9,5 +9,5 @@
 // reason.
 //
 // A killed node loses its network and is then stopped: its peers see a crash, but it keeps what it had not synced.
-// Package fault tests power cuts.
+// Package sim tests power cuts.
 package cluster

@@ -66,8 +66,8 @@ const faultSuffix = ".fault"
 func (e *engine) refuseCalls(point string, f baddisk.Fault) (end func()) {
 	set := func(f baddisk.Fault, count int) {
 		e.addDiskFaults(count)
-		if err := writeFile(point+faultSuffix, []byte(f)); err != nil {
-			e.in.fail("%s: %v", e.name, err)
+		if err := os.WriteFile(point+faultSuffix, []byte(f), 0o600); err != nil {
+			e.in.Fail("%s: %v", e.name, err)
 		}
 	}
 	set(f, 1)
@@ -104,11 +104,11 @@ func (e *engine) fill(point string, free int64) (end func()) {
 	e.in.background.Go(func() {
 		defer e.addDiskFaults(-1)
 		if err := fill(name, free); err != nil {
-			e.in.note("%s: filling %s: %v", e.name, point, err)
+			e.in.Note("%s: filling %s: %v", e.name, point, err)
 		}
 		<-over
 		if err := os.Remove(name); err != nil {
-			e.in.note("%s: %v", e.name, err)
+			e.in.Note("%s: %v", e.name, err)
 		}
 	})
 	return func() { close(over) }

@@ -16,7 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 )
 
 // kinds are the faults of processes. Those that continue in the background stop with ctx.
@@ -47,9 +49,9 @@ func (es *engines) kinds(ctx context.Context) []kind {
 	add("kill at the next snapshot", 4, background((*engine).killDuringSnapshot))
 	add("client node paused", 1, one(func(*engine) func() { return es.client().pause() }))
 	add("client node stopped", 2, func(rnd *rand.Rand, _, _ *engine) func() {
-		return es.down(pick(rnd, syscall.SIGKILL, syscall.SIGTERM), es.client())
+		return es.down(chance.Pick(rnd, syscall.SIGKILL, syscall.SIGTERM), es.client())
 	})
-	add("all processes paused", 1, one(func(*engine) func() { return onEach(es.all, (*engine).pause) }))
+	add("all processes paused", 1, one(func(*engine) func() { return schedule.OnEach(es.all, (*engine).pause) }))
 	add("careless client", 3, background((*engine).overload))
 	add("careless client at the client node", 1, background(func(_ *engine, ctx context.Context, rnd *rand.Rand) { es.client().overload(ctx, rnd) }))
 	if es.released == "" { // the settings need the latest format level
@@ -57,16 +59,16 @@ func (es *engines) kinds(ctx context.Context) []kind {
 	}
 	add("leave", 3, one(func(e *engine) func() { return es.down(syscall.SIGINT, e) }))
 	add("raft_multiplier changed", 3, func(rnd *rand.Rand, e, _ *engine) func() {
-		e.reconfigure(func(o *engineOptions) { o.multiplier = pick(rnd, 1, 2, 5, 10) })
+		e.reconfigure(func(o *engineOptions) { o.multiplier = chance.Pick(rnd, 1, 2, 5, 10) })
 		return es.down(syscall.SIGTERM, e)
 	})
-	for _, k := range diskKinds() {
-		if k.everywhere || !es.supports(k.fault) { // singleFaults has those of all servers
+	for _, k := range baddisk.Kinds() {
+		if k.Everywhere || !es.supports(k.Fault) { // singleFaults has those of all servers
 			continue
 		}
-		add(k.String(), k.weight(), func(rnd *rand.Rand, e, _ *engine) func() {
-			flush := drawFlushTime(rnd)
-			return onEach(k.disks, func(d baddisk.Disk) func() { return e.impair(d, k.fault, flush) })
+		add(k.String(), k.Weight(), func(rnd *rand.Rand, e, _ *engine) func() {
+			flush := baddisk.DrawFlushTime(rnd)
+			return schedule.OnEach(k.Disks, func(d baddisk.Disk) func() { return e.impair(d, k.Fault, flush) })
 		})
 	}
 	if len(es.devices) > 0 {
@@ -103,26 +105,26 @@ func (es *engines) down(s syscall.Signal, all ...*engine) (end func()) {
 func (e *engine) drop(probability float64, others ...*engine) (end func()) {
 	end = func() {}
 	for _, o := range others {
-		end = both(end, both(e.in.network.Drop(e.namespace, o.namespace, probability), e.in.network.Drop(o.namespace, e.namespace, probability)))
+		end = schedule.Both(end, schedule.Both(e.in.network.Drop(e.namespace, o.namespace, probability), e.in.network.Drop(o.namespace, e.namespace, probability)))
 	}
 	return end
 }
 
 // dropLarge drops the node's outbound packets above 1,500 bytes.
 func (e *engine) dropLarge() (end func()) {
-	return onEach(e.in.all, func(o *engine) func() { return e.in.network.DropLarge(e.namespace, o.namespace, 1500) })
+	return schedule.OnEach(e.in.all, func(o *engine) func() { return e.in.network.DropLarge(e.namespace, o.namespace, 1500) })
 }
 
 // firewall closes the node's server port for all others.
 func (e *engine) firewall() (end func()) {
-	return onEach(e.in.all, func(o *engine) func() { return e.in.network.Firewall(o.namespace, e.namespace, 8300) })
+	return schedule.OnEach(e.in.all, func(o *engine) func() { return e.in.network.Firewall(o.namespace, e.namespace, 8300) })
 }
 
 // impair gives a device a fault, which replaces any that it has.
 func (es *engines) impair(point string, f faultdisk.Fault) (end func()) {
 	set := func(f faultdisk.Fault) {
 		if err := es.devices[point].Set(f); err != nil {
-			es.fail("%s: %v", point, err)
+			es.Fail("%s: %v", point, err)
 		}
 	}
 	set(f)
@@ -131,8 +133,8 @@ func (es *engines) impair(point string, f faultdisk.Fault) (end func()) {
 
 // drag delays each flush of the given devices. Slow flushes do not excuse an engine's exit.
 func (es *engines) drag(flush time.Duration, points ...string) (end func()) {
-	es.note("flushes take %v", flush)
-	return onEach(points, func(point string) func() { return es.impair(point, faultdisk.Fault{FlushDelay: flush}) })
+	es.Note("flushes take %v", flush)
+	return schedule.OnEach(points, func(point string) func() { return es.impair(point, faultdisk.Fault{FlushDelay: flush}) })
 }
 
 // stall blocks reads and writes of the data disk. It ends on its own timer instead of by the schedule, because a fault that
@@ -141,7 +143,7 @@ func (e *engine) stall(ctx context.Context, rnd *rand.Rand) {
 	e.addDiskFaults(1)
 	defer e.addDiskFaults(-1)
 	defer e.in.impair(e.data, faultdisk.Fault{Stall: true})()
-	sleepUnlessDone(ctx, upTo(rnd, 20*time.Second))
+	sleepUnlessDone(ctx, chance.UpTo(rnd, 20*time.Second))
 }
 
 // leader returns the leader of a partition as e knows it, or nil, and e's own server ID.
@@ -163,30 +165,30 @@ func (e *engine) leader(ctx context.Context, partition string) (leader *engine, 
 
 // takeLeadership requests a transfer to e, which the leader may refuse.
 func (e *engine) takeLeadership(ctx context.Context, rnd *rand.Rand) {
-	partition := pick(rnd, e.in.partitions...)
+	partition := chance.Pick(rnd, e.in.partitions...)
 	if leader, id := e.leader(ctx, partition); leader != nil && leader != e {
 		err := leader.api.TransferLeader(ctx, partition, id)
-		e.in.note("transfer of %s from %s to %s: %v", partition, leader.name, e.name, err)
+		e.in.Note("transfer of %s from %s to %s: %v", partition, leader.name, e.name, err)
 		if err == nil {
-			e.in.count("leadership transfers completed")
+			e.in.Count("leadership transfers completed")
 		}
 	}
 }
 
 // pauseAndIsolateLeader resumes a leader with queued requests while it cannot learn that it has been replaced.
 func (e *engine) pauseAndIsolateLeader(ctx context.Context, rnd *rand.Rand) {
-	leader, _ := e.leader(ctx, pick(rnd, e.in.partitions...))
+	leader, _ := e.leader(ctx, chance.Pick(rnd, e.in.partitions...))
 	if leader == nil {
 		return
 	}
-	e.in.note("%s: paused and isolated", leader.name)
+	e.in.Note("%s: paused and isolated", leader.name)
 	resume, reconnect := leader.pause(), leader.drop(1, e.in.servers()...)
-	sleepUnlessDone(ctx, 2*time.Second+upTo(rnd, 10*time.Second))
+	sleepUnlessDone(ctx, 2*time.Second+chance.UpTo(rnd, 10*time.Second))
 	resume()
-	e.in.note("%s: resumed", leader.name)
-	sleepUnlessDone(ctx, time.Second+upTo(rnd, 5*time.Second))
+	e.in.Note("%s: resumed", leader.name)
+	sleepUnlessDone(ctx, time.Second+chance.UpTo(rnd, 5*time.Second))
 	reconnect()
-	e.in.note("%s: reconnected", leader.name)
+	e.in.Note("%s: reconnected", leader.name)
 }
 
 func sleepUnlessDone(ctx context.Context, d time.Duration) {
@@ -201,14 +203,14 @@ func sleepUnlessDone(ctx context.Context, d time.Duration) {
 func (e *engine) convert(ctx context.Context, rnd *rand.Rand) {
 	flip := func(o *engineOptions) { o.boltdb = !o.boltdb }
 	e.reconfigure(flip)
-	e.signal(pick(rnd, syscall.SIGTERM, syscall.SIGKILL))
-	dir := e.raftDir(pick(rnd, e.in.partitions...))
-	if oneIn(rnd, 4) || !e.awaitCreation(ctx, dir, pick(rnd, "converting", "conversion.json")) {
+	e.signal(chance.Pick(rnd, syscall.SIGTERM, syscall.SIGKILL))
+	dir := e.raftDir(chance.Pick(rnd, e.in.partitions...))
+	if chance.OneIn(rnd, 4) || !e.awaitCreation(ctx, dir, chance.Pick(rnd, "converting", "conversion.json")) {
 		return
 	}
-	time.Sleep(upTo(rnd, pick(rnd, time.Millisecond, 20*time.Millisecond)))
+	time.Sleep(chance.UpTo(rnd, chance.Pick(rnd, time.Millisecond, 20*time.Millisecond)))
 	e.killDuring("a log conversion", filepath.Join(dir, "conver*"))
-	if oneIn(rnd, 3) {
+	if chance.OneIn(rnd, 3) {
 		e.reconfigure(flip)
 	}
 }
@@ -217,7 +219,7 @@ func (e *engine) convert(ctx context.Context, rnd *rand.Rand) {
 func (e *engine) killDuringSnapshot(ctx context.Context, rnd *rand.Rand) {
 	dir := filepath.Join(e.raftDir(e.in.partitions[0]), "snapshots")
 	if e.awaitCreation(ctx, dir, ".tmp") {
-		time.Sleep(upTo(rnd, 2*time.Millisecond))
+		time.Sleep(chance.UpTo(rnd, 2*time.Millisecond))
 		e.killDuring("a snapshot", filepath.Join(dir, "*.tmp"))
 	}
 }
@@ -226,9 +228,9 @@ func (e *engine) killDuringSnapshot(ctx context.Context, rnd *rand.Rand) {
 func (e *engine) killDuring(operation, pattern string) {
 	e.signal(syscall.SIGKILL)
 	left, _ := filepath.Glob(pattern) // the pattern is valid
-	e.in.note("%s: killed during %s, leaving %v", e.name, operation, left)
+	e.in.Note("%s: killed during %s, leaving %v", e.name, operation, left)
 	if len(left) > 0 {
-		e.in.count("kills during " + operation)
+		e.in.Count("kills during " + operation)
 	}
 }
 
@@ -236,7 +238,7 @@ func (e *engine) killDuring(operation, pattern string) {
 func (e *engine) awaitCreation(ctx context.Context, dir, part string) bool {
 	fd, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
 	if err != nil {
-		e.in.fail("watching %s: %v", dir, err)
+		e.in.Fail("watching %s: %v", dir, err)
 		return false
 	}
 	events := os.NewFile(uintptr(fd), dir)
@@ -244,7 +246,7 @@ func (e *engine) awaitCreation(ctx context.Context, dir, part string) bool {
 	// Closing an inotify descriptor takes milliseconds, during which the operation would finish.
 	defer e.in.background.Go(func() { _ = events.Close() })
 	if _, err := unix.InotifyAddWatch(fd, dir, unix.IN_CREATE|unix.IN_MOVED_TO); err != nil {
-		e.in.fail("watching %s: %v", dir, err)
+		e.in.Fail("watching %s: %v", dir, err)
 		return false
 	}
 	for b := make([]byte, 4096); ; {
@@ -269,8 +271,8 @@ func (es *engines) upgrade(ctx context.Context) {
 	}
 	es.raiseLevel()
 	es.load.Load().LevelRaised()
-	es.count("upgrades from the release")
+	es.Count("upgrades from the release")
 	if ctx.Err() == nil {
-		es.count("upgrades completed during faults")
+		es.Count("upgrades completed during faults")
 	}
 }

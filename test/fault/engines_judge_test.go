@@ -35,7 +35,7 @@ func (es *engines) await(what string, limit time.Duration, check func(context.Co
 		return
 	}
 	var last error
-	es.until(what, limit, processRequestTime, func(ctx context.Context) error {
+	es.Until(what, limit, processRequestTime, func(ctx context.Context) error {
 		last = check(ctx)
 		return last
 	})
@@ -101,13 +101,13 @@ func (es *engines) retryConversions(ctx context.Context) error {
 		// A restart would erase the evidence of these findings.
 		for _, p := range status.Problems {
 			if strings.Contains(p.What, " still uses ") && !causedByDisk(p) {
-				es.fail("%s has failed to convert its log: %v", e.name, p)
+				es.Fail("%s has failed to convert its log: %v", e.name, p)
 			}
 		}
 		for _, store := range status.Stores {
 			es.judgeStore(e, store)
 		}
-		es.count("log conversions retried")
+		es.Count("log conversions retried")
 		e.install("")
 		return fmt.Errorf("%s has not converted its log", e.name)
 	}
@@ -124,9 +124,9 @@ func causedByDisk(p api.Problem) bool {
 func (es *engines) judgeStore(e *engine, store api.Store) bool {
 	switch v, p := store.Verification, store.Partitions[0]; {
 	case v != nil && v.LastFailure != nil:
-		es.fail("%s found damage in its log: %+v", e.name, *v.LastFailure)
+		es.Fail("%s found damage in its log: %+v", e.name, *v.LastFailure)
 	case p.StateHash.Mismatch() || p.Quarantined():
-		es.fail("%s reports divergence in %s: %+v", e.name, p.Name, p.StateHash)
+		es.Fail("%s reports divergence in %s: %+v", e.name, p.Name, p.StateHash)
 	default:
 		return true
 	}
@@ -177,7 +177,7 @@ func (es *engines) verifyBackups(history string) error {
 			}
 		}
 		if _, err := node.ReadArchive(bytes.NewReader(b), count); err != nil {
-			es.fail("backup %s: %v", file, err)
+			es.Fail("backup %s: %v", file, err)
 			return nil
 		}
 		current = current || found == len(es.partitions)
@@ -185,6 +185,6 @@ func (es *engines) verifyBackups(history string) error {
 	if !current {
 		return errors.New("no backup has the key of this history")
 	}
-	es.count("backups verified")
+	es.Count("backups verified")
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 )
 
 // carelessConnections is how many connections a careless client opens.
@@ -44,9 +46,9 @@ func carelessHabits() []habit {
 // overload has a client without a token occupy the node for a few seconds. It changes no data, and excuses nothing: the
 // workload's guarantees hold meanwhile, and the node must not exit.
 func (e *engine) overload(ctx context.Context, rnd *rand.Rand) {
-	h := pick(rnd, carelessHabits()...)
-	e.in.note("%s: a careless client sends %s", e.name, h.name)
-	ctx, cancel := context.WithTimeout(ctx, 4*time.Second+upTo(rnd, 6*time.Second))
+	h := chance.Pick(rnd, carelessHabits()...)
+	e.in.Note("%s: a careless client sends %s", e.name, h.name)
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second+chance.UpTo(rnd, 6*time.Second))
 	defer cancel()
 	var wg sync.WaitGroup
 	for i := 0; i < carelessConnections && ctx.Err() == nil; i++ {
@@ -79,10 +81,10 @@ func (e *engine) occupy(ctx context.Context, h habit) {
 			return
 		}
 	}
-	e.in.count("connections of careless clients")
+	e.in.Count("connections of careless clients")
 	if !h.reads {
 		<-ctx.Done()
 	} else if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err == nil && resp.StatusCode == http.StatusTooManyRequests {
-		e.in.count("refusals of careless clients")
+		e.in.Count("refusals of careless clients")
 	}
 }

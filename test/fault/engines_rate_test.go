@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 )
 
 // rateSettings returns the names of the settings that slow the workload: that of its token, and that of the client node.
@@ -31,14 +32,14 @@ func (e *engine) limitRate(ctx context.Context, rnd *rand.Rand) {
 	if err != nil {
 		return
 	}
-	name, rate := pick(rnd, names...), fmt.Sprint(pick(rnd, 1, 3, 10))
+	name, rate := chance.Pick(rnd, names...), fmt.Sprint(chance.Pick(rnd, 1, 3, 10))
 	err = e.api.SetSettings(ctx, map[string]*string{name: &rate})
-	e.in.note("%s: %s is set to %s: %v", e.name, name, rate, err)
+	e.in.Note("%s: %s is set to %s: %v", e.name, name, rate, err)
 	if err == nil {
-		e.in.client().countRateRefusals(ctx, 3*time.Second+upTo(rnd, 5*time.Second))
+		e.in.client().countRateRefusals(ctx, 3*time.Second+chance.UpTo(rnd, 5*time.Second))
 	}
 	err = e.api.SetSettings(ctx, map[string]*string{name: nil})
-	e.in.note("%s: %s is removed: %v", e.name, name, err)
+	e.in.Note("%s: %s is removed: %v", e.name, name, err)
 }
 
 // countRateRefusals reads above every rate that limitRate draws.
@@ -48,7 +49,7 @@ func (e *engine) countRateRefusals(ctx context.Context, during time.Duration) {
 	for ctx.Err() == nil {
 		_, _, err := e.api.Get(ctx, "rate-limited", api.Read{Consistency: api.Consistent})
 		if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusTooManyRequests {
-			e.in.count("refusals by a rate")
+			e.in.Count("refusals by a rate")
 		}
 		sleepUnlessDone(ctx, 50*time.Millisecond)
 	}

@@ -4,34 +4,39 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule/generate"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 )
 
 // sampleLimits allow for a busy machine. The guaranteed times are asserted in virtual time.
-var sampleLimits = baddisk.Limits{Outage: 30 * time.Second, Naming: processWriteTime, Recovery: processConvergeTime, Noisy: true}
+var sampleLimits = judge.Limits{Outage: 30 * time.Second, Naming: processWriteTime, Recovery: processConvergeTime, Noisy: true}
 
-// TestDiskSample runs cells of cluster.TestDiskSweep with real processes, TLS and ext4. HOLDFAST_SWEEP=sample draws one
+// TestDiskSample runs cells of sim.TestDiskSweep with real processes, TLS and ext4. HOLDFAST_SWEEP=sample draws one
 // cell for each fault, and HOLDFAST_SWEEP=all leaves the selection to -run.
 //
 //holdfast:suite testbaddisk-processes
 func TestDiskSample(t *testing.T) {
-	selection := os.Getenv("HOLDFAST_SWEEP")
-	if selection == "" {
+	sweep := sample.Read(t)
+	if sweep.Extent == sample.Default {
 		t.Skip("run by make testbaddisk-processes")
 	}
 	if err := faultdisk.Available(); err != nil {
@@ -39,56 +44,98 @@ func TestDiskSample(t *testing.T) {
 	}
 	// The test itself cannot change a file system that hangs.
 	cells := slices.DeleteFunc(baddisk.Cells(), func(c baddisk.Cell) bool { return c.Failover && c.Disk == baddisk.Data && !c.PowerCut })
-	seed := number(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))
+	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", sweep.Seed)
 	drawn := map[baddisk.Fault]bool{}
-	for i, cell := range shuffled(rand.New(rand.NewPCG(seed, 0)), cells) {
-		if drawn[cell.Fault] && selection != "all" {
+	for i, cell := range chance.Shuffled(rand.New(rand.NewPCG(seed, 0)), cells) {
+		if drawn[cell.Fault] && sweep.Extent != sample.All {
 			continue
 		}
 		drawn[cell.Fault] = true
 		t.Run(cell.String(), func(t *testing.T) {
 			es := newEngines(t, "")
 			es.cell = &cell
-			es.partitions = cell.Partitions()
-			es.start(t, seed, minServers)
-			s := &sample{es: es, restart: map[string]func(){}}
-			defer s.finish(t, seed+uint64(i))
-			baddisk.Run(t, cell, s, sampleLimits)
+			script := generate.Cell(cell)
+			es.partitions = script.Cluster.Partitions()
+			es.start(t, seed, 3)
+			if script.Cluster.Scrub > 0 {
+				es.set(kv.SettingScrubInterval, script.Cluster.Scrub.String())
+			}
+			rules := judge.New(es.Journal, &stage{es: es, restart: map[string]func(){}}, script.Cluster, sampleLimits)
+			rules.Follow(script.Events)
+			rules.Conclude()
+			es.background.Wait()
+			es.report(t, seed+uint64(i))
 		})
 	}
 }
 
-// sample implements baddisk.Cluster with real processes.
-type sample struct {
+// stage implements judge.Cluster with real processes, for the verbs that the schedules of cells use.
+type stage struct {
 	es      *engines
 	restart map[string]func() // by stopped server
-	ends    []func()          // of the faults; may be called again
+	damaged baddisk.Damages
 }
 
-// finish ends the faults of a cell that was aborted, and saves the logs of one that has failed.
-func (s *sample) finish(t *testing.T, id uint64) {
-	for _, end := range s.ends {
-		end()
-	}
-	s.es.background.Wait()
-	if t.Failed() {
-		s.es.fail("%s has failed", t.Name())
-	}
-	s.es.report(t, id)
-}
-
-func (s *sample) Servers() (all []baddisk.Server) {
-	for _, e := range s.es.servers() {
-		dirs := map[baddisk.Disk]string{baddisk.Data: e.storeDir("default"), baddisk.Side: e.side}
-		if len(s.es.partitions) > 1 {
-			dirs[baddisk.Side] = e.storeDir(s.es.partitions[1])
+func (s *stage) Begin(e schedule.Event) (end func()) {
+	var err error
+	switch e.Verb {
+	case schedule.Stop:
+		for _, name := range e.On {
+			s.signal(s.es.named(name), syscall.SIGTERM)
+			s.awaitExit(s.es.named(name))
 		}
-		all = append(all, baddisk.Server{Name: e.name, Dirs: dirs})
+		return func() { s.start(e.On) }
+	case schedule.PowerCut:
+		s.cutPower()
+		return func() { s.start(e.On) }
+	case schedule.Disk:
+		return s.impair(s.es.named(e.On[0]), e.Disks[0], e.Fault)
+	case schedule.Start:
+		s.start(e.On)
+	case schedule.Snapshot:
+		err = s.snapshot()
+	case schedule.Damage:
+		err = s.damage(s.es.named(e.On[0]), e)
+	case schedule.RestoreFiles:
+		err = s.damaged.Restore()
+	case schedule.Settle: // the judge waits for a healthy status
+	default:
+		err = errors.ErrUnsupported
+	}
+	if err != nil {
+		s.es.Fail("%v: %v", e, err)
+	}
+	return nil
+}
+
+func (s *stage) Resolve(name, partition string) schedule.Names {
+	if name != schedule.Leader {
+		return s.es.names()
+	}
+	leaders := health.Judge(s.Observe(), time.Now()).Leaders
+	return schedule.Names{cmp.Or(leaders[partition], s.es.all[0].name)}
+}
+
+// Tidy has nothing to do, because only the judge writes.
+func (s *stage) Tidy() {}
+
+func (s *stage) Servers() (all []judge.Server) {
+	for _, e := range s.es.servers() {
+		all = append(all, judge.Server{Name: e.name, Dirs: e.dirs()})
 	}
 	return all
 }
 
-func (s *sample) Observe() (all []health.Node) {
+// dirs returns the directory that the engine is configured with on each disk.
+func (e *engine) dirs() map[baddisk.Disk]string {
+	dirs := map[baddisk.Disk]string{baddisk.Data: e.storeDir("default"), baddisk.Side: e.side}
+	if len(e.in.partitions) > 1 {
+		dirs[baddisk.Side] = e.storeDir(e.in.partitions[1])
+	}
+	return dirs
+}
+
+func (s *stage) Observe() (all []health.Node) {
 	for _, e := range s.es.servers() {
 		all = append(all, e.observe())
 	}
@@ -107,20 +154,16 @@ func (e *engine) observe() health.Node {
 	return health.Node{Name: e.name, Engine: health.Exited, Reason: e.mu.lastExit}
 }
 
-func (s *sample) Set(ctx context.Context, setting, value string) error {
-	return s.es.all[0].api.SetSettings(ctx, map[string]*string{setting: &value})
-}
-
-func (s *sample) Put(ctx context.Context, server, partition, key, value string) error {
+func (s *stage) Put(ctx context.Context, server, partition, key, value string) error {
 	ctx, cancel := context.WithTimeout(ctx, processRequestTime)
 	defer cancel()
 	return s.es.named(server).api.Put(ctx, key, []byte(value), api.Write{Partition: partition})
 }
 
-func (s *sample) List(ctx context.Context, server, partition string) (map[string]string, error) {
+func (s *stage) List(ctx context.Context, server, partition, prefix string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, processRequestTime)
 	defer cancel()
-	pairs, _, err := s.es.named(server).api.List(ctx, "", api.Read{Partition: partition, Consistency: api.Stale})
+	pairs, _, err := s.es.named(server).api.List(ctx, prefix, api.Read{Partition: partition, Consistency: api.Stale})
 	values := map[string]string{}
 	for _, p := range pairs {
 		values[p.Key] = string(p.Value)
@@ -128,8 +171,8 @@ func (s *sample) List(ctx context.Context, server, partition string) (map[string
 	return values, err
 }
 
-// Snapshot causes the cluster's first snapshots.
-func (s *sample) Snapshot() error {
+// snapshot causes the cluster's first snapshots.
+func (s *stage) snapshot() error {
 	running := slices.DeleteFunc(slices.Clone(s.es.servers()), func(e *engine) bool { return s.restart[e.name] != nil })
 	for i := range snapshotThreshold {
 		if err := s.Put(context.Background(), running[0].name, "default", "padding", fmt.Sprint(i)); err != nil {
@@ -146,31 +189,19 @@ func (s *sample) Snapshot() error {
 	return nil
 }
 
-func (s *sample) signal(e *engine, signal syscall.Signal) {
+func (s *stage) signal(e *engine, signal syscall.Signal) {
 	if s.restart[e.name] == nil {
 		s.restart[e.name] = s.es.down(signal, e)
 	}
 }
 
-func (s *sample) awaitExit(e *engine) {
+func (s *stage) awaitExit(e *engine) {
 	if !poll(processConvergeTime, func() bool { return e.current() == nil }) {
-		s.es.fail("%s does not exit", e.name)
+		s.es.Fail("%s does not exit", e.name)
 	}
 }
 
-func (s *sample) Stop(server string) {
-	s.signal(s.es.named(server), syscall.SIGTERM)
-	s.awaitExit(s.es.named(server))
-}
-
-func (s *sample) Start(server string) {
-	if restart := s.restart[server]; restart != nil {
-		delete(s.restart, server)
-		restart()
-	}
-}
-
-func (s *sample) CutPower() {
+func (s *stage) cutPower() {
 	for _, e := range s.es.servers() {
 		s.signal(e, syscall.SIGKILL)
 	}
@@ -186,33 +217,34 @@ func (s *sample) CutPower() {
 		err = errors.Join(err, d.PowerOn(), d.Set(fault))
 	}
 	if err != nil {
-		s.es.fail("cutting the power: %v", err)
+		s.es.Fail("cutting the power: %v", err)
 	}
 }
 
-// Impair cannot see the engine's calls. A fault without an effect fails rule 3 instead.
-func (s *sample) Impair(server string, d baddisk.Disk, f baddisk.Fault) func() bool {
-	e := s.es.named(server)
-	var end func()
-	if f == baddisk.Stall { // a frozen file system would keep a killed process through a power cut
-		e.addDiskFaults(1)
-		end = s.es.impair(e.point(d), faultdisk.Fault{Stall: true})
-	} else {
-		end = e.impair(d, f, baddisk.SlowFlush)
-	}
-	end = sync.OnceFunc(end)
-	s.ends = append(s.ends, end)
-	return func() bool {
-		end()
-		return true
+func (s *stage) start(servers schedule.Names) {
+	for _, name := range servers {
+		if restart := s.restart[name]; restart != nil {
+			delete(s.restart, name)
+			restart()
+		}
 	}
 }
 
-func (s *sample) Damage(server string, _ baddisk.Fault, change func()) {
-	e := s.es.named(server)
+// impair cannot see the engine's calls. A fault without an effect fails rule 3 instead.
+func (s *stage) impair(e *engine, d baddisk.Disk, f baddisk.Fault) (end func()) {
+	if f != baddisk.Stall {
+		return e.impair(d, f, baddisk.SlowFlush)
+	}
+	e.addDiskFaults(1)
+	return s.es.impair(e.point(d), faultdisk.Fault{Stall: true}) // a frozen file system would keep a killed process through a power cut
+}
+
+func (s *stage) damage(e *engine, how schedule.Event) error {
 	e.addDiskFaults(1) // the four rules judge its exits
 	// Each append moves bbolt's last page, so the damage could otherwise hit only outdated copies of it.
 	e.signal(syscall.SIGSTOP)
 	defer e.signal(syscall.SIGCONT)
-	change()
+	done, err := how.Damage(e.dirs())
+	s.damaged = append(s.damaged, done...)
+	return err
 }

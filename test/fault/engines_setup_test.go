@@ -140,7 +140,7 @@ func (es *engines) setUp() {
 		nodes = append(nodes, e.endpoint())
 	}
 	if err := harness.EnableACLs(context.Background(), nodes, managementToken, processWriteTime); err != nil {
-		es.fail("%v", err)
+		es.Fail("%v", err)
 		es.stuck.Store(true)
 	}
 }

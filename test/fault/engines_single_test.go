@@ -6,8 +6,6 @@ package fault
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -16,7 +14,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 )
 
 // shortMaxSync is the value of storage.max_sync_duration during faults that must last longer than that setting.
@@ -33,7 +35,7 @@ type single struct {
 func (es *engines) singleFaults(rnd *rand.Rand) {
 	devices, network := len(es.devices) > 0, es.network != nil
 	all := slices.DeleteFunc([]single{
-		{allSlow, "lasting", devices, es.slowAll},
+		{baddisk.AllSlow, "lasting", devices, es.slowAll},
 		{"all data disks hang", "lasting", devices, es.stallAll},
 		{"all processes paused", "lasting", true, es.pauseAll},
 		{"the leader's large packets are lost", "lasting", network, es.atLeader((*engine).dropLarge)},
@@ -41,7 +43,7 @@ func (es *engines) singleFaults(rnd *rand.Rand) {
 		{"files of a running server are damaged", "damage", true, func(rnd *rand.Rand) { es.damageServer(rnd, false) }},
 		{"files of a stopped server are damaged", "damage", true, func(rnd *rand.Rand) { es.damageServer(rnd, true) }},
 	}, func(s single) bool { return !s.possible || onlyPhase != "" && s.phase != onlyPhase })
-	if all = shuffled(rnd, all); onlyPhase == "" {
+	if all = chance.Shuffled(rnd, all); onlyPhase == "" {
 		all = all[:1]
 	}
 	for _, s := range all {
@@ -53,8 +55,8 @@ func (es *engines) singleFaults(rnd *rand.Rand) {
 		for _, e := range es.servers() {
 			e.forgive()
 		}
-		es.note("alone: %s", s.name)
-		es.count("alone: " + s.name)
+		es.Note("alone: %s", s.name)
+		es.Count("alone: " + s.name)
 		s.run(rnd)
 	}
 }
@@ -62,7 +64,7 @@ func (es *engines) singleFaults(rnd *rand.Rand) {
 // becomeHealthy returns nil if the cluster is healthy. Otherwise it removes the one problem that the load causes on purpose,
 // and that no node may resolve without an operator.
 func (es *engines) becomeHealthy(context.Context) error {
-	err := judgeHealth(es.claims().nodes[:len(es.servers())])
+	err := judge.Healthy(es.claims().Nodes[:len(es.servers())])
 	if err != nil {
 		es.load.Load().DeregisterUnpermitted()
 	}
@@ -76,12 +78,12 @@ func (e *engine) forgive() {
 	e.mu.well = time.Time{}
 }
 
-func (es *engines) claims() *claims {
-	c := &claims{journal: es.journal, partitions: es.partitions}
+func (es *engines) claims() *judge.Claims {
+	c := &judge.Claims{Journal: es.Journal, Partitions: es.partitions}
 	for _, e := range es.all {
-		c.nodes = append(c.nodes, &claimant{name: e.name, client: e == es.client(), api: e.api, endpoint: e.endpoint(), member: func() bool { return true }})
+		c.Nodes = append(c.Nodes, &judge.Claimant{Name: e.name, Client: e == es.client(), API: e.api, Endpoint: e.endpoint(), Member: func() bool { return true }})
 		e.mu.Lock()
-		c.bound = max(c.bound, claimTime*time.Duration(e.mu.options.multiplier))
+		c.Bound = max(c.Bound, judge.ClaimTime*time.Duration(e.mu.options.multiplier))
 		e.mu.Unlock()
 	}
 	return c
@@ -91,12 +93,12 @@ func (es *engines) claims() *claims {
 func (es *engines) endure(least time.Duration) {
 	var judging sync.WaitGroup
 	stop := make(chan struct{})
-	judging.Go(func() { es.claims().judge(stop) })
+	judging.Go(func() { es.claims().Judge(stop) })
 	time.Sleep(least)
 	turn := 0
 	es.awaitPartitions("a write succeeds during the fault", processWriteTime, func(ctx context.Context, partition string) error {
 		turn++
-		return es.servers()[turn%len(es.servers())].api.Put(ctx, probeKey, make([]byte, claimSize), api.Write{Partition: partition})
+		return es.servers()[turn%len(es.servers())].api.Put(ctx, judge.ProbeKey, make([]byte, judge.ClaimSize), api.Write{Partition: partition})
 	})
 	close(stop)
 	judging.Wait()
@@ -105,7 +107,7 @@ func (es *engines) endure(least time.Duration) {
 // anyLeader returns the leader of a partition.
 func (es *engines) anyLeader(rnd *rand.Rand) *engine {
 	found := es.all[0]
-	partition := pick(rnd, es.partitions...)
+	partition := chance.Pick(rnd, es.partitions...)
 	es.await("there is a leader", processWriteTime, func(ctx context.Context) error {
 		leader, _ := es.all[0].leader(ctx, partition)
 		if leader == nil {
@@ -120,7 +122,7 @@ func (es *engines) anyLeader(rnd *rand.Rand) *engine {
 func (es *engines) atLeader(begin func(*engine) (end func())) func(*rand.Rand) {
 	return func(rnd *rand.Rand) {
 		defer begin(es.anyLeader(rnd))()
-		es.endure(claimTime + requestTime)
+		es.endure(judge.ClaimTime + judge.RequestTime)
 	}
 }
 
@@ -132,10 +134,10 @@ const maxAnsweredFlush = 400 * time.Millisecond
 // time, because a busy machine causes some too.
 func (es *engines) slowAll(rnd *rand.Rand) {
 	leader := es.anyLeader(rnd)
-	flush := min(drawFlushTime(rnd), maxAnsweredFlush)
-	defer onEach(es.servers(), func(e *engine) func() { return es.drag(flush, e.data, e.side) })()
-	es.endure(requestTime)
-	es.note("%s is killed", leader.name)
+	flush := min(baddisk.DrawFlushTime(rnd), maxAnsweredFlush)
+	defer schedule.OnEach(es.servers(), func(e *engine) func() { return es.drag(flush, e.data, e.side) })()
+	es.endure(judge.RequestTime)
+	es.Note("%s is killed", leader.name)
 	defer es.down(syscall.SIGKILL, leader)()
 	es.endure(0)
 }
@@ -150,14 +152,14 @@ func (es *engines) shortenMaxSync() (restore func()) {
 // stallAll requires writes, and no exit, while all data disks hang for longer than the limit.
 func (es *engines) stallAll(*rand.Rand) {
 	defer es.shortenMaxSync()()
-	defer onEach(es.servers(), func(e *engine) func() { return es.impair(e.data, faultdisk.Fault{Stall: true}) })()
+	defer schedule.OnEach(es.servers(), func(e *engine) func() { return es.impair(e.data, faultdisk.Fault{Stall: true}) })()
 	es.endure(2 * shortMaxSync)
 }
 
 // pauseAll requires that no engine blames its disks for a pause that is longer than the limit.
 func (es *engines) pauseAll(*rand.Rand) {
 	defer es.shortenMaxSync()()
-	resume := onEach(es.all, (*engine).pause)
+	resume := schedule.OnEach(es.all, (*engine).pause)
 	time.Sleep(shortMaxSync + 2*time.Second)
 	resume()
 	es.awaitWrites("")
@@ -165,19 +167,14 @@ func (es *engines) pauseAll(*rand.Rand) {
 
 // damageServer damages files of one server, which must become a healthy member again.
 func (es *engines) damageServer(rnd *rand.Rand, stopped bool) {
-	e, start := pick(rnd, es.anyLeader(rnd), pick(rnd, es.servers()...)), func() {}
+	e, start := chance.Pick(rnd, es.anyLeader(rnd), chance.Pick(rnd, es.servers()...)), func() {}
 	if stopped {
-		start = es.down(pick(rnd, syscall.SIGTERM, syscall.SIGKILL), e)
+		start = es.down(chance.Pick(rnd, syscall.SIGTERM, syscall.SIGKILL), e)
 		if !poll(processConvergeTime, func() bool { return e.current() == nil }) {
-			es.fail("%s does not exit", e.name)
+			es.Fail("%s does not exit", e.name)
 		}
 	}
-	if err := deleteEvidence(es.partitions, e.storeDir); err != nil {
-		es.fail("%s: %v", e.name, err)
-	}
-	for _, path := range drawFiles(rnd, filesUnder(e.data, e.side)) {
-		e.damage(rnd, path)
-	}
+	e.damage(rnd)
 	start()
 	es.set(kv.SettingScrubInterval, scrubInterval.String())
 	es.endure(2 * scrubInterval)
@@ -189,23 +186,19 @@ func (es *engines) damageServer(rnd *rand.Rand, stopped bool) {
 	e.mu.damaged = nil
 }
 
-func (e *engine) damage(rnd *rand.Rand, path string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	d := damage{path: path}
-	switch h, err := harmFile(rnd, &d); {
-	case errors.Is(err, fs.ErrNotExist): // the engine has removed it
-	case err != nil:
-		e.in.fail("%s: %v", e.name, err)
-	default:
-		e.in.note("%s: DAMAGE to %s: %v", e.name, path, h)
-		e.in.count(fmt.Sprint("damage to ", fileKind(path)))
-		e.mu.damaged = append(e.mu.damaged, d)
-	}
-}
-
 func (e *engine) isDamaged() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return len(e.mu.damaged) > 0
+}
+
+func (e *engine) damage(rnd *rand.Rand) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	done, err := baddisk.DamageAny(rnd, e.dirs()[baddisk.Data], e.dirs()[baddisk.Side])
+	e.in.Note("%s: DAMAGE to %v", e.name, done)
+	e.mu.damaged = append(e.mu.damaged, done...)
+	if err != nil {
+		e.in.Fail("%s: %v", e.name, err)
+	}
 }

@@ -23,8 +23,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/workload"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
@@ -104,9 +106,9 @@ const (
 //
 //holdfast:suite fault
 func TestProcesses(t *testing.T) {
-	long := duration(t)
+	long := judge.FaultTime(t)
 	t.Parallel()
-	seed := number(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))
+	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))
 	if err := scratchDirs.Sweep(); err != nil {
 		t.Log(err) // leftovers of earlier runs do not affect this one
 	}
@@ -114,13 +116,13 @@ func TestProcesses(t *testing.T) {
 	if binaries[0] == "" {
 		t.Log("HOLDFAST_RELEASED_BINARY is not set: no mixed versions")
 	}
-	var sum Summary
+	var sum judge.Summary
 	for i, end := 0, time.Now().Add(long); time.Now().Before(end); i, seed = i+1, seed+historiesPerCluster {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			es := startEngines(t, seed, binaries[i%2])
 			for n := range uint64(historiesPerCluster) {
 				es.runHistory(seed + n)
-				sum.take(es.journal)
+				sum.Take(es.Journal)
 				es.report(t, seed+n)
 				t.Logf("%v left: %d histories of processes", max(0, time.Until(end).Round(time.Second)), sum.Histories)
 				if time.Now().After(end) {
@@ -153,7 +155,7 @@ func newEngines(t *testing.T, released string) *engines {
 		t.Fatal(err)
 	}
 	es := &engines{
-		journal: newJournal(), dir: place.Path, released: released,
+		Journal: judge.NewJournal(), dir: place.Path, released: released,
 		partitions: []string{"default"}, devices: map[string]*faultdisk.Disk{},
 	}
 	t.Cleanup(func() {
@@ -187,11 +189,11 @@ func (es *engines) report(t *testing.T, seed uint64) {
 	for _, e := range es.all {
 		e.judgeLog()
 	}
-	found := es.found()
+	found := es.Found()
 	if found == "" {
 		return
 	}
-	text := fmt.Appendf(nil, "%s\n\nTimes are in seconds since %s.\n", found, es.began.Format(time.RFC3339Nano))
+	text := fmt.Appendf(nil, "%s\n\nTimes are in seconds since %s.\n", found, es.Began.Format(time.RFC3339Nano))
 	for _, e := range es.all {
 		log, _ := os.ReadFile(e.log) // judgeLog has reported any error
 		text = fmt.Appendf(text, "\n== log of %s\n%s", e.name, log)
@@ -207,17 +209,17 @@ func (es *engines) report(t *testing.T, seed uint64) {
 // runHistory runs one history.
 func (es *engines) runHistory(seed uint64) {
 	rnd, name := rand.New(rand.NewPCG(seed, 2)), fmt.Sprint(seed)
-	if hop := time.Duration(pick(rnd, 0, 1, 10, 30, 60)) * time.Millisecond; es.network != nil {
+	if hop := time.Duration(chance.Pick(rnd, 0, 1, 10, 30, 60)) * time.Millisecond; es.network != nil {
 		es.network.SetDelay(hop)
-		es.note("hops take %v", hop)
-		es.count(fmt.Sprint("histories with hops of ", hop))
+		es.Note("hops take %v", hop)
+		es.Count(fmt.Sprint("histories with hops of ", hop))
 	}
-	es.set(kv.SettingHedge, pick(rnd, "auto", "auto", "0s"))
+	es.set(kv.SettingHedge, chance.Pick(rnd, "auto", "auto", "0s"))
 	es.awaitWrites(name)
 	load := workload.Start(workload.Config{
-		Seed: seed, Prefix: name + "/", Began: es.began, Duration: realTime, Nodes: es.endpoints, Partitions: es.partitions, Token: managementToken,
+		Seed: seed, Prefix: name + "/", Began: es.Began, Duration: realTime, Nodes: es.endpoints, Partitions: es.partitions, Token: managementToken,
 		OldLevel: es.hasOldLevel(),
-		Think:    realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
+		Think:    realThinkTime, Slack: 30 * time.Second, Note: es.Note, Fail: es.Fail, Count: es.Count,
 	})
 	es.load.Store(load)
 	if onlyPhase == "" || onlyPhase == "random" || es.released != "" {
@@ -259,5 +261,5 @@ func (es *engines) injectFaults(rnd *rand.Rand) {
 		es.liftRates()
 	}
 	es.released = ""
-	es.note("every fault is over")
+	es.Note("every fault is over")
 }

@@ -6,10 +6,11 @@ package fault
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 )
 
 // A plan lists the faults of one history. It depends only on the seed.
@@ -39,11 +40,8 @@ type kind struct {
 // draw generates the random plan of a history.
 func draw(rnd *rand.Rand, kinds []kind, names []string, long time.Duration) plan {
 	var p plan
-	pause := []time.Duration{2 * time.Second, 8 * time.Second, 30 * time.Second}[rnd.IntN(3)] // mean time between faults
-	for at := quietPeriod; at < long; at += time.Duration(rnd.ExpFloat64() * float64(pause)) {
-		// Durations are log-uniform between 30 ms and 60 s.
-		lasts := time.Duration(30 * math.Pow(2000, rnd.Float64()) * float64(time.Millisecond))
-		p = append(p, drawEvent(rnd, kinds, names, at, min(lasts, long-at)))
+	for _, period := range chance.Periods(rnd, long) {
+		p = append(p, drawEvent(rnd, kinds, names, period.At, period.Lasts))
 	}
 	return p
 }
@@ -54,15 +52,12 @@ func drawEvent(rnd *rand.Rand, kinds []kind, names []string, at, lasts time.Dura
 	for _, k := range kinds {
 		urn = append(urn, slices.Repeat([]kind{k}, k.weight)...)
 	}
-	k, on := pick(rnd, urn...), shuffled(rnd, names)[:2]
-	return event{at: at.Round(time.Millisecond), lasts: lasts.Round(time.Millisecond), name: k.name, on: on, begin: k.draw(rnd, on[0], on[1])}
+	k, on := chance.Pick(rnd, urn...), chance.Shuffled(rnd, names)[:2]
+	return event{at: at, lasts: lasts, name: k.name, on: on, begin: k.draw(rnd, on[0], on[1])}
 }
 
-// quietPeriod is the fault-free period at the start of a plan.
-const quietPeriod = 5 * time.Second
-
 // follow executes a plan. It returns after every fault has ended.
-func (j *journal) follow(p plan) {
+func (es *engines) follow(p plan) {
 	type step struct {
 		at time.Duration
 		do func()
@@ -78,11 +73,11 @@ func (j *journal) follow(p plan) {
 	}
 	for _, e := range p {
 		add(step{e.at, func() {
-			j.note("%v", e)
-			j.count(e.name)
+			es.Note("%v", e)
+			es.Count(e.name)
 			end := e.begin()
 			add(step{e.at + e.lasts, func() {
-				j.note("%s %v: over", e.name, e.on)
+				es.Note("%s %v: over", e.name, e.on)
 				end()
 			}})
 		}})

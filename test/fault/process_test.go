@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,17 +23,19 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/workload"
 )
 
 // engines is a cluster of processes with TLS, default-deny ACLs and a client node. As root, each node has its own file
 // systems and network namespace. Otherwise the nodes use directories and loopback addresses.
 type engines struct {
-	*journal
+	*judge.Journal
 	partitions []string
 	dir        string
 	all        []*engine     // the servers, then the client node
@@ -65,10 +69,10 @@ type engine struct {
 		killed   bool             // by a fault
 		down     int              // number of faults that keep it down
 		paused   int
-		lastExit string    // its error, unless a fault has ended the last process
-		damaged  damages   // until the server has recovered
-		sick     int       // number of active disk faults
-		well     time.Time // when a disk fault last started or ended
+		lastExit string          // its error, unless a fault has ended the last process
+		damaged  baddisk.Damages // until the server has recovered
+		sick     int             // number of active disk faults
+		well     time.Time       // when a disk fault last started or ended
 		changed  chan struct{}
 	}
 }
@@ -80,6 +84,13 @@ const (
 	sideSuffix = "-side"
 	// hangTime is the time after which a frozen disk is thawed automatically.
 	hangTime = 3 * time.Minute
+)
+
+// These values match those of the host agent in hostagent/supervise.
+const (
+	minDelay = 200 * time.Millisecond
+	maxDelay = 10 * time.Second
+	longRun  = 20 * time.Second
 )
 
 // prepare creates the nodes' disks, network and certificates. Call close even if it fails.
@@ -101,7 +112,7 @@ func (es *engines) prepare(rnd *rand.Rand, servers int) (err error) {
 		if es.network != nil {
 			e.namespace, e.host = es.network.Hosts[i], es.network.Hosts[i].Addr.String()
 		}
-		e.mu.changed, e.mu.options = make(chan struct{}), engineOptions{binary: es.released, boltdb: oneIn(rnd, 3), multiplier: 1}
+		e.mu.changed, e.mu.options = make(chan struct{}), engineOptions{binary: es.released, boltdb: chance.OneIn(rnd, 3), multiplier: 1}
 		if es.cell != nil {
 			e.mu.options.boltdb = es.cell.Backend == baddisk.BoltDB
 		}
@@ -185,7 +196,7 @@ func (es *engines) endpoints() (nodes []workload.Node) {
 	for _, e := range es.all {
 		n := workload.Node{Name: e.name, Client: e == es.client(), API: e.endpoint()}
 		if n.Client {
-			n.DNS = dnsAddress(e.dnsHost())
+			n.DNS = net.JoinHostPort(e.dnsHost(), strconv.Itoa(dnsPort))
 		}
 		nodes = append(nodes, n)
 	}
@@ -205,23 +216,23 @@ func (e *engine) supervise(ctx context.Context) {
 		if !killed {
 			_, e.mu.lastExit, _ = strings.Cut(e.logTail(), "\nError: ")
 		}
-		named := e.mu.damaged.namedIn(e.logTail())
+		named := e.mu.damaged.NamedIn(e.logTail())
 		e.mu.Unlock()
 		switch {
 		case ctx.Err() != nil:
 			return
 		case killed:
 		case named != nil:
-			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.logTail())
-			e.in.count("exits that name a damaged file")
-			if err := named.restore(writeFile); err != nil {
-				e.in.fail("%s: %v", e.name, err)
+			e.in.Note("%s: the engine exited: %v: %s", e.name, err, e.logTail())
+			e.in.Count("exits that name a damaged file")
+			if err := named.Restore(); err != nil {
+				e.in.Fail("%s: %v", e.name, err)
 			}
 		case sick:
-			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.logTail())
-			e.in.count("engines that exited")
+			e.in.Note("%s: the engine exited: %v: %s", e.name, err, e.logTail())
+			e.in.Count("engines that exited")
 		default:
-			e.in.fail("the engine of %s exited without a disk fault: %v: %s", e.name, err, e.logTail())
+			e.in.Fail("the engine of %s exited without a disk fault: %v: %s", e.name, err, e.logTail())
 		}
 		if killed || time.Since(began) > longRun {
 			delay = minDelay
@@ -287,7 +298,7 @@ func (e *engine) start() (*harness.Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.in.note("%s: started with %+v", e.name, o)
+	e.in.Note("%s: started with %+v", e.name, o)
 	e.mu.process = p
 	if e.mu.paused > 0 {
 		p.Signal(syscall.SIGSTOP)
@@ -308,7 +319,7 @@ func (e *engine) install(binary string) {
 	previous := e.current()
 	e.signal(syscall.SIGTERM)
 	if previous != nil && !poll(processConvergeTime, func() bool { return e.current() != previous }) {
-		e.in.fail("%s does not exit on SIGTERM", e.name)
+		e.in.Fail("%s does not exit on SIGTERM", e.name)
 	}
 }
 
@@ -318,9 +329,9 @@ var crash = regexp.MustCompile(`(?m)^(panic|fatal error): (.*\n){1,20}`)
 func (e *engine) judgeLog() {
 	b, err := os.ReadFile(e.log)
 	if err != nil {
-		e.in.fail("%v", err)
+		e.in.Fail("%v", err)
 	} else if trace := crash.Find(b); trace != nil {
-		e.in.fail("%s crashed: %s", e.name, trace)
+		e.in.Fail("%s crashed: %s", e.name, trace)
 	}
 }
 
@@ -389,7 +400,7 @@ func (e *engine) hang(points ...string) (end func()) {
 	for _, p := range points {
 		dir, err := os.Open(p)
 		if err != nil {
-			e.in.fail("%s: %v", e.name, err)
+			e.in.Fail("%s: %v", e.name, err)
 			continue
 		}
 		h, err := e.in.thawer.Hang(context.Background(), dir, hangTime)
@@ -397,14 +408,14 @@ func (e *engine) hang(points ...string) (end func()) {
 		if err == nil {
 			hangs = append(hangs, h)
 		} else if !errors.Is(err, stall.ErrFrozen) {
-			e.in.fail("%s: %v", e.name, err)
+			e.in.Fail("%s: %v", e.name, err)
 		}
 	}
 	e.addDiskFaults(1)
 	return func() {
 		for _, h := range hangs {
 			if err := h.Release(); err != nil {
-				e.in.fail("%s: %v", e.name, err)
+				e.in.Fail("%s: %v", e.name, err)
 			}
 		}
 		e.addDiskFaults(-1)

@@ -22,22 +22,25 @@ func (f Fault) Refusal(call iohook.Call) error {
 		return syscall.EIO
 	case f == ReadOnly:
 		return syscall.EROFS
-	case f == Full && needsSpace(call):
+	case f == Full && Growth(call) > 0:
 		return syscall.ENOSPC
 	}
 	return nil
 }
 
-// needsSpace assumes that every write of a library does.
-func needsSpace(call iohook.Call) bool {
-	if call.Op != iohook.Write && call.Op != iohook.Allocate {
-		return call.Op == iohook.Create
-	}
-	if call.File == nil {
-		return true
+// Growth returns the bytes that a call needs. It assumes that a new name, and every write of a library, need at least one.
+func Growth(call iohook.Call) int64 {
+	switch {
+	case call.Op != iohook.Create && call.Op != iohook.Write && call.Op != iohook.Allocate:
+		return 0
+	case call.File == nil:
+		return max(call.Len, 1)
 	}
 	info, err := call.File.Stat()
-	return err == nil && call.Off+call.Len > info.Size()
+	if err != nil { // the file is closed, so the call will fail
+		return 0
+	}
+	return max(call.Off+call.Len-info.Size(), 0)
 }
 
 // FreeBytes returns the space that a fault leaves, if it takes any.

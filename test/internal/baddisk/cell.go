@@ -39,16 +39,8 @@ func (c Cell) values() []string {
 // String returns FAULT/PLACE/SITUATION/ROLE/BACKEND/MODE, so that -run can select by each part.
 func (c Cell) String() string { return strings.Join(c.values(), "/") }
 
-// seed varies what the lists leave open, such as the offset of a flipped bit.
-func (c Cell) seed() uint64 { return uint64(crc32.ChecksumIEEE([]byte(c.String()))) }
-
-// Partitions returns the partitions that the cell's cluster must have.
-func (c Cell) Partitions() []string {
-	if c.Mode == options.AmongStores {
-		return []string{"default", "p2"}
-	}
-	return []string{"default"}
-}
+// Seed varies what the lists leave open, such as the offset of a flipped bit.
+func (c Cell) Seed() uint64 { return uint64(crc32.ChecksumIEEE([]byte(c.String()))) }
 
 // Cells returns every meaningful combination.
 func Cells() []Cell {
@@ -63,7 +55,7 @@ func Cells() []Cell {
 	all = cross(all, []Role{Leader, Follower}, func(c *Cell, r Role) { c.Role = r })
 	all = cross(all, []string{WAL, BoltDB}, func(c *Cell, b string) { c.Backend = b })
 	all = cross(all, []string{options.SideDisk, options.AmongStores}, func(c *Cell, m string) { c.Mode = m })
-	return slices.DeleteFunc(all, func(c Cell) bool { return !c.meaningful() || c.redundant() })
+	return slices.DeleteFunc(all, func(c Cell) bool { return !c.Meaningful() || c.redundant() })
 }
 
 func cross[T any](cells []Cell, values []T, set func(*Cell, T)) (crossed []Cell) {
@@ -76,8 +68,8 @@ func cross[T any](cells []Cell, values []T, set func(*Cell, T)) (crossed []Cell)
 	return crossed
 }
 
-// meaningful reports whether the fault can have an effect.
-func (c Cell) meaningful() bool {
+// Meaningful reports whether the fault can have an effect.
+func (c Cell) Meaningful() bool {
 	idle := c.Disk == Side && c.Mode == options.SideDisk && !c.Failover
 	stalled := c.Disk == Data && c.Failover
 	switch {
@@ -108,7 +100,7 @@ func (c Cell) redundant() bool {
 // backend and a mode. The result depends only on cells.
 func Cover(cells []Cell) (chosen []Cell) {
 	cells = slices.Clone(cells)
-	slices.SortStableFunc(cells, func(a, b Cell) int { return cmp.Compare(a.seed(), b.seed()) }) // no value wins all ties
+	slices.SortStableFunc(cells, func(a, b Cell) int { return cmp.Compare(a.Seed(), b.Seed()) }) // no value wins all ties
 	missing := make([][]pair, len(cells))
 	for i, c := range cells {
 		missing[i] = c.pairs()

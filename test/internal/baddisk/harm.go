@@ -25,7 +25,8 @@ type Harm struct {
 
 func (h Harm) String() string { return fmt.Sprintf("%s at byte %d", h.Fault, h.At) }
 
-const blockSize = 4096
+// BlockSize is the extent of a ZeroedBlock.
+const BlockSize = 4096
 
 // badSector marks the place of a ReadError. As part of the content, it follows the file through renames and restarts, and
 // disappears when it is overwritten, as a bad sector does.
@@ -65,19 +66,10 @@ func newHarm(rnd *rand.Rand, f Fault, content []byte, at int) Harm {
 	case f == ReadError:
 		return Harm{f, min(at, len(content)-len(badSector)), []byte(badSector)}
 	case f == ZeroedBlock:
-		at -= at % blockSize
-		return Harm{f, at, make([]byte, min(blockSize, len(content)-at))}
+		at -= at % BlockSize
+		return Harm{f, at, make([]byte, min(BlockSize, len(content)-at))}
 	}
 	return Harm{f, at, []byte{content[at] ^ 1<<rnd.IntN(8)}}
-}
-
-// Apply changes the content of a file in memory. The caller must remove a file that is Deleted.
-func (h Harm) Apply(content []byte) []byte {
-	if h.Fault == Truncated {
-		return content[:h.At]
-	}
-	copy(content[h.At:], h.data)
-	return content
 }
 
 // ApplyTo changes a file of the operating system in place.
@@ -106,19 +98,19 @@ func (f File) find(dir string) (path string, content []byte, err error) {
 	slices.SortFunc(paths, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(b, a)) })
 	for _, path := range paths {
 		content, err := os.ReadFile(path)
-		if err != nil || (len(content) > 0 && bytes.Contains(content, []byte(f.marker))) {
+		if err != nil || (len(content) > 0 && bytes.Contains(content, []byte(f.Marker))) {
 			return path, content, err
 		}
 	}
-	return "", nil, fmt.Errorf("%s has no file %s that contains %q", dir, f.glob, f.marker)
+	return "", nil, fmt.Errorf("%s has no file %s that contains %q", dir, f.glob, f.Marker)
 }
 
 // harms places a fault at every occurrence of the marker, because bbolt keeps outdated copies of its pages.
 func (f File) harms(rnd *rand.Rand, fault Fault, content []byte) (all []Harm) {
-	if f.marker == "" || fault == Deleted {
+	if f.Marker == "" || fault == Deleted {
 		return []Harm{DrawHarm(rnd, fault, content)}
 	}
-	marker := []byte(f.marker)
+	marker := []byte(f.Marker)
 	for at := bytes.LastIndex(content, marker); at >= 0; at = bytes.LastIndex(content[:at], marker) {
 		all = append(all, newHarm(rnd, fault, content, at))
 	}

@@ -1,11 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package baddisk lists what can be wrong with a disk, where, and in which situation, and judges a cluster by the four
-// rules for a bad disk in docs/design/guarantees.md.
+// Package baddisk lists what can be wrong with a disk, where, and in which situation, and the exceptions to the four rules
+// for a bad disk in docs/design/guarantees.md.
 //
-// Cells crosses the lists, and Run takes a Cluster through one cell. cluster.TestDiskSweep does that in virtual time, and
-// fault.TestDiskSample with real processes. The random histories of package fault draw from the same lists.
+// Cells crosses the lists. sim.TestDiskSweep runs their schedules in virtual time, and fault.TestDiskSample with real
+// processes. Random schedules draw from the same lists.
 package baddisk
 
 import (
@@ -93,34 +93,34 @@ type File struct {
 	Entries bool
 	// Disposable is true if the server needs nothing in the file.
 	Disposable bool
+	// Marker identifies the file and the place to damage; if empty, any place in the newest file will do.
+	Marker string
 
-	glob   string // relative to the store or the side directory
-	marker string // identifies the file and the place to damage; if empty, any place in the newest file will do
+	glob string // relative to the store or the side directory
 }
 
-// The values that Run writes in order to find their entries in the files.
+// The values that a cell's schedule writes in order to find their entries in the files.
 const (
 	closedMarker  = "entry-in-a-closed-segment"
 	logMarker     = "entry-in-the-log"
-	otherMarker   = "another-entry"
 	journalMarker = "entry-in-the-journal"
 )
 
 // The files that the scenario or an exception refers to.
 var (
-	closedSegment = File{Name: "closed-segment", Disk: Data, Backend: WAL, Entries: true, glob: "raft/default/wal/*.wal", marker: closedMarker}
-	lastSegment   = File{Name: "last-segment", Disk: Data, Backend: WAL, Entries: true, glob: "raft/default/wal/*.wal", marker: logMarker}
-	database      = File{Name: "database", Disk: Data, Backend: BoltDB, Entries: true, glob: "raft/default/raft.db", marker: logMarker}
-	journal       = File{Name: "journal", Disk: Side, Entries: true, glob: "side/*/default/*.jnl", marker: journalMarker}
+	ClosedSegment = File{Name: "closed-segment", Disk: Data, Backend: WAL, Entries: true, glob: "raft/default/wal/*.wal", Marker: closedMarker}
+	lastSegment   = File{Name: "last-segment", Disk: Data, Backend: WAL, Entries: true, glob: "raft/default/wal/*.wal", Marker: logMarker}
+	database      = File{Name: "database", Disk: Data, Backend: BoltDB, Entries: true, glob: "raft/default/raft.db", Marker: logMarker}
+	Journal       = File{Name: "journal", Disk: Side, Entries: true, glob: "side/*/default/*.jnl", Marker: journalMarker}
 	identity      = File{Name: "identity", Disk: Data, glob: "holdfast-store.json"}
 	fence         = File{Name: "fence", Disk: Data, glob: "raft/default/fence"}
 	checksum      = File{Name: "snapshot-checksum", Disk: Data, glob: "raft/default/snapshots/*/meta.crc"}
 )
 
-// Files lists the kinds of file that every server has. Run fails if it finds another.
+// Files lists the kinds of file that every server has.
 var Files = []File{
-	closedSegment, lastSegment, database, journal, identity, fence, checksum,
-	{Name: "segment-list", Disk: Data, Backend: WAL, glob: "raft/default/wal/wal-meta.db", marker: "BaseIndex"},
+	ClosedSegment, lastSegment, database, Journal, identity, fence, checksum,
+	{Name: "segment-list", Disk: Data, Backend: WAL, glob: "raft/default/wal/wal-meta.db", Marker: "BaseIndex"},
 	{Name: "durable-end", Disk: Data, Backend: WAL, Disposable: true, glob: "raft/default/wal/durable-end"},
 	{Name: "spare-segment", Disk: Data, Backend: WAL, Disposable: true, glob: "raft/default/wal/spare*"},
 	{Name: "snapshot", Disk: Data, glob: "raft/default/snapshots/*/state.bin"},
@@ -129,6 +129,24 @@ var Files = []File{
 	{Name: "failover-record", Disk: Data, glob: "raft/default/failover.json"},
 	{Name: "probe", Disk: Side, Disposable: true, glob: "side/.probe"},
 	{Name: "journal-inventory", Disk: Side, Disposable: true, glob: "side/*/default/inventory.jnl.new"},
+}
+
+// FileNamed returns the one of Files with that name, or the zero value.
+func FileNamed(name string) File {
+	for _, f := range Files {
+		if f.Name == name {
+			return f
+		}
+	}
+	return File{}
+}
+
+// LogOf returns the file in which a backend has its latest entries.
+func LogOf(backend string) File {
+	if backend == BoltDB {
+		return database
+	}
+	return lastSegment
 }
 
 // KindOf returns the kind of a file of any partition. It does not tell a closed segment from the last.

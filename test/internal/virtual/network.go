@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"strconv"
 	"strings"
@@ -20,8 +21,8 @@ import (
 // a direction is cut, nothing is delivered and no error is reported. The pending data arrives when the cut heals. All
 // waiting is on channels, so virtual time can advance.
 type Network struct {
-	hop time.Duration     // one-way delay between machines that have addresses
-	ips map[string]string // by machine
+	hop time.Duration                     // one-way delay between machines that have addresses
+	ips atomic.Pointer[map[string]string] // by machine
 
 	mu        sync.Mutex
 	listeners map[string]*listener // by address
@@ -54,10 +55,24 @@ const firstPort = 32768
 // NewNetwork connects machines, given by name with their IP addresses, with a one-way delay of hop. A machine with
 // any other name can only dial, and is LocalHop away from all.
 func NewNetwork(hop time.Duration, ips map[string]string) *Network {
-	return &Network{
-		hop: hop, ips: ips, lastPort: firstPort - 1, listeners: map[string]*listener{}, cuts: map[Way]int{}, disturbed: map[Way]time.Time{}, healed: make(chan struct{}),
+	f := &Network{
+		hop: hop, lastPort: firstPort - 1, listeners: map[string]*listener{}, cuts: map[Way]int{}, disturbed: map[Way]time.Time{}, healed: make(chan struct{}),
 		firewalls: map[Way]int{}, limits: map[Way][]int{}, links: map[string]link{}, streams: map[*stream]struct{}{},
 	}
+	f.ips.Store(&ips)
+	return f
+}
+
+// IP returns the address of a machine, or "" if it has none.
+func (f *Network) IP(machine string) string { return (*f.ips.Load())[machine] }
+
+// Move gives machines other IP addresses. They must have no connections.
+func (f *Network) Move(ips map[string]string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := maps.Clone(*f.ips.Load())
+	maps.Copy(all, ips)
+	f.ips.Store(&all)
 }
 
 // Cut cuts the given directions, or reverts one cut of each if undo is set.
@@ -121,7 +136,7 @@ func (f *Network) speed(w Way) (delay, perByte time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delay = f.hop
-	if f.ips[w.From] == "" || f.ips[w.To] == "" {
+	if f.IP(w.From) == "" || f.IP(w.To) == "" {
 		delay = LocalHop
 	}
 	if f.extra != nil {
@@ -193,7 +208,7 @@ func (p *Port) Die(machine bool) {
 
 // machineAt returns the name of the machine with an IP address, or "" if the address is unknown.
 func (f *Network) machineAt(ip string) string {
-	for name, its := range f.ips {
+	for name, its := range *f.ips.Load() {
 		if its == ip {
 			return name
 		}
@@ -203,7 +218,7 @@ func (f *Network) machineAt(ip string) string {
 
 // endpoint is the address that connections report for a machine. They have no ports of their own.
 func (f *Network) endpoint(name string) net.Addr {
-	return addr(net.JoinHostPort(cmp.Or(f.ips[name], "127.0.0.1"), "8300"))
+	return addr(net.JoinHostPort(cmp.Or(f.IP(name), "127.0.0.1"), "8300"))
 }
 
 // Listen implements node.Network. Every machine binds 127.0.0.1, and is reached at its own address. Port 0 picks a port.

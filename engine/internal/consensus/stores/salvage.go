@@ -8,19 +8,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 )
 
-// A Salvager is a Disks that opens damaged logs itself.
-type Salvager interface {
-	// SalvageLog opens the log in dir, as logstore.OpenSalvage does.
-	SalvageLog(dir string, o logstore.Options) (logstore.Salvage, error)
-}
-
 // Salvage opens what is left of the i-th store's log, which must not be open. The caller must close it.
 func (set *Set) Salvage(i int) (logstore.Salvage, error) {
-	open := logstore.OpenSalvage
-	if s, ok := set.cfg.Disks.(Salvager); ok {
-		open = s.SalvageLog
-	}
-	return open(set.ClosedLog(i).Dir, logstore.Options{WALSegmentSizeMB: set.cfg.LogStore.WAL.SegmentSizeMB})
+	return logstore.OpenSalvage(set.ClosedLog(i).Dir, logstore.Options{WALSegmentSizeMB: set.cfg.LogStore.WAL.SegmentSizeMB})
 }
 
 // Pending opens the journals of the i-th store's log, which must not be open. The caller must close them.

@@ -1,0 +1,33 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package generate
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
+)
+
+// What a failing run prints must be the schedule that it ran.
+func TestSchedulesReadBack(t *testing.T) {
+	all := Starts(1)
+	for _, cell := range baddisk.Cells() {
+		all = append(all, Cell(cell))
+	}
+	for seed := range uint64(300) {
+		s := Random(seed, 4, "")
+		if !reflect.DeepEqual(s, Random(seed, 4, "")) {
+			t.Fatalf("seed %d gives different schedules", seed)
+		}
+		all = append(all, s)
+	}
+	for _, s := range all {
+		read, err := schedule.Parse(s.String())
+		if err != nil || !reflect.DeepEqual(read, s) {
+			t.Fatalf("%v\nreads back as\n%v\n%v", s, read, err)
+		}
+	}
+}

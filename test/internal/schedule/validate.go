@@ -1,0 +1,79 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package schedule
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+)
+
+// A scope is what the next event may refer to.
+type scope struct {
+	cluster Cluster
+	names   Names
+	labels  []string
+}
+
+func newScope(c Cluster) (*scope, error) {
+	if c.Servers < 1 || c.Servers > len(ServerNames) || c.Clients < 0 || c.Clients > len(ClientNames) {
+		return nil, fmt.Errorf("a cluster has 1 to %d servers, and at most %d clients", len(ServerNames), len(ClientNames))
+	}
+	clients := ClientNames[:c.Clients]
+	s := &scope{cluster: c, names: slices.Concat(ServerNames, clients, Names{Leader, Servers, Nodes})}
+	return s, errors.Join(
+		oneOf("backend", []string{"", baddisk.WAL, baddisk.BoltDB}, c.Backend),
+		oneOf("node", slices.Concat(ServerNames[:c.Servers], clients), c.Order...),
+	)
+}
+
+// check validates an event, and adds the names that it defines.
+func (s *scope) check(e Event) error {
+	switch {
+	case e.Verb == End:
+		return oneOf("label", s.labels, e.Label)
+	case e.Verb == Cast:
+		s.names = append(s.names, e.On...)
+	case e.Verb == Copy && s.cluster.Side:
+		return errors.New("copy needs a cluster without side, because a store records the path of its side disk")
+	case e.Label != "" && (e.After != 0 || e.For != 0):
+		return errors.New("a fault with a label cannot also have after or for")
+	case e.Label != "":
+		s.labels = append(s.labels, e.Label)
+	}
+	return errors.Join(
+		oneOf("node", s.names, slices.Concat(e.On, e.To)...),
+		oneOf("partition", append(s.cluster.Partitions(), ""), e.Partition),
+		oneOf("disk", baddisk.Disks, e.Disks...),
+		oneOf("kind of call", []baddisk.Calls{baddisk.Writes, baddisk.Syncs, baddisk.Reads}, e.Calls),
+		oneOf("loss", []Loss{LoseAll, LoseSome, LoseNone}, e.Loss),
+		oneOf("outage", append([]Verb{""}, Outages...), e.By),
+		checkFault(e),
+	)
+}
+
+func checkFault(e Event) error {
+	if e.Verb == Disk {
+		return oneOf("fault", baddisk.DiskFaults, e.Fault)
+	}
+	if e.File == "" && e.Fault == "" {
+		return nil
+	}
+	var files []string
+	for _, f := range baddisk.Files {
+		files = append(files, f.Name)
+	}
+	return errors.Join(oneOf("fault", baddisk.FileFaults, e.Fault), oneOf("file", files, e.File))
+}
+
+func oneOf[T ~string](what string, valid []T, values ...T) error {
+	for _, value := range values {
+		if !slices.Contains(valid, value) {
+			return fmt.Errorf("the %s %q is not one of %q", what, value, valid)
+		}
+	}
+	return nil
+}

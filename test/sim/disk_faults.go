@@ -1,0 +1,46 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package sim
+
+import (
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
+)
+
+// impair begins a fault of disks, and tells the judge what to expect of it.
+func (w *world) impair(e schedule.Event) (end func()) {
+	end = schedule.OnEach(w.machines(e.On), func(s *machine) func() { return s.impair(e) })
+	if e.Fault.Delays() {
+		end = schedule.Both(w.expectFlushes(e.Delay()), end)
+	}
+	everywhere := len(e.On) == len(w.members()) && len(e.Disks) == len(baddisk.Disks)
+	if e.Fault == baddisk.Slow && e.Period == 0 && everywhere {
+		end = schedule.Both(w.judgeElections(), end)
+	}
+	return end
+}
+
+func (s *machine) impair(e schedule.Event) (end func()) {
+	effect := baddisk.Kind{Fault: e.Fault, Disks: e.Disks}.Effect()
+	if e.Calls == baddisk.Reads {
+		effect = baddisk.Disables
+	}
+	recovered := s.addCondition(effect)
+	return schedule.Both(recovered, schedule.OnEach(e.Disks, func(d baddisk.Disk) func() {
+		var lift func() (felt bool)
+		s.w.whileStill(func() { lift = s.disk(d).Impair(e.Impairment) })
+		return func() {
+			if felt := lift(); e.MustAffect && !felt {
+				s.w.Fail("no effect: the fault %s has affected no call on the %s disk of %s", e.Fault, d, s.name)
+			}
+		}
+	}))
+}
+
+func (s *machine) resize(which []baddisk.Disk, bytes int64) (end func()) {
+	return schedule.Both(s.addCondition(baddisk.Disables), schedule.OnEach(which, func(d baddisk.Disk) func() {
+		s.disk(d).Resize(bytes)
+		return func() { s.disk(d).Resize(0) }
+	}))
+}

@@ -1,0 +1,55 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package sim is the simulator. It runs whole nodes in the virtual time of testing/synctest, on a network in memory and on
+// the disks of package simdisk. Run takes a schedule, and returns what the judge has found.
+//
+//	generate, testdata ──▶ schedule ──▶ judge ──▶ events.go ──▶ machines, disks, network
+//	                                      ▲                              │
+//	                                      └── status, clients' records ──┘
+//
+// The disk sweep, the starts in any order and the random faults differ only in their schedules. A failing run prints its
+// schedule, and a file in testdata keeps it. Goroutine scheduling and raft's timeouts do not follow a schedule, so a finding
+// may need several runs to recur.
+//
+// To add a kind of fault, add a verb to package schedule, a case to events.go, and a line to generate/kinds.go.
+//
+// # What must hold
+//
+// Every schedule is held to the four rules of package judge, and to what the clients of package workload must observe. The
+// simulator also sees inside the engines, and so requires throughout:
+//
+//   - every partition commits a write within 30 s while a majority of its voters is healthy and connected, plus 10 s for
+//     each step of the highest raft_multiplier above 1, plus 20 flushes of the slowest disk (judge_progress.go). A server
+//     counts as healthy if its disks are merely slow, or if its data disk hangs and its side disk works;
+//   - no node is ready, and the cluster is not healthy, for 25 s times the highest raft_multiplier while no write
+//     through that node succeeds (judge.Claims);
+//   - there is no election while all disks are equally slow, unless leader placement moves the leader;
+//   - if servers locate each other, a copy of one does not start while it reaches the running original;
+//   - no server votes twice in a term, and no term has two leaders;
+//   - no server is quarantined or has a differing state hash, and only a damaged one reports corruption;
+//   - a damaged server votes again without an operator, except that the schedule restores the files that no other server has,
+//     such as the store's identity, once an exit has named them;
+//   - an engine exits only after a disk fault other than slowness, with an error that names a damaged file, after a
+//     removal, or after a recovery that excluded it, and in the last case it must (judge_exit.go);
+//   - a server on its side disk exits after storage.max_sync_duration if all others are healthy, and not if they have no
+//     healthy quorum.
+//
+// When all faults are over (judge_converge.go):
+//
+//   - every node accepts writes;
+//   - all servers have the same membership, in which each votes and none has the ID of an erased log;
+//   - in every partition, all servers have the same state hash and write byte-identical raft snapshots;
+//   - nothing that abandoned servers wrote is visible;
+//   - a recent scheduled backup exists, and all retained ones are intact.
+//
+// TestJudgeFinds and TestStallsAreFound show that lost writes, a lost server and a lack of progress are noticed.
+//
+// # What it does not show
+//
+// A paused process does no I/O but its timers keep running, so only real processes show how timers treat a pause. A clock
+// step changes the times that enter the log and the expiry of the history, but not the times of tokens, certificates,
+// backups or the timeline. After a cut in one direction the other keeps delivering, as through a proxy. Servers have a
+// configured list of each other, and clients cannot reach the ones that a recovery abandoned, or a copy. No host agent runs.
+// Package simdisk lists the limits of the disks.
+package sim

@@ -1,0 +1,77 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package sim
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+)
+
+const (
+	// maxSyncDuration is the default of storage.max_sync_duration with a side disk.
+	maxSyncDuration = 40 * time.Second
+	// noticeTime is how long a server may take to learn the state of another.
+	noticeTime = 15 * time.Second
+)
+
+var diskErrors = []error{failover.ErrHung, syscall.EIO, syscall.ENOSPC, syscall.EROFS}
+
+// judgeExit judges why an engine exited without being asked to.
+func (w *world) judgeExit(s *machine, err error) {
+	since := time.Now().Add(-noticeTime)
+	switch {
+	case s.original.Load() != nil && errors.Is(err, node.ErrCopy):
+		w.Count("exits of copies")
+	case s.explains(err):
+		w.Count("exits that name a damaged file")
+	case s.stalledSince(since) && s.healthySince(since) && !w.mayHaveQuorum(s, since):
+		w.Fail("the engine of %s exited although its side disk works and the others have no healthy quorum: %v", s.name, err)
+	case s.mayExit() && slices.ContainsFunc(diskErrors, func(cause error) bool { return errors.Is(err, cause) }):
+		w.Count("exits after a disk fault")
+	case (s.removed.Load() || s.abandoned.Load()) && strings.Contains(err.Error(), "is no longer a member of the cluster"):
+		w.Count("exits of former members")
+		s.rejected.Store(true)
+	default:
+		w.Fail("the engine of %s exited for no documented reason: %v", s.name, err)
+	}
+}
+
+// mayHaveQuorum reports whether the servers other than s may have been a healthy quorum at some time since t.
+func (w *world) mayHaveQuorum(s *machine, t time.Time) bool {
+	voters := w.voters()
+	if voters == nil {
+		voters = w.members()
+	}
+	able := slices.DeleteFunc(without(voters, s), func(o *machine) bool { return o.stalledSince(t) || o.downSince(t) })
+	return 2*len(able) > len(voters)
+}
+
+// judgeStalls requires a server to exit when its data disk outlasts storage.max_sync_duration while all others are healthy.
+func (w *world) judgeStalls() {
+	since, members := time.Now().Add(-maxSyncDuration-noticeTime), w.members()
+	for _, s := range members {
+		if !s.stalledSince(since) || !s.healthySince(since) || w.Failed() {
+			continue
+		}
+		impaired := func(o *machine) bool { return o.hadRecentDiskFault() || !o.healthySince(since) }
+		if !slices.ContainsFunc(without(members, s), impaired) && w.connectedSince(members, since) && len(members) >= minServers && w.sameMembers(members) == nil {
+			w.Fail("the data disk of %s has hung for %v while all others were healthy, and its engine has not exited", s.name, time.Since(since))
+		}
+	}
+}
+
+// judgeCopy is called when a machine's engine has started. A copy must not start if it can reach the running original.
+// That does not apply if addresses are fixed, because no server then connects to the copy.
+func (w *world) judgeCopy(s *machine) {
+	original, since := s.original.Load(), time.Now().Add(-noticeTime)
+	if original != nil && w.config.Locate && original.healthySince(since) && w.connectedSince([]*machine{s, original}, since) {
+		w.Fail("%s runs on a copy of the disks of %s, which is running too", s.name, original.name)
+	}
+}

@@ -1,0 +1,162 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package sim
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule/generate"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
+)
+
+var scheduleFile = flag.String("schedule", "", "run only the schedule in this file")
+
+func TestMain(m *testing.M) {
+	telemetry.Process() // initializes the process-wide metrics outside any bubble
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
+	os.Exit(m.Run())
+}
+
+// mustHold fails the test if the judge has a finding.
+func mustHold(t *testing.T, s schedule.Schedule) judge.Summary {
+	t.Helper()
+	t.Logf("To run this schedule again, save it and use make sim SCHEDULE=FILE:\n%v", s)
+	result := Run(t, s)
+	if result.Findings != "" {
+		t.Error(result.Findings)
+	}
+	return result.Summary
+}
+
+// forEachFile runs a subtest for each schedule that matches a pattern.
+func forEachFile(t *testing.T, pattern string, test func(t *testing.T, s schedule.Schedule, text string)) {
+	files, err := filepath.Glob(pattern)
+	if len(files) == 0 {
+		t.Fatal(errors.Join(errors.New("there is no file "+pattern), err))
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			t.Parallel()
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, err := schedule.Parse(string(text))
+			if err != nil {
+				t.Fatalf("%s: %v", file, err)
+			}
+			test(t, s, string(text))
+		})
+	}
+}
+
+// TestKept runs the schedules in testdata.
+//
+//holdfast:suite sim
+func TestKept(t *testing.T) {
+	forEachFile(t, cmp.Or(*scheduleFile, "testdata/*.txt"), func(t *testing.T, s schedule.Schedule, _ string) { mustHold(t, s) })
+}
+
+// TestJudgeFinds runs schedules that break an assumption. Their first line is a pattern for the finding.
+func TestJudgeFinds(t *testing.T) {
+	forEachFile(t, "testdata/findings/*.txt", func(t *testing.T, s schedule.Schedule, text string) {
+		want, _, _ := strings.Cut(strings.TrimPrefix(text, "# "), "\n")
+		found, _, _ := strings.Cut(Run(t, s).Findings, "\n\n")
+		if !regexp.MustCompile(want).MatchString(found) {
+			t.Errorf("got %q, want %s", found, want)
+		}
+	})
+}
+
+// TestDiskSweep runs the cells of one bad disk: by default, a selection that has every fault in every situation.
+//
+//holdfast:suite testbaddisk
+func TestDiskSweep(t *testing.T) {
+	sweep := sample.Read(t)
+	cells := sample.Draw(sweep, 300, baddisk.Cells())
+	if sweep.Extent == sample.Default {
+		cells = baddisk.Cover(cells)
+	}
+	for _, cell := range cells {
+		t.Run(cell.String(), func(t *testing.T) {
+			t.Parallel()
+			mustHold(t, generate.Cell(cell))
+		})
+	}
+}
+
+// TestStarts starts and restarts nodes in every order, with kept, new and swapped addresses. By default, it tries one order.
+func TestStarts(t *testing.T) {
+	sweep := sample.Read(t)
+	all := generate.Starts(sweep.Seed)
+	if sweep.Extent == sample.Default {
+		all = generate.Starts(1)[69:] // the client node starts first
+	}
+	for i, s := range all {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			mustHold(t, s)
+		})
+	}
+}
+
+// TestPhases runs one random schedule for each kind of phase.
+func TestPhases(t *testing.T) {
+	for i, phase := range generate.Phases() {
+		t.Run(string(phase), func(t *testing.T) {
+			t.Parallel()
+			mustHold(t, generate.Random(uint64(i), 1, phase))
+		})
+	}
+}
+
+// TestHistories runs HOLDFAST_FAULT_COUNT random schedules of about five minutes, with consecutive seeds from
+// HOLDFAST_FAULT_SEED.
+//
+//holdfast:suite fault-replay
+func TestHistories(t *testing.T) {
+	if os.Getenv("HOLDFAST_FAULT_SEED") == "" {
+		t.Skip("requires HOLDFAST_FAULT_SEED: run make fault")
+	}
+	only := generate.Phase(os.Getenv("HOLDFAST_FAULT_PHASE"))
+	if only != "" && !slices.Contains(generate.Phases(), only) {
+		t.Fatalf("HOLDFAST_FAULT_PHASE is %q: use one of %q", only, generate.Phases())
+	}
+	if os.Getenv("GOMAXPROCS") == "" { // threads contend for the bubble's lock, so one is fastest
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
+	var sum judge.Summary
+	for i := range judge.EnvNumber(t, "HOLDFAST_FAULT_COUNT", 1) {
+		seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", 1) + i
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { sum.Merge(new(mustHold(t, generate.Random(seed, 4, only)))) })
+	}
+	t.Log(&sum)
+	if file := os.Getenv("HOLDFAST_FAULT_SUMMARY"); file != "" {
+		b, err := json.Marshal(sum)
+		if err == nil {
+			err = os.WriteFile(file, b, 0o600)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}

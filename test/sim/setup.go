@@ -1,0 +1,133 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package sim
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
+)
+
+// managementToken is the secret of the bootstrap token in clusters with ACLs.
+const managementToken = "5f1d3c52-0000-4000-8000-00000000000f"
+
+// issueCertificates gives every node a certificate of a new CA.
+func (w *world) issueCertificates() error {
+	ca, err := pki.NewCA(clusterID, time.Now(), pki.CALifetime)
+	if err != nil {
+		return err
+	}
+	for _, s := range w.all {
+		key, err := pki.NewKey()
+		if err != nil {
+			return err
+		}
+		id := pki.Identity{Cluster: clusterID, Role: pki.Node, Name: s.name}
+		cert, err := ca.Sign(key.Public(), id, []string{w.net.IP(s.name)}, time.Now(), 365*24*time.Hour)
+		if err != nil {
+			return err
+		}
+		dir := pki.Dir(filepath.Join(w.dir, "certs-"+s.name))
+		if err := errors.Join(dir.Make(), pki.WriteCerts(dir.CA(), ca.Cert), pki.WriteKey(dir.Node().Key, key), pki.WriteCerts(dir.Node().Cert, cert)); err != nil {
+			return err
+		}
+		if s.security, err = pki.Open(dir.Node(), id, pki.Options{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setUp waits for the new cluster and applies the settings of its configuration.
+func (w *world) setUp() {
+	w.awaitWrites(w.nodes())
+	first := w.all[0].api
+	set := func(name, value string) { w.set(name, value, w.members()) }
+	w.await("the format level is current", w.progressTime(), func(ctx context.Context) (err error) {
+		for _, p := range w.config.Partitions() {
+			err = errors.Join(err, first.RaiseLevel(ctx, p))
+		}
+		return err
+	})
+	switch {
+	case !w.config.FullLoad: // such schedules are short
+		set("consistency.hash_interval", "5s")
+	case !w.config.TLS: // each comparison connects all pairs of servers, and handshakes cost CPU time
+		set("consistency.hash_interval", "15s")
+	}
+	set(kv.SettingScrubInterval, w.scrubSetting())
+	if w.config.AlwaysHedge {
+		set(kv.SettingHedge, "0s")
+	}
+	if !w.config.ACLs {
+		return
+	}
+	set("acl.enabled", "true")
+	w.await("ACLs are bootstrapped", w.progressTime(), func(ctx context.Context) error {
+		anonymous := w.connect(w.all[0].name, "")
+		defer anonymous.Close()
+		_, err := anonymous.BootstrapACLs(ctx, managementToken)
+		return err
+	})
+	set("acl.default_policy", "deny")
+	for _, s := range w.nodes() {
+		anonymous := w.connect(s.name, "")
+		w.await(s.name+" denies by default", w.progressTime(), func(ctx context.Context) error {
+			_, _, err := anonymous.Get(ctx, judge.ProbeKey, api.Read{Consistency: api.Stale})
+			if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusForbidden {
+				return nil
+			}
+			return errors.Join(errors.New("an anonymous read is not denied"), err)
+		})
+		anonymous.Close()
+	}
+}
+
+// set changes a cluster setting through the first of the servers.
+func (w *world) set(name, value string, through []*machine) {
+	w.await(name+" is set", convergeTime, func(ctx context.Context) error {
+		return through[0].api.SetSettings(ctx, map[string]*string{name: &value})
+	})
+}
+
+// token returns the management token's secret, or "" without ACLs.
+func (w *world) token() string {
+	if w.config.ACLs {
+		return managementToken
+	}
+	return ""
+}
+
+// endpoint returns the configuration with which applications reach a node's HTTP API.
+func (w *world) endpoint(name string) api.Config {
+	from := w.net.Attach(clientMachine)
+	return api.Config{
+		Addresses: []string{"127.0.0.1:8500"}, Host: "localhost",
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			_, port, _ := strings.Cut(address, ":")
+			return from.Dial(ctx, net.JoinHostPort(w.net.IP(name), port)) // the machine may have moved
+		},
+	}
+}
+
+func (w *world) connect(name, token string) *api.Client {
+	cfg := w.endpoint(name)
+	if token != "" {
+		cfg.Header = http.Header{"X-Consul-Token": {token}}
+	}
+	c, err := api.New(cfg)
+	if err != nil {
+		panic(err) // only for an address that does not parse
+	}
+	return c
+}
