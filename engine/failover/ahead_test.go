@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
@@ -76,8 +77,8 @@ func TestAhead(t *testing.T) {
 // It fails if an operation is acknowledged regardless of earlier ones.
 func TestAheadKeepsItsPlace(t *testing.T) {
 	for name, promise := range map[string]func(*Log) error{
-		"term":   func(l *Log) error { return l.SetUint64([]byte(keyCurrentTerm), 2) },
-		"vote":   func(l *Log) error { return l.Set([]byte(keyLastVoteCand), []byte("b")) },
+		"term":   func(l *Log) error { return l.SetUint64([]byte(raftkey.CurrentTerm), 2) },
+		"vote":   func(l *Log) error { return l.Set([]byte(raftkey.LastVoteCandidate), []byte("b")) },
 		"append": func(l *Log) error { return l.StoreLog(entry(3, 2, "c")) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
@@ -119,7 +120,7 @@ func (s *saga) storeTerm() {
 	}
 	term := s.terms.now() + 1
 	s.mu.Unlock()
-	ask(s, &s.terms, fmt.Sprintf("term %d", term), term, func(l *Log) error { return l.SetUint64([]byte(keyCurrentTerm), term) })
+	ask(s, &s.terms, fmt.Sprintf("term %d", term), term, func(l *Log) error { return l.SetUint64([]byte(raftkey.CurrentTerm), term) })
 }
 
 func (s *saga) vote() {
@@ -128,7 +129,7 @@ func (s *saga) vote() {
 		return
 	}
 	log.vote = fmt.Sprintf("v%d", s.rnd.IntN(1000))
-	ask(s, &s.loop, "vote "+log.vote, log, func(l *Log) error { return l.Set([]byte(keyLastVoteCand), []byte(log.vote)) })
+	ask(s, &s.loop, "vote "+log.vote, log, func(l *Log) error { return l.Set([]byte(raftkey.LastVoteCandidate), []byte(log.vote)) })
 }
 
 // truncate removes a suffix, as if it conflicted with a new leader's log.

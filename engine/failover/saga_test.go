@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
@@ -249,9 +250,9 @@ func (s *saga) judge() {
 		}
 		got.logs = append(got.logs, string(e.Data))
 	}
-	vote, _ := s.m.log.Get([]byte(keyLastVoteCand)) // "" if missing
+	vote, _ := s.m.log.Get([]byte(raftkey.LastVoteCandidate)) // "" if missing
 	got.vote = string(vote)
-	term, _ := s.m.log.GetUint64([]byte(keyCurrentTerm)) // 0 if missing
+	term, _ := s.m.log.GetUint64([]byte(raftkey.CurrentTerm)) // 0 if missing
 
 	may := s.loop.asked[s.loop.acked:]
 	at := slices.IndexFunc(may, func(c chapter) bool { return s.isValidRecovery(got, c) })

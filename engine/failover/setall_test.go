@@ -11,17 +11,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
 func (m *machine) vote(term uint64, candidate string) error {
-	return m.log.SetAll(map[string][]byte{keyLastVoteCand: []byte(candidate)}, map[string]uint64{keyCurrentTerm: term, keyLastVoteTerm: term})
+	return m.log.SetAll(map[string][]byte{raftkey.LastVoteCandidate: []byte(candidate)}, map[string]uint64{raftkey.CurrentTerm: term, raftkey.LastVoteTerm: term})
 }
 
 func voteOf(l *Log) string {
-	term, _ := l.GetUint64([]byte(keyCurrentTerm))
-	voted, _ := l.GetUint64([]byte(keyLastVoteTerm))
-	candidate, _ := l.Get([]byte(keyLastVoteCand))
+	term, _ := l.GetUint64([]byte(raftkey.CurrentTerm))
+	voted, _ := l.GetUint64([]byte(raftkey.LastVoteTerm))
+	candidate, _ := l.Get([]byte(raftkey.LastVoteCandidate))
 	return fmt.Sprintf("term %d, voted for %s in %d", term, candidate, voted)
 }
 

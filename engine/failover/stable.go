@@ -9,6 +9,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 )
 
 // Raft keeps its term and its vote in the stable store, and needs stronger guarantees than raft.StableStore documents.
@@ -21,13 +23,6 @@ import (
 // Raft also reads its previous vote on the main loop before it grants one. Its keys are cached from Open on, so that an
 // election does not wait for a stalled primary.
 
-// Raft's own keys.
-const (
-	keyCurrentTerm  = "CurrentTerm"
-	keyLastVoteTerm = "LastVoteTerm"
-	keyLastVoteCand = "LastVoteCand"
-)
-
 // A stableValue is the cached result of reading a key.
 type stableValue struct {
 	value []byte // numbers are 8 bytes, big endian
@@ -36,9 +31,9 @@ type stableValue struct {
 
 // readStable loads raft's keys into the cache.
 func (l *Log) readStable() error {
-	for _, key := range []string{keyCurrentTerm, keyLastVoteTerm, keyLastVoteCand} {
+	for _, key := range []string{raftkey.CurrentTerm, raftkey.LastVoteTerm, raftkey.LastVoteCandidate} {
 		var v stableValue
-		if key == keyLastVoteCand {
+		if key == raftkey.LastVoteCandidate {
 			v.value, v.err = l.primary.store.Get([]byte(key))
 		} else {
 			var n uint64
@@ -85,7 +80,7 @@ func (l *Log) SetAll(values map[string][]byte, numbers map[string]uint64) error 
 		add(opSet, key, slices.Clone(value))
 	}
 	for key, n := range numbers {
-		if key == keyCurrentTerm || key == keyLastVoteTerm {
+		if key == raftkey.CurrentTerm || key == raftkey.LastVoteTerm {
 			if held, _ := l.GetUint64([]byte(key)); n < held {
 				return fmt.Errorf("%w: %s is %d in %s, and cannot be set to %d", ErrOlderTerm, key, held, l.cfg.Dir, n)
 			}
@@ -106,9 +101,9 @@ func (l *Log) SetAll(values map[string][]byte, numbers map[string]uint64) error 
 
 func setRank(key []byte) int {
 	switch string(key) {
-	case keyCurrentTerm:
+	case raftkey.CurrentTerm:
 		return -1
-	case keyLastVoteTerm:
+	case raftkey.LastVoteTerm:
 		return 1
 	}
 	return 0

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
@@ -32,7 +33,7 @@ func TestTermsAreAnsweredInOrder(t *testing.T) {
 		var both sync.WaitGroup
 		for i := range at {
 			both.Go(func() {
-				if err := m.log.SetUint64([]byte(keyCurrentTerm), 5+uint64(i)); err != nil { //nolint:gosec // small
+				if err := m.log.SetUint64([]byte(raftkey.CurrentTerm), 5+uint64(i)); err != nil { //nolint:gosec // small
 					t.Error(err)
 				}
 				at[i] = time.Now()
@@ -53,13 +54,13 @@ func TestTermsAreAnsweredInOrder(t *testing.T) {
 func TestTermsDoNotGoBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		set := func(key string, n uint64) error { return m.log.SetUint64([]byte(key), n) }
-		for _, key := range []string{keyCurrentTerm, keyLastVoteTerm, "other"} {
+		for _, key := range []string{raftkey.CurrentTerm, raftkey.LastVoteTerm, "other"} {
 			if err := errors.Join(set(key, 6), set(key, 6)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for range 2 {
-			for _, key := range []string{keyCurrentTerm, keyLastVoteTerm} {
+			for _, key := range []string{raftkey.CurrentTerm, raftkey.LastVoteTerm} {
 				if err := set(key, 5); !errors.Is(err, ErrOlderTerm) {
 					t.Errorf("%s went from 6 to 5: %v", key, err)
 				}
@@ -119,7 +120,7 @@ func TestRaftReadsNoDisk(t *testing.T) {
 	if !slices.IsSorted(terms) || terms[0] == terms[1] {
 		t.Errorf("it led in the terms %v", terms)
 	}
-	vote, err := r.log.Get([]byte(keyLastVoteCand))
+	vote, err := r.log.Get([]byte(raftkey.LastVoteCandidate))
 	if diff := cmp.Diff(string(addr), string(vote)); diff != "" || err != nil {
 		t.Errorf("its last vote (-want +got): %s %v", diff, err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/boltstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -221,12 +222,6 @@ type votes struct {
 // entry records that promise.
 var KeyPromised = []byte("HoldfastPromised")
 
-var (
-	keyTerm      = []byte("CurrentTerm")
-	keyLastVote  = []byte("LastVoteTerm")
-	keyCandidate = []byte("LastVoteCand")
-)
-
 func readVotes(s raft.StableStore) (v votes, err error) {
 	set := func(err error) error {
 		if errors.Is(err, ErrKeyNotFound) {
@@ -236,9 +231,9 @@ func readVotes(s raft.StableStore) (v votes, err error) {
 	}
 	var candidate, promised []byte
 	var errs [4]error
-	v.term, errs[0] = s.GetUint64(keyTerm)
-	v.lastVote, errs[1] = s.GetUint64(keyLastVote)
-	candidate, errs[2] = s.Get(keyCandidate)
+	v.term, errs[0] = s.GetUint64([]byte(raftkey.CurrentTerm))
+	v.lastVote, errs[1] = s.GetUint64([]byte(raftkey.LastVoteTerm))
+	candidate, errs[2] = s.Get([]byte(raftkey.LastVoteCandidate))
 	promised, errs[3] = s.Get(KeyPromised)
 	v.candidate, v.promised = string(candidate), string(promised)
 	return v, errors.Join(set(errs[0]), set(errs[1]), set(errs[2]), set(errs[3]))
@@ -247,13 +242,13 @@ func readVotes(s raft.StableStore) (v votes, err error) {
 func (v votes) write(s raft.StableStore) error {
 	var errs []error
 	if v.term != 0 {
-		errs = append(errs, s.SetUint64(keyTerm, v.term))
+		errs = append(errs, s.SetUint64([]byte(raftkey.CurrentTerm), v.term))
 	}
 	if v.lastVote != 0 {
-		errs = append(errs, s.SetUint64(keyLastVote, v.lastVote))
+		errs = append(errs, s.SetUint64([]byte(raftkey.LastVoteTerm), v.lastVote))
 	}
 	if v.candidate != "" {
-		errs = append(errs, s.Set(keyCandidate, []byte(v.candidate)))
+		errs = append(errs, s.Set([]byte(raftkey.LastVoteCandidate), []byte(v.candidate)))
 	}
 	if v.promised != "" {
 		errs = append(errs, s.Set(KeyPromised, []byte(v.promised)))

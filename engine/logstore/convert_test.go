@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 )
 
 var bothWays = map[Backend]Backend{WAL: BoltDB, BoltDB: WAL}
@@ -32,7 +34,7 @@ func createLog(t *testing.T, dir string, b Backend, n int) {
 	for i := range n {
 		all = append(all, &raft.Log{Index: uint64(5 + i), Term: uint64(2 + i/100), Type: raft.LogCommand, Data: fmt.Appendf(nil, "entry %d", i), Extensions: []byte{byte(i)}})
 	}
-	err = errors.Join(s.StoreLogs(all), s.SetUint64(keyTerm, 3), s.SetUint64(keyLastVote, 2), s.Set(keyCandidate, []byte("b")), s.Set(KeyPromised, []byte{1}), s.Close())
+	err = errors.Join(s.StoreLogs(all), s.SetUint64([]byte(raftkey.CurrentTerm), 3), s.SetUint64([]byte(raftkey.LastVoteTerm), 2), s.Set([]byte(raftkey.LastVoteCandidate), []byte("b")), s.Set(KeyPromised, []byte{1}), s.Close())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
@@ -50,7 +51,7 @@ func salvageFixture(t *testing.T, o Options) (dir, path string) {
 		requireNoError(t, err)
 		requireNoError(t, s.StoreLogs(batch))
 	}
-	requireNoError(t, errors.Join(s.SetUint64(keyTerm, 7), s.Set(keyCandidate, []byte("b")), s.Close()))
+	requireNoError(t, errors.Join(s.SetUint64([]byte(raftkey.CurrentTerm), 7), s.Set([]byte(raftkey.LastVoteCandidate), []byte("b")), s.Close()))
 	segments, _ := filepath.Glob(filepath.Join(dir, "wal", "*.wal"))
 	return dir, append(segments, filepath.Join(dir, "raft.db"))[0]
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/boltfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -19,8 +20,6 @@ const (
 	// rewriteDir holds a rewritten database until it is renamed over raft.db. It is also the directory of a conversion,
 	// so every release with conversions deletes what a crash leaves in it.
 	rewriteDir = "converting"
-
-	keyTerm = "CurrentTerm"
 )
 
 // Salvage implements logstore.Salvage.
@@ -66,7 +65,7 @@ func (s *Salvage) Terms() map[uint64]uint64 {
 
 // CurrentTerm implements logstore.Salvage.
 func (s *Salvage) CurrentTerm() uint64 {
-	if raw := s.stable[keyTerm]; len(raw) == 8 {
+	if raw := s.stable[raftkey.CurrentTerm]; len(raw) == 8 {
 		return binary.BigEndian.Uint64(raw)
 	}
 	return 0

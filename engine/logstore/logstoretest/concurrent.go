@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 )
 
@@ -113,7 +114,7 @@ func testConcurrentReadsAndWrites(t *testing.T, h *harness) {
 			wg.Go(func() { readSome(t, h, rand.New(rand.NewPCG(seed, round))) })
 		}
 		wg.Go(func() {
-			if err := h.SetUint64([]byte("CurrentTerm"), round); err != nil {
+			if err := h.SetUint64([]byte(raftkey.CurrentTerm), round); err != nil {
 				t.Errorf("SetUint64: %v", err)
 			}
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 )
 
@@ -351,26 +352,26 @@ func testRemoveAll(t *testing.T, h *harness) {
 }
 
 func testStable(t *testing.T, h *harness) {
-	if _, err := h.GetUint64([]byte("CurrentTerm")); !errors.Is(err, logstore.ErrKeyNotFound) || err.Error() != "not found" {
+	if _, err := h.GetUint64([]byte(raftkey.CurrentTerm)); !errors.Is(err, logstore.ErrKeyNotFound) || err.Error() != "not found" {
 		t.Fatalf("GetUint64 of a key never set: %v", err)
 	}
-	if v, err := h.Get([]byte("LastVoteCand")); !errors.Is(err, logstore.ErrKeyNotFound) || len(v) > 0 {
+	if v, err := h.Get([]byte(raftkey.LastVoteCandidate)); !errors.Is(err, logstore.ErrKeyNotFound) || len(v) > 0 {
 		t.Fatalf("Get of a key never set: %q, %v", v, err)
 	}
 	for term := uint64(1); term < 5; term++ {
-		if err := h.SetUint64([]byte("CurrentTerm"), term); err != nil {
+		if err := h.SetUint64([]byte(raftkey.CurrentTerm), term); err != nil {
 			t.Fatal(err)
 		}
-		if err := h.Set([]byte("LastVoteCand"), fmt.Appendf(nil, "node-%d", term)); err != nil {
+		if err := h.Set([]byte(raftkey.LastVoteCandidate), fmt.Appendf(nil, "node-%d", term)); err != nil {
 			t.Fatal(err)
 		}
 		if term%2 == 0 {
 			h.reopen(t)
 		}
-		if got, err := h.GetUint64([]byte("CurrentTerm")); err != nil || got != term {
+		if got, err := h.GetUint64([]byte(raftkey.CurrentTerm)); err != nil || got != term {
 			t.Fatalf("term %d, %v; want %d", got, err, term)
 		}
-		if got, err := h.Get([]byte("LastVoteCand")); err != nil || string(got) != fmt.Sprintf("node-%d", term) {
+		if got, err := h.Get([]byte(raftkey.LastVoteCandidate)); err != nil || string(got) != fmt.Sprintf("node-%d", term) {
 			t.Fatalf("vote %q, %v in term %d", got, err, term)
 		}
 	}

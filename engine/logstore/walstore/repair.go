@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -72,12 +73,9 @@ func (m *meta) CommitState(state types.PersistentState) error {
 	return nil
 }
 
-// keyTerm is raft's stable key of the current term.
-const keyTerm = "CurrentTerm"
-
 // term returns the stored term, or 0.
 func (m *meta) term() (uint64, error) {
-	raw, err := m.GetStable([]byte(keyTerm))
+	raw, err := m.GetStable([]byte(raftkey.CurrentTerm))
 	if len(raw) != 8 {
 		return 0, err
 	}

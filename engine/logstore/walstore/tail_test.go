@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
@@ -31,7 +32,7 @@ func check(t *testing.T, errs ...error) {
 func threeBatches(t *testing.T, dir string) (path string, content []byte, start, end int) {
 	t.Helper()
 	s := testOpen(t, dir, nil, 64<<10)
-	check(t, s.SetUint64([]byte(keyTerm), 7))
+	check(t, s.SetUint64([]byte(raftkey.CurrentTerm), 7))
 	all := logs(1, 9)
 	for _, e := range all {
 		e.Data = bytes.Repeat([]byte{byte(e.Index)}, 350)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
@@ -20,7 +21,7 @@ import (
 // returns what remains, the tail and the offsets at which the batches end.
 func cutPower(t *testing.T, mem *vfstest.Mem, s *Store, last uint64) (left *vfstest.Mem, tail string, ends []int) {
 	t.Helper()
-	check(t, s.SetUint64([]byte(keyTerm), 7))
+	check(t, s.SetUint64([]byte(raftkey.CurrentTerm), 7))
 	synctest.Wait()
 	for range 3 {
 		check(t, s.StoreLogs(logs(last+1, last+3)))

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
@@ -29,9 +30,6 @@ import (
 
 // ErrLogLost means that the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
 var ErrLogLost = errors.New("the raft log is missing")
-
-// keyCurrentTerm is raft's key in the stable store.
-var keyCurrentTerm = []byte("CurrentTerm")
 
 // The backoff of a server that waits for others. It starts short, because servers start at about the same time.
 const (
@@ -48,7 +46,7 @@ func (m *Manager) stateOfLog() (quorum.State, error) {
 	if err != nil {
 		return "", err
 	}
-	term, err := optional(st.GetUint64(keyCurrentTerm))
+	term, err := optional(st.GetUint64([]byte(raftkey.CurrentTerm)))
 	if err != nil {
 		return "", err
 	}
@@ -200,7 +198,7 @@ func (m *Manager) setState(s quorum.State) { m.logState.Store(&s) }
 func (m *Manager) createLog(level uint64) error {
 	st := m.r.Log()
 	c := firstConfiguration(m.opts.Servers)
-	if err := st.SetUint64(keyCurrentTerm, 1); err != nil {
+	if err := st.SetUint64([]byte(raftkey.CurrentTerm), 1); err != nil {
 		return err
 	}
 	entries := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}}

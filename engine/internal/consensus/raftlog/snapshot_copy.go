@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -70,7 +71,7 @@ func RaiseTerm(stable raft.StableStore, snaps raft.SnapshotStore) error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	key := []byte("CurrentTerm")
+	key := []byte(raftkey.CurrentTerm)
 	term, err := stable.GetUint64(key)
 	if err != nil || term >= list[0].Term {
 		return nil //nolint:nilerr // raft reads the term next, and tells a missing one from an error

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 )
 
 // Raft needs three writes for a vote: the current term, the term of the vote and the candidate. It makes them first on the
@@ -22,13 +24,6 @@ import (
 // A vote is therefore stored before raft casts it, and raft may then refuse the candidate. After a restart, earlier releases
 // grant that candidate's repeated request without comparing logs. So a vote is stored in advance only for a candidate whose log is
 // at least as complete as this server's. The log grows afterwards only if the term already has a leader.
-
-// Raft's keys in its stable store.
-const (
-	keyTerm          = "CurrentTerm"
-	keyVoteTerm      = "LastVoteTerm"
-	keyVoteCandidate = "LastVoteCand"
-)
 
 // A VoteLog is a stable store that can write several values together. Every write is durable when it returns.
 type VoteLog interface {
@@ -63,10 +58,10 @@ func (v *Votes) SetUint64(key []byte, n uint64) error {
 	v.lock()
 	defer v.unlock()
 	switch {
-	case string(key) == keyVoteTerm:
+	case string(key) == raftkey.LastVoteTerm:
 		v.stageTerm = n
 		return nil
-	case string(key) != keyTerm:
+	case string(key) != raftkey.CurrentTerm:
 		return v.log.SetUint64(key, n)
 	case v.started && n == v.term:
 		return nil
@@ -82,7 +77,7 @@ func (v *Votes) enterLocked(term uint64) (err error) {
 		candidate = v.t.enteringTerm(term)
 	}
 	if candidate == nil {
-		err = v.log.SetUint64([]byte(keyTerm), term)
+		err = v.log.SetUint64([]byte(raftkey.CurrentTerm), term)
 	} else if err = v.storeVote(term, candidate); err == nil {
 		v.t.voteTook(term, time.Since(start))
 	}
@@ -93,12 +88,12 @@ func (v *Votes) enterLocked(term uint64) (err error) {
 }
 
 func (v *Votes) storeVote(term uint64, candidate []byte) error {
-	return v.log.SetAll(map[string][]byte{keyVoteCandidate: candidate}, map[string]uint64{keyTerm: term, keyVoteTerm: term})
+	return v.log.SetAll(map[string][]byte{raftkey.LastVoteCandidate: candidate}, map[string]uint64{raftkey.CurrentTerm: term, raftkey.LastVoteTerm: term})
 }
 
 // Set implements raft.StableStore.
 func (v *Votes) Set(key, value []byte) error {
-	if string(key) != keyVoteCandidate {
+	if string(key) != raftkey.LastVoteCandidate {
 		return v.log.Set(key, value)
 	}
 	v.lock()
@@ -117,7 +112,7 @@ func (v *Votes) Set(key, value []byte) error {
 func (v *Votes) GetUint64(key []byte) (uint64, error) {
 	v.lock()
 	defer v.unlock()
-	if string(key) == keyVoteTerm && v.advance != nil {
+	if string(key) == raftkey.LastVoteTerm && v.advance != nil {
 		return 0, nil // any earlier vote was in an earlier term
 	}
 	return v.log.GetUint64(key)
@@ -132,7 +127,7 @@ func (v *Votes) Get(key []byte) ([]byte, error) {
 	v.lock()
 	defer v.unlock()
 	value, err := v.log.Get(key)
-	if string(key) == keyVoteCandidate && len(value) > 0 && !v.voted {
+	if string(key) == raftkey.LastVoteCandidate && len(value) > 0 && !v.voted {
 		return []byte(formerCandidate), err
 	}
 	return value, err
@@ -150,7 +145,7 @@ func (v *Votes) Rewrite(ctx context.Context) (time.Duration, error) {
 	done := make(chan error, 1) // buffered: the caller may be gone
 	if !v.t.spawn(func() {
 		defer v.unlock()
-		done <- v.log.SetUint64([]byte(keyTerm), v.term)
+		done <- v.log.SetUint64([]byte(raftkey.CurrentTerm), v.term)
 	}) {
 		v.unlock()
 		return 0, raft.ErrRaftShutdown

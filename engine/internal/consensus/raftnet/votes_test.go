@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet/raftnettest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
@@ -32,7 +33,7 @@ type slowVotes struct {
 }
 
 func (s *slowVotes) SetAll(values map[string][]byte, numbers map[string]uint64) error {
-	for _, key := range []string{keyTerm, keyVoteCandidate, keyVoteTerm} {
+	for _, key := range []string{raftkey.CurrentTerm, raftkey.LastVoteCandidate, raftkey.LastVoteTerm} {
 		time.Sleep(voteWrite / 3)
 		if value, ok := values[key]; ok {
 			_ = s.InmemStore.Set([]byte(key), value)
@@ -54,9 +55,9 @@ type storedVote struct {
 }
 
 func (s *slowVotes) durable() (d storedVote) {
-	d.term, _ = s.GetUint64([]byte(keyTerm))
-	d.voteTerm, _ = s.GetUint64([]byte(keyVoteTerm))
-	d.candidate, _ = s.Get([]byte(keyVoteCandidate))
+	d.term, _ = s.GetUint64([]byte(raftkey.CurrentTerm))
+	d.voteTerm, _ = s.GetUint64([]byte(raftkey.LastVoteTerm))
+	d.candidate, _ = s.Get([]byte(raftkey.LastVoteCandidate))
 	return d
 }
 
@@ -105,9 +106,9 @@ func restartElector(t *testing.T, timeout time.Duration, stored storedVote) (b *
 	if err := raft.BootstrapCluster(c, votes, votes.InmemStore, snapshots, b, raft.Configuration{Servers: servers}); err != nil {
 		t.Fatal(err)
 	}
-	_ = votes.InmemStore.SetUint64([]byte(keyTerm), stored.term)
-	_ = votes.InmemStore.SetUint64([]byte(keyVoteTerm), stored.voteTerm)
-	_ = votes.InmemStore.Set([]byte(keyVoteCandidate), stored.candidate)
+	_ = votes.InmemStore.SetUint64([]byte(raftkey.CurrentTerm), stored.term)
+	_ = votes.InmemStore.SetUint64([]byte(raftkey.LastVoteTerm), stored.voteTerm)
+	_ = votes.InmemStore.Set([]byte(raftkey.LastVoteCandidate), stored.candidate)
 	r, err := raft.NewRaft(c, new(raft.MockFSM), votes, NewVotes(votes, b), snapshots, b)
 	if err != nil {
 		t.Fatal(err)
@@ -247,7 +248,7 @@ func TestRewriteKeepsTheTerm(t *testing.T) {
 		log := &slowVotes{InmemStore: raft.NewInmemStore()}
 		v := NewVotes(log, b)
 		enter := func(term uint64) {
-			if err := v.SetUint64([]byte(keyTerm), term); err != nil {
+			if err := v.SetUint64([]byte(raftkey.CurrentTerm), term); err != nil {
 				t.Error(err)
 			}
 		}

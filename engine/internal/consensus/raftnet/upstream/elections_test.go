@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 )
 
 // voteWrites are the keys that a vote in a new term writes.
-var voteWrites = []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"}
+var voteWrites = []string{raftkey.CurrentTerm, raftkey.LastVoteTerm, raftkey.LastVoteCandidate}
 
 func TestVoteIsRecordedByAddress(t *testing.T) {
 	run(t, func(t *testing.T, s *server) {
@@ -25,6 +27,14 @@ func TestVoteIsRecordedByAddress(t *testing.T) {
 		same := vote("a", 2)
 		same.ID = []byte("b")
 		s.mustAccept(same)
+	})
+}
+
+func TestStableKeys(t *testing.T) {
+	run(t, func(t *testing.T, s *server) {
+		expect(t, "writes of a start", &s.disk.writes, raftkey.CurrentTerm+"=1")
+		s.mustAccept(vote("a", 2))
+		expect(t, "writes of a voter", &s.disk.writes, raftkey.CurrentTerm+"=2", raftkey.LastVoteTerm+"=2", raftkey.LastVoteCandidate+"=a:1")
 	})
 }
 
