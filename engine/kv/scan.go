@@ -6,11 +6,11 @@ package kv
 import (
 	"errors"
 	"math"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
 )
 
 // maxRetained limits the bytes of overwritten or deleted keys that open scans may retain. If the current keys take more
@@ -102,10 +102,10 @@ func (o *scanSet) outrun(now *view) {
 
 // A cursor iterates over the answer to a list query.
 type cursor struct {
-	view *view
-	q    Query
-	keys *btree.Walk
-	cut  string // the folder to which the last key was truncated
+	view  *view
+	q     Query
+	keys  *btree.Walk
+	names keylist.Listing
 	// ahead is the key that did not fit in the previous page.
 	ahead struct {
 		key  string
@@ -116,7 +116,11 @@ type cursor struct {
 }
 
 func newCursor(v *view, q Query) *cursor {
-	return &cursor{view: v, q: q, keys: v.tree.Walk([]byte(q.Key))}
+	c := &cursor{view: v, q: q, keys: v.tree.Walk([]byte(q.Key))}
+	if q.Kind == QueryKeys {
+		c.names = keylist.Listing{Prefix: q.Key, Separator: q.Separator}
+	}
+	return c
 }
 
 // The overhead of an entry or key in a page. It is at least the size of the lengths and numbers in the wire encoding.
@@ -163,18 +167,11 @@ func (c *cursor) advance() (string, btree.Item, bool) {
 		if !ok {
 			return "", btree.Item{}, false
 		}
-		// Keys are sorted, so those in one folder are adjacent, and comparing with the last folder is enough.
-		if c.cut != "" && len(it.Key) >= len(c.cut) && string(it.Key[:len(c.cut)]) == c.cut {
+		if c.names.Covers(it.Key) {
 			continue
 		}
-		key := string(it.Key)
-		if c.q.Kind == QueryKeys && c.q.Separator != "" {
-			if i := strings.Index(key[len(c.q.Key):], c.q.Separator); i >= 0 {
-				key = key[:len(c.q.Key)+i+len(c.q.Separator)]
-				c.cut = key
-			}
-		}
-		return key, it, true
+		name, _ := c.names.Add(string(it.Key)) // it is not covered, and a scan hides nothing
+		return name, it, true
 	}
 }
 

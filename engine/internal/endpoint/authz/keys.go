@@ -10,7 +10,6 @@ import (
 	"errors"
 	"iter"
 	"sort"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
 )
 
 // KeyReader is a Backend that can serve lists from its own copy of the keys. Other backends neither share lists between
@@ -39,28 +39,26 @@ func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.C
 	if !g.node.Has(request.Keyspace) {
 		return nil, contract.Meta{}, ErrNoKeyspace
 	}
-	authorize := func() (*acl.Identity, error) {
-		id, err := g.reader(ctx, c)
-		if err != nil {
-			return nil, err
-		}
-		return id, id.CheckList(prefix)
+	id, err := g.reader(ctx, c)
+	if err == nil {
+		err = id.CheckList(prefix) // a denied request must not wait for the leader
 	}
-	if _, err := authorize(); err != nil {
+	if err != nil {
 		return nil, contract.Meta{}, err
 	}
 	all, m, err := g.backend.Keyspace(ctx, partition, prefix, c, maxLag)
 	if err != nil {
 		return nil, m, err
 	}
-	id, err := authorize() // by catching up, the node may have learned of a migration or of other rules
+	id, err = g.reader(ctx, c) // by catching up, the node may have learned of a migration or of other rules
 	if err != nil {
 		return nil, m, err
 	}
-	v := &KeyView{source: g.backend, all: all, partition: partition, prefix: prefix}
-	if !id.MayAll(acl.Key, prefix, acl.Read) {
-		v.id, v.rules = id, id.Fingerprint(acl.Key)
+	filter, err := acl.FilterKeys(id, prefix)
+	if err != nil {
+		return nil, m, err
 	}
+	v := &KeyView{source: g.backend, all: all, partition: partition, prefix: prefix, filter: filter, rules: filter.Fingerprint()}
 	return v, m, nil
 }
 
@@ -69,7 +67,7 @@ type KeyView struct {
 	source            KeyReader
 	all               kv.Keyspace
 	partition, prefix string
-	id                *acl.Identity // nil if the token may read every key with the prefix
+	filter            acl.KeyFilter
 	rules             string
 }
 
@@ -102,33 +100,34 @@ const skipAfter = 16
 // stops if that returns false.
 func (v *KeyView) Entries(separator, after string, visit func() bool, hidden *bool) iter.Seq[kv.Entry] {
 	return func(yield func(kv.Entry) bool) {
-		from, more, last := after+"\x00", true, after
-		if after == "" {
-			from = ""
-		} else if folder, ok := v.folder(after, separator); ok {
-			from, more = acl.PastPrefix(folder)
-		}
+		listing := v.filter.Listing(separator)
+		from, more := startAfter(&listing, after)
 		for more {
-			skip, unreadable := "", 0
+			skip := "" // the prefix whose remaining keys cannot affect the result
+			unreadable := 0
 			for e := range v.all.Entries(v.prefix, from) {
 				if !visit() {
 					return
 				}
-				if !v.id.May(acl.Key, e.Key, acl.Read) {
+				name, outcome := listing.Add(e.Key)
+				if outcome == keylist.Hidden {
 					*hidden = true
-					if unreadable++; unreadable%skipAfter == 0 {
-						if skip = v.hiddenPrefix(e.Key); skip != "" {
-							break
-						}
+					unreadable++
+					if unreadable%skipAfter == 0 {
+						skip = v.hiddenPrefix(e.Key)
+					}
+					if skip != "" {
+						break
 					}
 					continue
 				}
-				// The separator applies only after filtering, so that the folders of unreadable keys are not revealed.
-				name, isFolder := v.folder(e.Key, separator)
-				if e.Key, unreadable = name, 0; name != last && !yield(e) {
+				unreadable = 0
+				e.Key = name
+				if outcome == keylist.Listed && !yield(e) {
 					return
 				}
-				if last = name; isFolder && (*hidden || v.id.MayAll(acl.Key, name, acl.Read)) {
+				// The rest of a folder matters only if it may contain the first hidden key.
+				if listing.InFolder() && (*hidden || v.filter.AllowsAll(name)) {
 					skip = name
 					break
 				}
@@ -138,19 +137,20 @@ func (v *KeyView) Entries(separator, after string, visit func() bool, hidden *bo
 	}
 }
 
-// folder truncates a key after the first separator that follows the prefix, and reports whether there is one.
-func (v *KeyView) folder(key, separator string) (string, bool) {
-	if rest, ok := strings.CutPrefix(key, v.prefix); ok && separator != "" {
-		if i := strings.Index(rest, separator); i >= 0 {
-			return key[:len(v.prefix)+i+len(separator)], true
-		}
+// startAfter returns the first possible key of the page that follows a name. It returns false if no key can follow.
+func startAfter(listing *keylist.Listing, name string) (string, bool) {
+	if name == "" {
+		return "", true
 	}
-	return key, false
+	if folder := listing.FolderOf(name); folder != "" {
+		return acl.PastPrefix(folder)
+	}
+	return name + "\x00", true
 }
 
 // hiddenPrefix returns the shortest prefix of key under which the token may read nothing, or "" if it has none.
 func (v *KeyView) hiddenPrefix(key string) string {
-	n := sort.Search(len(key), func(i int) bool { return !v.id.MayReadSomeKey(key[:i+1]) })
+	n := sort.Search(len(key), func(i int) bool { return !v.filter.AllowsSome(key[:i+1]) })
 	if n == len(key) {
 		return ""
 	}
@@ -166,9 +166,9 @@ func (v *KeyView) Changes(since uint64, visit func() bool, hidden, inexpressible
 			if !visit() {
 				return
 			}
-			tree := c.Kind == kv.PrefixDeleted && v.id.MayReadSomeKey(c.Key)
+			tree := c.Kind == kv.PrefixDeleted && v.filter.AllowsSome(c.Key)
 			switch {
-			case v.id.May(acl.Key, c.Key, acl.Read) && (!tree || utf8.ValidString(c.Key)), tree && c.Key == v.prefix:
+			case v.filter.Allows(c.Key) && (!tree || utf8.ValidString(c.Key)), tree && c.Key == v.prefix:
 				if !yield(c) {
 					return
 				}

@@ -6,12 +6,12 @@ package authz
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
 )
 
 // aclPartition holds the tokens and their rules.
@@ -34,15 +34,16 @@ func (g *Guard) List(ctx context.Context, partition string, q kv.Query, c contra
 
 func (g *Guard) tryList(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece pieceFunc) error {
 	id, err := g.reader(ctx, c)
-	if err == nil {
-		err = id.CheckList(q.Key)
-	}
 	if err != nil {
 		return err
 	}
-	if !id.MayAll(acl.Key, q.Key, acl.Read) {
-		piece = readablePieces(ctx, id, q, piece)
-		q.Separator = ""
+	filter, err := acl.FilterKeys(id, q.Key)
+	if err != nil {
+		return err
+	}
+	if filter.Restricts() {
+		piece = readablePieces(ctx, filter, q.Separator, piece)
+		q.Separator = "" // the filter needs the whole keys
 	}
 	confirmed := id == nil
 	return g.backend.List(ctx, partition, q, c, func(a kv.Answer, m contract.Meta) error {
@@ -64,27 +65,26 @@ func (g *Guard) tryList(ctx context.Context, partition string, q kv.Query, c con
 	})
 }
 
-// readablePieces filters the pieces of a list. It applies the separator only afterwards, so that the prefixes of unreadable keys
-// are not revealed either.
-func readablePieces(ctx context.Context, id *acl.Identity, q kv.Query, piece pieceFunc) pieceFunc {
-	last := ""
+// readablePieces filters the pieces of a list that was read without its separator, and then applies that.
+func readablePieces(ctx context.Context, filter acl.KeyFilter, separator string, piece pieceFunc) pieceFunc {
+	listing := filter.Listing(separator)
 	found := false
-	may := func(key string) bool { return id.May(acl.Key, key, acl.Read) }
 	return func(a kv.Answer, m contract.Meta) error {
-		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool { return may(e.Key) })
-		keys := FilterReadable(ctx, a.Keys, func(k *string) bool { return may(*k) })
-		a.Keys = make([]string, 0, len(keys))
-		for _, k := range keys {
-			if i := strings.Index(k[len(q.Key):], q.Separator); i >= 0 && q.Separator != "" {
-				k = k[:len(q.Key)+i+len(q.Separator)]
+		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool { return filter.Allows(e.Key) })
+		names := make([]string, 0, len(a.Keys))
+		hidden := false
+		for _, key := range a.Keys {
+			name, outcome := listing.Add(key)
+			if outcome == keylist.Listed {
+				names = append(names, name)
 			}
-			if k != last || !found {
-				a.Keys = append(a.Keys, k)
-			}
-			last = k
-			found = true
+			hidden = hidden || outcome == keylist.Hidden
 		}
-		found = found || len(a.Entries) > 0
+		if hidden {
+			MarkFiltered(ctx)
+		}
+		a.Keys = names
+		found = found || len(a.Entries) > 0 || len(a.Keys) > 0
 		a.Found = found
 		return piece(a, m)
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
@@ -15,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
 )
 
 // FromView serves a read of /v1/kv/<key> at a client node. It returns views.ErrNoView for a request that only a server can
@@ -76,15 +76,12 @@ func viewBody(r *http.Request, p *request.Params, q *listQuery, content *views.C
 // encodeView returns the JSON array for a whole list, from which the server has removed the unreadable keys.
 func (q *listQuery) encodeView(list *viewproto.KeyList) []byte {
 	b := []byte{'['}
-	last := ""
-	for name, item := range list.Items.All() {
-		if i := strings.Index(name[len(q.Key):], q.Separator); i >= 0 && q.Separator != "" {
-			name = name[:len(q.Key)+i+len(q.Separator)]
-		}
-		if name == last || (q.locked && item.Session == "") {
+	listing := keylist.Listing{Prefix: q.Key, Separator: q.Separator}
+	for key, item := range list.Items.All() {
+		name, outcome := listing.Add(key)
+		if outcome != keylist.Listed || (q.locked && item.Session == "") {
 			continue
 		}
-		last = name
 		if len(b) > 1 {
 			b = append(b, ',')
 		}

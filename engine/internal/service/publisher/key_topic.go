@@ -29,17 +29,16 @@ func scopeFor(name viewproto.Topic, who *acl.Identity) (keyScope, bool) {
 	if name.Kind == viewproto.Key {
 		return scope, who.May(acl.Key, name.Name, acl.Read)
 	}
-	if !who.MayAll(acl.Key, name.Name, acl.Read) {
-		scope.rules = who.Fingerprint(acl.Key)
-	}
-	return scope, who.CheckList(name.Name) == nil
+	filter, err := acl.FilterKeys(who, name.Name)
+	scope.rules = filter.Fingerprint()
+	return scope, err == nil
 }
 
 // A keyTopic holds the newest version of a scope.
 type keyTopic struct {
 	scope keyScope
-	// who is an identity with the scope's rules, and unreadable is what it may not read. Both are nil without rules.
-	who        *acl.Identity
+	// filter applies the scope's rules, and unreadable is what it hides. Both are zero without rules.
+	filter     acl.KeyFilter
 	unreadable []kv.KeyRange
 
 	// These are guarded by keyRouter.mu.
@@ -64,7 +63,7 @@ func (v keyVersion) memory() int {
 func newKeyTopic(scope keyScope, who *acl.Identity) *keyTopic {
 	t := &keyTopic{scope: scope, feeds: map[*keyFeed]struct{}{}, version: keyVersion{content: &keyContent{list: viewproto.NoKeys}}}
 	if scope.rules != "" {
-		t.who = who
+		t.filter, _ = acl.FilterKeys(who, scope.Name) // scopeFor has authorized the list
 		t.unreadable = who.HiddenKeys(scope.Name, math.MaxInt)
 	}
 	return t
@@ -76,7 +75,7 @@ func (t *keyTopic) fitsIn(keys kv.Keyspace, room int) bool {
 		if t.scope.Kind == viewproto.Names {
 			c.Value = nil
 		}
-		if c.Kind == kv.Written && t.who.May(acl.Key, c.Key, acl.Read) {
+		if c.Kind == kv.Written && t.filter.Allows(c.Key) {
 			room -= viewproto.KeyMemory(c.Entry)
 		}
 		if room < 0 {
@@ -96,7 +95,7 @@ func (t *keyTopic) next(keys kv.Keyspace, since uint64) keyVersion {
 			edits = appendDeletions(edits, content.list, c.Key)
 		case c.Kind == kv.KeyDeleted:
 			edits = append(edits, viewproto.KeyEdit{Key: c.Key})
-		case !t.who.May(acl.Key, c.Key, acl.Read):
+		case !t.filter.Allows(c.Key):
 		case t.scope.Kind == viewproto.Names:
 			edits = append(edits, viewproto.KeyEdit{Key: c.Key, Value: viewproto.NewKeyItem(kv.Entry{Key: c.Key})})
 		default:
@@ -153,7 +152,7 @@ func (t *keyTopic) index(keys kv.Keyspace) uint64 {
 func (t *keyTopic) hides(keys kv.Keyspace) bool {
 	return slices.ContainsFunc(t.unreadable, func(r kv.KeyRange) bool {
 		for e := range keys.Entries(t.scope.Name, r.From) {
-			return !t.who.May(acl.Key, e.Key, acl.Read)
+			return !t.filter.Allows(e.Key)
 		}
 		return false
 	})
