@@ -12,14 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-const (
-	// lateCall is how long a call on a data disk takes before it counts as late: the default failover threshold.
-	lateCall = 100 * time.Millisecond
-	// stallTime is how long a disk may stall merely because the machine is busy.
-	stallTime = 5 * time.Second
-	// failbackTime is how long a log may stay on its side disk after a brief stall.
-	failbackTime = time.Minute
-)
+// failbackTime is how long a log may stay on its side disk after a brief stall.
+const failbackTime = time.Minute
 
 // Disks returns the findings about the data and side disks of one engine. Their Node is not set.
 func Disks(r *api.NodeStores, now time.Time) (all []Finding) {
@@ -31,63 +25,27 @@ func Disks(r *api.NodeStores, now time.Time) (all []Finding) {
 	return all
 }
 
+// dataDisk reports a store that the verdict calls stalled or slow. The report of the failover log only selects the wording.
+// Damage and a lack of space have their own findings.
 func dataDisk(s *api.Store, now time.Time) []Finding {
-	log := &s.Failover
-	condition := ConditionOf(s)
-	v := log.Verdict()
-	f := Finding{Severity: Critical, Detail: v.Why, Transient: log.PrimaryError == "" && v.Hung < stallTime}
+	c := ConditionOf(s)
+	f := Finding{Severity: Critical, Transient: !LastingStall(s), Remedy: onDisk(RemedyDisk, s)}
 	if len(s.Partitions) == 1 {
 		f.Partition = s.Partitions[0].Name
 	}
-	switch v.State {
-	case api.LogFailedOver:
-		f.Kind, f.Severity = FailedOver, Warning
-		// A pause may be the start of a hang, so a stop waits for the moment between two pauses.
-		pausing := time.Duration(log.HungNS) >= lateCall
-		f.Harmless = condition.State != api.StoreStalled && log.KeepsUp && !pausing
-		f.Summary = fmt.Sprintf("the log of %s writes to the side disk %s", s.Path, cmp.Or(v.Side, "of the store"))
-		f.Detail = cmp.Or(v.Why, "the data disk is slow")
-		f.Remedy = onDisk(RemedyFailedOver, s)
-		if log.LastSwitch != nil {
-			f.Since = log.LastSwitch.At
-		}
-		switch {
-		case log.PrimaryError != "":
-		case v.Hung > 0:
-			f.Detail = fmt.Sprintf("the data disk has not responded for %v", v.Hung.Truncate(time.Second))
-		case !pausing && now.Sub(f.Since) < failbackTime:
-			f.Severity = Notice // the disk responds again
-		}
-		if log.Outlasting {
-			f.Transient = false
-			f.Detail += "; the engine keeps serving because the other servers have no healthy quorum"
-		}
-		for _, side := range log.Sides {
-			f.Detail += timeLeft(side)
-		}
-	case api.LogDiskFails:
-		f.Kind, f.Summary, f.Remedy = DiskFailed, fmt.Sprintf("the data disk of %s is failing", s.Path), onDisk(RemedyDisk, s)
-	case api.LogDiskHangs:
-		f.Kind, f.Summary = DiskHung, fmt.Sprintf("the data disk of %s hangs and blocks its log", s.Path)
-		f.Detail = fmt.Sprintf("it has not responded for %v", v.Hung.Truncate(time.Second))
-		f.Remedy = onDisk(RemedyDiskHung, s)
-	default:
-		return unbridged(s, condition, f)
-	}
-	return []Finding{f}
-}
-
-// unbridged completes the finding for a fault that the failover log does not report: a read that hangs, or slow writes that
-// have caused no failover.
-func unbridged(s *api.Store, c api.Condition, f Finding) []Finding {
-	wait := time.Duration(c.WaitNS)
-	f.Remedy = onDisk(RemedyDisk, s)
+	log := &s.Failover
+	responds := log.PrimaryError == "" && !hangs(c)
 	switch {
-	case c.Blocked && wait >= api.Hanging:
-		f.Kind = DiskHung
-		f.Transient = wait < stallTime
-		f.Summary = fmt.Sprintf("the data disk of %s hangs and blocks its log", s.Path)
-		f.Detail = fmt.Sprintf("the log has been waiting for %v", wait.Truncate(time.Second))
+	case c.State == api.StoreWorking:
+		return nil
+	case log.Active == api.Secondary && (responds || sideBridges(s)):
+		describeFailover(&f, s, now)
+	case log.PrimaryError != "":
+		f.Kind = DiskFailed
+		f.Summary = fmt.Sprintf("the data disk of %s is failing", s.Path)
+		f.Detail = log.PrimaryError
+	case hangs(c):
+		describeHang(&f, s)
 	case c.State == api.StoreSlow:
 		f.Kind, f.Severity = DiskSlow, Notice
 		f.Summary = fmt.Sprintf("the data disk of %s is slow", s.Path)
@@ -97,6 +55,54 @@ func unbridged(s *api.Store, c api.Condition, f Finding) []Finding {
 	}
 	return []Finding{f}
 }
+
+// describeHang completes the finding for a disk that blocks its log. Only a write that hangs makes the engine exit, so a read has
+// another remedy.
+func describeHang(f *Finding, s *api.Store) {
+	f.Kind = DiskHung
+	f.Summary = fmt.Sprintf("the data disk of %s hangs and blocks its log", s.Path)
+	f.Detail = fmt.Sprintf("the log has been waiting for %v", wholeSeconds(ConditionOf(s).WaitNS))
+	if write := wholeSeconds(s.Failover.HungNS); write > 0 {
+		f.Detail = fmt.Sprintf("it has not responded for %v", write)
+		f.Remedy = onDisk(RemedyDiskHung, s)
+	}
+}
+
+// describeFailover completes the finding for a log that writes to its side disk.
+func describeFailover(f *Finding, s *api.Store, now time.Time) {
+	c := ConditionOf(s)
+	log := &s.Failover
+	sidePath := "of the store"
+	if side := armedSide(s); side != nil {
+		sidePath = cmp.Or(side.Path, sidePath)
+	}
+	f.Kind, f.Severity = FailedOver, Warning
+	f.Harmless = c.State != api.StoreStalled && log.KeepsUp && !pausing(s)
+	f.Summary = fmt.Sprintf("the log of %s writes to the side disk %s", s.Path, sidePath)
+	f.Detail = "the data disk is slow"
+	f.Remedy = onDisk(RemedyFailedOver, s)
+	if log.LastSwitch != nil {
+		f.Since = log.LastSwitch.At
+		f.Detail = cmp.Or(log.LastSwitch.Reason, f.Detail)
+	}
+	switch {
+	case log.PrimaryError != "":
+		f.Detail = log.PrimaryError
+	case hangs(c):
+		f.Detail = fmt.Sprintf("the data disk has not responded for %v", wholeSeconds(c.WaitNS))
+	case !pausing(s) && now.Sub(f.Since) < failbackTime:
+		f.Severity = Notice // the disk responds again
+	}
+	if log.Outlasting {
+		f.Transient = false
+		f.Detail += "; the engine keeps serving because the other servers have no healthy quorum"
+	}
+	for _, side := range log.Sides {
+		f.Detail += timeLeft(side)
+	}
+}
+
+func wholeSeconds(ns int64) time.Duration { return time.Duration(ns).Truncate(time.Second) }
 
 // departed returns what the other servers remember about the stores of a node that does not report.
 func departed(n *Node, nodes []Node) (all []Finding) {

@@ -12,8 +12,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// SlowCall is the duration of a disk operation above which its store is slow.
-const SlowCall = 400 * time.Millisecond
+const (
+	// lateCall is how long a call on a data disk takes before it counts as late: the default failover threshold.
+	lateCall = 100 * time.Millisecond
+	// SlowCall is the duration of a disk operation above which its store is slow.
+	SlowCall = 400 * time.Millisecond
+	// stallTime is how long a disk may stall merely because the machine is busy.
+	stallTime = 5 * time.Second
+)
 
 // StoreFacts are the measurements of a store. The zero value describes one that works.
 type StoreFacts struct {
@@ -126,6 +132,30 @@ func LastingStall(s *api.Store) bool {
 // CatchingUp reports whether a store is stalled only by its backlog, so that waiting resolves the stall.
 func CatchingUp(s *api.Store) bool {
 	c := ConditionOf(s)
-	responds := s.Failover.PrimaryError == "" && !c.Blocked && time.Duration(c.WaitNS) < api.Hanging
+	responds := s.Failover.PrimaryError == "" && !c.Blocked && !hangs(c)
 	return c.State == api.StoreStalled && responds
+}
+
+// hangs reports whether an operation on a stalled store has been waiting for long enough to report it.
+func hangs(c api.Condition) bool { return time.Duration(c.WaitNS) >= api.Hanging }
+
+// pausing reports whether the data disk's current call is late. That may be the start of a hang, so an engine whose log is on
+// its side disk is stopped only between two pauses.
+func pausing(s *api.Store) bool { return time.Duration(s.Failover.HungNS) >= lateCall }
+
+// sideBridges reports whether a log that has failed over can store and apply entries. An idle log is not blocked yet if its side
+// disk hangs too, and engines before 0.4.0 never report Blocked, so the health of the side disk counts as well.
+func sideBridges(s *api.Store) bool {
+	side := armedSide(s)
+	return !ConditionOf(s).Blocked && (side == nil || side.Healthy)
+}
+
+// armedSide returns the side disk that a log writes to or would write to, or nil.
+func armedSide(s *api.Store) *api.Side {
+	for i := range s.Failover.Sides {
+		if side := &s.Failover.Sides[i]; side.Armed {
+			return side
+		}
+	}
+	return nil
 }
