@@ -14,6 +14,15 @@ func (m *StateMachine) PrefixBytes(prefix string) int64 {
 	return m.view.Load().tree.BytesUnder([]byte(prefix))
 }
 
+// KeyBytes returns the part of PrefixBytes that one key uses, or 0 if it does not exist.
+func (m *StateMachine) KeyBytes(key string) int64 {
+	it, exists := m.view.Load().tree.Get([]byte(key))
+	if !exists {
+		return 0
+	}
+	return btree.ItemBytes(it.Key, it.Value)
+}
+
 // TopLevelPrefixes returns the first segments of the keys, each with its slash and its PrefixBytes, in order. Its work is
 // bounded: among more than 1,024 top-level names, it may omit prefixes that hold less than a thousandth of all keys' bytes.
 func (m *StateMachine) TopLevelPrefixes() iter.Seq2[string, int64] {

@@ -31,11 +31,6 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	}
 	id, _ := httpapi.WriteNumber(ctx)
 	cmd = cmd.With(n.partitions[0].State().Settings(), p.State().Level())
-	if cmd.Op == kv.OpRestoreKeys {
-		if err := n.quota.CheckRestoreKeys(p.State(), new(cmd)); err != nil {
-			return kv.Result{}, err
-		}
-	}
 	res, err := p.Write(ctx, cmd, replica.Relayed{ID: id, Retried: relay.Retried(ctx)})
 	if res.OK && history.Concerns(cmd.Settings) {
 		for _, each := range n.partitions {

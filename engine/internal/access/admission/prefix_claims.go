@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,6 +46,8 @@ type Claims struct {
 type prefixAccount struct {
 	shares map[*prefixShare]struct{}
 	bytes  int64 // the sum of their sizes
+	// shrinking has those of the shares whose shrinks is not empty.
+	shrinking []*prefixShare
 }
 
 // A Claim is what one write may add under the prefixes that have a quota.
@@ -58,6 +61,8 @@ type prefixShare struct {
 	prefixQuota
 	sizes map[string]int64 // of the keys after the write
 	bytes int64            // their sum
+	// shrinks has the keys that make room for the others. Only a restore of keys has any (restore_keys.go).
+	shrinks map[string]bool
 }
 
 // A PrefixReport is the usage of one or more partitions, by prefix. Servers exchange it as JSON.
@@ -69,33 +74,59 @@ type PrefixUse struct {
 	Claimed int64 `json:"claimed"`
 }
 
-// Of returns the claim of an encoded command, which is not held yet. It returns nil if no quota matches the command's keys.
-func (c *Claims) Of(cmd []byte) *Claim {
+// Check is the first step of a leader's decision on an encoded command. It returns an error that wraps ErrQuota if the total
+// quota refuses it. Otherwise it returns the command's claim for Try, or nil if no quota of a prefix matches its keys.
+func (c *Claims) Check(cmd []byte) (*Claim, error) {
+	if kv.OpOf(cmd) == kv.OpRestoreKeys {
+		return c.checkRestoreKeys(cmd)
+	}
+	if err := c.quota.checkTotal(c.state, cmd); err != nil {
+		return nil, err
+	}
 	quotas := c.quota.prefixQuotas()
 	if len(quotas) == 0 {
-		return nil
+		return nil, nil
 	}
-	var shares []*prefixShare
-	byPrefix := map[string]*prefixShare{}
+	claim := &Claim{claims: c}
 	for key, size := range kv.KeySizes(cmd) {
-		for _, q := range quotas {
-			if len(key) < len(q.prefix) || string(key[:len(q.prefix)]) != q.prefix {
-				continue
-			}
-			share := byPrefix[q.prefix]
-			if share == nil {
-				share = &prefixShare{prefixQuota: q, sizes: map[string]int64{}}
-				byPrefix[q.prefix] = share
-				shares = append(shares, share)
-			}
-			share.sizes[string(key)] = max(share.sizes[string(key)], size)
-			share.bytes += size
+		claim.add(quotas, key, size, false)
+	}
+	if len(claim.shares) == 0 {
+		return nil, nil
+	}
+	return claim, nil
+}
+
+// add records the size of a key after the write, under each quota that matches the key. See prefixShare for shrinks.
+func (claim *Claim) add(quotas []prefixQuota, key []byte, size int64, shrinks bool) {
+	for _, q := range quotas {
+		if len(key) < len(q.prefix) || string(key[:len(q.prefix)]) != q.prefix {
+			continue
+		}
+		share := claim.shareOf(q)
+		name := string(key)
+		share.sizes[name] = max(share.sizes[name], size)
+		share.bytes += size
+		if !shrinks {
+			continue
+		}
+		if share.shrinks == nil {
+			share.shrinks = map[string]bool{}
+		}
+		share.shrinks[name] = true
+	}
+}
+
+// shareOf returns the claim's share under a quota, and creates it if necessary.
+func (claim *Claim) shareOf(q prefixQuota) *prefixShare {
+	for _, share := range claim.shares {
+		if share.prefix == q.prefix {
+			return share
 		}
 	}
-	if shares == nil {
-		return nil
-	}
-	return &Claim{claims: c, shares: shares}
+	share := &prefixShare{prefixQuota: q, sizes: map[string]int64{}}
+	claim.shares = append(claim.shares, share)
+	return share
 }
 
 // Shared reports whether other partitions share the quotas. Their claims end without a signal on Released.
@@ -113,16 +144,16 @@ func (c *Claims) Try(claim *Claim, behindOthers bool) error {
 	switch {
 	case !behindOthers && !c.Shared():
 		return c.takeLocked(claim, nil, nil)
-	case c.grows(claim):
+	case c.mayGrowLocked(claim):
 		return ErrUndecided
 	}
 	c.holdLocked(claim)
 	return nil
 }
 
-func (c *Claims) grows(claim *Claim) bool {
+func (c *Claims) mayGrowLocked(claim *Claim) bool {
 	for _, share := range claim.shares {
-		if _, growth := c.state.PrefixGrowth(share.prefix, share.sizes); growth > 0 {
+		if _, growth := c.state.PrefixGrowth(share.prefix, share.sizes); growth > 0 || c.awaitsRestoreLocked(share) {
 			return true
 		}
 	}
@@ -180,13 +211,16 @@ func (c *Claims) askOthers(ctx context.Context) PrefixReport {
 func (c *Claims) takeLocked(claim *Claim, others PrefixReport, blocked map[string]bool) error {
 	var waitsFor []string
 	for _, share := range claim.shares {
+		freed, certain := c.freedLocked(share) // first, so that a delete that is applied meanwhile cannot cause a refusal
 		used, growth := c.state.PrefixGrowth(share.prefix, share.sizes)
 		other := others[share.prefix]
+		if err := share.check(other.Used+used, growth-freed); err != nil {
+			return err
+		}
 		switch {
-		case growth == 0:
-		case other.Used+used+growth > share.limit:
-			return fmt.Errorf("%w: the keys under %q use %d bytes, the write adds %d, and their quota is %d. Delete keys under this prefix, or raise the setting %s",
-				ErrQuota, share.prefix, other.Used+used, growth, share.limit, settings.PrefixQuota+share.prefix)
+		case c.awaitsRestoreLocked(share):
+			waitsFor = append(waitsFor, share.prefix)
+		case growth <= certain: // it adds nothing
 		case blocked[share.prefix] || !c.fitsLocked(share, used, share.limit-other.Used-other.Claimed):
 			waitsFor = append(waitsFor, share.prefix)
 		}
@@ -203,6 +237,15 @@ func (c *Claims) takeLocked(claim *Claim, others PrefixReport, blocked map[strin
 	return nil
 }
 
+// check returns an error that wraps ErrQuota if a write that adds growth bytes does not fit beside the applied data.
+func (q prefixQuota) check(used, growth int64) error {
+	if growth <= 0 || used+growth <= q.limit {
+		return nil
+	}
+	return fmt.Errorf("%w: the keys under %q use %d bytes, the write adds %d, and their quota is %d. Delete keys under this prefix, or raise the setting %s",
+		ErrQuota, q.prefix, used, growth, q.limit, settings.PrefixQuota+q.prefix)
+}
+
 func (c *Claims) holdLocked(claim *Claim) {
 	for _, share := range claim.shares {
 		account := c.mu.accounts[share.prefix]
@@ -212,6 +255,9 @@ func (c *Claims) holdLocked(claim *Claim) {
 		}
 		account.shares[share] = struct{}{}
 		account.bytes += share.bytes
+		if len(share.shrinks) > 0 {
+			account.shrinking = append(account.shrinking, share)
+		}
 	}
 }
 
@@ -226,11 +272,18 @@ func (c *Claims) fitsLocked(share *prefixShare, used, room int64) bool {
 		return true
 	}
 	use := c.useLocked(share.prefix, []*prefixShare{share})
-	return use.Used+use.Claimed <= room
+	_, freed := c.freedLocked(share) // last, so that a delete that is applied meanwhile does not count twice
+	return use.Used+use.Claimed-freed <= room
 }
 
 // useLocked returns the usage of a prefix with its held claims and further shares. A key counts once, with its largest size.
 func (c *Claims) useLocked(prefix string, shares []*prefixShare) PrefixUse {
+	used, growth := c.state.PrefixGrowth(prefix, c.largestSizesLocked(prefix, shares))
+	return PrefixUse{Used: used, Claimed: growth}
+}
+
+// largestSizesLocked returns the largest size of each key in the held claims of a prefix and in further shares.
+func (c *Claims) largestSizesLocked(prefix string, shares []*prefixShare) map[string]int64 {
 	if account := c.mu.accounts[prefix]; account != nil {
 		for share := range account.shares {
 			shares = append(shares, share)
@@ -242,8 +295,7 @@ func (c *Claims) useLocked(prefix string, shares []*prefixShare) PrefixUse {
 			sizes[key] = max(sizes[key], size)
 		}
 	}
-	used, growth := c.state.PrefixGrowth(prefix, sizes)
-	return PrefixUse{Used: used, Claimed: growth}
+	return sizes
 }
 
 // Report returns this partition's usage for the leader of another. It includes the claims that Decide has announced.
@@ -275,6 +327,7 @@ func (claim *Claim) Release() {
 		account := c.mu.accounts[share.prefix]
 		delete(account.shares, share)
 		account.bytes -= share.bytes
+		account.shrinking = slices.DeleteFunc(account.shrinking, func(s *prefixShare) bool { return s == share })
 		if len(account.shares) == 0 {
 			delete(c.mu.accounts, share.prefix)
 		}

@@ -63,8 +63,8 @@ func TestClaimsKeepTheQuota(t *testing.T) {
 			}
 			f := flight{to: partitions[random.IntN(len(partitions))], cmd: randomWrite(random)}
 			encoded := kv.AppendCommand(nil, &f.cmd)
-			f.claim = f.to.claims.Of(encoded)
 			var err error
+			f.claim, err = f.to.claims.Check(encoded)
 			if f.claim != nil {
 				err = f.to.claims.Try(f.claim, false)
 			}

@@ -76,9 +76,9 @@ func (q *Quota) sum(size func(*kv.StateMachine) int64) (total int64) {
 	return total
 }
 
-// Check returns an error that wraps ErrQuota if an encoded command must not be applied to a partition because of the
+// checkTotal returns an error that wraps ErrQuota if an encoded command must not be applied to a partition because of the
 // total. It does not block. Claims enforces the quotas of prefixes.
-func (q *Quota) Check(state *kv.StateMachine, cmd []byte) error {
+func (q *Quota) checkTotal(state *kv.StateMachine, cmd []byte) error {
 	if q.limit == 0 {
 		return nil
 	}

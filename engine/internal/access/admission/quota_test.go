@@ -37,8 +37,8 @@ func addPartition(t *testing.T, q *Quota) guardedState {
 func (p guardedState) write(cmd kv.Command) bool {
 	p.t.Helper()
 	encoded := kv.AppendCommand(nil, &cmd)
-	err := p.quota.Check(p.state, encoded)
-	if claim := p.claims.Of(encoded); claim != nil && err == nil {
+	claim, err := p.claims.Check(encoded)
+	if claim != nil {
 		err = p.claims.Decide(p.t.Context(), []*Claim{claim})[0]
 		if err == nil {
 			defer claim.Release()

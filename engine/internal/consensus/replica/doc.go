@@ -77,6 +77,7 @@
 //	catchUp                         by refreshView on a new leader; at most one
 //	confirmer.run                   by the first waiting read; at most one
 //	decideClaims                    by the first write that waits for a prefix quota; at most one
+//	the admission of a restore      by admitRestoreKeys
 //	a large read, a route call      by respond and serveShortcut
 //	a follower's check, a transfer  by the watchdog; forceTransfer starts another for its call of raft
 //	a dial, a raft operation        by prepareElection and WaitFor

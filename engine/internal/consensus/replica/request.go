@@ -47,6 +47,11 @@ func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (k
 	if err := r.requireLevel(ctx, cmd.Op, contract.Default); err != nil {
 		return kv.Result{}, err
 	}
+	if cmd.Op == kv.OpRestoreKeys {
+		if err := r.checkForOlderLeader(ctx, cmd); err != nil {
+			return kv.Result{}, err
+		}
+	}
 	start := time.Now()
 	cmd = cmd.At(r.opts.TimeOfDay())
 	if r.opts.Author != nil && r.machine.History().Enabled() {

@@ -64,6 +64,15 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		to.Send(&forward.Reply{Outcome: forward.NotLeader})
 		return
 	}
+	if kv.OpOf(cmd) == kv.OpRestoreKeys {
+		r.admitRestoreKeys(cmd, to)
+		return
+	}
+	r.admit(cmd, to)
+}
+
+// admit proposes a command if the disk and the quotas have room for it.
+func (r *Replica) admit(cmd []byte, to forward.Sink) {
 	if why := r.compactor.Refuses(r.machine, cmd); why != "" {
 		if r.troubles.staysFull.Load() {
 			to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
@@ -72,7 +81,8 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		}
 		return
 	}
-	if err := r.opts.Quota.Check(r.machine, cmd); err != nil {
+	claim, err := r.claims.Check(cmd)
+	if err != nil {
 		to.Send(&forward.Reply{Outcome: forward.Refused, Text: err.Error()})
 		return
 	}
@@ -80,7 +90,7 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		to.Send(&forward.Reply{Outcome: forward.Busy})
 		return
 	}
-	if claim := r.claims.Of(cmd); claim != nil {
+	if claim != nil {
 		r.writeClaimed(claimedWrite{cmd, claim, to})
 		return
 	}
