@@ -51,10 +51,11 @@ var layers = []string{
 	"engine/internal/consensus/...",
 	"engine/internal/service/...",
 	"engine/internal/peer/...",
+	"engine/internal/limits/...",
 	"engine/internal/access/...",
 	"engine/internal/backup/...",
 	"engine/...",
-	"engine/internal/base/...",
+	"engine/internal/base/... engine/internal/limits/budget engine/internal/limits/cpugate engine/internal/limits/keyedsem",
 	"engine/kv/...",
 	"internal/shared/...",
 }

@@ -19,15 +19,15 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // untilGate sends a read to a gate without turns. It reports whether the read has queued there, and its allocations until then.
 func (g *guarded) untilGate(target string) (queued bool, allocations uint64) {
 	ctx, cancel := context.WithCancel(g.Context())
 	defer cancel()
-	closed := gate.New(0, func() {
+	closed := cpugate.New(0, func() {
 		queued = true
 		cancel()
 	})

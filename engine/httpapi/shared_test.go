@@ -24,8 +24,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/filter"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -133,11 +133,11 @@ func selected[T any](u unsharedRead, all []T, nodeOf func(*T) string) []T {
 	if !u.query.Has("filter") {
 		return all
 	}
-	f, err := filter.Parse(gate.Begin(u.t.Context()), u.query.Get("filter"))
+	f, err := filter.Parse(cpugate.Begin(u.t.Context()), u.query.Get("filter"))
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	m, err := filter.NewMatcher[T](gate.Begin(u.t.Context()), f, 0)
+	m, err := filter.NewMatcher[T](cpugate.Begin(u.t.Context()), f, 0)
 	if err != nil {
 		u.t.Fatal(err)
 	}

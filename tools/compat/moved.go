@@ -14,7 +14,7 @@ import (
 // import them, so moving one breaks nothing as long as it keeps those types.
 var movedPackages = map[string]string{
 	"engine/internal/acl":        "engine/internal/access/acl",
-	"engine/internal/admission":  "engine/internal/access/admission",
+	"engine/internal/admission":  "engine/internal/limits/admission",
 	"engine/internal/checks":     "engine/internal/service/localstate",
 	"engine/internal/clientnode": "engine/internal/server/clientnode",
 	"engine/internal/contract":   "engine/internal/base/contract",
@@ -28,6 +28,9 @@ var movedPackages = map[string]string{
 	"engine/internal/servicedef": "engine/internal/service/servicedef",
 	"engine/internal/stores":     "engine/internal/consensus/stores",
 	"engine/internal/survey":     "engine/internal/features/clusterstatus",
+
+	"engine/internal/access/admission": "engine/internal/limits/admission",
+	"engine/internal/access/usage":     "engine/internal/limits/usage",
 }
 
 // followMove redirects an import of a moved package, which keeps its released name in the file.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/filter"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
@@ -110,7 +110,7 @@ func (id Identity) matches(ctx context.Context, selector string) (bool, error) {
 	if selector == "" {
 		return true, nil
 	}
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	f, err := filter.Parse(work, selector)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/turns"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/keyedsem"
 )
 
 // ErrRejected is wrapped by the errors of Verify that the bearer token causes. Any other error means that the token could
@@ -52,7 +52,7 @@ type Method struct {
 	// TokenTTL is the lifetime of its tokens, or 0 if they do not expire.
 	TokenTTL time.Duration
 	verifier verifier
-	clients  turns.Queues[budget.Client]
+	clients  keyedsem.Queues[budget.Client]
 }
 
 // Compile validates an auth method, except for its name.

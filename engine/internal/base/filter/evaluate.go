@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-bexpr/grammar"
 	"github.com/mitchellh/pointerstructure"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // DefaultMaxCost is the default for the average number of steps per element. A step is about one comparison.
@@ -30,7 +30,7 @@ const (
 	elementsPerStep = 32
 	// Decoding a field that is stored as JSON costs one step per jsonBytesPerStep bytes.
 	jsonBytesPerStep = 32
-	// stepEffort is a step in the unit of gate.Work.Spend.
+	// stepEffort is a step in the unit of cpugate.Work.Spend.
 	stepEffort = jsonBytesPerStep
 )
 
@@ -42,7 +42,7 @@ type Matcher[T any] struct{ evaluation }
 
 // NewMatcher returns a Matcher that stops with the error of work, and with ErrTooCostly when it has taken
 // more than maxCost steps per element; 0 selects DefaultMaxCost. It returns an error for a selector that no element can have.
-func NewMatcher[T any](work *gate.Work, f *Filter, maxCost int) (*Matcher[T], error) {
+func NewMatcher[T any](work *cpugate.Work, f *Filter, maxCost int) (*Matcher[T], error) {
 	m := &Matcher[T]{evaluation{Filter: f, work: work, maxCost: cmp.Or(maxCost, DefaultMaxCost), lists: map[string]bool{}}}
 	m.steps = initialElements * m.maxCost
 	if t := reflect.TypeFor[T](); t.Kind() == reflect.Struct {
@@ -64,7 +64,7 @@ func (m *Matcher[T]) Match(element T) (bool, error) {
 
 type evaluation struct {
 	*Filter
-	work    *gate.Work
+	work    *cpugate.Work
 	maxCost int
 	steps   int             // the remaining budget
 	lists   map[string]bool // fields of the element that are lists of structs

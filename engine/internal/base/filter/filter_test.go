@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/go-bexpr"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 var entry = api.ServiceEntry{
@@ -27,7 +27,7 @@ var entry = api.ServiceEntry{
 }
 
 func apply[T any](ctx context.Context, text string, maxCost int, element T) (bool, error) {
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	f, err := Parse(work, text)
 	if err != nil {
@@ -107,11 +107,11 @@ func FuzzMatch(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		parsed, err := Parse(gate.Begin(t.Context()), text)
+		parsed, err := Parse(cpugate.Begin(t.Context()), text)
 		if err != nil || beyondLibraryRE.MatchString(text) {
 			return
 		}
-		m, _ := NewMatcher[api.NodeService](gate.Begin(t.Context()), parsed, 0)
+		m, _ := NewMatcher[api.NodeService](cpugate.Begin(t.Context()), parsed, 0)
 		got, err := m.Match(entry.Service)
 		if errors.Is(err, ErrTooCostly) {
 			return
@@ -173,7 +173,7 @@ func TestOnlyCostlyFiltersNeedATurn(t *testing.T) {
 		`ID matches "a{400}b"`:        context.DeadlineExceeded, // to evaluate
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(gate.New(0, nil).For(t.Context(), budget.Client{}), time.Second)
+			ctx, cancel := context.WithTimeout(cpugate.New(0, nil).For(t.Context(), budget.Client{}), time.Second)
 			defer cancel()
 			if _, err := apply(ctx, text, 0, long); !errors.Is(err, want) {
 				t.Errorf("%.30s: got %v, want %v", text, err, want)
@@ -184,9 +184,9 @@ func TestOnlyCostlyFiltersNeedATurn(t *testing.T) {
 
 func TestOversizedRegularExpressionsAreRefusedBeforeParsing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(gate.New(0, nil).For(t.Context(), budget.Client{}), time.Second)
+		ctx, cancel := context.WithTimeout(cpugate.New(0, nil).For(t.Context(), budget.Client{}), time.Second)
 		defer cancel()
-		if _, err := Parse(gate.Begin(ctx), join(`ID matches "a{1000}"`, "or", 200)); err == nil || ctx.Err() != nil {
+		if _, err := Parse(cpugate.Begin(ctx), join(`ID matches "a{1000}"`, "or", 200)); err == nil || ctx.Err() != nil {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/go-bexpr"
 	"github.com/hashicorp/go-bexpr/grammar"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/pattern"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // Limits that are checked before a filter is parsed.
@@ -33,7 +33,7 @@ const (
 // maxParserSteps stops the parser where the weight underestimates its work.
 const maxParserSteps = 2 << 20
 
-// The effort of parsing, in the unit of gate.Work.Spend.
+// The effort of parsing, in the unit of cpugate.Work.Spend.
 const (
 	byteEffort   = 4
 	weightEffort = 32
@@ -54,7 +54,7 @@ type comparison struct {
 type operand struct{ V any }
 
 // Parse returns an error if the text is invalid or exceeds a limit, or if work fails.
-func Parse(work *gate.Work, text string) (*Filter, error) {
+func Parse(work *cpugate.Work, text string) (*Filter, error) {
 	if err := work.Spend(byteEffort * min(len(text), maxBytes)); err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ var operatorText = map[grammar.MatchOperator]string{
 }
 
 // compile prepares the comparisons of an expression.
-func (f *Filter) compile(work *gate.Work, e grammar.Expression, regexps *pattern.Budget) (err error) {
+func (f *Filter) compile(work *cpugate.Work, e grammar.Expression, regexps *pattern.Budget) (err error) {
 	switch e := e.(type) {
 	case *grammar.UnaryExpression:
 		return f.compile(work, e.Operand, regexps)

@@ -20,7 +20,7 @@ import (
 	"runtime/debug"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 const (
@@ -103,7 +103,7 @@ type entry struct {
 
 // A flight is a build in progress. Its builder sets the other fields and then finishes it.
 type flight struct {
-	*gate.Shared
+	*cpugate.Shared
 
 	finished bool // false if the builder was canceled or has panicked
 	value    any
@@ -156,7 +156,7 @@ func (c *Cache) get(ctx context.Context, key entryKey, version uint64, build bui
 		}
 		f := e.flights[version]
 		if f == nil {
-			ctx, shared := gate.Share(ctx)
+			ctx, shared := cpugate.Share(ctx)
 			f = &flight{Shared: shared}
 			e.flights[version] = f
 			c.mu.Unlock()

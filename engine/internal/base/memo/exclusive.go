@@ -7,14 +7,16 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // An exclusive lets one shared computation run at a time. Those that wait lend it their turns at the gate. The zero value is free.
-type exclusive struct{ holder atomic.Pointer[gate.Shared] }
+type exclusive struct {
+	holder atomic.Pointer[cpugate.Shared]
+}
 
 // enter fails only if ctx, which is that of s, is done.
-func (x *exclusive) enter(ctx context.Context, s *gate.Shared) error {
+func (x *exclusive) enter(ctx context.Context, s *cpugate.Shared) error {
 	for !x.holder.CompareAndSwap(nil, s) {
 		holder := x.holder.Load()
 		if holder == nil {
@@ -28,4 +30,4 @@ func (x *exclusive) enter(ctx context.Context, s *gate.Shared) error {
 }
 
 // leave must be followed by s.Finish. It does nothing unless s has entered.
-func (x *exclusive) leave(s *gate.Shared) { x.holder.CompareAndSwap(s, nil) }
+func (x *exclusive) leave(s *cpugate.Shared) { x.holder.CompareAndSwap(s, nil) }

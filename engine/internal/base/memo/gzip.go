@@ -12,7 +12,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // Each segment of a body is compressed on its own, so that a change compresses only the segment that it falls into. The results
@@ -45,7 +45,7 @@ func stored(b byte) *deflated {
 }
 
 // deflate compresses the segment, unless that was done before.
-func (s *segment) deflate(work *gate.Work) (*deflated, error) {
+func (s *segment) deflate(work *cpugate.Work) (*deflated, error) {
 	if known := s.deflated.Load(); known != nil {
 		return known, nil
 	}
@@ -57,7 +57,7 @@ func (s *segment) deflate(work *gate.Work) (*deflated, error) {
 }
 
 // deflate compresses elements, with commas between them.
-func deflate(work *gate.Work, elements [][]byte) (*deflated, error) {
+func deflate(work *cpugate.Work, elements [][]byte) (*deflated, error) {
 	length := len(elements) - 1
 	for _, element := range elements {
 		length += len(element)
@@ -101,7 +101,7 @@ func (b *Body) Gzip(ctx context.Context) (*Body, error) {
 	if compressed := b.compressed.Load(); compressed != nil {
 		return compressed, nil
 	}
-	ctx, shared := gate.Share(ctx)
+	ctx, shared := cpugate.Share(ctx)
 	defer shared.Finish()
 	if err := b.compressing.enter(ctx, shared); err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (b *Body) Gzip(ctx context.Context) (*Body, error) {
 	if compressed := b.compressed.Load(); compressed != nil {
 		return compressed, nil
 	}
-	work := gate.Continue(ctx)
+	work := cpugate.Continue(ctx)
 	defer work.Done()
 	all, err := b.deflate(work)
 	if err != nil {
@@ -124,7 +124,7 @@ func (b *Body) Gzip(ctx context.Context) (*Body, error) {
 	return compressed, nil
 }
 
-func (b *Body) deflate(work *gate.Work) (all []*deflated, _ error) {
+func (b *Body) deflate(work *cpugate.Work) (all []*deflated, _ error) {
 	if b.brackets == nil {
 		for _, part := range b.parts {
 			d, err := deflate(work, [][]byte{part})
@@ -182,7 +182,7 @@ type GzipStream struct {
 
 // Next returns what follows in the stream for another part. It fails only if ctx is done.
 func (s *GzipStream) Next(ctx context.Context, part []byte) ([]byte, error) {
-	work := gate.Continue(ctx)
+	work := cpugate.Continue(ctx)
 	defer work.Done()
 	d, err := deflate(work, [][]byte{part})
 	if err != nil {

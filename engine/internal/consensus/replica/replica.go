@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
@@ -21,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"

@@ -15,12 +15,12 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/login"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -42,7 +42,7 @@ func (e *Endpoints) Login(w http.ResponseWriter, r *http.Request, p *request.Par
 		return err
 	}
 	var req api.ACLLogin
-	if err := gate.Decode(r.Context(), len(body), func() error { return request.DecodeRequest(body, &req) }); err != nil {
+	if err := cpugate.Decode(r.Context(), len(body), func() error { return request.DecodeRequest(body, &req) }); err != nil {
 		return err
 	}
 	t := api.ACLToken{AccessorID: request.NewID(ctx), SecretID: relay.Secret(ctx), AuthMethod: req.AuthMethod, Description: "token created via login"}

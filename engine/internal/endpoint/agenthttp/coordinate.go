@@ -17,9 +17,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
@@ -91,7 +91,7 @@ func (e *Endpoints) CoordinateNode(w http.ResponseWriter, r *http.Request, p *re
 	if err != nil {
 		return err
 	}
-	return request.WriteValue(w, r, p, func(work *gate.Work) (any, error) {
+	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		all, err := e.coordinates(r.Context(), work.Spend, id)
 		all = slices.DeleteFunc(all, func(c api.NodeCoordinate) bool { return !strings.EqualFold(c.Node, p.Rest) })
 		if err == nil && len(all) == 0 {

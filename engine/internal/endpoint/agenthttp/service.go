@@ -19,10 +19,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
@@ -56,7 +56,7 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 	if err != nil {
 		return err
 	}
-	return request.WriteValue(w, r, p, func(work *gate.Work) (any, error) {
+	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		if err := work.Spend(a.Len() * entryEffort); err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 	})
 }
 
-// entryEffort is the effort of copying and encoding a service, a check or a member, in the unit of gate.Work.Spend.
+// entryEffort is the effort of copying and encoding a service, a check or a member, in the unit of cpugate.Work.Spend.
 const entryEffort = 256
 
 // Service responds with one service and its content hash. With ?hash, it blocks until the hash differs.
@@ -148,7 +148,7 @@ func readDefinition[T any](w http.ResponseWriter, r *http.Request, parse func([]
 	if err != nil {
 		return def, err
 	}
-	err = gate.Decode(r.Context(), len(body), func() (err error) {
+	err = cpugate.Decode(r.Context(), len(body), func() (err error) {
 		def, err = parse(body)
 		return err
 	})
@@ -286,7 +286,7 @@ func (e *Endpoints) Checks(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if err != nil {
 		return err
 	}
-	return request.WriteValue(w, r, p, func(work *gate.Work) (any, error) {
+	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		if err := work.Spend(a.Len() * entryEffort); err != nil {
 			return nil, err
 		}
@@ -337,7 +337,7 @@ func (e *Endpoints) CheckUpdate(w http.ResponseWriter, r *http.Request, p *reque
 	}
 	// Unknown fields are ignored: Status is required, and refusing a heartbeat would take the service out of discovery.
 	var said struct{ Status, Output string }
-	if err := gate.Decode(r.Context(), len(body), func() error { return json.Unmarshal(body, &said) }); err != nil {
+	if err := cpugate.Decode(r.Context(), len(body), func() error { return json.Unmarshal(body, &said) }); err != nil {
 		return request.BadRequest("Request decode failed: %v", err)
 	}
 	return e.updateCheck(r, p, said.Status, said.Output)

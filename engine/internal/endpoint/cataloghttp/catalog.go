@@ -15,10 +15,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
@@ -119,7 +119,7 @@ func (e *Endpoints) serveNode(w http.ResponseWriter, r *http.Request, p *request
 	if err != nil {
 		return err
 	}
-	return request.WriteValue(w, r, p, func(work *gate.Work) (any, error) {
+	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		n, ok := c.Node(p.Rest)
 		if !ok {
 			return form(nil, nil), nil

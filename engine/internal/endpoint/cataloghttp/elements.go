@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -65,7 +65,7 @@ func (l *listing[T]) elementsKey(p *request.Params) string {
 // elements returns the elements of the listing's version, without decoding them.
 func (l *listing[T]) elements(ctx context.Context, cache *memo.Cache, p *request.Params) (sorted.Map[*element[T]], error) {
 	all, err := memo.Get(ctx, cache, l.elementsKey(p), l.version, func(ctx context.Context, previous elements[T]) (elements[T], int, error) {
-		work := gate.Begin(ctx)
+		work := cpugate.Begin(ctx)
 		defer work.Done()
 		next, err := l.nextElements(work, previous)
 		bytes := elementBytes*next.Len() + next.size
@@ -77,7 +77,7 @@ func (l *listing[T]) elements(ctx context.Context, cache *memo.Cache, p *request
 	return all.Map, err
 }
 
-func (l *listing[T]) nextElements(work *gate.Work, previous elements[T]) (next elements[T], err error) {
+func (l *listing[T]) nextElements(work *cpugate.Work, previous elements[T]) (next elements[T], err error) {
 	var changes iter.Seq[sorted.Change[*kv.Instance]]
 	if l.view == nil {
 		next.listed, err = previous.listed.At(l.catalog, l.selection, work.Spend, lists.Rows)
@@ -134,7 +134,7 @@ func (l *listing[T]) value(one *element[T]) T {
 	return *one.value.Load()
 }
 
-func (l *listing[T]) encode(work *gate.Work, one *element[T]) (*encoding, error) {
+func (l *listing[T]) encode(work *cpugate.Work, one *element[T]) (*encoding, error) {
 	if known := one.encoding.Load(); known != nil {
 		return known, nil
 	}

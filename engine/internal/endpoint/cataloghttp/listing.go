@@ -9,10 +9,10 @@ import (
 	"strconv"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
@@ -68,7 +68,7 @@ func (l *listing[T]) serve(e *Endpoints, w http.ResponseWriter, r *http.Request,
 		return request.WriteShared(w, r, p, e.cache, key, l.version, shared.body)
 	}
 	near := prepared.From(c, p.Near, e.node.OriginNode(r), e.clientAddress(r))
-	return request.WriteComputed(w, r, p, func(work *gate.Work) (*memo.Body, error) {
+	return request.WriteComputed(w, r, p, func(work *cpugate.Work) (*memo.Body, error) {
 		return shared.byDistance(work, near, e.node.Coordinates)
 	})
 }
@@ -78,7 +78,7 @@ func (l *listing[T]) nextResponse(ctx context.Context, cache *memo.Cache, p *req
 	if err != nil {
 		return response{}, 0, err
 	}
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	chosen, err := choose(work, p, previous.chosen, all, choice[T, *encoding]{
 		admits: func(one *element[T]) bool { return l.sight.Sees(one.names) && (!l.passing || passes(one.rows.Checks)) },
@@ -104,7 +104,7 @@ type choice[T any, R comparable] struct {
 
 // choose applies a choice and ?filter to the elements that have changed since previous.
 func choose[T any, R comparable](
-	work *gate.Work, p *request.Params, previous sorted.Derived[R], all sorted.Map[*element[T]], c choice[T, R],
+	work *cpugate.Work, p *request.Params, previous sorted.Derived[R], all sorted.Map[*element[T]], c choice[T, R],
 ) (chosen sorted.Derived[R], err error) {
 	var matches func(T) (bool, error)
 	if p.Filter.Text != "" {
@@ -136,7 +136,7 @@ func choose[T any, R comparable](
 }
 
 // byDistance returns the body for ?near. Coordinates have no version, so it is not shared.
-func (r response) byDistance(work *gate.Work, near string, where func() proximity.Map) (*memo.Body, error) {
+func (r response) byDistance(work *cpugate.Work, near string, where func() proximity.Map) (*memo.Body, error) {
 	if err := work.Spend(r.chosen.Len() * lists.RowCost); err != nil {
 		return nil, err
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -181,7 +181,7 @@ func (e *Endpoints) readQuery(w http.ResponseWriter, r *http.Request) (*api.Prep
 			Namespace, Partition, Peer, SamenessGroup string
 		}
 	}
-	if err := gate.Decode(r.Context(), len(body), func() error { return e.node.DecodeCompatibly(body, &q) }); err != nil {
+	if err := cpugate.Decode(r.Context(), len(body), func() error { return e.node.DecodeCompatibly(body, &q) }); err != nil {
 		return nil, request.BadRequest("Request decode failed: %v", err)
 	}
 	for name, v := range map[string]string{"Namespace": q.Service.Namespace, "Partition": q.Service.Partition, "Peer": q.Service.Peer, "SamenessGroup": q.Service.SamenessGroup} {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -43,7 +43,7 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 			previous = &serviceList{}
 		}
 		if p.Filter.Text == "" {
-			return l.nextUnfiltered(gate.Begin(ctx), previous)
+			return l.nextUnfiltered(cpugate.Begin(ctx), previous)
 		}
 		return l.nextFiltered(ctx, e.cache, p, previous)
 	})
@@ -92,7 +92,7 @@ func (l *serviceListing) counts(n lists.Names) bool {
 	return l.sight.Sees(n) && (len(l.selection.NodeMeta) == 0 || l.nodes.Sees(n))
 }
 
-func (l *serviceListing) nextUnfiltered(work *gate.Work, previous *serviceList) (*serviceList, int, error) {
+func (l *serviceListing) nextUnfiltered(work *cpugate.Work, previous *serviceList) (*serviceList, int, error) {
 	defer work.Done()
 	counted, err := previous.unfiltered.At(l.catalog, l.selection, work.Spend, func(_ kv.Row, rows kv.Instance) kv.Row {
 		if !l.counts(namesOf(&rows)) {
@@ -112,7 +112,7 @@ func (l *serviceListing) nextFiltered(ctx context.Context, cache *memo.Cache, p 
 	if err != nil {
 		return nil, 0, err
 	}
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	counted, err := choose(work, p, previous.filtered, all, choice[api.CatalogService, kv.Row]{
 		admits: func(one *element[api.CatalogService]) bool { return l.counts(one.names) },

@@ -12,9 +12,9 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -37,7 +37,7 @@ func (e *Endpoints) HealthSummary(w http.ResponseWriter, r *http.Request, p *req
 	}
 	key, version := memo.Key(p.Partition, "health/summary", sight.Nodes, sight.Services), memo.CatalogVersion(c.All, q)
 	body, err := memo.Get(r.Context(), e.cache, key, version, func(ctx context.Context, _ *memo.Body) (*memo.Body, int, error) {
-		work := gate.Begin(ctx)
+		work := cpugate.Begin(ctx)
 		defer work.Done()
 		all, err := summarize(work, c.All, sight)
 		if err != nil {
@@ -54,7 +54,7 @@ func (e *Endpoints) HealthSummary(w http.ResponseWriter, r *http.Request, p *req
 }
 
 // summarize returns the services that have a visible instance, the worst first. It decodes no row.
-func summarize(work *gate.Work, c kv.Catalog, sight lists.Sight) ([]api.ServiceSummary, error) {
+func summarize(work *cpugate.Work, c kv.Catalog, sight lists.Sight) ([]api.ServiceSummary, error) {
 	names := map[string]bool{}
 	for _, service := range c.ServiceRows() {
 		if err := work.Spend(lists.RowCost); err != nil {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -129,7 +129,7 @@ func (e *Endpoints) representative(ctx context.Context, key string, m *members, 
 
 func (e *Endpoints) members(ctx context.Context, key string, c kv.Catalog, of scope) (*members, error) {
 	return memo.Get(ctx, e.cache, key, of.version, func(ctx context.Context, previous *members) (_ *members, bytes int, err error) {
-		work := gate.Begin(ctx)
+		work := cpugate.Begin(ctx)
 		defer work.Done()
 		var m members
 		if previous != nil {
@@ -154,7 +154,7 @@ func (e *Endpoints) members(ctx context.Context, key string, c kv.Catalog, of sc
 // mask returns the mask of a sight for the members that have a cache key.
 func (e *Endpoints) mask(ctx context.Context, key string, m *members, s lists.Sight) (lists.Mask, error) {
 	return memo.Get(ctx, e.cache, memo.Key(key, s.Nodes, s.Services), m.version, func(ctx context.Context, previous lists.Mask) (lists.Mask, int, error) {
-		work := gate.Begin(ctx)
+		work := cpugate.Begin(ctx)
 		defer work.Done()
 		if err := work.Spend(m.Names.Len() * lists.RowCost); err != nil {
 			return lists.Mask{}, 0, err

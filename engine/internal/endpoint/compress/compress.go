@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // MinBytes is the size up to which a response is sent uncompressed.
@@ -88,7 +88,7 @@ func (w *Writer) start(status, size int) {
 	if err != nil {
 		length = math.MaxInt
 	}
-	if gate.Crowded(w.ctx, length) { // the response would hold its memory while it waits
+	if cpugate.Crowded(w.ctx, length) { // the response would hold its memory while it waits
 		return
 	}
 	h.Del("Content-Length")

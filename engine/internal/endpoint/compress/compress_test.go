@@ -13,17 +13,17 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 func TestResponseIsCompressedUnlessItWouldQueue(t *testing.T) {
 	parts := []string{strings.Repeat("a", 200_000), "", "b", strings.Repeat("cd", 5000)}
 	for width, compressed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithCancel(gate.New(width, nil).For(t.Context(), budget.Client{}))
+			ctx, cancel := context.WithCancel(cpugate.New(width, nil).For(t.Context(), budget.Client{}))
 			defer cancel()
-			go func() { _ = gate.Decode(ctx, 1<<20, func() error { return nil }) }() // it waits unless there is a turn
+			go func() { _ = cpugate.Decode(ctx, 1<<20, func() error { return nil }) }() // it waits unless there is a turn
 			synctest.Wait()
 			recorder := httptest.NewRecorder()
 			w := NewWriter(recorder, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", http.NoBody))

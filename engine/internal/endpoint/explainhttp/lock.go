@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -22,7 +22,7 @@ const (
 	lockName = ".lock"
 	// maxLag is how long a follower may take to catch up with the leader.
 	maxLag = 3 * time.Second
-	// keyEffort is that of visiting a key, in the unit of gate.Work.Spend, and holderBytes the size of a holder's JSON.
+	// keyEffort is that of visiting a key, in the unit of cpugate.Work.Spend, and holderBytes the size of a holder's JSON.
 	keyEffort, holderBytes = 32, 384
 )
 
@@ -149,7 +149,7 @@ func (e *Endpoints) semaphore(ctx context.Context, partition string, shared *kv.
 	if err != nil {
 		return api.Semaphore{}, err
 	}
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	visit := func() bool {
 		err = work.Spend(keyEffort)

@@ -10,9 +10,9 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 )
 
 // subrequests passes reads to the node's own router as if the sender of r had made them. They are authorized, relayed and

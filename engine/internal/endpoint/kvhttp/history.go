@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
@@ -58,7 +58,7 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 		return err
 	}
 	onlyDeletions := r.URL.Query().Has("deletions")
-	return request.WriteValue(w, r, p, func(work *gate.Work) (any, error) {
+	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		out := api.KVHistory{Revisions: []api.KVRevision{}, Since: history.Usage().Start, Excluded: history.Excludes(keys)}
 		pace := pacer{work: work}
 		var last revisionPosition
@@ -100,7 +100,7 @@ func (e *Endpoints) history(w http.ResponseWriter, r *http.Request, p *request.P
 
 // A pacer makes a read of the history take turns.
 type pacer struct {
-	work *gate.Work
+	work *cpugate.Work
 	err  error
 }
 

@@ -12,11 +12,11 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -97,7 +97,7 @@ func (l *listRequest) stream() error {
 	l.streaming.Add(1)
 	defer l.streaming.Add(-1)
 	buf := buffer()
-	out := listWriter{w: l.w, pretty: l.p.Pretty, locked: l.p.Locked, consistency: l.consistency, buf: buf, b: (*buf)[:0], work: gate.Begin(l.r.Context())}
+	out := listWriter{w: l.w, pretty: l.p.Pretty, locked: l.p.Locked, consistency: l.consistency, buf: buf, b: (*buf)[:0], work: cpugate.Begin(l.r.Context())}
 	defer out.close()
 	if l.reset != "" {
 		out.deletePrefix(l.query.Key)
@@ -125,7 +125,7 @@ type listWriter struct {
 	pretty      bool
 	locked      bool // omit entries without a session
 	consistency contract.Consistency
-	work        *gate.Work // has a turn only within add, and not during a write
+	work        *cpugate.Work // has a turn only within add, and not during a write
 
 	piece kv.Answer // Found and Index of the latest piece, which apply to the whole list
 	meta  contract.Meta

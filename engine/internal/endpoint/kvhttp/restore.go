@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -96,7 +96,7 @@ func writeDiff(w http.ResponseWriter, r *http.Request, p *request.Params, histor
 	if err != nil {
 		return request.BadRequest("?after=%.80s is not the Next of a page", p.After)
 	}
-	return request.WriteValue(w, r, p, func(work *gate.Work) (any, error) {
+	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		pace := pacer{work: work}
 		all, covered := history.Differences(point, pace.step)
 		if !covered {

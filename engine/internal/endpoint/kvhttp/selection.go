@@ -8,10 +8,10 @@ import (
 	"encoding/binary"
 	"iter"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -22,7 +22,7 @@ const (
 	maxSharedBytes = 16 << 20
 	// entryBytes and nameBytes estimate the JSON of an element without its key and value.
 	entryBytes, nameBytes = 112, 3
-	// visitCost is the effort of visiting an element without encoding it, in the unit of gate.Work.Spend.
+	// visitCost is the effort of visiting an element without encoding it, in the unit of cpugate.Work.Spend.
 	visitCost = 16
 	// base64Speed is how many bytes of a value are encoded with one unit of that effort.
 	base64Speed = 8
@@ -46,7 +46,7 @@ type selection struct {
 }
 
 // elements returns the elements of a response, and describes them in s. It stops early if work fails.
-func (q *listQuery) elements(work *gate.Work, v *authz.KeyView, maxBytes int, s *selection) iter.Seq[kv.Change] {
+func (q *listQuery) elements(work *cpugate.Work, v *authz.KeyView, maxBytes int, s *selection) iter.Seq[kv.Change] {
 	return func(yield func(kv.Change) bool) {
 		n := 0
 		for c := range q.candidates(work, v, s) {
@@ -69,7 +69,7 @@ func (q *listQuery) elements(work *gate.Work, v *authz.KeyView, maxBytes int, s 
 }
 
 // candidates returns the readable elements without the limits. The changes since index 0 replace the whole prefix.
-func (q *listQuery) candidates(work *gate.Work, v *authz.KeyView, s *selection) iter.Seq[kv.Change] {
+func (q *listQuery) candidates(work *cpugate.Work, v *authz.KeyView, s *selection) iter.Seq[kv.Change] {
 	visit := func() bool {
 		s.err = work.Spend(visitCost)
 		return s.err == nil
@@ -90,7 +90,7 @@ func (q *listQuery) candidates(work *gate.Work, v *authz.KeyView, s *selection) 
 }
 
 // selectFor visits the elements without encoding them.
-func (q *listQuery) selectFor(v *authz.KeyView, maxBytes int, work *gate.Work) (s selection, _ error) {
+func (q *listQuery) selectFor(v *authz.KeyView, maxBytes int, work *cpugate.Work) (s selection, _ error) {
 	defer work.Done()
 	names, name := sha256.New(), []byte(nil)
 	for c := range q.elements(work, v, maxBytes, &s) {
@@ -106,7 +106,7 @@ func (q *listQuery) selectFor(v *authz.KeyView, maxBytes int, work *gate.Work) (
 }
 
 // encode returns the JSON array of the elements. size is its estimated length.
-func (q *listQuery) encode(work *gate.Work, v *authz.KeyView, size int, p *request.Params) (*memo.Body, error) {
+func (q *listQuery) encode(work *cpugate.Work, v *authz.KeyView, size int, p *request.Params) (*memo.Body, error) {
 	defer work.Done()
 	if err := work.Spend(size); err != nil { // before the buffer is allocated
 		return nil, err

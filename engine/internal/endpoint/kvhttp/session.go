@@ -16,8 +16,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -43,7 +43,7 @@ func (e *Endpoints) CreateSession(w http.ResponseWriter, r *http.Request, p *req
 	}
 	var req sessionRequest
 	if len(body) > 0 {
-		if err := gate.Decode(r.Context(), len(body), func() error { return json.Unmarshal(body, &req) }); err != nil { // Consul ignores unknown fields of a session too
+		if err := cpugate.Decode(r.Context(), len(body), func() error { return json.Unmarshal(body, &req) }); err != nil { // Consul ignores unknown fields of a session too
 			return request.BadRequest("Request decode failed: %v", err)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -74,12 +74,12 @@ func (e *Endpoints) listSessions(w http.ResponseWriter, r *http.Request, p *requ
 	ctx, responseKey := r.Context(), memo.Key("sessions", key, id.Fingerprint(acl.Session))
 	response, err := memo.Get(ctx, cache, responseKey, version, func(ctx context.Context, previous sessionResponse) (sessionResponse, int, error) {
 		elements, err := memo.Get(ctx, cache, key, version, func(ctx context.Context, previous sessionElements) (sessionElements, int, error) {
-			return nextSessionElements(gate.Begin(ctx), previous, all, node)
+			return nextSessionElements(cpugate.Begin(ctx), previous, all, node)
 		})
 		if err != nil {
 			return sessionResponse{}, 0, err
 		}
-		return previous.next(gate.Begin(ctx), elements, id)
+		return previous.next(cpugate.Begin(ctx), elements, id)
 	})
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (e *Endpoints) listSessions(w http.ResponseWriter, r *http.Request, p *requ
 }
 
 // nextSessionElements returns the sessions of a node and their memory. It decodes none of them.
-func nextSessionElements(work *gate.Work, previous sessionElements, all kv.SessionList, node string) (sessionElements, int, error) {
+func nextSessionElements(work *cpugate.Work, previous sessionElements, all kv.SessionList, node string) (sessionElements, int, error) {
 	defer work.Done()
 	var changes []sorted.Entry[*listedSession]
 	last, bytes := previous.Cursor(), 0
@@ -130,7 +130,7 @@ func nextSessionElements(work *gate.Work, previous sessionElements, all kv.Sessi
 }
 
 // next returns the response for other elements, and its memory. It decodes only the new ones that id may read.
-func (s sessionResponse) next(work *gate.Work, elements sessionElements, id *acl.Identity) (sessionResponse, int, error) {
+func (s sessionResponse) next(work *cpugate.Work, elements sessionElements, id *acl.Identity) (sessionResponse, int, error) {
 	defer work.Done()
 	visible, err := sorted.DeriveKeyed(s.visible, elements, func(key string, one *listedSession) (*[]byte, error) {
 		if err := work.Spend(lists.RowCost); err != nil || !id.May(acl.Session, one.row.Node(), acl.Read) {
@@ -148,7 +148,7 @@ func (s sessionResponse) next(work *gate.Work, elements sessionElements, id *acl
 	return next, next.body.Size() + lists.EntryBytes*visible.Len() + sorted.SourceBytes*elements.Len(), nil
 }
 
-func (s *listedSession) encode(work *gate.Work, id string) (*[]byte, error) {
+func (s *listedSession) encode(work *cpugate.Work, id string) (*[]byte, error) {
 	if known := s.encoded.Load(); known != nil {
 		return known, nil
 	}

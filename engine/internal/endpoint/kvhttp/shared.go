@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // A response is built in two steps, each once per version of the prefix:
@@ -153,16 +153,16 @@ func (l *listRequest) shareChanges(v *authz.KeyView, m contract.Meta) error {
 // if the body does not fit in memory or cannot be expressed.
 func (l *listRequest) build(v *authz.KeyView, q *listQuery) (s selection, body *memo.Body, err error) {
 	ctx := l.r.Context()
-	if s, err = q.selectFor(v, smallBytes, gate.Begin(ctx)); err != nil {
+	if s, err = q.selectFor(v, smallBytes, cpugate.Begin(ctx)); err != nil {
 		return s, nil, err
 	}
 	if !s.tooLarge && !s.inexpressible {
-		body, err = q.encode(gate.Begin(ctx), v, s.bytes, &l.p)
+		body, err = q.encode(cpugate.Begin(ctx), v, s.bytes, &l.p)
 		return s, body, err
 	}
 	key, version := q.key(l.p.Partition), v.Version()
 	s, err = memo.Get(ctx, l.cache, memo.Key("keys", key, v.Rules()), version, func(ctx context.Context, _ selection) (selection, int, error) {
-		s, err := q.selectFor(v, maxSharedBytes, gate.Begin(ctx))
+		s, err := q.selectFor(v, maxSharedBytes, cpugate.Begin(ctx))
 		return s, len(s.last) + len(s.digest), err
 	})
 	if err != nil {
@@ -179,7 +179,7 @@ func (l *listRequest) build(v *authz.KeyView, q *listQuery) (s selection, body *
 	}
 	key = memo.Key("keys", key, visible, strconv.FormatBool(l.p.Pretty))
 	body, err = memo.Get(ctx, l.cache, key, version, func(ctx context.Context, _ *memo.Body) (*memo.Body, int, error) {
-		body, err := q.encode(gate.Begin(ctx), v, s.bytes, &l.p)
+		body, err := q.encode(cpugate.Begin(ctx), v, s.bytes, &l.p)
 		if err != nil {
 			return nil, 0, err
 		}

@@ -16,10 +16,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -35,7 +35,7 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 		return err
 	}
 	var ops []request.TxnOp
-	if err := gate.Decode(r.Context(), len(body), func() error { return e.node.DecodeCompatibly(body, &ops) }); err != nil {
+	if err := cpugate.Decode(r.Context(), len(body), func() error { return e.node.DecodeCompatibly(body, &ops) }); err != nil {
 		return request.BadRequest("Failed to parse body: %v", err)
 	}
 	if len(ops) > kv.MaxTxnOps {

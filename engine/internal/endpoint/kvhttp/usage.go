@@ -7,9 +7,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 )
 
 // watches reports whether a read of keys may wait for a change.

@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -64,12 +64,12 @@ func (e *Endpoints) listFromView(w http.ResponseWriter, r *http.Request, p *requ
 }
 
 func viewBody(r *http.Request, p *request.Params, q *listQuery, content *views.Content) (*memo.Body, error) {
-	work := gate.Begin(r.Context())
+	work := cpugate.Begin(r.Context())
 	defer work.Done()
 	awaitTurn := func() error { return work.Spend(content.Keys.Bytes) }
 	return content.Body(memo.Key(q.key(p.Partition), strconv.FormatBool(p.Pretty)), awaitTurn, func() (*memo.Body, error) {
 		// The content is locked, so the work must not yield its turn.
-		return request.Format(gate.Begin(context.Background()), p, memo.NewBody(q.encodeView(content.Keys)))
+		return request.Format(cpugate.Begin(context.Background()), p, memo.NewBody(q.encodeView(content.Keys)))
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -21,7 +21,7 @@ func (e *Endpoints) Usage(w http.ResponseWriter, r *http.Request, p *request.Par
 	if err != nil {
 		return err
 	}
-	n, err := countCatalog(gate.Begin(r.Context()), c.All)
+	n, err := countCatalog(cpugate.Begin(r.Context()), c.All)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ type catalogCounts struct {
 	ConnectServiceInstances                                     map[string]int
 }
 
-func countCatalog(work *gate.Work, c kv.Catalog) (catalogCounts, error) {
+func countCatalog(work *cpugate.Work, c kv.Catalog) (catalogCounts, error) {
 	defer work.Done()
 	n := catalogCounts{ConnectServiceInstances: map[string]int{
 		"api-gateway": 0, "connect-native": 0, "connect-proxy": 0, "ingress-gateway": 0, "mesh-gateway": 0, "terminating-gateway": 0,

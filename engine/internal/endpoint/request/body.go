@@ -12,8 +12,8 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // MaxRegistration bounds the body of a registration, and of any other request that ReadJSON reads.
@@ -112,7 +112,7 @@ func ReadJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	if err != nil {
 		return err
 	}
-	return gate.Decode(r.Context(), len(body), func() error { return DecodeRequest(body, v) })
+	return cpugate.Decode(r.Context(), len(body), func() error { return DecodeRequest(body, v) })
 }
 
 // ReadOptional is ReadJSON for a body that may be empty.
@@ -121,7 +121,7 @@ func ReadOptional(w http.ResponseWriter, r *http.Request, v any) error {
 	if err != nil || len(body) == 0 {
 		return err
 	}
-	return gate.Decode(r.Context(), len(body), func() error { return DecodeRequest(body, v) })
+	return cpugate.Decode(r.Context(), len(body), func() error { return DecodeRequest(body, v) })
 }
 
 // IsDefault reports whether the name of a partition or namespace selects the default one.

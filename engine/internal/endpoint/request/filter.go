@@ -12,9 +12,9 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/filter"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // filterParam is ?filter.
@@ -36,12 +36,12 @@ func (f *filterParam) Parse() error {
 	if f.Text == "" {
 		return nil
 	}
-	work := gate.Begin(f.ctx)
+	work := cpugate.Begin(f.ctx)
 	defer work.Done()
 	return f.parse(work)
 }
 
-func (f *filterParam) parse(work *gate.Work) (err error) {
+func (f *filterParam) parse(work *cpugate.Work) (err error) {
 	if f.parsed != nil {
 		return nil
 	}
@@ -68,7 +68,7 @@ func filterError(err error) error {
 }
 
 // Matcher returns a function that applies ?filter to the elements of one response. The filter must not be empty.
-func Matcher[T any](work *gate.Work, p *Params) (func(T) (bool, error), error) {
+func Matcher[T any](work *cpugate.Work, p *Params) (func(T) (bool, error), error) {
 	f := &p.Filter
 	if err := f.parse(work); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func Matcher[T any](work *gate.Work, p *Params) (func(T) (bool, error), error) {
 }
 
 // Select calls keep with each key whose element ?filter selects. The filter must not be empty.
-func Select[K, T any](work *gate.Work, p *Params, all iter.Seq2[K, T], keep func(K, T)) error {
+func Select[K, T any](work *cpugate.Work, p *Params, all iter.Seq2[K, T], keep func(K, T)) error {
 	matches, err := Matcher[T](work, p)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func Select[K, T any](work *gate.Work, p *Params, all iter.Seq2[K, T], keep func
 
 // Filtered returns the elements that match ?filter. A filter refers to fields of the response, as in ServiceMeta.version
 // == "2".
-func Filtered[T any](work *gate.Work, p *Params, all []T) ([]T, error) {
+func Filtered[T any](work *cpugate.Work, p *Params, all []T) ([]T, error) {
 	if p.Filter.Text == "" {
 		return all, nil
 	}
@@ -116,7 +116,7 @@ func Filtered[T any](work *gate.Work, p *Params, all []T) ([]T, error) {
 }
 
 // FilteredMap is like Filtered for elements by ID.
-func FilteredMap[T any](work *gate.Work, p *Params, all map[string]T) (map[string]T, error) {
+func FilteredMap[T any](work *cpugate.Work, p *Params, all map[string]T) (map[string]T, error) {
 	if p.Filter.Text == "" {
 		return all, nil
 	}

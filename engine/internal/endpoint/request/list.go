@@ -8,15 +8,15 @@ import (
 	"iter"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // A List collects the response that a request computes for itself from a table, as a JSON array of T. It takes turns at the gate.
 type List[T any] struct {
-	work     *gate.Work
+	work     *cpugate.Work
 	matches  func(T) (bool, error) // nil without ?filter
 	elements [][]byte
 }
@@ -41,7 +41,7 @@ func (l *List[T]) Add(element T) error {
 
 // WriteList responds with the elements that fill adds. fill must not wait for anything but the list.
 func WriteList[T any](w http.ResponseWriter, r *http.Request, p *Params, fill func(*List[T]) error) error {
-	return WriteComputed(w, r, p, func(work *gate.Work) (_ *memo.Body, err error) {
+	return WriteComputed(w, r, p, func(work *cpugate.Work) (_ *memo.Body, err error) {
 		l := List[T]{work: work}
 		if p.Filter.Text != "" {
 			l.matches, err = Matcher[T](work, p)
@@ -89,15 +89,15 @@ func (l *List[T]) AddAll(all []T) error {
 }
 
 // WriteComputed responds with a JSON body that no other request shares. It holds no turn while it sends the body.
-func WriteComputed(w http.ResponseWriter, r *http.Request, p *Params, compute func(*gate.Work) (*memo.Body, error)) error {
-	body, err := formatted(gate.Begin(r.Context()), p, compute)
+func WriteComputed(w http.ResponseWriter, r *http.Request, p *Params, compute func(*cpugate.Work) (*memo.Body, error)) error {
+	body, err := formatted(cpugate.Begin(r.Context()), p, compute)
 	if err != nil {
 		return err
 	}
 	return WriteBody(w, r, body)
 }
 
-func formatted(work *gate.Work, p *Params, compute func(*gate.Work) (*memo.Body, error)) (*memo.Body, error) {
+func formatted(work *cpugate.Work, p *Params, compute func(*cpugate.Work) (*memo.Body, error)) (*memo.Body, error) {
 	defer work.Done()
 	body, err := compute(work)
 	if err != nil {
@@ -107,8 +107,8 @@ func formatted(work *gate.Work, p *Params, compute func(*gate.Work) (*memo.Body,
 }
 
 // WriteValue is WriteComputed for a value that encoding/json encodes in one step. compute must announce the effort of that too.
-func WriteValue(w http.ResponseWriter, r *http.Request, p *Params, compute func(*gate.Work) (any, error)) error {
-	return WriteComputed(w, r, p, func(work *gate.Work) (*memo.Body, error) {
+func WriteValue(w http.ResponseWriter, r *http.Request, p *Params, compute func(*cpugate.Work) (any, error)) error {
+	return WriteComputed(w, r, p, func(work *cpugate.Work) (*memo.Body, error) {
 		value, err := compute(work)
 		if err != nil {
 			return nil, err
@@ -122,7 +122,7 @@ func WriteResult(w http.ResponseWriter, r *http.Request, p *Params, value any, s
 	if err := admission.Reserve(w, size); err != nil { // the value stays in memory while the work waits for a turn
 		return err
 	}
-	body, err := formatted(gate.Begin(r.Context()), p, func(work *gate.Work) (*memo.Body, error) {
+	body, err := formatted(cpugate.Begin(r.Context()), p, func(work *cpugate.Work) (*memo.Body, error) {
 		if err := work.Spend(size); err != nil {
 			return nil, err
 		}

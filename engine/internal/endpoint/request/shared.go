@@ -10,14 +10,14 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // Format returns a JSON body as the request wants it, which is indented for ?pretty.
-func Format(work *gate.Work, p *Params, body *memo.Body) (*memo.Body, error) {
+func Format(work *cpugate.Work, p *Params, body *memo.Body) (*memo.Body, error) {
 	if !p.Pretty {
 		return body, nil
 	}
@@ -38,7 +38,7 @@ func WriteShared(w http.ResponseWriter, r *http.Request, p *Params, cache *memo.
 		return WriteBody(w, r, body)
 	}
 	indented, err := memo.Get(r.Context(), cache, memo.Key("pretty", key), version, func(ctx context.Context, _ *memo.Body) (*memo.Body, int, error) {
-		work := gate.Continue(ctx)
+		work := cpugate.Continue(ctx)
 		defer work.Done()
 		indented, err := Format(work, p, body)
 		if err != nil {

@@ -18,10 +18,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/usage"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/aclhttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
@@ -34,6 +30,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/usage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
@@ -99,7 +99,7 @@ func NewServer(cfg Config) *http.Server {
 		ErrorLog:          cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	if cfg.Admission == nil { // a node's own gate would come with its connections
-		g := gate.New(cpus.Count(), nil)
+		g := cpugate.New(cpus.Count(), nil)
 		s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 			return g.For(ctx, budget.Remote(conn.RemoteAddr().String()))
 		}

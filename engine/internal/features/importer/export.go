@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
@@ -23,11 +23,11 @@ func (g *Gate) Keys(ctx context.Context, fn func(*migrateproto.Key) error) error
 	}
 	scan := m.Scan(kv.Query{Kind: kv.QueryList})
 	defer scan.Close()
-	var pass gate.Pass // fn may wait for the network
+	var pass cpugate.Pass // fn may wait for the network
 	defer pass.End()
-	caller := gate.CallerOf(ctx)
+	caller := cpugate.CallerOf(ctx)
 	for more := true; more; {
-		if err := pass.Step(ctx, caller.Gate(), gate.Transfer, caller.Client()); err != nil {
+		if err := pass.Step(ctx, caller.Gate(), cpugate.Transfer, caller.Client()); err != nil {
 			return err
 		}
 		var page kv.Answer

@@ -13,8 +13,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -37,7 +37,7 @@ func (g *Gate) Tables(ctx context.Context) (Tables, error) {
 
 // Encode returns the JSON of a migrateproto.Tables. It converts one element at a time, because together they would occupy
 // several times the memory of the state.
-func (t Tables) Encode(work *gate.Work) (*memo.Body, error) {
+func (t Tables) Encode(work *cpugate.Work) (*memo.Body, error) {
 	var out memo.Builder
 	err := cmp.Or(
 		encodeField(work, &out, `{"objects":`, t.objects),
@@ -49,7 +49,7 @@ func (t Tables) Encode(work *gate.Work) (*memo.Body, error) {
 }
 
 // encodeField writes a name and an array.
-func encodeField[T any](work *gate.Work, out *memo.Builder, name string, all iter.Seq[T]) error {
+func encodeField[T any](work *cpugate.Work, out *memo.Builder, name string, all iter.Seq[T]) error {
 	_, _ = io.WriteString(out, name+"[") // a builder does not fail
 	var separator []byte
 	for element := range all {

@@ -9,9 +9,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 )
 
 // A connection to the server port is charged to its address until its handshake completes. After that, a server's
@@ -32,8 +32,8 @@ func (o *Options) share(divisor, limit int) int {
 	return min(max(cmp.Or(o.Descriptors, math.MaxInt32)/divisor, 4), limit)
 }
 
-func newHandshakePool(o *Options) *slots.Pool {
-	return slots.New(slots.Options{
+func newHandshakePool(o *Options) *portlimit.Pool {
+	return portlimit.New(portlimit.Options{
 		Limit: "server_port", What: "handshakes on the server port",
 		Ledger: o.Ledger, Kind: budget.Handshake, Cost: connCost, Max: o.share(8, maxHandshakes), Reserved: o.share(32, 64), Pinned: true, Socket: Socket,
 	})
@@ -72,19 +72,19 @@ func (m *Mux) trustLocked(conn net.Conn) {
 	m.mu.trusted[budget.Remote(conn.RemoteAddr().String())] = time.Now()
 }
 
-func newGossipPool(o *Options) *slots.Pool {
-	return slots.New(slots.Options{
+func newGossipPool(o *Options) *portlimit.Pool {
+	return portlimit.New(portlimit.Options{
 		Limit: "gossip", What: "gossip connections of client nodes",
 		Ledger: o.Ledger, Kind: budget.Connection, Cost: connCost, Max: o.share(4, maxGossip), Reserved: o.share(64, 64), Pinned: true,
 	})
 }
 
 // slotOf returns the handshake's slot of an accepted connection.
-func slotOf(conn net.Conn) *slots.Conn {
+func slotOf(conn net.Conn) *portlimit.Conn {
 	if secured, ok := conn.(*securedConn); ok {
 		conn = secured.NetConn()
 	}
-	slot, _ := conn.(*slots.Conn) // Listen wraps every listener
+	slot, _ := conn.(*portlimit.Conn) // Listen wraps every listener
 	return slot
 }
 

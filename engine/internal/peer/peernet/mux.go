@@ -18,12 +18,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/tlsgate"
 )
 
 const (
@@ -63,8 +63,8 @@ type Mux struct {
 	enrollment atomic.Pointer[Enrollment] // nil unless the node issues certificates
 	only       Kind                       // set by ServeOnly
 
-	handshakes, gossip *slots.Pool
-	gate               *gate.Gate
+	handshakes, gossip *portlimit.Pool
+	gate               *cpugate.Gate
 	ledger             *budget.Ledger
 	wg                 sync.WaitGroup
 
@@ -113,7 +113,7 @@ type Options struct {
 	// Ledger is charged for handshakes and for the gossip of client nodes. It may be nil.
 	Ledger *budget.Ledger
 	// Gate is where the TLS handshakes of addresses other than those of nodes take turns. It may be nil.
-	Gate *gate.Gate
+	Gate *cpugate.Gate
 	// Descriptors is the process's limit of open files, or 0 if it has none.
 	Descriptors int
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // A smallPort is the server port of node a, with 4 slots for handshakes and 8 for gossip. All callers have one address.
@@ -120,7 +120,7 @@ func TestHandshakesOfServersDoNotWaitForTheirTurn(t *testing.T) {
 	const server, other Addr = "192.0.2.1:1", "192.0.2.2:1"
 	for from, want := range map[Addr]time.Duration{server: 0, other: HandshakeTimeout} {
 		synctest.Test(t, func(t *testing.T) {
-			closed := gate.New(0, nil)
+			closed := cpugate.New(0, nil)
 			p := &smallPort{ln: NewListener(Addr("a:1"))}
 			mux := NewMux(Options{
 				Node: "a", Servers: []contract.Server{{Name: "b", Address: string(server)}}, Network: p, Security: noCerts{}, Gate: closed, Logger: hclog.NewNullLogger(),

@@ -17,8 +17,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/tlsgate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -74,7 +74,7 @@ func Socket(conn net.Conn) net.Conn {
 		switch c := conn.(type) {
 		case *trackedConn:
 			conn = c.Conn
-		case *slots.Conn:
+		case *portlimit.Conn:
 			conn = c.NetConn()
 		case *tlsgate.Conn:
 			conn = c.NetConn()

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/socket"
 )
 
 const (

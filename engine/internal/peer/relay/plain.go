@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/turns"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/keyedsem"
 )
 
 const (
@@ -48,8 +48,8 @@ func purposeOf(ctx context.Context) purpose {
 type plainTransport struct {
 	dial             func(ctx context.Context, address string) (net.Conn, error)
 	requests, probes *http.Transport
-	byClient         turns.Queues[clientQueue]
-	byServer         turns.Queues[serverQueue]
+	byClient         keyedsem.Queues[clientQueue]
+	byServer         keyedsem.Queues[serverQueue]
 }
 
 type serverQueue struct {

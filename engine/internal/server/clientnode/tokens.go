@@ -15,12 +15,12 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/evict"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/turns"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/keyedsem"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -42,8 +42,8 @@ type tokenCache struct {
 	lookups, confirmations flights[*acl.Identity]
 	// confirming limits the requests of Exists at a server. Only maxConfirming per address enter its queue, so a backlog
 	// from one address delays another by one round at most.
-	confirming turns.Queues[struct{}]
-	byAddress  turns.Queues[string]
+	confirming keyedsem.Queues[struct{}]
+	byAddress  keyedsem.Queues[string]
 
 	// Each has depth 1, and is never closed.
 	failed  chan struct{} // check → follow

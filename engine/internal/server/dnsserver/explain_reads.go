@@ -16,9 +16,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nearest"
 )
 
@@ -150,7 +150,7 @@ func (e *explanation) noteUnknown(ctx context.Context, noun, name string, list n
 
 // suggest adds the known name that is nearest to an unknown one, if any is near.
 func suggest(ctx context.Context, why *api.Reason, name string, known []string) error {
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	var near []string
 	for _, one := range known {

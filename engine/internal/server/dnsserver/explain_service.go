@@ -12,10 +12,10 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
-// instanceEffort is that of decoding or judging an instance, in the unit of gate.Work.Spend.
+// instanceEffort is that of decoding or judging an instance, in the unit of cpugate.Work.Spend.
 const instanceEffort = 1 << 10
 
 // A candidate is an instance that the caller may read.
@@ -112,7 +112,7 @@ func (e *explanation) candidates(ctx context.Context, c Catalog, name string) (a
 	for n := range entries {
 		current[keyOf(&entries[n])] = &entries[n]
 	}
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	for _, served := range cmp.Or(service, &Service{}).all {
 		if err := work.Spend(instanceEffort); err != nil {
@@ -137,7 +137,7 @@ func (e *explanation) candidates(ctx context.Context, c Catalog, name string) (a
 
 // judge adds the candidates of a datacenter to the explanation.
 func (e *explanation) judge(ctx context.Context, datacenter string, all []candidate, by selection) error {
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	if err := work.Spend(len(all) * instanceEffort); err != nil {
 		return err

@@ -16,8 +16,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // constantAPI is an HTTP API that has one response to all requests.
@@ -36,7 +36,7 @@ func TestLargeExplanationsTakeTurns(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			queued := false
-			closed := gate.New(0, func() {
+			closed := cpugate.New(0, func() {
 				queued = true
 				cancel()
 			})

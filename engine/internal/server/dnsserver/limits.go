@@ -11,8 +11,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 )
 
 const (
@@ -37,11 +37,11 @@ const (
 var upstreamCost = budget.Cost{Bytes: stackBytes, Descriptors: 1}
 
 // limits share a server among the addresses of its clients.
-type limits struct{ conns, queries, recursions *slots.Pool }
+type limits struct{ conns, queries, recursions *portlimit.Pool }
 
 func newLimits(cfg *Config) limits {
 	files := cmp.Or(cfg.Descriptors, math.MaxInt32)
-	queries := slots.Options{
+	queries := portlimit.Options{
 		Limit: "dns_queries", What: "DNS queries",
 		Ledger: cfg.Ledger, Kind: budget.Request, Cost: budget.Cost{Bytes: stackBytes}, Max: maxQueries, Reserved: reservedQueries,
 	}
@@ -49,13 +49,13 @@ func newLimits(cfg *Config) limits {
 		queries.Cost.Descriptors = 1
 	}
 	return limits{
-		conns: slots.New(slots.Options{ // two bytes from the client allocate a message of the largest size
+		conns: portlimit.New(portlimit.Options{ // two bytes from the client allocate a message of the largest size
 			Limit: "dns_conns", What: "DNS connections",
 			Ledger: cfg.Ledger, Kind: budget.Connection, Cost: budget.Cost{Bytes: stackBytes + dns.MaxMsgSize, Descriptors: 1},
 			Max: min(maxConns, files/4), WriteTimeout: writeTimeout,
 		}),
-		queries: slots.New(queries),
-		recursions: slots.New(slots.Options{
+		queries: portlimit.New(queries),
+		recursions: portlimit.New(portlimit.Options{
 			Limit: "dns_recursors", What: "queries to recursors",
 			Ledger: cfg.Ledger, Kind: budget.Request, Cost: upstreamCost, Max: min(maxQueries/2, files/4),
 		}),

@@ -17,10 +17,10 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
 )
 
 func TestConnectionsAreLimited(t *testing.T) {
@@ -88,7 +88,7 @@ func TestRecursionsAreSharedBetweenClients(t *testing.T) {
 		forwarded()
 	}
 	start("192.0.2.1:1")
-	if err := <-ended; !errors.Is(err, slots.ErrFull) {
+	if err := <-ended; !errors.Is(err, portlimit.ErrFull) {
 		t.Errorf("beyond the limit: %v", err)
 	}
 	start("192.0.2.2:1")
@@ -118,7 +118,7 @@ func TestOnlyLargeResponsesWaitForATurn(t *testing.T) {
 	}
 	for name, want := range map[string]time.Duration{"n1.node.consul. A": 0, "web.service.consul. A": turnTimeout} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newServer(Config{Datacenter: "dc1", Source: instances, Logger: hclog.NewNullLogger(), Gate: gate.New(0, nil)})
+			s := newServer(Config{Datacenter: "dc1", Source: instances, Logger: hclog.NewNullLogger(), Gate: cpugate.New(0, nil)})
 			w, start := &countingWriter{}, time.Now()
 			s.ServeDNS(w, question(name))
 			if waited := time.Since(start); waited != want || (w.responses == 0) != (want > 0) { // it is dropped before its resolver gives up

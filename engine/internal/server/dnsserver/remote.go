@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // maxResponse bounds the JSON that is read for one query.
@@ -143,7 +143,7 @@ func (c remoteCatalog) decode(ctx context.Context, resp *jsonclient.Response, in
 	if !c.takesTurns {
 		return resp.Decode(into)
 	}
-	work := gate.Begin(ctx)
+	work := cpugate.Begin(ctx)
 	defer work.Done()
 	if err := work.Spend(resp.Len()); err != nil {
 		return err

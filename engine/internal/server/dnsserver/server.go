@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -39,7 +39,7 @@ type Config struct {
 	// Metrics counts the queries. It may be nil.
 	Metrics *telemetry.Sink
 	// Gate is where large responses take turns. It may be nil.
-	Gate *gate.Gate
+	Gate *cpugate.Gate
 	// Descriptors is the process's limit of open files, or 0 if it has none.
 	Descriptors int
 	// Relays means that any query may need a connection to a server.

@@ -8,8 +8,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 // A turn is the place of one query at the gate, which it needs to build and send a large response. A nil turn never waits.
@@ -17,7 +17,7 @@ type turn struct {
 	ctx     context.Context //nolint:containedctx // the query's; that of a lookup may expire at a recursor
 	server  *Server
 	client  budget.Client
-	pass    gate.Pass
+	pass    cpugate.Pass
 	waited  time.Duration // in all calls of await
 	dropped bool
 }
@@ -44,10 +44,10 @@ func (t *turn) await(records int) bool {
 	ctx, cancel := context.WithTimeout(t.ctx, turnTimeout-t.waited)
 	defer cancel()
 	start := time.Now()
-	err := t.pass.Step(ctx, t.server.cfg.Gate, gate.Query, t.client)
+	err := t.pass.Step(ctx, t.server.cfg.Gate, cpugate.Query, t.client)
 	t.waited += time.Since(start)
 	if errors.Is(err, context.DeadlineExceeded) {
-		refusal := gate.Overdue("a large DNS response", turnTimeout, "Let resolvers cache responses (dns_config.service_ttl)")
+		refusal := cpugate.Overdue("a large DNS response", turnTimeout, "Let resolvers cache responses (dns_config.service_ttl)")
 		_ = t.server.cfg.Ledger.Record(t.client, refusal) // the client cannot be told
 	}
 	t.dropped = err != nil

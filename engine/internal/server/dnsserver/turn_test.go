@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 func manyInstances() (instances catalog) {
@@ -28,7 +28,7 @@ func TestLargeResponsesAreNotBuiltWithoutATurn(t *testing.T) {
 	for _, name := range []string{"web.service.consul. A", "web.service.consul. SRV"} {
 		for width, want := range map[int]int{0: freeRecords, 1: len(instances)} {
 			synctest.Test(t, func(t *testing.T) {
-				s := newServer(Config{Datacenter: "dc1", Source: instances, Logger: hclog.NewNullLogger(), Gate: gate.New(width, nil)})
+				s := newServer(Config{Datacenter: "dc1", Source: instances, Logger: hclog.NewNullLogger(), Gate: cpugate.New(width, nil)})
 				own := &turn{ctx: t.Context(), server: s}
 				defer own.end()
 				m := s.respond(withTurn(t.Context(), own), question(name), "tcp")
@@ -43,7 +43,7 @@ func TestLargeResponsesAreNotBuiltWithoutATurn(t *testing.T) {
 // A recursor can use up the time of a lookup. The records that need none must still be sent.
 func TestExpiredLookupIsNotDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newServer(Config{Datacenter: "dc1", Source: manyInstances(), Logger: hclog.NewNullLogger(), Gate: gate.New(1, nil)})
+		s := newServer(Config{Datacenter: "dc1", Source: manyInstances(), Logger: hclog.NewNullLogger(), Gate: cpugate.New(1, nil)})
 		own := &turn{ctx: t.Context(), server: s}
 		defer own.end()
 		expired, cancel := context.WithTimeout(withTurn(t.Context(), own), 0)

@@ -13,10 +13,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/socket"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/capacity"
 )
 
@@ -68,7 +68,7 @@ func (f *Frontend) serveBalancer(cfg wiring.Config) error {
 		addresses = append(addresses, address)
 	}
 	files := capacity.OpenFiles()
-	checks := slots.New(slots.Options{ // with a reserve, so that a node is not taken out of service because one client has filled it
+	checks := portlimit.New(portlimit.Options{ // with a reserve, so that a node is not taken out of service because one client has filled it
 		Limit: "health_port", What: "connections to the health port",
 		Ledger: f.Budget(), Kind: budget.Connection, Cost: budget.Cost{Bytes: 32 << 10, Descriptors: 1},
 		Max: min(max(files/32, 2), maxHealthConns), Reserved: min(max(files/128, 2), 16), Pinned: true,

@@ -8,9 +8,9 @@ import (
 	"errors"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -43,7 +43,7 @@ func visibleService(ctx context.Context, cache *memo.Cache, view acl.View, name 
 	key := memo.Key(name, sight.Nodes, sight.Services)
 	version := memo.CatalogVersion(view.All, kv.Query{Kind: kv.QueryService, Key: name})
 	s, err := memo.Get(ctx, cache, key, version, func(ctx context.Context, previous dnsService) (dnsService, int, error) {
-		work := gate.Begin(ctx)
+		work := cpugate.Begin(ctx)
 		defer work.Done()
 		rows, err := previous.rows.At(view.All, kv.Selection{Kind: kv.QueryService, Service: name}, work.Spend, lists.Rows)
 		if err != nil {
@@ -61,7 +61,7 @@ func visibleService(ctx context.Context, cache *memo.Cache, view acl.View, name 
 }
 
 // next returns the version that consists of the visible rows, and its size in bytes. It decodes only those that differ from s.
-func (s dnsService) next(work *gate.Work, sight lists.Sight, rows lists.List[*kv.Instance]) (dnsService, int, error) {
+func (s dnsService) next(work *cpugate.Work, sight lists.Sight, rows lists.List[*kv.Instance]) (dnsService, int, error) {
 	instances, err := sorted.Derive(s.instances, rows.Map, func(one *kv.Instance) (*dnsserver.Instance, error) {
 		if !sight.Sees(lists.NamesOf(one)) {
 			return nil, nil
@@ -74,7 +74,7 @@ func (s dnsService) next(work *gate.Work, sight lists.Sight, rows lists.List[*kv
 	return next, dnsInstanceBytes*rows.Len() + next.rowBytes, err // the rows outlive their removal from the catalog
 }
 
-func decodeForDNS(work *gate.Work, rows *kv.Instance) (*dnsserver.Instance, error) {
+func decodeForDNS(work *cpugate.Work, rows *kv.Instance) (*dnsserver.Instance, error) {
 	if err := work.Spend(lists.JSONBytes(rows)); err != nil {
 		return nil, err
 	}

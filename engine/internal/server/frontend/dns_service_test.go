@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -74,7 +74,7 @@ func TestDNSServiceDecodesOnlyVisibleChanges(t *testing.T) {
 	m := webCatalog(t)
 	next := func(s dnsService, id *acl.Identity) dnsService {
 		rows, _ := s.rows.At(m.Catalog(), kv.Selection{Kind: kv.QueryService, Service: "web"}, lists.Unlimited, lists.Rows)
-		s, _, err := s.next(gate.Begin(t.Context()), lists.SightOf(id), rows)
+		s, _, err := s.next(cpugate.Begin(t.Context()), lists.SightOf(id), rows)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
@@ -84,7 +84,7 @@ func (c viewCatalog) Service(ctx context.Context, name string) (*dnsserver.Servi
 		return dnsserver.ServiceOf(nil), nil
 	}
 	s, err := memo.Get(ctx, cache, memo.Key("view", content.Key), content.Version, func(ctx context.Context, previous dnsService) (dnsService, int, error) {
-		work := gate.Begin(ctx)
+		work := cpugate.Begin(ctx)
 		defer work.Done()
 		instances, err := sorted.Derive(previous.instances, content.Items, func(item *viewproto.Item) (*dnsserver.Instance, error) {
 			return decodeForDNS(work, &item.Instance)

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/socket"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/tlsgate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
@@ -118,7 +118,7 @@ func (f *Frontend) listenAPI(cfg wiring.Config) error {
 
 // accept adds the layers of the HTTP API to a listener.
 func (f *Frontend) accept(ln net.Listener, secured bool) net.Listener {
-	ln = slots.Watch(ln, f.Budget())
+	ln = portlimit.Watch(ln, f.Budget())
 	if !secured {
 		return f.sockets.Listen(ln)
 	}

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )

@@ -3,7 +3,7 @@
 
 package frontend
 
-import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 
 // SetRates applies the request rates of reloaded limits.
 func (f *Frontend) SetRates(l admission.Limits) { f.admit.SetRates(l) }

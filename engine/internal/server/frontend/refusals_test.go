@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/slots"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 )
 
 // Each refusal is counted once, logged with its client and shown in the status, also if its handler only sets a status.
@@ -80,7 +80,7 @@ func (exhaustedListener) Accept() (net.Conn, error) {
 
 func TestProcessWithoutDescriptorsIsFailing(t *testing.T) {
 	withBothServers(t, small, func(t *testing.T, s *limitedServer) {
-		_, _ = slots.Watch(exhaustedListener{}, s.ledger).Accept()
+		_, _ = portlimit.Watch(exhaustedListener{}, s.ledger).Accept()
 		if s.status() != "failing" || !strings.Contains(s.log.String(), "[ERROR]") {
 			t.Errorf("the status has %q, and the log %q", s.status(), s.log.String())
 		}

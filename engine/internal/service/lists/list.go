@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// RowCost is the effort of visiting an element without decoding it, in the unit of gate.Work.Spend.
+	// RowCost is the effort of visiting an element without decoding it, in the unit of cpugate.Work.Spend.
 	RowCost = 32
 	// skipCost is the effort of passing over a row.
 	skipCost = 4
@@ -36,7 +36,7 @@ type List[V comparable] struct {
 // At returns the list in another state of the catalog, which may be older. s and value must mean the same in each call.
 //
 // value is called for each element that may have changed, with its last value or zero. It returns that if it is still right, and
-// zero to omit the element. spend is gate.Work.Spend, and the only source of errors.
+// zero to omit the element. spend is cpugate.Work.Spend, and the only source of errors.
 func (l List[V]) At(c kv.Catalog, s kv.Selection, spend func(int) error, value func(last V, rows kv.Instance) V) (List[V], error) {
 	next := List[V]{position: c.Position(), elements: l.elements}
 	changed, known := c.SelectChanged(s, l.position, minChanges+changesPerElement*max(l.Len(), l.elements))

@@ -7,8 +7,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/budget"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/turns"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/keyedsem"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/probe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -42,9 +42,9 @@ type serviceLane struct {
 }
 
 type queues struct {
-	lanes    turns.Queues[lane]
-	services turns.Queues[serviceLane]
-	pace     turns.Queues[budget.Client]
+	lanes    keyedsem.Queues[lane]
+	services keyedsem.Queues[serviceLane]
+	pace     keyedsem.Queues[budget.Client]
 }
 
 // A runner is something that runs repeatedly. One goroutine uses it.

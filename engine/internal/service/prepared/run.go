@@ -19,9 +19,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/gate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -97,7 +97,7 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryRes
 	if err != nil {
 		return nil, err
 	}
-	found, err := r.choose(gate.Begin(ctx), c, q, a, local)
+	found, err := r.choose(cpugate.Begin(ctx), c, q, a, local)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryRes
 }
 
 // choose returns the visible instances that a query selects, in their order.
-func (r *Runner) choose(work *gate.Work, c acl.View, q *api.PreparedQuery, a *Request, all []api.ServiceEntry) ([]api.ServiceEntry, error) {
+func (r *Runner) choose(work *cpugate.Work, c acl.View, q *api.PreparedQuery, a *Request, all []api.ServiceEntry) ([]api.ServiceEntry, error) {
 	defer work.Done()
 	if err := work.Spend(len(all) * chooseCost); err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (r *Runner) choose(work *gate.Work, c acl.View, q *api.PreparedQuery, a *Re
 	return found, nil
 }
 
-// chooseCost is the effort of checking and copying an instance, in the unit of gate.Work.Spend.
+// chooseCost is the effort of checking and copying an instance, in the unit of cpugate.Work.Spend.
 const chooseCost = 64
 
 // decoded are the instances of a service, each with the entry that it decodes to.
@@ -154,7 +154,7 @@ const InstanceBytes = 1 << 10
 func (r *Runner) instances(ctx context.Context, c acl.View, service string) ([]api.ServiceEntry, error) {
 	version := memo.CatalogVersion(c.All, kv.Query{Kind: kv.QueryService, Key: service})
 	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(ctx context.Context, previous decoded) (next decoded, _ int, err error) {
-		work := gate.Begin(ctx)
+		work := cpugate.Begin(ctx)
 		defer work.Done()
 		next.rows, err = previous.rows.At(c.All, kv.Selection{Kind: kv.QueryService, Service: service}, work.Spend, lists.Rows)
 		if err != nil {

@@ -1,9 +1,0 @@
-// Copyright (c) The Holdfast Authors
-// SPDX-License-Identifier: MPL-2.0
-
-//go:build !linux
-
-package gate
-
-// yieldThread has an effect on Linux only.
-func yieldThread() {}
