@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
@@ -99,7 +99,7 @@ func Routes() []Route { return routes.All() }
 
 // Traits returns the attributes of the requests for a path. The type is internal, so calling it from another module is
 // not supported.
-func Traits(path string) trait.Set { return routes.Traits(path) }
+func Traits(path string) routeattr.Set { return routes.Traits(path) }
 
 // Brief reports whether a request may take the fast path: its response is short, and it is not a blocking query.
 func Brief(r *http.Request) bool { return routes.Brief(r) }

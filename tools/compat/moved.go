@@ -31,6 +31,7 @@ var movedPackages = map[string]string{
 
 	"engine/internal/access/admission": "engine/internal/limits/admission",
 	"engine/internal/access/usage":     "engine/internal/limits/usage",
+	"engine/internal/base/trait":       "engine/internal/base/routeattr",
 }
 
 // followMove redirects an import of a moved package, which keeps its released name in the file.

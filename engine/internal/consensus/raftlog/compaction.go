@@ -155,7 +155,7 @@ type Counts struct {
 func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, counts Counts, await func(raft.Future) error) {
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	// All servers reach the limit with the same entry. With package beat, they would all take their snapshots at once.
+	// All servers reach the limit with the same entry. With package alignedtick, they would all take their snapshots at once.
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {

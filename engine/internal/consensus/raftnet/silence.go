@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 )
 
 // Raft's follower checks for a silent leader every one to two heartbeat timeouts, and refuses all candidates until it has.
@@ -131,7 +131,7 @@ func (t *Transport) WatchLeader(stop <-chan struct{}, expectElection func()) {
 		t.adjustElectionTimeout()
 		c := t.contact()
 		s.advance(time.Now(), c.at, step, interval/2)
-		step = beat.Until(interval)
+		step = alignedtick.Until(interval)
 		want, limit := usual, t.silenceLimit(c)
 		if _, leader := t.following(); limit > 0 && leader != "" && r.State() == raft.Follower {
 			if s.duration >= limit/2 && !expected.Equal(c.at) {

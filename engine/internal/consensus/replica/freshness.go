@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/readiness"
@@ -176,7 +176,7 @@ func (r *Replica) watchContact() {
 		}
 		previous = v
 		select {
-		case <-beat.Next(contactInterval):
+		case <-alignedtick.Next(contactInterval):
 		case <-v.Changed:
 		case <-r.ctx.Done():
 			if r.inService() == nil {

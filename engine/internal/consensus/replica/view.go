@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -70,7 +70,7 @@ func (r *Replica) watchLeader(stop <-chan struct{}) {
 		select {
 		case <-seen:
 		case <-r.raft.LeaderCh():
-		case <-beat.Next(100 * time.Millisecond): // terms change without an observation, and a dropped one must not matter
+		case <-alignedtick.Next(100 * time.Millisecond): // terms change without an observation, and a dropped one must not matter
 		case <-r.view.claimed:
 		case <-stop:
 			return

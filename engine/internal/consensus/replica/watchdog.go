@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 )
@@ -72,7 +72,7 @@ func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads
 		changed := w.r.view.Load().Changed
 		var tick <-chan time.Time
 		if inspect(time.Now()) {
-			tick = beat.Next(watchdogTick)
+			tick = alignedtick.Next(watchdogTick)
 		}
 		var requests <-chan *transferRequest
 		if w.request == nil && w.preempt == nil {

@@ -7,7 +7,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
@@ -16,7 +16,7 @@ import (
 )
 
 // Limited returns next wrapped in the node's limits on clients, if it has any.
-func (g *Guard) Limited(next http.Handler, traits trait.Lookup) http.Handler {
+func (g *Guard) Limited(next http.Handler, traits routeattr.Lookup) http.Handler {
 	if g.controller == nil {
 		return next
 	}

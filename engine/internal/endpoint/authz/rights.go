@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -152,7 +152,7 @@ func (g *Guard) Admit(r *http.Request, needs Right, await Await, p *request.Para
 	if on, _ := g.Access.On(); !on {
 		return nil
 	}
-	if r.Method != http.MethodGet && !p.Traits.Has(trait.CachedToken) {
+	if r.Method != http.MethodGet && !p.Traits.Has(routeattr.CachedToken) {
 		g.ExpireToken(r)
 	}
 	switch needs.kind {
@@ -160,7 +160,7 @@ func (g *Guard) Admit(r *http.Request, needs Right, await Await, p *request.Para
 		return nil
 	case ofData: // reject an invalid token early
 		_, err := g.Identity(r.Context())
-		nodeState := p.Traits.Has(trait.Local) && !p.Traits.Has(trait.PerDatacenter) // the node's own state needs no leader
+		nodeState := p.Traits.Has(routeattr.Local) && !p.Traits.Has(routeattr.PerDatacenter) // the node's own state needs no leader
 		if errors.Is(err, contract.ErrNotReady) && !p.Stale && !nodeState {
 			_, err = g.SettledIdentity(r.Context(), contract.Default) // waits for a leader
 		}
@@ -205,11 +205,11 @@ var errOwnerOnly = fmt.Errorf("%w: the node's owner token is required while the 
 // AdmitDuringSetup refuses everything but status and administration while the setup is pending. ACLs are not enabled yet,
 // so changes require the owner token. Not even the owner may write data, because the initial restore does not replace
 // existing keys.
-func (g *Guard) AdmitDuringSetup(r *http.Request, traits trait.Set) error {
+func (g *Guard) AdmitDuringSetup(r *http.Request, traits routeattr.Set) error {
 	switch read := r.Method == http.MethodGet; {
-	case read && traits.Has(trait.SetupReads):
+	case read && traits.Has(routeattr.SetupReads):
 		return nil
-	case !read && traits.Has(trait.SetupWrites):
+	case !read && traits.Has(routeattr.SetupWrites):
 		if g.Setup.IsOwner(request.SecretOf(r)) {
 			return nil
 		}
@@ -230,8 +230,8 @@ func (g *Guard) migrating() bool {
 }
 
 // AdmitDuringMigration refuses requests for replicated data while a migration is in progress.
-func (g *Guard) AdmitDuringMigration(ctx context.Context, traits trait.Set) error {
-	if !g.migrating() || traits.Has(trait.DuringMigration) {
+func (g *Guard) AdmitDuringMigration(ctx context.Context, traits routeattr.Set) error {
+	if !g.migrating() || traits.Has(routeattr.DuringMigration) {
 		return nil
 	}
 	if o := request.OriginOf(ctx); o != nil && o.Own {

@@ -32,7 +32,7 @@ type Source interface {
 	Catalog(w http.ResponseWriter, r *http.Request, p *request.Params, q kv.Query) (acl.View, error)
 }
 
-// Views takes the place of a Source on a client node, for the routes with trait.View. It is a blocking.ViewReader.
+// Views takes the place of a Source on a client node, for the routes with routeattr.View. It is a blocking.ViewReader.
 type Views interface {
 	// Service returns the instances of the service in the path that the caller may read, and sets the headers.
 	Service(w http.ResponseWriter, r *http.Request, p *request.Params) (*views.Content, error)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 )
 
 // Params holds the query parameters of all routes. As in Consul, unknown parameters are ignored, and the first value of
@@ -23,9 +23,9 @@ type Params struct {
 	CAS, Flags                       string
 	HasCAS, HasFlags                 bool
 	HasAcquire, HasRelease           bool
-	Session                          string    // of ?acquire or ?release
-	Rest                             string    // the path after the route's prefix
-	Traits                           trait.Set // of the route
+	Session                          string        // of ?acquire or ?release
+	Rest                             string        // the path after the route's prefix
+	Traits                           routeattr.Set // of the route
 	Separator, Partition, Datacenter string
 	HasPartition                     bool // whether ?partition was given
 	OtherCluster, OnlyEmpty          bool

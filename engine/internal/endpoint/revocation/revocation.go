@@ -63,7 +63,7 @@ func (w *Watcher[K]) Watch(key K, check func(context.Context) error, revoke func
 	}
 }
 
-// poll checks at whole intervals after started, so that one wake-up of the process serves all keys. Package beat would also
+// poll checks at whole intervals after started, so that one wake-up of the process serves all keys. Package alignedtick would also
 // align all client nodes, whose checks ask the servers.
 func (g *group) poll(started time.Time, check func(context.Context) error) {
 	for {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 )
 
 // routeIndex finds routes without scanning the table.
@@ -51,7 +51,7 @@ func (x *routeIndex) find(path string) *route {
 }
 
 // Traits returns the attributes of the requests for a path.
-func Traits(path string) trait.Set {
+func Traits(path string) routeattr.Set {
 	r := static.find(path)
 	if r == static.keys {
 		return r.traits
@@ -60,7 +60,7 @@ func Traits(path string) trait.Set {
 	if r != nil {
 		traits = r.traits
 		if path != r.path {
-			traits &^= trait.CreatesToken // the rest of the path names a token that exists
+			traits &^= routeattr.CreatesToken // the rest of the path names a token that exists
 		}
 	} else {
 		for _, u := range unserved {
@@ -72,10 +72,10 @@ func Traits(path string) trait.Set {
 	}
 	if rest, ok := strings.CutPrefix(path, "/v1/acl/"); ok { // these depend on the name after the route's path
 		if strings.HasSuffix(rest, "/clone") {
-			traits |= trait.CreatesToken
+			traits |= routeattr.CreatesToken
 		}
 		if strings.HasPrefix(rest, "token/self") {
-			traits |= trait.Unlimited
+			traits |= routeattr.Unlimited
 		}
 	}
 	return traits
@@ -99,7 +99,7 @@ func All() []Route {
 // Brief reports whether a request may take the fast path: it is for one key, a session, a transaction, a check, a
 // registration in the catalog or the status, and is not a blocking query.
 func Brief(r *http.Request) bool {
-	if route := static.find(r.URL.Path); route == nil || !route.traits.Has(trait.Fast) {
+	if route := static.find(r.URL.Path); route == nil || !route.traits.Has(routeattr.Fast) {
 		return false
 	}
 	for query := r.URL.RawQuery; query != ""; {

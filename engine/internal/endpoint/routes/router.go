@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
@@ -176,12 +176,12 @@ func (rt *Router) relayed(r *http.Request) bool {
 		return false
 	}
 	traits := Traits(r.URL.Path)
-	if traits.Has(trait.PerDatacenter) {
+	if traits.Has(routeattr.PerDatacenter) {
 		if _, err := rt.node.Params(r.URL.RawQuery); errors.Is(err, request.ErrNoDatacenter) {
 			return true
 		}
 	}
-	if rt.cfg.ClientNode && traits.Has(trait.Local) {
+	if rt.cfg.ClientNode && traits.Has(routeattr.Local) {
 		return false
 	}
 	return r.URL.Path == clusterStatusPath || !slices.ContainsFunc(rt.cfg.Local, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
@@ -190,7 +190,7 @@ func (rt *Router) relayed(r *http.Request) bool {
 // relayedToDeny reports whether a client node that denies by default must confirm that the servers do so too. A view
 // has the policy under which it was authorized, and must stay usable while no server responds.
 func (rt *Router) relayedToDeny(r *http.Request) bool {
-	return rt.relayed(r) && !Traits(r.URL.Path).Has(trait.AnyDefaultPolicy) && !rt.viewed(r)
+	return rt.relayed(r) && !Traits(r.URL.Path).Has(routeattr.AnyDefaultPolicy) && !rt.viewed(r)
 }
 
 // compresses reports whether the response to a request may be compressed. A client node does that for the requests that

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
@@ -135,7 +135,7 @@ func handlerDecisions(r *http.Request) string {
 		}
 	}
 	return fmt.Sprintf("route=%s audit=%s setup=%s migration=%t %s fast=%t",
-		route.path, route.audit[r.Method], setup, route.traits.Has(trait.DuringMigration), acls, Brief(r))
+		route.path, route.audit[r.Method], setup, route.traits.Has(routeattr.DuringMigration), acls, Brief(r))
 }
 
 func clientNodeDecisions(r *http.Request) string {

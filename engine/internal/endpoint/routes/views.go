@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
@@ -23,7 +23,7 @@ func (rt *Router) viewed(r *http.Request) bool {
 	if r.URL.RawQuery == "" && strings.HasPrefix(r.URL.Path, kvPath) { // the most frequent read is never served from one
 		return false
 	}
-	return rt.cfg.Views && !rt.guard.Restrictions.DisableCache && r.Method == http.MethodGet && Traits(r.URL.Path).Has(trait.View)
+	return rt.cfg.Views && !rt.guard.Restrictions.DisableCache && r.Method == http.MethodGet && Traits(r.URL.Path).Has(routeattr.View)
 }
 
 // serveView serves a request from a view. If that fails it relays the request, so that errors are exactly those of a server.

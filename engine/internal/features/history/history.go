@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
@@ -96,7 +96,7 @@ func (k *Keeper) lead(ctx context.Context, l feature.Leader) {
 		_ = k.update(ctx, t) // the next round retries, and a leader that cannot commit is reported elsewhere
 		select {
 		case <-changed:
-		case <-beat.Next(checkInterval):
+		case <-alignedtick.Next(checkInterval):
 		case <-ctx.Done():
 			return
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -76,7 +76,7 @@ func (a *Resolver) replicateConfig(ctx context.Context) {
 			}
 		}
 		select {
-		case <-beat.Next(replicateInterval):
+		case <-alignedtick.Next(replicateInterval):
 		case <-ctx.Done():
 			return
 		}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -25,7 +25,7 @@ func (a *Resolver) expire(ctx context.Context, l feature.Leader) {
 	var first time.Time
 	for {
 		select {
-		case <-beat.Next(expireInterval):
+		case <-alignedtick.Next(expireInterval):
 		case <-ctx.Done():
 			return
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/beat"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -25,7 +25,7 @@ func (a *Resolver) eraseSecrets(ctx context.Context, l feature.Leader) {
 	var scanned [3]uint64 // the indexes of the settings and of both tables in the last complete round
 	for {
 		select {
-		case <-beat.Next(eraseInterval):
+		case <-alignedtick.Next(eraseInterval):
 		case <-ctx.Done():
 			return
 		}

@@ -21,7 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/connstate"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 )
 
@@ -94,9 +94,9 @@ func TestResultsAreProducedInTurn(t *testing.T) {
 }
 
 // traitsOf stands in for the table of routes.
-func traitsOf(path string) trait.Set {
-	return map[string]trait.Set{
-		"/v1/session/renew/s": trait.Renewal, "/v1/operator/settings": trait.Unlimited, "/_status/stores": trait.Unlimited, "/v1/snapshot": trait.Archive,
+func traitsOf(path string) routeattr.Set {
+	return map[string]routeattr.Set{
+		"/v1/session/renew/s": routeattr.Renewal, "/v1/operator/settings": routeattr.Unlimited, "/_status/stores": routeattr.Unlimited, "/v1/snapshot": routeattr.Archive,
 	}[path]
 }
 

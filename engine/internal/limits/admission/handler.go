@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 )
 
@@ -27,7 +27,7 @@ const (
 type Identify func(r *http.Request, confirm bool) (client Client, node bool)
 
 // Handler applies the limits before next sees a request. The server must set ReadTimeout to BodyTimeout.
-func (c *Controller) Handler(next http.Handler, traitsOf trait.Lookup, identify Identify) http.Handler {
+func (c *Controller) Handler(next http.Handler, traitsOf routeattr.Lookup, identify Identify) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn, traits := ConnOf(r.Context()), traitsOf(r.URL.Path)
 		r = c.paceBody(w, r, traits)
@@ -40,7 +40,7 @@ func (c *Controller) Handler(next http.Handler, traitsOf trait.Lookup, identify 
 
 		watch := IsWatch(r)
 		x.held.Bytes = requestCost(r, conn.head, watch)
-		x.operator = traits.Has(trait.Unlimited) && !watch && x.held.Bytes <= operatorBytes
+		x.operator = traits.Has(routeattr.Unlimited) && !watch && x.held.Bytes <= operatorBytes
 		rates := c.rates.rulesFor(r, traits)
 		node := x.resolve(watch || rates.limitsEachClient(r) || (conn.Excess() != nil && !x.operator))
 		if watch {
@@ -55,7 +55,7 @@ func (c *Controller) Handler(next http.Handler, traitsOf trait.Lookup, identify 
 			return
 		}
 		conn.holding.Load().CountRequest()
-		if refusal := c.limitRate(rates, r, x.client, node || traits.Has(trait.Renewal)); refusal != nil {
+		if refusal := c.limitRate(rates, r, x.client, node || traits.Has(routeattr.Renewal)); refusal != nil {
 			refusal.Respond(x)
 			return
 		}
@@ -79,8 +79,8 @@ func requestCost(r *http.Request, head int64, watch bool) int64 {
 }
 
 // paceBody returns the request with a timeout for each part of its body, if that is a snapshot.
-func (c *Controller) paceBody(w http.ResponseWriter, r *http.Request, traits trait.Set) *http.Request {
-	if r.ContentLength == 0 || !traits.Has(trait.Archive) {
+func (c *Controller) paceBody(w http.ResponseWriter, r *http.Request, traits routeattr.Set) *http.Request {
+	if r.ContentLength == 0 || !traits.Has(routeattr.Archive) {
 		return r
 	}
 	r = r.WithContext(r.Context()) // a copy: net/http inspects the original body

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
@@ -150,9 +150,9 @@ func (l *rateLimiter) change(modify func(*rateRules)) {
 
 // rulesFor returns the rules if one of them may apply to a request, and otherwise nil. Operator requests are exempt, so that
 // a rate can always be removed.
-func (l *rateLimiter) rulesFor(r *http.Request, traits trait.Set) *rateRules {
+func (l *rateLimiter) rulesFor(r *http.Request, traits routeattr.Set) *rateRules {
 	rules := l.rules.Load()
-	if rules == nil || traits.Has(trait.Unlimited) {
+	if rules == nil || traits.Has(routeattr.Unlimited) {
 		return nil
 	}
 	class := classOf(r)

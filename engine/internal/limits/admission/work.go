@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
@@ -66,10 +66,10 @@ type exchangeWork struct {
 }
 
 // startWork returns the request that the handler receives.
-func (x *exchange) startWork(r *http.Request, traits trait.Set) *http.Request {
+func (x *exchange) startWork(r *http.Request, traits routeattr.Set) *http.Request {
 	x.conn.work.parsing.End()
 	x.conn.work.lines = 0
-	if !x.operator && !traits.Has(trait.Stream) {
+	if !x.operator && !traits.Has(routeattr.Stream) {
 		x.work.ctx = r.Context()
 	}
 	return r

@@ -14,21 +14,21 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
 func TestLargeResponsesTakeTurns(t *testing.T) {
 	for name, tc := range map[string]struct {
-		traits trait.Set
+		traits routeattr.Set
 		size   int
 		waits  bool
 	}{
 		"a small response": {0, freeSendBytes, false},
 		"a large response": {0, freeSendBytes + 1, true},
-		"the status":       {trait.Unlimited, 2 * freeSendBytes, false},
-		"a snapshot":       {trait.Stream, 2 * freeSendBytes, false},
+		"the status":       {routeattr.Unlimited, 2 * freeSendBytes, false},
+		"a snapshot":       {routeattr.Stream, 2 * freeSendBytes, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newController(Limits{})
@@ -36,7 +36,7 @@ func TestLargeResponsesTakeTurns(t *testing.T) {
 			ctx, cancel := context.WithTimeout(WithConn(t.Context(), admitted(c, &Conn{})), time.Second)
 			defer cancel()
 			handler := c.Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, tc.size)) }),
-				func(string) trait.Set { return tc.traits }, func(*http.Request, bool) (Client, bool) { return numbered(1), false })
+				func(string) routeattr.Set { return tc.traits }, func(*http.Request, bool) (Client, bool) { return numbered(1), false })
 			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/", http.NoBody))
 			if waited := ctx.Err() != nil; waited != tc.waits {
 				t.Errorf("%s waited: %t", name, waited)

@@ -26,7 +26,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 )
 
@@ -53,7 +53,7 @@ type Relay struct {
 	Window time.Duration
 	// Traits reports which writes may be retried, and which requests have no time limit. If it is nil, no request has
 	// either trait.
-	Traits trait.Lookup
+	Traits routeattr.Lookup
 	// Number adds a header with the number of a write; done reports that the write will not be sent again. If Number is nil or ok is
 	// false, the write is sent once.
 	Number func(*http.Request) (done func(), ok bool)

@@ -18,20 +18,20 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 )
 
 // traitsOf stands in for the table of routes.
-func traitsOf(path string) trait.Set {
+func traitsOf(path string) routeattr.Set {
 	switch path {
 	case "/v1/snapshot":
-		return trait.Archive
+		return routeattr.Archive
 	case "/v1/session/renew/s":
-		return trait.Idempotent
+		return routeattr.Idempotent
 	case "/v1/acl/token":
-		return trait.Numbered | trait.CreatesToken
+		return routeattr.Numbered | routeattr.CreatesToken
 	}
-	return trait.Numbered
+	return routeattr.Numbered
 }
 
 // servers maps each host to the function that handles its requests.

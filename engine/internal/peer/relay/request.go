@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 )
 
@@ -38,7 +38,7 @@ var hopHeaders = []string{
 type request struct {
 	out    *http.Request
 	body   []byte // nil if the request has no body, or if it is streamed
-	traits trait.Set
+	traits routeattr.Set
 	client http.ResponseWriter // nil for the node's own requests
 	kept   int                 // bytes of the response that are buffered
 
@@ -95,15 +95,15 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 		out.Body = &stream{io.MultiReader(bytes.NewReader(body), out.Body), req, out.Body.Close}
 		return req, nil
 	}
-	req.body, req.write = body, !req.traits.Has(trait.Idempotent)
+	req.body, req.write = body, !req.traits.Has(routeattr.Idempotent)
 	switch {
 	case !req.write:
 		req.repeatable = true
-	case req.traits.Has(trait.Numbered) && r.Number != nil:
+	case req.traits.Has(routeattr.Numbered) && r.Number != nil:
 		if done, ok := r.Number(out); ok {
 			req.release, req.repeatable = done, true
 		}
-		if req.traits.Has(trait.CreatesToken) {
+		if req.traits.Has(routeattr.CreatesToken) {
 			out.Header.Set(secretHeader, uuid.NewString())
 		}
 	}
@@ -120,7 +120,7 @@ func (q *request) keep(length int64) int64 {
 
 // to builds one attempt. A blocking query that moves to another server waits only for the rest of its time.
 func (q *request) to(ctx context.Context, server string) *http.Request {
-	if q.traits.Has(trait.Archive) {
+	if q.traits.Has(routeattr.Archive) {
 		ctx = withPurpose(ctx, forArchive)
 	}
 	out := q.out.Clone(ctx)
@@ -170,7 +170,7 @@ func (q *request) final(resp *http.Response, body []byte) bool {
 	if resp.Header.Get(resultHeader) != "" {
 		return true
 	}
-	return resp.StatusCode == http.StatusOK && !q.traits.Has(trait.CreatesToken) && (!q.out.URL.Query().Has("acquire") || bytes.HasPrefix(body, []byte("true")))
+	return resp.StatusCode == http.StatusOK && !q.traits.Has(routeattr.CreatesToken) && (!q.out.URL.Query().Has("acquire") || bytes.HasPrefix(body, []byte("true")))
 }
 
 // stream is a body whose progress shows that the server is alive, even if the transfer starves the probes.

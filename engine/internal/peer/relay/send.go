@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -192,7 +192,7 @@ func (a *attempt) watch(ctx context.Context) error {
 		// A server that looks healthy but declines again and again must not keep the window open.
 		served := serving && (!slices.Contains(a.declined, a.server) || time.Since(sent) > 2*r.Window)
 		var deadline time.Time
-		if waiting && !req.traits.Has(trait.Archive) {
+		if waiting && !req.traits.Has(routeattr.Archive) {
 			deadline = sent.Add(req.timeout(r.Window))
 		}
 		switch {

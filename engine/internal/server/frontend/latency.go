@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -38,17 +38,17 @@ func kindOf(r *http.Request) requestKind {
 	switch traits := httpapi.Traits(r.URL.Path); {
 	case read && (has("&index=") || has("&hash=") || has("&since=") && has("&wait=")):
 		return blockingQuery
-	case traits.Has(trait.KV) && read:
+	case traits.Has(routeattr.KV) && read:
 		return kvRead
-	case traits.Has(trait.KV):
+	case traits.Has(routeattr.KV):
 		return kvWrite
-	case traits.Has(trait.Txn):
+	case traits.Has(routeattr.Txn):
 		return txnRequest
-	case traits.Has(trait.Session):
+	case traits.Has(routeattr.Session):
 		return sessionRequest
-	case traits.Has(trait.Catalog):
+	case traits.Has(routeattr.Catalog):
 		return catalogRequest
-	case traits.Has(trait.Stream):
+	case traits.Has(routeattr.Stream):
 		return streamRequest
 	}
 	return otherRequest

@@ -19,7 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/trait"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -49,7 +49,7 @@ func newStreamRig(t *testing.T, memory int64, handler http.HandlerFunc) *streamR
 	identify := func(r *http.Request, _ bool) (budget.Client, bool) { return budget.Token(r.URL.Path), false }
 	s := &http.Server{ReadTimeout: time.Second, WriteTimeout: time.Minute, ConnContext: peernet.ConnContext}
 	f.conns.attach(s, true)
-	s.Handler = f.withStreams(s, f.admit.Handler(handler, func(string) trait.Set { return trait.Stream }, identify))
+	s.Handler = f.withStreams(s, f.admit.Handler(handler, func(string) routeattr.Set { return routeattr.Stream }, identify))
 	ln := peernet.NewListener(f.mux.Addr())
 	f.serve(fastpath.New(s, nil), ln)
 	near, far := net.Pipe()

@@ -1,12 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package beat aligns the periodic checks of a process, so that they share their wake-ups. On an idle server, waking up
+// Package alignedtick aligns the periodic checks of a process, so that they share their wake-ups. On an idle server, waking up
 // costs far more than the checks do.
 //
 // Servers whose clocks agree are aligned with each other too, so a check that starts the same work on all of them needs a
 // ticker instead.
-package beat
+package alignedtick
 
 import "time"
 

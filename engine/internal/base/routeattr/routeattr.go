@@ -1,9 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package trait defines the attributes of an HTTP route. The table in package routes assigns them, and the layers that a
+// Package routeattr defines the attributes of an HTTP route. The table in package routes assigns them, and the layers that a
 // request passes through act on them, so that none of these layers has a list of paths.
-package trait
+package routeattr
 
 // A Set is the traits of a route. Apart from the latency classes, every trait lifts a restriction, so the empty set is
 // the strictest.
