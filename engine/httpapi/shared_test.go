@@ -109,7 +109,7 @@ func TestOneBuildPerChange(t *testing.T) {
 // An unsharedRead computes responses from decoded entries, without indexes or a cache.
 type unsharedRead struct {
 	t     *testing.T
-	view  acl.View
+	view  acl.ReadableCatalog
 	query url.Values
 }
 
@@ -346,7 +346,7 @@ func (g *guarded) readUnshared(t *testing.T, token, endpoint, name string, query
 	if query.Has("pretty") {
 		encoder.SetIndent("", "    ")
 	}
-	if err := encoder.Encode(unsharedRead{t, acl.View{All: all, ID: id, Hidden: func() { hidden = true }}, query}.response(endpoint, name)); err != nil {
+	if err := encoder.Encode(unsharedRead{t, acl.ReadableCatalog{All: all, ID: id, Hidden: func() { hidden = true }}, query}.response(endpoint, name)); err != nil {
 		t.Fatal(err)
 	}
 	if !query.Has("pretty") {

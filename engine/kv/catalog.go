@@ -286,7 +286,7 @@ func (r *Result) Refused() error {
 
 // Changes reports whether an OpCatalog would change the current state or fail.
 func (m *StateMachine) Changes(c *Command) bool {
-	t := begin(m.view.Load())
+	t := begin(m.state.Load())
 	was := t.news().changed
 	_, ok := t.attempt(c.Value, nil)
 	return !ok || t.news().changed != was

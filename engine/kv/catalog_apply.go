@@ -10,11 +10,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-func (v *view) news() *table { return &v.tables[tableNews] }
+func (v *state) news() *table { return &v.tables[tableNews] }
 
 // nextCatalogIndex returns the catalog index of the next change. The first is 2, because an empty catalog reports 1 and clients
 // block on that.
-func (v *view) nextCatalogIndex() uint64 { return max(v.news().changed, 1) + 1 }
+func (v *state) nextCatalogIndex() uint64 { return max(v.news().changed, 1) + 1 }
 
 // splitName splits the row name of a service or check.
 func splitName(key []byte) (node, id []byte) {
@@ -165,7 +165,7 @@ func (t *txn) setNode(o *txnOp, was, next *catalogRow) {
 }
 
 // nodeOfID returns the name of the node with the given ID, or nil.
-func (v *view) nodeOfID(id []byte) []byte {
+func (v *state) nodeOfID(id []byte) []byte {
 	if len(id) == 0 {
 		return nil
 	}

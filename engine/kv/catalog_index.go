@@ -210,7 +210,7 @@ func (x *catalogIndex) remove(t tableID, name []byte, r *row) {
 }
 
 // update brings the index from the state was to the state is. touched names all rows that differ, and may name others.
-func (x *catalogIndex) update(was, is *view, touched []rowRef) {
+func (x *catalogIndex) update(was, is *state, touched []rowRef) {
 	order := func(a, b rowRef) int { return cmp.Or(cmp.Compare(a.table, b.table), bytes.Compare(a.name, b.name)) }
 	slices.SortFunc(touched, order)
 	for _, ref := range slices.CompactFunc(touched, func(a, b rowRef) bool { return order(a, b) == 0 }) {
@@ -233,7 +233,7 @@ func (x *catalogIndex) update(was, is *view, touched []rowRef) {
 }
 
 // newCatalogIndex indexes a state whose catalog no reader has seen.
-func newCatalogIndex(v *view) catalogIndex {
+func newCatalogIndex(v *state) catalogIndex {
 	x := catalogIndex{recentFloor: v.news().changed}
 	for _, t := range indexedTables {
 		v.tables[t].walk(nil, func(name []byte, r *row) bool {

@@ -319,7 +319,7 @@ func TestNodesChangedSinceReportsLostChanges(t *testing.T) {
 	if _, ok := throughSnapshot(t, m).Catalog().NodesChangedSince(1); ok {
 		t.Error("the changes before a snapshot are reported as known")
 	}
-	c := Catalog{&view{}}
+	c := Catalog{&state{}}
 	for i := range uint64(maxRecent + 1) {
 		c.v.catalog.record(rowChange{index: i + 1, table: tableNodes, name: "n"})
 	}
@@ -449,7 +449,7 @@ func BenchmarkCatalogIndex(b *testing.B) {
 	var x catalogIndex
 	before := heap()
 	for b.Loop() {
-		x = newCatalogIndex(m.view.Load())
+		x = newCatalogIndex(m.state.Load())
 	}
 	b.ReportMetric(100*float64(heap()-before)/float64(m.Bytes()), "%-of-data")
 	x.entries.Freeze() // keeps it alive

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 )
 
-// view.links is a secondary index that avoids scanning a whole table for a few rows. It is rebuilt from the tables and
+// state.links is a secondary index that avoids scanning a whole table for a few rows. It is rebuilt from the tables and
 // never stored.
 //
 //	s service 0 node 0 id       the instances of a service
@@ -27,7 +27,7 @@ const (
 	linkObject  = 'o'
 )
 
-// links is a set of names, some with a value. It is immutable in a published view.
+// links is a set of names, some with a value. It is immutable in a published state.
 type links struct {
 	tree btree.Tree
 	// bytes counts each link as a row, which is more than it takes. The rest pays for catalogIndex.
@@ -79,7 +79,7 @@ func appendLinkName[A, B, C string | []byte](name []byte, kind byte, a A, b B, c
 
 // linked returns the names of all links with the prefix, in order and without the prefix. The results alias the tree's
 // memory.
-func (v *view) linked(prefix []byte) [][]byte {
+func (v *state) linked(prefix []byte) [][]byte {
 	var all [][]byte
 	for it := range v.links.tree.Under(prefix) {
 		all = append(all, it.Key[len(prefix):])
@@ -121,7 +121,7 @@ func (l *links) addCheck(key []byte, c *catalogRow) {
 }
 
 // linkSession links a session to its node and checks, whose failure or removal invalidates it.
-func (v *view) linkSession(id, value []byte) {
+func (v *state) linkSession(id, value []byte) {
 	s, err := decodeSession(id, value)
 	if err != nil { // unreachable: validated before it was stored
 		return
@@ -131,7 +131,7 @@ func (v *view) linkSession(id, value []byte) {
 	}
 }
 
-func (v *view) unlinkSession(s *Session) {
+func (v *state) unlinkSession(s *Session) {
 	for _, check := range s.linkedTo() {
 		v.links.delete(linkName(linkSession, lower(s.Node), lower(check), s.ID))
 	}
@@ -143,7 +143,7 @@ func (s *Session) linkedTo() []string {
 }
 
 // linkAll rebuilds the links from the tables.
-func (v *view) linkAll() {
+func (v *state) linkAll() {
 	v.links = links{}
 	for _, t := range indexedTables {
 		v.tables[t].walk(nil, func(name []byte, r *row) bool {
@@ -155,7 +155,7 @@ func (v *view) linkAll() {
 }
 
 // linkOthers adds the links of all rows that are not part of the catalog.
-func (v *view) linkOthers() {
+func (v *state) linkOthers() {
 	v.tables[tableSessions].walk(nil, func(id []byte, r *row) bool {
 		v.linkSession(id, r.value)
 		return false

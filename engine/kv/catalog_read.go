@@ -11,11 +11,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// A Catalog is an immutable view of the nodes, services and checks. It may be retained, and is safe for concurrent use.
-type Catalog struct{ v *view }
+// A Catalog is an immutable version of the nodes, services and checks. It may be retained, and is safe for concurrent use.
+type Catalog struct{ v *state }
 
 // Catalog returns the catalog of the newest state.
-func (m *StateMachine) Catalog() Catalog { return Catalog{m.view.Load()} }
+func (m *StateMachine) Catalog() Catalog { return Catalog{m.state.Load()} }
 
 // Settings returns the cluster settings of the same state.
 func (c Catalog) Settings() Settings { return c.v.settings }
@@ -23,7 +23,7 @@ func (c Catalog) Settings() Settings { return c.v.settings }
 // Index returns the X-Consul-Index of a catalog query. It is never 0.
 func (c Catalog) Index(q Query) uint64 { return max(c.v.catalogIndex(q), 1) }
 
-func (v *view) catalogIndex(q Query) uint64 {
+func (v *state) catalogIndex(q Query) uint64 {
 	index := v.permissions.catalog
 	for part := range q.parts {
 		index = max(index, v.partIndex(part))
@@ -32,7 +32,7 @@ func (v *view) catalogIndex(q Query) uint64 {
 }
 
 // partIndex returns the index of a catalog query of one kind.
-func (v *view) partIndex(q Query) uint64 {
+func (v *state) partIndex(q Query) uint64 {
 	if t := q.Kind.table(); t != noTable {
 		return v.tables[t].changed
 	}
@@ -166,7 +166,7 @@ func CatalogEntry(e *Entry) any {
 		return nil
 	}
 	r := &row{value: append([]byte{0}, e.Value...), create: e.CreateIndex, modify: e.ModifyIndex}
-	c := Catalog{&view{}}
+	c := Catalog{&state{}}
 	switch tableID(e.Flags) { //nolint:gosec // other values match no table
 	case tableNodes:
 		return c.node(r)

@@ -41,7 +41,7 @@ func cutTime(value []byte) (start, end []byte) {
 }
 
 // sameRow reports whether writing a value would leave a stored one unchanged.
-func (v *view) sameRow(t tableID, stored, written []byte) bool {
+func (v *state) sameRow(t tableID, stored, written []byte) bool {
 	if t == tableChecks && v.level >= Level11 {
 		stored, _ = cutTime(stored)
 		written, _ = cutTime(written)

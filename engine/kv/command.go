@@ -52,9 +52,9 @@ type opDef struct {
 
 	// addsData implements StateMachine.AddsData. If it is nil, every command adds data. The frame is passed by value,
 	// because a pointer would cost an allocation for each command.
-	addsData func(*view, frame) bool
+	addsData func(*state, frame) bool
 	// grows implements StateMachine.Grows. If it is nil, addsData decides.
-	grows func(*view, frame) bool
+	grows func(*state, frame) bool
 }
 
 // An indexMode is how an operation affects the partition's index.

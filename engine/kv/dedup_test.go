@@ -118,7 +118,7 @@ func TestTombstonesAreBounded(t *testing.T) {
 	}
 	same := func(int) string { return "again" }
 	deletePairs(2*maxTombstones+10, same) // one key has one tombstone
-	if n := m.view.Load().stone.n; n != 2 {
+	if n := m.state.Load().stone.n; n != 2 {
 		t.Errorf("%d tombstones for two keys", n)
 	}
 	if n := len(m.buried.order); n > 2*maxTombstones {
@@ -128,7 +128,7 @@ func TestTombstonesAreBounded(t *testing.T) {
 	last := m.Read(Query{Kind: QueryList, Key: "first/"}).Index
 	deletePairs(maxTombstones, func(i int) string { return fmt.Sprintf("many/%d", i) })
 	m = throughSnapshot(t, m)
-	if n := m.view.Load().stone.n; n != maxTombstones {
+	if n := m.state.Load().stone.n; n != maxTombstones {
 		t.Errorf("%d tombstones, want %d", n, maxTombstones)
 	}
 	if got := m.Read(Query{Kind: QueryList, Key: "first/"}).Index; got < last {
@@ -156,7 +156,7 @@ func TestTombstonesEvictByLastDeletion(t *testing.T) {
 	if got := m.Read(Query{Kind: QueryList, Key: "again"}); got.Index < last {
 		t.Errorf("list of it: index %d, deleted at %d", got.Index, last)
 	}
-	if got := m.view.Load().stone.last("again"); got != last {
+	if got := m.state.Load().stone.last("again"); got != last {
 		t.Errorf("its tombstone has index %d, want %d", got, last)
 	}
 }

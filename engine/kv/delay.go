@@ -39,7 +39,7 @@ func (m *StateMachine) TakeEnded() []Ended {
 // LockDelays returns all lock delays that the state machine enforces, one per key.
 func (m *StateMachine) LockDelays() []Ended {
 	var all []Ended
-	m.view.Load().tables[tableDelays].walk(nil, func(key []byte, r *row) bool {
+	m.state.Load().tables[tableDelays].walk(nil, func(key []byte, r *row) bool {
 		all = append(all, Ended{Keys: [][]byte{key}, Delay: readDuration(&wire.Reader{Rest: r.value}), Index: r.modify})
 		return false
 	})
@@ -48,7 +48,7 @@ func (m *StateMachine) LockDelays() []Ended {
 
 // HasLockDelay reports whether the lock delay that started at index still applies to key.
 func (m *StateMachine) HasLockDelay(key []byte, index uint64) bool {
-	return m.view.Load().hasDelay(key, index)
+	return m.state.Load().hasDelay(key, index)
 }
 
 // LockDelay returns the whole length of the lock delay that applies to key, or 0.
@@ -60,12 +60,12 @@ func (k Keyspace) LockDelay(key string) time.Duration {
 	return readDuration(&wire.Reader{Rest: r.value})
 }
 
-func (v *view) hasDelay(key []byte, index uint64) bool {
+func (v *state) hasDelay(key []byte, index uint64) bool {
 	r := v.tables[tableDelays].get(key)
 	return r != nil && r.modify == index
 }
 
-func (v *view) delayed(key []byte) bool { return v.tables[tableDelays].get(key) != nil }
+func (v *state) delayed(key []byte) bool { return v.tables[tableDelays].get(key) != nil }
 
 // delayLocks starts a lock delay on keys.
 func (t *txn) delayLocks(keys [][]byte, delay time.Duration) {

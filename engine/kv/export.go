@@ -56,7 +56,7 @@ type Export struct {
 // Export starts an export of the current state. It is safe for concurrent use, and neither blocks writes nor waits for
 // them. It visits every key once to compute Size.
 func (m *StateMachine) Export() *Export {
-	v := m.view.Load()
+	v := m.state.Load()
 	e := &Export{Index: v.index, Keys: v.keys, scan: &Scan{machine: m}}
 	e.scan.at.Store(newCursor(v, Query{Kind: QueryList}))
 	m.scans.add(e.scan)
@@ -108,7 +108,7 @@ func (e *Export) Next(dst []byte, size int) (_ []byte, more bool, err error) {
 		if !ok {
 			return dst, false, nil
 		}
-		it = c.view.withIndexes(it)
+		it = c.state.withIndexes(it)
 		dst = it.Append(binary.AppendUvarint(dst, uint64(it.Size())))
 	}
 	return dst, true, nil

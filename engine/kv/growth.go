@@ -28,7 +28,7 @@ const (
 // BytesOf returns the size of the tables that a Growth of a kind increases. Those of DataLocks include all keys, because a
 // lock may create its key.
 func (m *StateMachine) BytesOf(kind DataKind) int64 {
-	v := m.view.Load()
+	v := m.state.Load()
 	switch kind {
 	case DataLocks:
 		return v.bytes + v.tables[tableLocks].bytes + v.held.bytes
@@ -68,7 +68,7 @@ func (m *StateMachine) Growth(cmd []byte) []Growth {
 		return []Growth{{}}
 	}
 	var all []Growth
-	v := m.view.Load()
+	v := m.state.Load()
 	for _, o := range ops {
 		if v.grows(o) {
 			all = append(all, v.growth(o))
@@ -97,7 +97,7 @@ func (f *frame) writes() []txnOp {
 }
 
 // growth describes an operation that grows.
-func (v *view) growth(o txnOp) Growth {
+func (v *state) growth(o txnOp) Growth {
 	g := Growth{Name: string(o.key)}
 	table, act, isRow := o.verb.catalog()
 	switch {
@@ -135,7 +135,7 @@ func (m *StateMachine) KeyGrowth(cmd []byte) iter.Seq2[[]byte, int64] {
 		if _, err := f.decode(cmd); err != nil {
 			return
 		}
-		v := m.view.Load()
+		v := m.state.Load()
 		for _, o := range f.writes() {
 			if o.verb > VerbUnlock { // the verbs up to this one write a value
 				continue
@@ -148,7 +148,7 @@ func (m *StateMachine) KeyGrowth(cmd []byte) iter.Seq2[[]byte, int64] {
 }
 
 // keyGrowth returns how much the operation's value would enlarge its key, or 0.
-func (v *view) keyGrowth(o txnOp) int64 {
+func (v *state) keyGrowth(o txnOp) int64 {
 	if old, exists := v.tree.Get(o.key); exists {
 		return int64(max(len(o.value)-len(old.Value), 0))
 	}

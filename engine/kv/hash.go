@@ -21,7 +21,7 @@ import (
 // from secrets, so they must not be published as they are.
 func (s *Snapshot) Checksums(ctx context.Context) (sums map[string]uint64, size int64, err error) {
 	h := tableHasher{tables: map[string]*xxhash.Digest{}}
-	v := *s.view
+	v := *s.state
 	if v.Level() < strictLevel {
 		// Released versions can keep different tombstones after applying the same log, so tombstones are not hashed below
 		// strictLevel. Neither are request results, which those versions may also write.
@@ -39,7 +39,7 @@ func (s *Snapshot) Checksums(ctx context.Context) (sums map[string]uint64, size 
 		}
 		return ctx.Err()
 	}}
-	(&Snapshot{view: &v}).writeRecords(&sw)
+	(&Snapshot{state: &v}).writeRecords(&sw)
 	if sw.err != nil {
 		return nil, 0, sw.err
 	}

@@ -48,7 +48,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 	}
 	for want, change := range changes {
 		m := hashedMachine(t, LatestLevel())
-		before, tx := checksumsOf(t, m), begin(m.view.Load())
+		before, tx := checksumsOf(t, m), begin(m.state.Load())
 		change(m, tx)
 		m.publish(tx.commit())
 		var got []string
@@ -67,7 +67,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 func TestChecksumsIgnoreVersionDifferences(t *testing.T) {
 	for level := uint64(FirstLevel); level < strictLevel; level++ {
 		a, b := hashedMachine(t, level), hashedMachine(t, level)
-		tx := begin(b.view.Load())
+		tx := begin(b.state.Load())
 		tx.stone = newTombstones(2)
 		b.publish(tx.commit())
 		b.dedup.origins[1].messages = map[uint64]string{1: "reworded"}

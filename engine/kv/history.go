@@ -154,7 +154,7 @@ func (t *txn) recordSweep(action undo.Action, prefix []byte, n, size int64) {
 }
 
 // version returns a current key as the history holds it. It shares the item's memory.
-func (v *view) version(it btree.Item) undo.Version {
+func (v *state) version(it btree.Item) undo.Version {
 	return undo.Version{Key: it.Key, Value: it.Value, Flags: it.Flags, Modify: v.of(it.Modify), Locked: v.holder(it.Key) != nil}
 }
 

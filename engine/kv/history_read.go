@@ -13,10 +13,10 @@ import (
 
 // A History is the history of the keys of one state. It is immutable and safe for concurrent use. Unless Enabled is true, all
 // other methods return zero values.
-type History struct{ v *view }
+type History struct{ v *state }
 
 // History returns the history at the last applied entry.
-func (m *StateMachine) History() History { return History{m.view.Load()} }
+func (m *StateMachine) History() History { return History{m.state.Load()} }
 
 // History returns the history of the same state.
 func (k Keyspace) History() History { return History(k) }

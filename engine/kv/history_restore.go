@@ -150,7 +150,7 @@ func (h History) Differences(p RestorePoint, pace Pace) (all []Difference, ok bo
 // Unpaced is the Pace of a read that runs to its end.
 func Unpaced() bool { return true }
 
-func restoreGrows(v *view, f frame) bool {
+func restoreGrows(v *state, f frame) bool {
 	p, _ := f.restorePoint() // decode has validated it
 	all, _ := History{v}.Differences(p, Unpaced)
 	var growth int64
@@ -163,7 +163,7 @@ func restoreGrows(v *view, f frame) bool {
 // restoreKeys applies OpRestoreKeys.
 func (t *txn) restoreKeys(f *frame, res *Result) {
 	p, _ := f.restorePoint() // decode has validated it
-	all, ok := History{&t.view}.Differences(p, Unpaced)
+	all, ok := History{&t.state}.Differences(p, Unpaced)
 	if !ok {
 		res.OK, res.Code = false, CodeNoHistory
 		return
@@ -196,7 +196,7 @@ func (t *txn) restoreKeys(f *frame, res *Result) {
 }
 
 // obstacle returns why a restore that was planned at an index must not touch a key, or CodeOK.
-func (v *view) obstacle(d *Difference, index uint64) ResultCode {
+func (v *state) obstacle(d *Difference, index uint64) ResultCode {
 	switch now := d.Current; {
 	case now == nil && v.stone.lastCovering(d.Key) > index, now != nil && now.Modify > index:
 		return CodeChanged

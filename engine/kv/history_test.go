@@ -480,7 +480,7 @@ func FuzzRestoreHistory(f *testing.F) {
 		m.each(changes, func(int) []Command { return []Command{randomChange(r)} })
 		m.do(PurgeHistory(KeySpan{Key: "ab"}))
 		var parts []byte
-		m.view.Load().history.Encode(func(part []byte) bool {
+		m.state.Load().history.Encode(func(part []byte) bool {
 			parts = wire.AppendString(parts, part)
 			return true
 		})

@@ -89,7 +89,7 @@ func (t *txn) idle(f *frame, _ *Result) {
 	}
 }
 
-func (v *view) idleClock() uint64 {
+func (v *state) idleClock() uint64 {
 	r := v.tables[tableIdle].get([]byte(idleClockRow))
 	if r == nil {
 		return 0
@@ -98,10 +98,10 @@ func (v *view) idleClock() uint64 {
 }
 
 // IdleTimers are the idle timers of one state.
-type IdleTimers struct{ v *view }
+type IdleTimers struct{ v *state }
 
 // IdleTimers returns the current timers.
-func (m *StateMachine) IdleTimers() IdleTimers { return IdleTimers{m.view.Load()} }
+func (m *StateMachine) IdleTimers() IdleTimers { return IdleTimers{m.state.Load()} }
 
 // Session returns for how long a session is known not to have been renewed, and whether its timer runs.
 func (t IdleTimers) Session(id string) (idle time.Duration, running bool) {

@@ -7,10 +7,10 @@ import "iter"
 
 // A Keyspace is the keys of one state. It is immutable and safe for concurrent use. It keeps that state in memory without a
 // limit, so a reader that waits for a client must use a Scan instead.
-type Keyspace struct{ v *view }
+type Keyspace struct{ v *state }
 
 // Keyspace returns the keys at the last applied entry.
-func (m *StateMachine) Keyspace() Keyspace { return Keyspace{m.view.Load()} }
+func (m *StateMachine) Keyspace() Keyspace { return Keyspace{m.state.Load()} }
 
 // Index returns the index of a list of the prefix, as Answer.Index.
 func (k Keyspace) Index(prefix string) uint64 { return k.v.prefixIndex(prefix) }

@@ -111,7 +111,7 @@ func TestChangesReproduceTheList(t *testing.T) {
 				}
 			}
 		}
-		if full && m.view.Load().stone.evicted.n == 0 {
+		if full && m.state.Load().stone.evicted.n == 0 {
 			t.Error("no tombstone was evicted")
 		}
 	}

@@ -111,10 +111,10 @@ func LevelOfRow(e *Entry) uint64 {
 }
 
 // Level returns the partition's level.
-func (m *StateMachine) Level() uint64 { return m.view.Load().Level() }
+func (m *StateMachine) Level() uint64 { return m.state.Load().Level() }
 
 // Level returns the level of the state.
-func (v *view) Level() uint64 { return max(FirstLevel, v.level) }
+func (v *state) Level() uint64 { return max(FirstLevel, v.level) }
 
 // Level returns the level of the state from which the catalog was read.
 func (c Catalog) Level() uint64 { return c.v.Level() }

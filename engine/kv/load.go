@@ -28,12 +28,12 @@ const loadIdle = 100_000
 // maxLoadBytes limits the value of one OpLoad. It fits the largest key with its value.
 const maxLoadBytes = MaxValueBytes + MaxKeyBytes + 64
 
-// A load holds the keys staged so far. It is immutable in a published view.
+// A load holds the keys staged so far. It is immutable in a published state.
 type load struct {
 	name       string
 	tree       btree.Tree // create and modify are 0
 	keys       uint64
-	bytes      int64  // as view.bytes
+	bytes      int64  // as state.bytes
 	sum        uint32 // see LoadSum
 	lastActive uint64 // the partition's index at the latest chunk
 	last       string // the last key
@@ -70,7 +70,7 @@ func (c *Command) validateChunk(limit int) error {
 
 // of resolves a stored index of a key. Keys from the latest load store 0, which means the index of the switch: that
 // index is unknown while they are staged, and the switch does not visit each key.
-func (v *view) of(index uint64) uint64 {
+func (v *state) of(index uint64) uint64 {
 	if index == 0 {
 		return v.loaded
 	}
@@ -78,7 +78,7 @@ func (v *view) of(index uint64) uint64 {
 }
 
 // withIndexes returns the item with its indexes resolved, as clients see them.
-func (v *view) withIndexes(it btree.Item) btree.Item {
+func (v *state) withIndexes(it btree.Item) btree.Item {
 	it.Create, it.Modify = v.of(it.Create), v.of(it.Modify)
 	return it
 }
@@ -196,7 +196,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		noLoad(res, "the keys are as they were: %d keys arrived, but %d were sent", l.keys, f.index)
 		return
 	}
-	old := t.view
+	old := t.state
 	keepACLs := t.level >= strictLevel && f.flags&KeepACLs != 0
 	t.recordSweep(undo.Switch, nil, t.keys, t.bytes)
 	t.subtractBytes(t.bytes)
@@ -243,7 +243,7 @@ func (t *txn) adoptIndexes(l *load) {
 	t.links = l.links
 	t.linkOthers()
 	t.catalog = catalogIndex{entries: l.catalog.entries, recentFloor: t.news().changed}
-	t.base, t.touched = &view{tables: l.tables}, nil // the rest of the entry updates the index from this state
+	t.base, t.touched = &state{tables: l.tables}, nil // the rest of the entry updates the index from this state
 }
 
 // expireLoad discards an abandoned load.
@@ -260,7 +260,7 @@ func (l *load) write(sw *snapshotWriter, b []byte) {
 	for i := range l.tables {
 		b = l.tables[i].write(sw, recordLoadRow, tableID(i), b)
 	}
-	sw.items(recordLoaded, &view{tree: l.tree})
+	sw.items(recordLoaded, &state{tree: l.tree})
 }
 
 // KeepACLs in the Flags of an OpSwitch keeps the current tokens, policies and roles instead of
@@ -272,7 +272,7 @@ const BootstrapName = "bootstrap"
 
 // keepBootstrap carries the bootstrap record over a restore. Without it, any client could
 // create a management token.
-func (t *txn) keepBootstrap(old *view, index uint64) {
+func (t *txn) keepBootstrap(old *state, index uint64) {
 	name := []byte(BootstrapName)
 	if r := old.tables[tableACL].get(name); r != nil && t.tables[tableACL].get(name) == nil {
 		t.tables[tableACL].put(name, r.value, index)
@@ -283,7 +283,7 @@ func (t *txn) keepBootstrap(old *view, index uint64) {
 // never bootstrapped. Below level 6 OpSwitch drops the record unless the load contains it.
 func (m *StateMachine) ExportBootstrap() []byte {
 	name := []byte(BootstrapName)
-	r := m.view.Load().tables[tableACL].get(name)
+	r := m.state.Load().tables[tableACL].get(name)
 	if r == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ func TestRestoreDisplacesLock(t *testing.T) {
 			for range 2 { // a running delay also survives a restore
 				apply(t, m, restore...)
 				m = throughSnapshot(t, m)
-				if holder := m.view.Load().holder([]byte("k")); holder != nil || apply(t, m, acquire("b"))[0].OK {
+				if holder := m.state.Load().holder([]byte("k")); holder != nil || apply(t, m, acquire("b"))[0].OK {
 					t.Fatalf("the delay does not apply; holder %q", holder)
 				}
 			}

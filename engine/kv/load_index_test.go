@@ -43,13 +43,13 @@ func TestSwitchAdoptsStagedIndex(t *testing.T) {
 			m = throughSnapshot(t, m)
 		}
 		apply(t, m, load[half:last]...)
-		staged := firstKey(&m.view.Load().load.catalog.entries)
+		staged := firstKey(&m.state.Load().load.catalog.entries)
 		apply(t, m, load[last])
 		if got, want := indexEntries(m.Catalog()), indexEntries(backup.Catalog()); !maps.Equal(got, want) {
 			t.Errorf("restart %t: the index has %d entries, and that of the backup %d", restart, len(got), len(want))
 		}
 		checkLinks(t, m)
-		if !restart && firstKey(&m.view.Load().catalog.entries) != staged {
+		if !restart && firstKey(&m.state.Load().catalog.entries) != staged {
 			t.Error("the switch rebuilt the index")
 		}
 	}
@@ -58,14 +58,14 @@ func TestSwitchAdoptsStagedIndex(t *testing.T) {
 // checkLinks compares the links with those that a restarted server builds.
 func checkLinks(t *testing.T, m *StateMachine) {
 	t.Helper()
-	all := func(v *view) map[string]string {
+	all := func(v *state) map[string]string {
 		found := map[string]string{}
 		for it := range v.links.tree.Under(nil) {
 			found[string(it.Key)] = string(it.Value)
 		}
 		return found
 	}
-	got, want := m.view.Load(), throughSnapshot(t, m).view.Load()
+	got, want := m.state.Load(), throughSnapshot(t, m).state.Load()
 	if diff := cmp.Diff(all(want), all(got)); diff != "" || got.links.bytes != want.links.bytes {
 		t.Errorf("the links have %d bytes, want %d: %s", got.links.bytes, want.links.bytes, diff)
 	}

@@ -15,7 +15,7 @@ import (
 // old is the state before the restore.
 
 // delayDisplacedLocks starts the lock delay of every lock that the restore took from its holder.
-func (t *txn) delayDisplacedLocks(old *view) {
+func (t *txn) delayDisplacedLocks(old *state) {
 	for _, s := range old.sessions(nil, "") {
 		var lost [][]byte
 		for _, key := range old.locksOf(s.ID) {
@@ -44,7 +44,7 @@ func (t *txn) releaseDelayed() {
 //
 //	table         name of a row  value
 //	lock indexes  key            uv LockIndex
-func (t *txn) keepLockIndexes(old *view) {
+func (t *txn) keepLockIndexes(old *state) {
 	var removed [][]byte // by earlier restores
 	t.tables[tableLockIndexes].walk(nil, func(key []byte, _ *row) bool {
 		removed = append(removed, key)

@@ -192,11 +192,11 @@ func TestLoadIsForgotten(t *testing.T) {
 		barriers[i].Op = OpBarrier
 	}
 	apply(t, m, barriers...)
-	if m.view.Load().load == nil {
+	if m.state.Load().load == nil {
 		t.Error("the load was discarded too early")
 	}
 	apply(t, m, barriers[0])
-	if m.view.Load().load != nil {
+	if m.state.Load().load != nil {
 		t.Error("the load was not discarded")
 	}
 	if res := apply(t, m, cmds[1])[0]; res.OK {
@@ -259,8 +259,8 @@ func TestLoadOnReplicas(t *testing.T) {
 			if !bytes.Equal(a.Bytes(), b.Bytes()) {
 				t.Fatalf("the replicas differ:\n%q\n%q", a.Bytes(), b.Bytes())
 			}
-			if whole.Keys() != parts.Keys() || whole.view.Load().bytes != parts.view.Load().bytes {
-				t.Fatalf("%d keys of %d bytes, and %d of %d", whole.Keys(), whole.view.Load().bytes, parts.Keys(), parts.view.Load().bytes)
+			if whole.Keys() != parts.Keys() || whole.state.Load().bytes != parts.state.Load().bytes {
+				t.Fatalf("%d keys of %d bytes, and %d of %d", whole.Keys(), whole.state.Load().bytes, parts.Keys(), parts.state.Load().bytes)
 			}
 		}
 	})

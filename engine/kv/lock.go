@@ -13,14 +13,14 @@ import (
 // A locked key has a row in the lock table with the ID of the session that holds it. Locks are advisory: a plain write
 // to the key succeeds and keeps the lock.
 //
-// view.held is the reverse index, named ID/key, so that invalidating a session visits only its own keys. It is rebuilt
+// state.held is the reverse index, named ID/key, so that invalidating a session visits only its own keys. It is rebuilt
 // from the lock table and never stored.
 
 // noSession returns Consul's error text for a missing session. Clients match on it.
 func noSession(id []byte) string { return fmt.Sprintf("invalid session %q", id) }
 
 // holder returns the ID of the session that holds a key, or nil.
-func (v *view) holder(key []byte) []byte {
+func (v *state) holder(key []byte) []byte {
 	if r := v.tables[tableLocks].get(key); r != nil {
 		return r.value
 	}
@@ -33,7 +33,7 @@ func heldName(session, key []byte) []byte {
 }
 
 // hold records that a session holds a key.
-func (v *view) hold(key, session []byte, index uint64) {
+func (v *state) hold(key, session []byte, index uint64) {
 	v.tables[tableLocks].put(key, session, index)
 	v.held.put(heldName(session, key), nil, index)
 }
@@ -60,7 +60,7 @@ func (t *txn) releaseTree(prefix []byte) {
 }
 
 // locksOf returns the keys that a session holds, in order.
-func (v *view) locksOf(session string) [][]byte {
+func (v *state) locksOf(session string) [][]byte {
 	var keys [][]byte
 	v.held.walk([]byte(session+"/"), func(name []byte, _ *row) bool {
 		keys = append(keys, name[len(session)+1:])
@@ -112,12 +112,12 @@ func (t *txn) unlock(key, value []byte, flags uint64, session []byte) bool {
 }
 
 // rebuildIndexes rebuilds the secondary indexes held and links.
-func (v *view) rebuildIndexes() {
+func (v *state) rebuildIndexes() {
 	v.rebuildHeld()
 	v.linkAll()
 }
 
-func (v *view) rebuildHeld() {
+func (v *state) rebuildHeld() {
 	v.held = table{}
 	v.tables[tableLocks].walk(nil, func(key []byte, r *row) bool {
 		v.held.put(heldName(r.value, key), nil, r.modify)

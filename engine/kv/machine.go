@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
 )
 
-// A view is the state after a log entry. It is immutable, so readers may retain it while later entries are applied.
-type view struct {
+// A state is all data after a log entry. It is immutable, so readers may retain it while later entries are applied.
+type state struct {
 	tree  btree.Tree
 	stone tombstones
 	// index is the partition's index: the number of commands applied.
@@ -45,7 +45,7 @@ type view struct {
 // A StateMachine holds one partition. Apply, Snapshot and Restore must be called by one goroutine at a time, as raft
 // does. Reads are safe for concurrent use, and do not wait for those calls.
 type StateMachine struct {
-	view  atomic.Pointer[view]
+	state atomic.Pointer[state]
 	fatal atomic.Pointer[error] // sticky error of the first entry that failed
 
 	// dedup, buried and ended belong to the goroutine that calls Apply.
@@ -70,24 +70,24 @@ type StateMachine struct {
 // New returns an empty state machine.
 func New() *StateMachine {
 	m := &StateMachine{dedup: newDedup()}
-	m.view.Store(&view{stone: newTombstones(0)})
+	m.state.Store(&state{stone: newTombstones(0)})
 	return m
 }
 
-// publish makes v the current view.
-func (m *StateMachine) publish(v *view) {
-	m.view.Store(v)
+// publish makes v the current state.
+func (m *StateMachine) publish(v *state) {
+	m.state.Store(v)
 	m.scans.outrun(v)
 }
 
 // Index returns the partition's index, which advances by one per command; see Op for the exceptions.
-func (m *StateMachine) Index() uint64 { return m.view.Load().index }
+func (m *StateMachine) Index() uint64 { return m.state.Load().index }
 
 // Keys is the number of keys.
-func (m *StateMachine) Keys() int64 { return m.view.Load().keys }
+func (m *StateMachine) Keys() int64 { return m.state.Load().keys }
 
 // Settings returns the cluster settings that were set explicitly.
-func (m *StateMachine) Settings() Settings { return m.view.Load().settings }
+func (m *StateMachine) Settings() Settings { return m.state.Load().settings }
 
 // Err returns the error that stopped the state machine, or nil.
 func (m *StateMachine) Err() error {
@@ -130,7 +130,7 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 		}
 	}
 	results := make([]Result, n)
-	*t = *begin(m.view.Load())
+	*t = *begin(m.state.Load())
 	t.changes.noted = m.waits.n.Load() > 0
 	t.now = batchTime(entry)
 	for i := range results {
@@ -170,11 +170,11 @@ func (m *StateMachine) applyOnce(t *txn, f *frame, res *Result) {
 	}
 }
 
-// txn applies commands to a private copy of a view. Everything it can reach is
+// txn applies commands to a private copy of a state. Everything it can reach is
 // its own or copy-on-write, so any goroutine may run a trial and discard it.
 type txn struct {
-	view
-	loading bool // view.load is the transaction's own copy
+	state
+	loading bool // state.load is the transaction's own copy
 	changes changes
 	ended   []Ended
 	notices []Notice
@@ -182,24 +182,24 @@ type txn struct {
 
 	now         uint64         // the time of the entry in microseconds, or 0
 	recorded    []*undo.Record // by the current command, for StateMachine.addToHistory
-	ownsHistory bool           // view.history is the transaction's own copy
+	ownsHistory bool           // state.history is the transaction's own copy
 
 	catalogAt      uint64 // the catalog index that the current command's changes get
 	seconds        uint64 // the Unix time of the current transaction, or 0
 	indexUnchanged bool   // the command has not advanced the partition's index
 	keepUnchanged  bool   // Command.KeepUnchanged of the current command
 
-	base     *view    // the state at begin
+	base     *state   // the state at begin
 	touched  []rowRef // the rows of the catalog that were written or deleted; the names alias the entry or the tables
 	switched bool     // a restore has replaced the catalog
 }
 
-func begin(v *view) *txn {
-	return &txn{view: *v, base: v}
+func begin(v *state) *txn {
+	return &txn{state: *v, base: v}
 }
 
-func (t *txn) commit() *view {
-	v := t.view
+func (t *txn) commit() *state {
+	v := t.state
 	v.tree.Freeze()
 	v.stone.commit()
 	for i := range v.tables {

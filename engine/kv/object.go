@@ -158,7 +158,7 @@ func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
 	return ""
 }
 
-func (v *view) linkObject(table tableID, name []byte, o *catalogRow) {
+func (v *state) linkObject(table tableID, name []byte, o *catalogRow) {
 	if len(o.ref) > 0 {
 		v.links.put(aliasName(table, o.ref), name)
 	}
@@ -177,7 +177,7 @@ func (t *txn) unlinkObject(table tableID, name []byte, o *catalogRow) {
 }
 
 // hasOwners reports whether the objects of a table belong to other objects instead of sessions.
-func (v *view) hasOwners(table tableID) bool { return table == tableACL && v.level >= Level7 }
+func (v *state) hasOwners(table tableID) bool { return table == tableACL && v.level >= Level7 }
 
 // deleteObjectsOf deletes the objects that belong to a session or an owner.
 func (t *txn) deleteObjectsOf(session []byte) {

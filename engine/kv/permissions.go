@@ -37,7 +37,7 @@ func isPolicyOrRole(name []byte) bool {
 }
 
 // grantsPermissions reports whether the ACL object with a name exists, and is one on which permissions depend.
-func (v *view) grantsPermissions(name []byte) bool {
+func (v *state) grantsPermissions(name []byte) bool {
 	if v.tables[tableACL].get(name) == nil {
 		return string(name) == anonymousToken
 	}

@@ -8,10 +8,10 @@ import "github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btr
 // Read evaluates a query against the last applied entry. It is safe for concurrent use and takes no lock. Use Scan for
 // answers that may be large.
 func (m *StateMachine) Read(q Query) Answer {
-	return m.view.Load().read(q)
+	return m.state.Load().read(q)
 }
 
-func (v *view) read(q Query) Answer {
+func (v *state) read(q Query) Answer {
 	switch q.Kind {
 	case QueryGet:
 		return v.get(q.Key)
@@ -27,7 +27,7 @@ func (v *view) read(q Query) Answer {
 	return Answer{Index: v.lastChange()}
 }
 
-func (v *view) get(key string) Answer {
+func (v *state) get(key string) Answer {
 	it, ok := v.tree.Get([]byte(key))
 	switch {
 	case ok:
@@ -47,13 +47,13 @@ func (v *view) get(key string) Answer {
 
 // prefixIndex returns the index of a list, which is the last change under the prefix. If no change is known, it returns 1.
 // Consul returns the last change of any key instead, which makes a blocking query for a missing key return on every write.
-func (v *view) prefixIndex(prefix string) uint64 {
+func (v *state) prefixIndex(prefix string) uint64 {
 	return max(v.lastChangeUnder(prefix), v.permissions.keys, 1)
 }
 
 // lastChangeUnder is like prefixIndex, but ignores permissions and returns 0 if no change is known. Its cost does not depend
 // on the number of keys with the prefix.
-func (v *view) lastChangeUnder(prefix string) uint64 {
+func (v *state) lastChangeUnder(prefix string) uint64 {
 	if prefix == "" {
 		return v.changed
 	}
@@ -65,9 +65,9 @@ func (v *view) lastChangeUnder(prefix string) uint64 {
 }
 
 // lastChange returns the index of the last change of any key. It is never 0, because ?index=0 disables blocking.
-func (v *view) lastChange() uint64 { return max(v.changed, 1) }
+func (v *state) lastChange() uint64 { return max(v.changed, 1) }
 
-func (v *view) entry(key string, it btree.Item) Entry {
+func (v *state) entry(key string, it btree.Item) Entry {
 	e := Entry{Key: key, Flags: it.Flags, LockIndex: it.Lock, CreateIndex: v.of(it.Create), ModifyIndex: v.of(it.Modify)}
 	if len(it.Value) > 0 {
 		e.Value = it.Value

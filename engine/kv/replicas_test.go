@@ -106,7 +106,7 @@ func TestReplicasAreByteEqual(t *testing.T) {
 			}
 			indexes[q] = a.Index
 		}
-		if step%200 == 199 || leader.view.Load().stone.n < maxTombstones && step%10 == 0 {
+		if step%200 == 199 || leader.state.Load().stone.n < maxTombstones && step%10 == 0 {
 			if !bytes.Equal(encodedState(t, leader), encodedState(t, follower)) {
 				t.Fatalf("step %d: the snapshots differ", step)
 			}

@@ -27,24 +27,24 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	if err := rs.run(); err != nil {
 		return fmt.Errorf("the snapshot cannot be restored: %w", err)
 	}
-	rs.view.tree.Freeze()
-	for i := range rs.view.tables {
-		rs.view.tables[i].commit()
+	rs.state.tree.Freeze()
+	for i := range rs.state.tables {
+		rs.state.tables[i].commit()
 	}
-	rs.view.rebuildIndexes()
-	rs.view.catalog = newCatalogIndex(&rs.view)
-	rs.view.settings.Set = rs.settings
-	rs.view.history = rs.history.Log()
-	if rs.view.load != nil {
-		rs.view.load.commit()
+	rs.state.rebuildIndexes()
+	rs.state.catalog = newCatalogIndex(&rs.state)
+	rs.state.settings.Set = rs.settings
+	rs.state.history = rs.history.Log()
+	if rs.state.load != nil {
+		rs.state.load.commit()
 	}
-	rs.view.stone.commit()
+	rs.state.stone.commit()
 	slices.SortFunc(rs.order, compareTombstones)
 	m.buried = tombstoneQueue{order: rs.order}
 	m.dedup = rs.dedup
-	old := m.view.Load()
-	rs.view.replaced = old.replaced + old.bytes
-	m.publish(&rs.view)
+	old := m.state.Load()
+	rs.state.replaced = old.replaced + old.bytes
+	m.publish(&rs.state)
 	m.waits.wake(&changes{all: true})
 	m.fatal.Store(nil)
 	return nil
@@ -57,7 +57,7 @@ type restorer struct {
 	records uint64
 	crc     uint32
 
-	view     view
+	state    state
 	order    []tombstone
 	settings map[string]string
 	dedup    dedup
@@ -117,21 +117,21 @@ func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 	}
 	switch kind {
 	case recordLevel:
-		rs.view.level = r.Uvarint()
-		if rs.view.level > LatestLevel() {
-			return fmt.Errorf("%w: the cluster uses format level %d, but this binary supports %d", ErrVersion, rs.view.level, LatestLevel())
+		rs.state.level = r.Uvarint()
+		if rs.state.level > LatestLevel() {
+			return fmt.Errorf("%w: the cluster uses format level %d, but this binary supports %d", ErrVersion, rs.state.level, LatestLevel())
 		}
-		if rs.view.level >= Level9 {
-			rs.view.settings.Founded = r.Uvarint()
+		if rs.state.level >= Level9 {
+			rs.state.settings.Founded = r.Uvarint()
 		}
-		if rs.view.level >= watchLevel {
-			rs.view.permissions = permissionIndexes{keys: r.Uvarint(), catalog: r.Uvarint()}
+		if rs.state.level >= watchLevel {
+			rs.state.permissions = permissionIndexes{keys: r.Uvarint(), catalog: r.Uvarint()}
 		}
 	case recordState:
-		rs.view.index = r.Uvarint()
-		rs.view.changed = r.Uvarint()
-		rs.view.stone.floor = r.Uvarint()
-		rs.view.settings.Index = r.Uvarint()
+		rs.state.index = r.Uvarint()
+		rs.state.changed = r.Uvarint()
+		rs.state.stone.floor = r.Uvarint()
+		rs.state.settings.Index = r.Uvarint()
 	case recordSetting:
 		name := string(r.Bytes())
 		rs.settings[name] = string(r.Bytes())
@@ -139,45 +139,45 @@ func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 		rs.dedup.origins[r.Uint64()] = readOrigin(&r)
 	case recordKey:
 		if it := btree.ReadItem(&r); !r.Failed {
-			if twice := rs.view.tree.Put(it); twice {
+			if twice := rs.state.tree.Put(it); twice {
 				r.Fail()
 			}
-			rs.view.keys++
-			rs.view.bytes += btree.ItemBytes(it.Key, it.Value)
+			rs.state.keys++
+			rs.state.bytes += btree.ItemBytes(it.Key, it.Value)
 		}
 	case recordStone:
 		s := tombstone{key: string(r.Bytes()), index: r.Uvarint()}
-		rs.view.stone.restore(s)
+		rs.state.stone.restore(s)
 		rs.order = append(rs.order, s)
 	case recordSummary:
 		prefix := r.Bytes()
-		rs.view.stone.evicted.add(prefix, r.Uvarint())
+		rs.state.stone.evicted.add(prefix, r.Uvarint())
 	case recordHistory:
 		rs.history.Read(&r)
 	case recordLoad:
-		rs.view.load = &load{name: string(r.Bytes()), lastActive: r.Uvarint(), sum: r.Uint32()}
+		rs.state.load = &load{name: string(r.Bytes()), lastActive: r.Uvarint(), sum: r.Uint32()}
 	case recordLoaded:
-		if rs.view.load == nil {
+		if rs.state.load == nil {
 			return fmt.Errorf("%w: record %d is a loaded key without a load", ErrCorrupt, rs.records)
 		}
 		if it := btree.ReadItem(&r); !r.Failed {
-			rs.view.load.add(it)
+			rs.state.load.add(it)
 		}
 	case recordTable:
 		t, changed := tableID(r.Byte()), r.Uvarint()
 		if t == noTable || t >= tables {
 			return fmt.Errorf("%w: unknown table %d", ErrVersion, t)
 		}
-		rs.view.tables[t].changed = changed
+		rs.state.tables[t].changed = changed
 	case recordRow, recordLoadRow:
-		in := &rs.view.tables
+		in := &rs.state.tables
 		if kind == recordLoadRow {
-			if rs.view.load == nil {
+			if rs.state.load == nil {
 				return fmt.Errorf("%w: record %d is a loaded row without a load", ErrCorrupt, rs.records)
 			}
-			in = &rs.view.load.tables
-			rs.view.load.keys++
-			rs.view.load.rows++
+			in = &rs.state.load.tables
+			rs.state.load.keys++
+			rs.state.load.rows++
 		}
 		t, name, one, err := readRow(&r)
 		if err != nil {

@@ -31,7 +31,7 @@ type Scan struct {
 // also call Close.
 func (m *StateMachine) Scan(q Query) *Scan {
 	s := &Scan{machine: m}
-	s.at.Store(newCursor(m.view.Load(), q))
+	s.at.Store(newCursor(m.state.Load(), q))
 	return s
 }
 
@@ -85,14 +85,14 @@ func (o *scanSet) remove(s *Scan) {
 
 // outrun aborts the scans that retain too much memory. This needs no cooperation from their readers: a reader that is
 // blocked on its client holds no reference to the state.
-func (o *scanSet) outrun(now *view) {
+func (o *scanSet) outrun(now *state) {
 	if o.n.Load() == 0 {
 		return
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for s := range o.mu.open {
-		if c := s.at.Load(); c == nil || now.replaced-c.view.replaced > max(maxRetained, now.bytes) {
+		if c := s.at.Load(); c == nil || now.replaced-c.state.replaced > max(maxRetained, now.bytes) {
 			s.at.Store(nil)
 			delete(o.mu.open, s)
 		}
@@ -102,7 +102,7 @@ func (o *scanSet) outrun(now *view) {
 
 // A cursor iterates over the answer to a list query.
 type cursor struct {
-	view  *view
+	state *state
 	q     Query
 	keys  *btree.Walk
 	names keylist.Listing
@@ -115,8 +115,8 @@ type cursor struct {
 	index uint64 // index of the whole answer; 0 before the first page
 }
 
-func newCursor(v *view, q Query) *cursor {
-	c := &cursor{view: v, q: q, keys: v.tree.Walk([]byte(q.Key))}
+func newCursor(v *state, q Query) *cursor {
+	c := &cursor{state: v, q: q, keys: v.tree.Walk([]byte(q.Key))}
 	if q.Kind == QueryKeys {
 		c.names = keylist.Listing{Prefix: q.Key, Separator: q.Separator}
 	}
@@ -148,13 +148,13 @@ func (c *cursor) next(size int) (a Answer, more bool) {
 		}
 		a.Found = true
 		if c.q.Kind == QueryList {
-			a.Entries = append(a.Entries, c.view.entry(key, it))
+			a.Entries = append(a.Entries, c.state.entry(key, it))
 		} else {
 			a.Keys = append(a.Keys, key)
 		}
 	}
 	if c.index == 0 {
-		c.index = c.view.prefixIndex(c.q.Key)
+		c.index = c.state.prefixIndex(c.q.Key)
 	}
 	a.Index = c.index
 	return a, more

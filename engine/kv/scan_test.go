@@ -107,7 +107,7 @@ func TestScanIsOutrun(t *testing.T) {
 	}
 	for _, s := range early {
 		if _, _, err := s.Next(1); !errors.Is(err, ErrOutrun) {
-			t.Errorf("%d bytes were replaced, but the scan was not aborted: %v", m.view.Load().replaced, err)
+			t.Errorf("%d bytes were replaced, but the scan was not aborted: %v", m.state.Load().replaced, err)
 		}
 	}
 	if _, _, err := late.Next(1); err != nil {
@@ -119,11 +119,11 @@ func TestScanIsOutrun(t *testing.T) {
 	}
 }
 
-// TestReplacedBytes checks that view.replaced counts overwrites, deletions and tree deletions.
+// TestReplacedBytes checks that state.replaced counts overwrites, deletions and tree deletions.
 func TestReplacedBytes(t *testing.T) {
 	m := New()
 	value := make([]byte, 1000)
-	held := func() [2]int64 { v := m.view.Load(); return [2]int64{v.bytes, v.replaced} }
+	held := func() [2]int64 { v := m.state.Load(); return [2]int64{v.bytes, v.replaced} }
 	one := btree.ItemBytes([]byte("a/1"), value)
 	put(t, m, "a/1", value)
 	put(t, m, "a/2", value)

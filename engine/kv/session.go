@@ -169,12 +169,12 @@ func (t *txn) endSession(id []byte, loss api.LockLoss, check string) {
 
 // Sessions returns the sessions of a node, or all sessions if node is empty, sorted by ID.
 func (m *StateMachine) Sessions(node string) []Session {
-	return m.view.Load().sessions(nil, node)
+	return m.state.Load().sessions(nil, node)
 }
 
 // Session returns the session with the given ID.
 func (m *StateMachine) Session(id string) (Session, bool) {
-	all := m.view.Load().sessions([]byte(id), "")
+	all := m.state.Load().sessions([]byte(id), "")
 	if len(all) == 0 {
 		return Session{}, false
 	}
@@ -182,9 +182,9 @@ func (m *StateMachine) Session(id string) (Session, bool) {
 }
 
 // SessionsChanged is the index of the last change of any session.
-func (m *StateMachine) SessionsChanged() uint64 { return m.view.Load().tables[tableSessions].changed }
+func (m *StateMachine) SessionsChanged() uint64 { return m.state.Load().tables[tableSessions].changed }
 
-func (v *view) sessions(id []byte, node string) []Session {
+func (v *state) sessions(id []byte, node string) []Session {
 	var all []Session
 	one := func(name []byte, r *row) bool {
 		s, err := decodeSession(name, r.value)
@@ -202,7 +202,7 @@ func (v *view) sessions(id []byte, node string) []Session {
 }
 
 // readSessions evaluates QuerySession and QuerySessions. It returns one entry per session, which SessionOf decodes.
-func (v *view) readSessions(q Query) Answer {
+func (v *state) readSessions(q Query) Answer {
 	id, node := []byte(nil), q.Key
 	if q.Kind == QuerySession {
 		id, node = []byte(q.Key), ""

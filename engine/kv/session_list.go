@@ -12,7 +12,7 @@ import (
 
 // A SessionList is the sessions of one state, which it decodes only on request. It is immutable.
 type SessionList struct {
-	v      *view // nil if the sessions are those of answer
+	v      *state // nil if the sessions are those of answer
 	answer Answer
 }
 

@@ -27,13 +27,13 @@ const checkBytes = 8 << 10
 
 // Bytes returns approximately the memory of all keys and rows. It is not part of the replicated state.
 func (m *StateMachine) Bytes() int64 {
-	v := m.view.Load()
+	v := m.state.Load()
 	return v.bytes + tableBytes(&v.tables) + v.held.bytes + v.links.bytes
 }
 
 // LoadBytes is Bytes for the restore in progress, or 0.
 func (m *StateMachine) LoadBytes() int64 {
-	l := m.view.Load().load
+	l := m.state.Load().load
 	if l == nil {
 		return 0
 	}
@@ -56,25 +56,25 @@ func (m *StateMachine) Grows(cmd []byte) bool {
 		return true
 	}
 	if grows := opDefs[f.op].grows; grows != nil {
-		return grows(m.view.Load(), f)
+		return grows(m.state.Load(), f)
 	}
 	return m.AddsData(cmd)
 }
 
-func putGrows(v *view, f frame) bool {
+func putGrows(v *state, f frame) bool {
 	return v.grows(txnOp{verb: VerbSet, key: f.key, value: f.value})
 }
 
-func lockGrows(v *view, f frame) bool {
+func lockGrows(v *state, f frame) bool {
 	return v.grows(txnOp{verb: VerbLock, key: f.key, value: f.value, session: f.session})
 }
 
-func txnGrows(v *view, f frame) bool {
+func txnGrows(v *state, f frame) bool {
 	ops, err := decodeTxn(f.value, maxVerb)
 	return err != nil || slices.ContainsFunc(ops, v.grows)
 }
 
-func (v *view) grows(o txnOp) bool {
+func (v *state) grows(o txnOp) bool {
 	table, act, isRow := o.verb.catalog()
 	switch {
 	case isRow && (act == actSet || act == actCAS):
@@ -100,22 +100,22 @@ func (m *StateMachine) AddsData(cmd []byte) bool {
 		return true
 	}
 	addsData := opDefs[f.op].addsData
-	return addsData == nil || addsData(m.view.Load(), f)
+	return addsData == nil || addsData(m.state.Load(), f)
 }
 
 // never is the addsData of an operation that is accepted on a full disk.
-func never(*view, frame) bool { return false }
+func never(*state, frame) bool { return false }
 
-func unlockAddsData(v *view, f frame) bool {
+func unlockAddsData(v *state, f frame) bool {
 	return v.addsData(txnOp{verb: VerbUnlock, key: f.key, value: f.value, session: f.session})
 }
 
-func txnAddsData(v *view, f frame) bool {
+func txnAddsData(v *state, f frame) bool {
 	ops, err := decodeTxn(f.value, maxVerb)
 	return err != nil || slices.ContainsFunc(ops, v.addsData)
 }
 
-func (v *view) addsData(o txnOp) bool {
+func (v *state) addsData(o txnOp) bool {
 	table, act, isRow := o.verb.catalog()
 	switch {
 	case isRow && (act == actSet || act == actCAS):

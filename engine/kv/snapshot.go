@@ -81,17 +81,17 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A Snapshot is the immutable state at one index. It can be written while the state machine applies later entries.
 type Snapshot struct {
-	view  *view
+	state *state
 	dedup dedup
 }
 
 // Snapshot captures the current state. It must not be called concurrently with Apply.
 func (m *StateMachine) Snapshot() *Snapshot {
-	return &Snapshot{view: m.view.Load(), dedup: m.dedup.clone()}
+	return &Snapshot{state: m.state.Load(), dedup: m.dedup.clone()}
 }
 
 // Index is the partition's index that the snapshot holds.
-func (s *Snapshot) Index() uint64 { return s.view.index }
+func (s *Snapshot) Index() uint64 { return s.state.index }
 
 // WriteTo writes the snapshot; it implements io.WriterTo. Nothing is durable
 // before the caller syncs w.
@@ -108,14 +108,14 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 
 // version returns the oldest format version that can represent the state.
 func (s *Snapshot) version() byte {
-	if s.view.Level() > FirstLevel || s.view.load != nil {
+	if s.state.Level() > FirstLevel || s.state.load != nil {
 		return snapshotVersion
 	}
 	return 1
 }
 
 func (s *Snapshot) writeRecords(sw *snapshotWriter) {
-	v := s.view
+	v := s.state
 	b := binary.AppendUvarint(nil, v.index)
 	b = binary.AppendUvarint(b, v.changed)
 	b = binary.AppendUvarint(b, v.stone.floor)
@@ -205,7 +205,7 @@ func (sw *snapshotWriter) record(kind recordKind, body []byte) {
 }
 
 // items writes a record for each key.
-func (sw *snapshotWriter) items(kind recordKind, v *view) {
+func (sw *snapshotWriter) items(kind recordKind, v *state) {
 	var b []byte
 	for it := range v.tree.Under(nil) {
 		b = v.withIndexes(it).Append(b[:0])

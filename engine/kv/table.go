@@ -57,7 +57,7 @@ type row struct {
 	summary        *summary // of a node or service; set before a reader of the catalog can see the row (catalog_index.go)
 }
 
-// table is a tree of rows. Immutable in a published view, where txn is nil.
+// table is a tree of rows. Immutable in a published state, where txn is nil.
 type table struct {
 	rows    *iradix.Tree[*row] // nil if the table never had a row
 	txn     *iradix.Txn[*row]  // changes of the entry being applied, if any
@@ -66,7 +66,7 @@ type table struct {
 	bytes   int64              // the sum of rowBytes
 }
 
-// of resolves a stored index of a row, as view.of does for a key.
+// of resolves a stored index of a row, as state.of does for a key.
 func (t *table) of(index uint64) uint64 {
 	if index == 0 {
 		return t.loaded

@@ -11,7 +11,7 @@ import (
 // Every table is declared completely, and snapshots, sizes, exports and restores treat it as declared.
 func TestTablesFollowTheirDeclaration(t *testing.T) {
 	row := func(m *StateMachine, id tableID) string {
-		if r := m.view.Load().tables[id].get([]byte("row")); r != nil {
+		if r := m.state.Load().tables[id].get([]byte("row")); r != nil {
 			return string(r.value)
 		}
 		return ""
@@ -19,7 +19,7 @@ func TestTablesFollowTheirDeclaration(t *testing.T) {
 	withRow := func(id tableID, value string) *StateMachine {
 		m := New()
 		apply(t, m, Command{Op: OpLevel, Index: LatestLevel()})
-		tx := begin(m.view.Load())
+		tx := begin(m.state.Load())
 		tx.tables[id].put([]byte("row"), []byte(value), 1)
 		m.publish(tx.commit())
 		return m

@@ -18,7 +18,7 @@ const maxTombstones = 65536
 // decreasing when its newest key is deleted, which would make a blocking query miss the deletion. Beyond maxTombstones, the
 // oldest are evicted, and summaries replace them. Below watchLevel floor does, which moves the index of every list.
 //
-// It is immutable in a published view.
+// It is immutable in a published state.
 type tombstones struct {
 	// stones has an item per deleted key or prefix. Its modify is the index of the last deletion, and its create is the last
 	// index at which it may have been deleted as a prefix. Snapshots do not store create, so it can differ between replicas.
@@ -31,7 +31,7 @@ type tombstones struct {
 // tombstoneQueue holds the tombstones in order of deletion. It may contain one that a later deletion of the same key has
 // replaced, so the tree is authoritative.
 //
-// It is updated in place, so it belongs to the StateMachine and is not reachable from a view or a txn.
+// It is updated in place, so it belongs to the StateMachine and is not reachable from a state or a txn.
 type tombstoneQueue struct {
 	order []tombstone
 }

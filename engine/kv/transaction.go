@@ -395,7 +395,7 @@ func (r *txnRun) add(it btree.Item, value bool) string {
 }
 
 // readTxn evaluates QueryTxn. The value of the single entry is the encoded TxnResult.
-func (v *view) readTxn(q Query) Answer {
+func (v *state) readTxn(q Query) Answer {
 	t := begin(v)
 	done, ok := t.execute([]byte(q.Key), txnRun{left: MaxTxnAnswer, skips: true})
 	return Answer{Found: ok, Index: v.lastChange(), Entries: []Entry{{Value: AppendTxnResult(nil, &done)}}}
@@ -408,7 +408,7 @@ func (m *StateMachine) TryLocks(ops []byte, refuses func(key []byte) string) (Re
 		return Result{}, false
 	}
 	refused := false
-	v := m.view.Load()
+	v := m.state.Load()
 	done, ok := begin(v).attempt(ops, func(key []byte) string {
 		why := refuses(key)
 		refused = refused || why != ""

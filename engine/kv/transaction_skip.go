@@ -31,7 +31,7 @@ func (o *TxnOp) Skip(ranges []KeyRange) {
 }
 
 // treeItems returns the items of a VerbGetTree, and for each whether it stands for the skipped ones.
-func (v *view) treeItems(o *txnOp, skips bool) iter.Seq2[btree.Item, bool] {
+func (v *state) treeItems(o *txnOp, skips bool) iter.Seq2[btree.Item, bool] {
 	return func(yield func(btree.Item, bool) bool) {
 		var ranges wire.Reader // it fails after the last range
 		if skips && o.flags == flagSkips {

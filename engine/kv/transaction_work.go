@@ -13,22 +13,22 @@ func (m *StateMachine) Work(cmd []byte, limit int) int {
 		return 0
 	}
 	_, _, ops := PartsOf(cmd)
-	v := m.view.Load()
+	v := m.state.Load()
 	return v.work(ops, v.level >= Level10, limit)
 }
 
 // QueryWork is like Work, for a query.
 func (m *StateMachine) QueryWork(q Query, limit int) int {
 	if q.Kind == QuerySessions {
-		return int(m.view.Load().tables[tableSessions].bytes)
+		return int(m.state.Load().tables[tableSessions].bytes)
 	}
 	if q.Kind != QueryTxn && q.Kind != QueryCatalogTxn {
 		return 0
 	}
-	return m.view.Load().work([]byte(q.Key), true, limit)
+	return m.state.Load().work([]byte(q.Key), true, limit)
 }
 
-func (v *view) work(encoded []byte, skips bool, limit int) (work int) {
+func (v *state) work(encoded []byte, skips bool, limit int) (work int) {
 	ops, _ := decodeTxn(encoded, maxVerb) // a malformed transaction is not executed
 	for i := 0; i < len(ops) && work < limit; i++ {
 		o := &ops[i]

@@ -28,13 +28,13 @@ func (m *StateMachine) Wait(ctx context.Context, q Query, after uint64) (seen ui
 		changed = append(changed, w.changed)
 	}
 	// Check after registering, so that no change can be missed in between.
-	if v := m.view.Load(); v.changedSince(q, after) {
+	if v := m.state.Load(); v.changedSince(q, after) {
 		return v.seen(q), nil
 	}
 	if !awaitAny(ctx, changed) {
 		return after, ctx.Err()
 	}
-	return m.view.Load().seen(q), nil
+	return m.state.Load().seen(q), nil
 }
 
 // awaitAny reports whether one of the channels was closed before ctx was done.
@@ -59,7 +59,7 @@ func awaitAny(ctx context.Context, channels []<-chan struct{}) bool {
 func (m *StateMachine) Waiting() int { return int(m.waits.n.Load()) }
 
 // seen returns the state's position in the index that q uses: the catalog's or the partition's.
-func (v *view) seen(q Query) uint64 {
+func (v *state) seen(q Query) uint64 {
 	if q.Kind.Op() >= OpCatalog {
 		return v.news().changed
 	}
@@ -67,7 +67,7 @@ func (v *view) seen(q Query) uint64 {
 }
 
 // changedSince reports whether the answer to q has an index greater than after.
-func (v *view) changedSince(q Query, after uint64) bool {
+func (v *state) changedSince(q Query, after uint64) bool {
 	switch {
 	case q.Kind.Op() >= OpCatalog:
 		return v.catalogIndex(q) > after

@@ -66,7 +66,7 @@ func TestEvictionsLeaveQuietIndexes(t *testing.T) {
 				t.Fatalf("round %d: %+v has moved from %d to %d, or lost its history", round, q, want, got)
 			}
 		}
-		if n := m.view.Load().stone.evicted.n; n > maxSummaries {
+		if n := m.state.Load().stone.evicted.n; n > maxSummaries {
 			t.Fatalf("round %d: %d summaries", round, n)
 		}
 	}
@@ -87,7 +87,7 @@ func TestEvictionsLeaveQuietIndexes(t *testing.T) {
 func TestSummariesAreBoundedForAnyKeys(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 0))
 	for _, alphabet := range []int{2, minMerged - 1, 256} {
-		var v view
+		var v state
 		s := &v.stone.evicted
 		for index := range uint64(maxSummaries + 1) {
 			key := make([]byte, 48)
@@ -131,7 +131,7 @@ func TestPermissionsRaiseListIndexes(t *testing.T) {
 			m := New()
 			apply(t, m, Command{Op: OpLevel, Index: level}, Command{Op: OpPut, Key: "k"})
 			apply(t, m, setACL("token/t", "1"), setACL("policy/p", "1"), setACL("role/r", "1"))
-			before := m.view.Load()
+			before := m.state.Load()
 			apply(t, m, tc.cmd)
 			m = throughSnapshot(t, m)
 			for _, q := range lists {
@@ -194,7 +194,7 @@ func level12Machine(t *testing.T) *StateMachine {
 	golden(t, "batch.level12.golden", AppendBatch(nil, commands...))
 	m := New()
 	apply(t, m, commands...)
-	tx := begin(m.view.Load())
+	tx := begin(m.state.Load())
 	tx.stone.evicted.add([]byte("jobs/"), 2)
 	m.publish(tx.commit())
 	golden(t, "snapshot.level12.golden", snapshotOf(t, m))

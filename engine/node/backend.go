@@ -138,7 +138,7 @@ func (n *Node) LeaderAddress(partition string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return p.View().Addr, nil
+	return p.LeaderInfo().Addr, nil
 }
 
 // RaftConfiguration implements httpapi.Backend.
@@ -165,7 +165,7 @@ func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
 	if err != nil {
 		return err
 	}
-	before := p.View()
+	before := p.LeaderInfo()
 	if err := p.Operate(ctx, p.transfer, id); err != nil {
 		return err
 	}

@@ -257,7 +257,7 @@ func (n *Node) awaitReady(ctx context.Context) {
 	leaderTimeout := min(2*n.cfg.Timing.HeartbeatTimeout, startLeaderTimeout)
 	start := time.Now()
 	unlikely := func(p *partition) bool {
-		return !p.Running() || p.Status().Err != nil || p.View().Addr == "" && time.Since(start) > leaderTimeout
+		return !p.Running() || p.Status().Err != nil || p.LeaderInfo().Addr == "" && time.Since(start) > leaderTimeout
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

@@ -59,7 +59,7 @@ func (n *Node) openServices(clock *stores.Deadline, started <-chan struct{}) (er
 	local := catalog.Local{Replica: p, Node: cfg.Node, Datacenter: cfg.datacenter(), Authorize: n.access.AuthorizeNode}
 	o := cfg.localState(n.front, started)
 	o.Catalog, o.Generation, o.Lookup = local, local.Generation, local.Lookup
-	o.HasLeader = func() bool { return p.View().Addr != "" }
+	o.HasLeader = func() bool { return p.LeaderInfo().Addr != "" }
 	o.ResolveCurrent = n.resolveCurrent
 	o.ACLs, o.RefusesLinkLocal, o.Progress = n.access, n.refusesLinkLocal, clock.Progress
 	if side := p.Log().SideDir(); side != "" {

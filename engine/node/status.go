@@ -88,7 +88,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	enabled, _ := n.access.On()
 	add(health.Unenforced, n.access.Problem(), n.front.ACLProblem(enabled))
 	add(health.Services, n.access.RefusalsProblem())
-	if p := n.partitions[0]; p.View().Self { // the settings are the same on all servers
+	if p := n.partitions[0]; p.LeaderInfo().Self { // the settings are the same on all servers
 		found = append(found, lenientDefaults(p.State().Settings(), p.State().Level())...)
 		add(health.ReadableSecrets, n.access.SecretsProblem())
 		add(health.Revoked, n.front.RevocationsProblem())
@@ -146,7 +146,7 @@ func (n *Node) partitionsReady() error {
 // PeerContact implements console.Source.
 func (n *Node) PeerContact(partition, server string) time.Time {
 	p, err := n.partition(partition)
-	if err != nil || !p.View().Self {
+	if err != nil || !p.LeaderInfo().Self {
 		return time.Time{}
 	}
 	return p.Transport().Ack(raft.ServerID(server)).Sent

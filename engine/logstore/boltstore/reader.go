@@ -42,7 +42,7 @@ func openReader(path string, o boltfile.Options) (*reader, error) {
 
 // inspect checks that no entry is missing. If another program was the last to write the file, it builds the list of entries
 // instead. A damaged value is left to the read that needs it, because a snapshot may cover it.
-func (r *reader) inspect(v *boltfile.View) error {
+func (r *reader) inspect(v *boltfile.ReadTx) error {
 	if len(v.Summary()) > 0 {
 		return r.walk(v, 0, math.MaxUint64, func(_, _ uint64, _ []byte) error { return nil })
 	}
@@ -73,7 +73,7 @@ func (r *reader) runs(summary []byte) runs {
 }
 
 // walk visits the entries first to last, and checks that they are exactly those that the log must hold.
-func (r *reader) walk(v *boltfile.View, first, last uint64, visit func(index, term uint64, value []byte) error) error {
+func (r *reader) walk(v *boltfile.ReadTx, first, last uint64, visit func(index, term uint64, value []byte) error) error {
 	rs := r.runs(v.Summary())
 	want, term, more := rs.seek(first)
 	var from, to []byte // open at the extremes, to find keys of other lengths
@@ -101,7 +101,7 @@ func (r *reader) walk(v *boltfile.View, first, last uint64, visit func(index, te
 }
 
 // verify decodes an entry of a view.
-func (r *reader) verify(v *boltfile.View, index, term uint64, value []byte) (raft.Log, error) {
+func (r *reader) verify(v *boltfile.ReadTx, index, term uint64, value []byte) (raft.Log, error) {
 	key := keyOf(index)
 	body, sealed := unseal(key, value)
 	if !sealed {
@@ -135,10 +135,10 @@ func (r *reader) LastIndex() (uint64, error) {
 // GetLog is as in raft.LogStore.
 func (r *reader) GetLog(index uint64, log *raft.Log) error {
 	defer metrics.MeasureSince([]string{"raft", "boltdb", "getLog"}, time.Now())
-	return r.db.View(func(v *boltfile.View) error { return r.get(v, index, log) })
+	return r.db.View(func(v *boltfile.ReadTx) error { return r.get(v, index, log) })
 }
 
-func (r *reader) get(v *boltfile.View, index uint64, log *raft.Log) error {
+func (r *reader) get(v *boltfile.ReadTx, index uint64, log *raft.Log) error {
 	if next, _, found := r.runs(v.Summary()).seek(index); !found || next != index {
 		return raft.ErrLogNotFound
 	}

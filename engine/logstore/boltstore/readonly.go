@@ -30,7 +30,7 @@ func Inspect(dir string) (*ReadOnly, error) {
 
 // Scan verifies every entry. damage describes the first one that is corrupt. torn is always 0.
 func (r *ReadOnly) Scan() (damage []error, torn int64, err error) {
-	err = r.db.View(func(v *boltfile.View) error {
+	err = r.db.View(func(v *boltfile.ReadTx) error {
 		return r.walk(v, 0, math.MaxUint64, func(index, term uint64, value []byte) error {
 			_, err := r.verify(v, index, term, value)
 			return err

@@ -26,7 +26,7 @@ const (
 type Salvage struct {
 	reader reader // without a database
 	file   vfs.File
-	view   *boltfile.View
+	view   *boltfile.ReadTx
 	runs   runs
 	stable map[string][]byte
 }

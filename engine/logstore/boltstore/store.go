@@ -230,7 +230,7 @@ func (s *Store) Scrub(ctx context.Context, pace func(bytes int) error) error {
 		return err
 	}
 	from, more := uint64(0), true
-	entries := func(v *boltfile.View, bytes func() int) error {
+	entries := func(v *boltfile.ReadTx, bytes func() int) error {
 		more = false
 		return s.log.walk(v, from, last, func(index, term uint64, value []byte) error {
 			if _, err := s.log.verify(v, index, term, value); err != nil {

@@ -91,7 +91,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 
 	// From here on, resources may exist that only the state records, so save it first.
 	m.ID, m.Location = types.StringValue(w.ID), types.StringValue(w.Want.Location.String())
-	resp.Diagnostics.Append(view{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
+	resp.Diagnostics.Append(observation{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
 	m.Endpoints, m.CACertificate = types.MapValueMust(types.StringType, nil), types.StringNull()
 	if m.PlannedOperations.IsUnknown() {
 		m.PlannedOperations = listOf(ctx, w.Plan.Lines(), &resp.Diagnostics)

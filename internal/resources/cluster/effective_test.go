@@ -114,7 +114,7 @@ func TestObserved(t *testing.T) {
 				t.Error(diff)
 			}
 			// An apply reports a shortfall exactly when the node differs from the plan.
-			short := view{effective: map[string]effectiveNode{"a": asWanted(d)["a"], "b": got, "c": asWanted(d)["c"]}, specs: clustertest.Specs(d)}.shortfalls(d)
+			short := observation{effective: map[string]effectiveNode{"a": asWanted(d)["a"], "b": got, "c": asWanted(d)["c"]}, specs: clustertest.Specs(d)}.shortfalls(d)
 			if (len(short) > 0) != (tc.differ != nil) {
 				t.Errorf("not reached: %v", short)
 			}

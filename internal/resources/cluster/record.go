@@ -59,9 +59,9 @@ func store[T any](ctx context.Context, in private, key string, v T, ds *diag.Dia
 	ds.Append(in.SetKey(ctx, key, b)...)
 }
 
-// observe observes the cluster of configuration d, and returns its view and a new record. The parameter last is the previous
+// observe observes the cluster of configuration d, and returns its observation and a new record. The parameter last is the previous
 // record, and known is the value of the "effective" attribute.
-func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effectiveNode, last record) (view, record) {
+func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effectiveNode, last record) (observation, record) {
 	v := observeCluster(ctx, p, id, d, known)
 	next := record{Baseline: last.Next(id, d, v.seen), Imported: last.Imported}
 	wanted := r.wantedBuild(d, installedOf(next.Baseline, d))
@@ -89,7 +89,7 @@ func (r *Resource) beginRefresh(ctx context.Context, m *model.Cluster, d spec.Cl
 }
 
 // refresh observes and records the cluster.
-func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, state private, ds *diag.Diagnostics) view {
+func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, state private, ds *diag.Diagnostics) observation {
 	last, _ := load[record](ctx, state, recordKey, ds)
 	v, rec := r.observe(ctx, p, m.ID.ValueString(), d, effectiveOf(ctx, m, ds), last)
 	v.remember(ctx, d, rec, state, ds)
@@ -99,7 +99,7 @@ func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cl
 }
 
 // afterApply observes and records the cluster after an apply.
-func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[string]effectiveNode, state private, ds *diag.Diagnostics) view {
+func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[string]effectiveNode, state private, ds *diag.Diagnostics) observation {
 	last, _ := load[record](ctx, state, recordKey, ds)
 	last.Imported = false
 	v, rec := r.observe(ctx, w.Platform, w.ID, w.Want, known, last)
@@ -108,7 +108,7 @@ func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[strin
 }
 
 // remember writes all that the private state keeps of an observation.
-func (v view) remember(ctx context.Context, d spec.Cluster, rec record, state private, ds *diag.Diagnostics) {
+func (v observation) remember(ctx context.Context, d spec.Cluster, rec record, state private, ds *diag.Diagnostics) {
 	store(ctx, state, recordKey, rec, ds)
 	store(ctx, state, unrepairableKey, plan.Unrepairable(v.health, d.Names()), ds)
 	noteCACopy(ctx, v.seen.Nodes, state, ds)

@@ -26,8 +26,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// view is the observed state of a cluster, in the form of the resource's attributes.
-type view struct {
+// observation is the observed state of a cluster, in the form of the resource's attributes.
+type observation struct {
 	effective map[string]effectiveNode
 	specs     map[string]*agentapi.Spec // the desired specs, if known
 	endpoints map[string]string
@@ -42,8 +42,8 @@ type view struct {
 }
 
 // observeCluster observes the cluster. last is the previous state of the nodes.
-func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.Cluster, last map[string]effectiveNode) view {
-	v := view{effective: map[string]effectiveNode{}, pending: []string{}}
+func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.Cluster, last map[string]effectiveNode) observation {
+	v := observation{effective: map[string]effectiveNode{}, pending: []string{}}
 	machines, err := p.Observe(ctx)
 	if err != nil {
 		v.warnings = append(v.warnings, problem.From("The machines of the cluster could not be observed", err, ""))
@@ -87,7 +87,7 @@ func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.
 }
 
 // set writes the observations into the model.
-func (v view) set(ctx context.Context, m *model.Cluster) diag.Diagnostics {
+func (v observation) set(ctx context.Context, m *model.Cluster) diag.Diagnostics {
 	var ds, d diag.Diagnostics
 	m.Effective, d = effectiveValue(ctx, v.effective)
 	ds.Append(d...)
@@ -129,7 +129,7 @@ func effectiveOf(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) ma
 
 // shortfalls lists where the observed state falls short of the plan after an apply, with the health findings that explain
 // why.
-func (v view) shortfalls(d spec.Cluster) []string {
+func (v observation) shortfalls(d spec.Cluster) []string {
 	lines := slices.Clone(v.pending)
 	for _, name := range d.Names() {
 		reached := len(lines)

@@ -50,7 +50,7 @@ func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 // node that matches the plan are not a failure.
 func TestShortfallsIncludeFindings(t *testing.T) {
 	d := clustertest.ThreeNodes()
-	v := view{effective: asWanted(d), specs: clustertest.Specs(d), ready: d.Names(), health: health.Verdict{Findings: []health.Finding{
+	v := observation{effective: asWanted(d), specs: clustertest.Specs(d), ready: d.Names(), health: health.Verdict{Findings: []health.Finding{
 		{Node: "a", Summary: "the log is slow", Detail: "its disk is busy"},
 		{Node: "b", Summary: "the step tune failed", Detail: "exit status 3", Remedy: "Mend its script."},
 	}}}

@@ -14,7 +14,7 @@ import (
 
 // keepPlanned gives the nodes that a successful apply has skipped the values of its plan, m. Terraform rejects any other result.
 // The next refresh shows their real state.
-func (v *view) keepPlanned(w *run.Apply, m *model.Cluster) {
+func (v *observation) keepPlanned(w *run.Apply, m *model.Cluster) {
 	for name := range w.Skipped() {
 		last := v.effective[name]
 		promised := planned(w.Want, name, last, v.specs[name])

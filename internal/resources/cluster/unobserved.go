@@ -58,9 +58,9 @@ var (
 	errNoSettings = errors.New("no server is ready to return them")
 )
 
-// unobserved returns the parts of the cluster that the view could not compare with the configuration, or nil. A node whose
+// unobserved returns the parts of the cluster that the observation could not compare with the configuration, or nil. A node whose
 // machine the platform reports as stopped or missing was observed: that is drift.
-func (v view) unobserved(names []string) *problem.Error {
+func (v observation) unobserved(names []string) *problem.Error {
 	var all []error
 	absent := func(s platform.Step) bool { return s.Impact == platform.Starts || s.Impact == platform.Creates }
 	for _, name := range names {

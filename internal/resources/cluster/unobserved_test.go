@@ -21,37 +21,37 @@ import (
 
 func TestUnobserved(t *testing.T) {
 	other := errors.New("another cause")
-	lose := func(v *view, err error) {
+	lose := func(v *observation, err error) {
 		v.seen.Nodes["b"] = observe.Node{Name: "b", Err: err}
 		delete(v.seen.Pending, "b")
 	}
 	for name, tc := range map[string]struct {
-		edit    func(*view)
+		edit    func(*observation)
 		want    error // nil if everything was observed
 		retried bool
 	}{
-		"everything responds":    {edit: func(*view) {}},
-		"a node is unreachable":  {func(v *view) { lose(v, sshhost.ErrUnreachable) }, sshhost.ErrUnreachable, true},
-		"a node rejects the key": {func(v *view) { lose(v, sshhost.ErrAuth) }, sshhost.ErrAuth, false},
-		"a machine is stopped": {edit: func(v *view) {
+		"everything responds":    {edit: func(*observation) {}},
+		"a node is unreachable":  {func(v *observation) { lose(v, sshhost.ErrUnreachable) }, sshhost.ErrUnreachable, true},
+		"a node rejects the key": {func(v *observation) { lose(v, sshhost.ErrAuth) }, sshhost.ErrAuth, false},
+		"a machine is stopped": {edit: func(v *observation) {
 			lose(v, other)
 			v.seen.Platform = platform.Pending{"b": {{Impact: platform.Starts}}}
 		}},
-		"an unreachable machine has other drift": {func(v *view) {
+		"an unreachable machine has other drift": {func(v *observation) {
 			lose(v, other)
 			v.seen.Platform = platform.Pending{"b": {{Text: "label machine"}}}
 		}, other, true},
-		"no pending operations":     {func(v *view) { delete(v.seen.Pending, "b") }, errNoPending, true},
-		"the settings are unread":   {func(v *view) { v.failures = []error{other} }, other, true},
-		"no server is ready":        {func(v *view) { v.health.Ready = nil }, errNoSettings, true},
-		"the cloud does not answer": {func(v *view) { v.seen.Unanswered = other }, other, true},
-		"a permission is missing":   {func(v *view) { v.seen.PlatformErrs = []error{gcemodel.ErrPermission} }, gcemodel.ErrPermission, false},
-		"the plan reports an error": {edit: func(v *view) { v.seen.PlatformErrs = []error{other} }},
-		"the engines are stopped": {edit: func(v *view) {
+		"no pending operations":     {func(v *observation) { delete(v.seen.Pending, "b") }, errNoPending, true},
+		"the settings are unread":   {func(v *observation) { v.failures = []error{other} }, other, true},
+		"no server is ready":        {func(v *observation) { v.health.Ready = nil }, errNoSettings, true},
+		"the cloud does not answer": {func(v *observation) { v.seen.Unanswered = other }, other, true},
+		"a permission is missing":   {func(v *observation) { v.seen.PlatformErrs = []error{gcemodel.ErrPermission} }, gcemodel.ErrPermission, false},
+		"the plan reports an error": {edit: func(v *observation) { v.seen.PlatformErrs = []error{other} }},
+		"the engines are stopped": {edit: func(v *observation) {
 			v.health = health.Verdict{Findings: []health.Finding{{Kind: health.EngineStopped, Node: "a"}}}
 		}},
 	} {
-		v := view{health: health.Verdict{Ready: []string{"a", "b"}},
+		v := observation{health: health.Verdict{Ready: []string{"a", "b"}},
 			seen: plan.Observation{Nodes: observe.Nodes{"a": {Name: "a"}, "b": {Name: "b"}}, Pending: observe.Pending{"a": {}, "b": {}}}}
 		tc.edit(&v)
 		switch p := v.unobserved([]string{"a", "b"}); {

@@ -103,7 +103,7 @@ func (a *autopilot) run(ctx context.Context) {
 	tick := time.NewTicker(a.interval)
 	defer tick.Stop()
 	for {
-		if v := a.m.r.View(); v.Ready {
+		if v := a.m.r.LeaderInfo(); v.Ready {
 			a.m.waiting.Store(nil)
 			a.lead(v)
 		} else if v.Addr == "" || !a.m.isConfigured() {
@@ -145,7 +145,7 @@ func (m *Manager) replacedBy(id string) {
 }
 
 // lead makes the next change, if one is due.
-func (a *autopilot) lead(v *replica.View) {
+func (a *autopilot) lead(v *replica.LeaderInfo) {
 	if !a.m.votes.Load() && len(a.m.voterNodes()) > 1 { // the only voter has to admit a successor first
 		err := a.m.r.TransferLeader(a.m.ctx, replica.Transfer{Why: "this server is being demoted to a non-voter"})
 		if err != nil && !errors.Is(err, contract.ErrRefused) { // without a successor, the next round tries again
@@ -231,12 +231,12 @@ func (a *autopilot) currentRules() quorum.Rules {
 }
 
 // view returns what the leader knows about the servers. The caller holds a.changing.
-func (a *autopilot) view(leads *replica.View, now time.Time) *quorum.View {
+func (a *autopilot) view(leads *replica.LeaderInfo, now time.Time) *quorum.Membership {
 	if leads.Term != a.term {
 		a.term, a.termStart, a.healthySince = leads.Term, now, map[string]time.Time{}
 	}
 	m := a.m
-	v := &quorum.View{Self: m.r.ID(), Health: map[string]quorum.Health{}}
+	v := &quorum.Membership{Self: m.r.ID(), Health: map[string]quorum.Health{}}
 	commit := m.r.Raft().Load().CommitIndex()
 	maxSilent, maxBehind := caughtUpLimits(a.rules, a.settings())
 	for _, s := range m.r.Raft().Servers() {

@@ -70,7 +70,7 @@ func (r *healthTracker) run(ctx context.Context) {
 	tick := time.NewTicker(healthInterval)
 	defer tick.Stop()
 	for {
-		v := r.m.r.View()
+		v := r.m.r.LeaderInfo()
 		next := tick.C
 		if v.Ready {
 			r.observe(v, r.m.node, r.self)
@@ -93,7 +93,7 @@ func (r *healthTracker) run(ctx context.Context) {
 }
 
 // observe records a node's description of itself, and publishes what the leader sees now.
-func (r *healthTracker) observe(v *replica.View, node string, who caller) *healthState {
+func (r *healthTracker) observe(v *replica.LeaderInfo, node string, who caller) *healthState {
 	m, now := r.m, time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -167,7 +167,7 @@ func (r *healthTracker) publishLocked(members contract.Members) *healthState {
 }
 
 // follow sends one blocking request to the leader, and publishes the response.
-func (r *healthTracker) follow(v *replica.View) error {
+func (r *healthTracker) follow(v *replica.LeaderInfo) error {
 	ctx, cancel := context.WithTimeout(r.m.ctx, healthMaxWait+peernet.HandshakeTimeout)
 	defer cancel()
 	go func() { // cancel when the leader changes
@@ -183,7 +183,7 @@ func (r *healthTracker) follow(v *replica.View) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.m.r.View(); !now.Self {
+	if now := r.m.r.LeaderInfo(); !now.Self {
 		r.publishLocked(members)
 	}
 	return nil
@@ -209,7 +209,7 @@ func (r *healthTracker) respond(ctx context.Context, node string, who caller, af
 	ctx, cancel := context.WithTimeout(ctx, healthMaxWait)
 	defer cancel()
 	for {
-		v := r.m.r.View()
+		v := r.m.r.LeaderInfo()
 		if !v.Ready || !r.m.r.Transport().HasLease(v.Term) {
 			return contract.Members{}, contract.ErrNotLeader
 		}
@@ -233,7 +233,7 @@ func (r *healthTracker) lastKnown() contract.Members {
 	if now := r.state.Load(); now.Index > 0 {
 		return now.Members
 	}
-	v := r.m.r.View()
+	v := r.m.r.LeaderInfo()
 	all := contract.Members{Leader: v.ID, Term: v.Term}
 	for _, s := range r.m.r.Raft().Servers() {
 		id := string(s.ID)

@@ -194,7 +194,7 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 		acked := m.r.Transport().Acknowledged(raft.ServerID(h.ID))
 		w.Acked, w.AckedTerm, w.Term = acked.Index, acked.Term, rf.CurrentTerm()
 		w.Voters = m.voterNodes()
-		if v := m.r.View(); v.Ready {
+		if v := m.r.LeaderInfo(); v.Ready {
 			w.Leads, w.Index, w.ActiveLevel = true, m.r.State().Index(), m.r.State().Level()
 			w.ACL = m.opts.ACLPolicy(m.r.State())
 			if h.Check {

@@ -25,7 +25,7 @@ func (m *Manager) requestCheckpoints(ctx context.Context) {
 	tick := time.NewTicker(checkpointRetry)
 	defer tick.Stop()
 	for !m.r.Checkpoints().Verified() {
-		if v := m.r.View(); v.Self {
+		if v := m.r.LeaderInfo(); v.Self {
 			m.r.Checkpoints().Request()
 		} else if v.Addr != "" {
 			h := m.hello()
@@ -46,7 +46,7 @@ func (m *Manager) requestCheckpoints(ctx context.Context) {
 
 // RequestBarrier asks the leader to append an entry that changes nothing. Older versions ignore the request.
 func (m *Manager) RequestBarrier(ctx context.Context) error {
-	v := m.r.View()
+	v := m.r.LeaderInfo()
 	switch {
 	case v.Self:
 		return m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().Barrier(peernet.HandshakeTimeout) })
@@ -71,7 +71,7 @@ func (m *Manager) LeaderLevel(ctx context.Context, leader peernet.Peer) (uint64,
 // LeaderACLPolicy asks another server that leads for its default policy, which is empty if ACLs are disabled.
 // ok is false if no such server responded.
 func (m *Manager) LeaderACLPolicy(ctx context.Context) (policy string, ok bool) {
-	v := m.r.View()
+	v := m.r.LeaderInfo()
 	if v.Self || v.Addr == "" {
 		return "", false
 	}

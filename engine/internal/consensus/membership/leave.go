@@ -65,7 +65,7 @@ func (m *Manager) Resign(ctx context.Context) error {
 
 // requestDemotion asks the leader to demote this server, and returns its reason if it refuses.
 func (m *Manager) requestDemotion(ctx context.Context) string {
-	v := m.r.View()
+	v := m.r.LeaderInfo()
 	if v.Self || v.Addr == "" {
 		return ""
 	}
@@ -79,7 +79,7 @@ func (m *Manager) requestDemotion(ctx context.Context) string {
 // Remove removes a server from the configuration, unless the others need it for a majority. This server must lead.
 // If the removed server is still running, it exits when it finds out.
 func (m *Manager) Remove(ctx context.Context, id string) error {
-	v := m.r.View()
+	v := m.r.LeaderInfo()
 	if !v.Ready {
 		return fmt.Errorf("%w: this node does not lead the partition %q", contract.ErrRefused, m.r.Name())
 	}
@@ -87,7 +87,7 @@ func (m *Manager) Remove(ctx context.Context, id string) error {
 }
 
 // remove implements Remove.
-func (a *autopilot) remove(ctx context.Context, leads *replica.View, id string) error {
+func (a *autopilot) remove(ctx context.Context, leads *replica.LeaderInfo, id string) error {
 	if err := a.changing.Acquire(ctx, 1); err != nil { // serializes with the automatic changes
 		return err
 	}

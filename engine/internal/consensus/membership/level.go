@@ -38,7 +38,7 @@ func (m *Manager) Level(ctx context.Context) (api.Level, error) {
 // RaiseLevel raises the format level to the latest that all servers support. The request is forwarded to the leader, which
 // can keep servers from joining meanwhile.
 func (m *Manager) RaiseLevel(ctx context.Context) error {
-	v := m.r.View()
+	v := m.r.LeaderInfo()
 	switch {
 	case v.Addr == "":
 		return contract.ErrNoLeader

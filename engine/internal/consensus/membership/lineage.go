@@ -93,7 +93,7 @@ func (m *Manager) lineageReport() lineage.Peer {
 		self.Request = request.servers
 	}
 	if rf := m.r.Raft().Load(); rf != nil && rf.State() != raft.Shutdown {
-		v := m.r.View()
+		v := m.r.LeaderInfo()
 		self.ID, self.Last, self.Term, self.Leads = raft.ServerID(m.r.ID()), m.r.Raft().LastPosition(), rf.CurrentTerm(), v.Self && m.r.Transport().HasLease(v.Term)
 		self.SoleVoter = slices.Equal(m.voterNodes(), []string{m.node})
 	}

@@ -127,7 +127,7 @@ func (l *lineageTracker) advanceRecovery(ctx context.Context, peers []lineage.Pe
 	switch {
 	case request == nil && self.Suspended && time.Since(l.requested) < suspendTime:
 		return true, nil
-	case request == nil || !self.Suspended && l.m.r.View().Addr != "":
+	case request == nil || !self.Suspended && l.m.r.LeaderInfo().Addr != "":
 		return false, l.resume()
 	}
 	l.requested = time.Now()

@@ -116,7 +116,7 @@ func rejoinResult(greetings []greeting) error {
 
 // AskToRejoin is Rejoiner.Ask for a running server. A leader first transfers leadership, if its successor would agree.
 func (m *Manager) AskToRejoin(ctx context.Context, cause *vfs.CorruptError) error {
-	if v := m.r.View(); v.Ready && len(m.others.all()) > 0 {
+	if v := m.r.LeaderInfo(); v.Ready && len(m.others.all()) > 0 {
 		if err := m.autopilot.changing.Acquire(ctx, 1); err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (m *Manager) AskToRejoin(ctx context.Context, cause *vfs.CorruptError) erro
 }
 
 // mayRejoin is quorum.MayRejoin with what this leader knows. The caller holds a.changing.
-func (a *autopilot) mayRejoin(leads *replica.View, id string) (quorum.Change, string) {
+func (a *autopilot) mayRejoin(leads *replica.LeaderInfo, id string) (quorum.Change, string) {
 	now := time.Now()
 	view := a.view(leads, now)
 	view.Requests = a.asking(now)
@@ -160,7 +160,7 @@ type grant struct {
 }
 
 // decideRejoin responds to a request on the leader.
-func (a *autopilot) decideRejoin(leads *replica.View, h *hello, w *helloResponse) {
+func (a *autopilot) decideRejoin(leads *replica.LeaderInfo, h *hello, w *helloResponse) {
 	m := a.m
 	w.Decision = &rejoinResponse{}
 	if !slices.ContainsFunc(m.r.Raft().Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
@@ -175,7 +175,7 @@ func (a *autopilot) decideRejoin(leads *replica.View, h *hello, w *helloResponse
 	}
 }
 
-func (a *autopilot) grantRejoin(leads *replica.View, id string) (err error) {
+func (a *autopilot) grantRejoin(leads *replica.LeaderInfo, id string) (err error) {
 	m := a.m
 	ctx, cancel := context.WithTimeout(m.ctx, changeTimeout)
 	defer cancel()

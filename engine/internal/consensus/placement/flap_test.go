@@ -41,7 +41,7 @@ func (s *simulation) run(length time.Duration, disturb func()) (moves []time.Dur
 	var h History
 	for at := time.Duration(0); at < length; at, h = at+step, h.After(step) {
 		disturb()
-		v := &View{Leader: s.voters[s.leader], Others: slices.Delete(slices.Clone(s.voters), s.leader, s.leader+1), History: h}
+		v := &Situation{Leader: s.voters[s.leader], Others: slices.Delete(slices.Clone(s.voters), s.leader, s.leader+1), History: h}
 		if d := p.Next(epoch.Add(at), v); d.To != "" {
 			moves = append(moves, at)
 			h, p = h.Begin(h.Term+1, Move{From: v.Leader.ID, To: d.To, Reason: d.Reason}), Planner{}

@@ -63,8 +63,8 @@ type Voter struct {
 	Lagging bool
 }
 
-// A View is the input of a decision.
-type View struct {
+// A Situation is the input of a decision.
+type Situation struct {
 	Leader  Voter
 	Others  []Voter
 	History History
@@ -109,8 +109,8 @@ type wish struct {
 	reason Reason
 }
 
-// Next returns the decision for a view. It must be called regularly, because it tracks for how long each reason has held.
-func (p *Planner) Next(now time.Time, v *View) Decision {
+// Next returns the decision for a situation. It must be called regularly, because it tracks for how long each reason has held.
+func (p *Planner) Next(now time.Time, v *Situation) Decision {
 	wishes, why := v.wishes()
 	since := make(map[wish]time.Time, len(wishes))
 	for _, w := range wishes {
@@ -131,7 +131,7 @@ func (p *Planner) Next(now time.Time, v *View) Decision {
 }
 
 // wishes returns the moves whose reason holds, the best first, or the reason why no move applies.
-func (v *View) wishes() ([]wish, string) {
+func (v *Situation) wishes() ([]wish, string) {
 	leader := &v.Leader
 	if leader.Policy.Mode == options.PlacementOff {
 		return nil, "leader placement is off"
@@ -203,7 +203,7 @@ func (v *View) wishes() ([]wish, string) {
 // better reports whether quorum latency a is lower than b by enough to justify a move.
 func better(a, b time.Duration) bool { return b-a >= max(minGain, b/minGainDivisor) }
 
-func (v *View) explain(to *Voter, reason Reason) string {
+func (v *Situation) explain(to *Voter, reason Reason) string {
 	if reason == Locality {
 		return fmt.Sprintf("server %s is in the preferred locality %s", to.ID, v.Leader.Policy.PreferredLocality)
 	}

@@ -25,9 +25,9 @@ func voter(id string, latency time.Duration) Voter {
 	}}
 }
 
-// scene is a view of three voters, of which a leads.
+// scene is a situation of three voters, of which a leads.
 type scene struct {
-	*View
+	*Situation
 	a, b, c *Voter
 }
 
@@ -102,7 +102,7 @@ func TestPlanner(t *testing.T) {
 		"slow after two moves": {func(v scene) { v.History.Attempts, v.a.Latency = 2, 260*ms }, outcome{"b", SlowLeader, time.Minute}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := &View{Leader: voter("a", 60*ms), Others: []Voter{voter("b", 20*ms), voter("c", 60*ms)}}
+			v := &Situation{Leader: voter("a", 60*ms), Others: []Voter{voter("b", 20*ms), voter("c", 60*ms)}}
 			tc.change(scene{v, &v.Leader, &v.Others[0], &v.Others[1]})
 			var p Planner
 			var got outcome
@@ -154,7 +154,7 @@ func TestIneligible(t *testing.T) {
 func TestInterruptedReasonStartsOver(t *testing.T) {
 	var p Planner
 	for i := range 100 {
-		v := &View{Leader: voter("a", 60*ms), Others: []Voter{voter("b", 20*ms)}}
+		v := &Situation{Leader: voter("a", 60*ms), Others: []Voter{voter("b", 20*ms)}}
 		if i%15 == 0 {
 			v.Others[0].Latency = 60 * ms
 		}

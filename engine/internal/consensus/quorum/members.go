@@ -35,8 +35,8 @@ type Health struct {
 	Address     string        // where it was last reached, if that is known; it may have moved since it joined
 }
 
-// A View is what the leader of a partition knows.
-type View struct {
+// A Membership is what the leader of a partition knows.
+type Membership struct {
 	Self    string   // its own ID
 	Servers []Server // the configuration
 	Health  map[string]Health
@@ -84,7 +84,7 @@ type Change struct {
 // leader never removes a server without a request.
 //
 // Invariant: after a change, a majority of the new configuration's voters is responding.
-func Next(v *View, r Rules) (c Change, why map[string]string) {
+func Next(v *Membership, r Rules) (c Change, why map[string]string) {
 	why = map[string]string{}
 	for _, s := range v.Requests {
 		c, reason := v.place(s, r)
@@ -103,7 +103,7 @@ func Next(v *View, r Rules) (c Change, why map[string]string) {
 const LeastVoters = 3
 
 // demote returns the demotion of the voter that has been unresponsive the longest, if it is due.
-func (v *View) demote(r Rules) Change {
+func (v *Membership) demote(r Rules) Change {
 	voters := 0
 	var silent Server
 	for _, s := range v.Servers {
@@ -123,7 +123,7 @@ func (v *View) demote(r Rules) Change {
 }
 
 // place returns the next step for one requesting server, or the reason to wait.
-func (v *View) place(s Server, r Rules) (Change, string) {
+func (v *Membership) place(s Server, r Rules) (Change, string) {
 	if i := slices.IndexFunc(v.Servers, func(o Server) bool { return o.ID == s.ID }); i >= 0 {
 		return v.promote(v.Servers[i], s, r)
 	}
@@ -160,7 +160,7 @@ func DistinctAddress(address string, taken []string) string {
 // MayRemove returns why an operator may not remove a server now, or the empty string if removal is allowed. The
 // caught-up, responding servers must be a majority of the remaining voters. The operator accepts the risk for anything
 // that only the removed server has acknowledged.
-func MayRemove(v *View, id string, r Rules) string {
+func MayRemove(v *Membership, id string, r Rules) string {
 	i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.ID == id })
 	switch {
 	case i < 0:
@@ -174,7 +174,7 @@ func MayRemove(v *View, id string, r Rules) string {
 }
 
 // whyNotReplace returns why old may not be replaced by a new server on the same node, or the empty string.
-func (v *View) whyNotReplace(old, by Server, r Rules) string {
+func (v *Membership) whyNotReplace(old, by Server, r Rules) string {
 	h, wait := v.Health[old.ID], r.ReplaceAfter
 	// h.Address alone is no evidence. An empty server identifies itself by its node's name until it has an ID, so its address
 	// may have been recorded for the node's original server.
@@ -198,7 +198,7 @@ func (v *View) whyNotReplace(old, by Server, r Rules) string {
 }
 
 // promote returns the next step for a member whose current entry may differ from the one that it requests.
-func (v *View) promote(is, wanted Server, r Rules) (Change, string) {
+func (v *Membership) promote(is, wanted Server, r Rules) (Change, string) {
 	switch {
 	case is.Voter == wanted.Voter:
 		return Change{}, ""
@@ -220,7 +220,7 @@ func (v *View) promote(is, wanted Server, r Rules) (Change, string) {
 	return Change{Vote, is}, ""
 }
 
-func (v *View) voters() (n int) {
+func (v *Membership) voters() (n int) {
 	for _, s := range v.Servers {
 		if s.Voter {
 			n++
@@ -230,7 +230,7 @@ func (v *View) voters() (n int) {
 }
 
 // resign returns the demotion of a voter, or the reason to wait.
-func (v *View) resign(is Server, r Rules) (Change, string) {
+func (v *Membership) resign(is Server, r Rules) (Change, string) {
 	is.Voter = false
 	next := slices.Clone(v.Servers)
 	next[slices.IndexFunc(next, func(o Server) bool { return o.ID == is.ID })] = is
@@ -241,7 +241,7 @@ func (v *View) resign(is Server, r Rules) (Change, string) {
 }
 
 // majority reports whether the responding, caught-up servers are a majority of the voters in servers.
-func (v *View) majority(servers []Server, r Rules) bool {
+func (v *Membership) majority(servers []Server, r Rules) bool {
 	voters, well := 0, 0
 	for _, s := range servers {
 		if !s.Voter {

@@ -63,7 +63,7 @@ func TestNext(t *testing.T) {
 		{name: "a second machine with the leader's name", servers: three, asks: voter("a.1"), why: "two machines"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got, why := Next(&View{Self: "a", Servers: tc.servers, Health: tc.health, Requests: []Server{tc.asks}}, testRules)
+			got, why := Next(&Membership{Self: "a", Servers: tc.servers, Health: tc.health, Requests: []Server{tc.asks}}, testRules)
 			if d := cmp.Diff(tc.want, got); d != "" {
 				t.Error(d)
 			}
@@ -93,7 +93,7 @@ func TestDemote(t *testing.T) {
 		{name: "one without a vote has none to lose", servers: []Server{voter("a"), voter("b"), voter("c"), voter("d"), nonvoter("e")}, health: map[string]Health{"e": longer}},
 		{name: "the responding voters would not be a majority", servers: five[:4], health: map[string]Health{"b": brief, "c": brief, "d": gone}},
 	} {
-		if got, _ := Next(&View{Self: "a", Servers: tc.servers, Health: tc.health}, testRules); !cmp.Equal(tc.want, got) {
+		if got, _ := Next(&Membership{Self: "a", Servers: tc.servers, Health: tc.health}, testRules); !cmp.Equal(tc.want, got) {
 			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
@@ -112,19 +112,19 @@ func TestMayRemove(t *testing.T) {
 		{name: "the leader", id: "a", why: "it so that another one is elected"},
 		{name: "one that was removed before", id: "d"},
 	} {
-		if got := MayRemove(&View{Self: "a", Servers: three, Health: tc.health}, tc.id, testRules); (got == "") != (tc.why == "") || !strings.Contains(got, tc.why) {
+		if got := MayRemove(&Membership{Self: "a", Servers: three, Health: tc.health}, tc.id, testRules); (got == "") != (tc.why == "") || !strings.Contains(got, tc.why) {
 			t.Errorf("%s: %q", tc.name, got)
 		}
 	}
 }
 
-// For any view, a change leaves a majority of the new voters responding, and never removes a responding voter. The test
+// For any membership, a change leaves a majority of the new voters responding, and never removes a responding voter. The test
 // fails without either of the majority checks, for removal and for promotion.
 func TestMajorityStays(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 7))
 	changes := map[Kind]int{}
 	for range 20000 {
-		v := &View{Self: "a", Servers: []Server{voter("a")}, Health: map[string]Health{}}
+		v := &Membership{Self: "a", Servers: []Server{voter("a")}, Health: map[string]Health{}}
 		answering := func(id string) bool { return id == v.Self || v.Health[id].Silent <= testRules.Answering }
 		for _, id := range []string{"b", "c", "d", "e"}[:1+rnd.IntN(4)] {
 			s := voter(id)
@@ -180,7 +180,7 @@ func TestMajorityStays(t *testing.T) {
 // A new leader must not count a server that is down as responsive because its own term is young.
 func TestUnheardServerIsNoMajority(t *testing.T) {
 	for unheard, want := range map[bool]Kind{false: Demote, true: None} {
-		v := &View{
+		v := &Membership{
 			Self:     "a",
 			Servers:  []Server{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}},
 			Requests: []Server{{ID: "b"}},

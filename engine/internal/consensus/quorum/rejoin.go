@@ -15,13 +15,13 @@ import (
 // The other voters must be a healthy majority of the current configuration, so that they have every committed entry. The
 // server then loses its vote, which is a durable record of the permission. No other server gets permission while a node
 // that is meant to vote is regaining its vote.
-func MayRejoin(v *View, id string, voters []string, r Rules) (c Change, why string) {
+func MayRejoin(v *Membership, id string, voters []string, r Rules) (c Change, why string) {
 	i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.ID == id })
 	if i < 0 {
 		return Change{}, fmt.Sprintf("server %s is not a member of the cluster", id)
 	}
 	damaged := v.Servers[i]
-	without := View{Self: v.Self, Health: map[string]Health{}}
+	without := Membership{Self: v.Self, Health: map[string]Health{}}
 	maps.Copy(without.Health, v.Health)
 	if without.Health[id] = (Health{Unheard: true}); id == v.Self {
 		without.Self = ""
@@ -42,7 +42,7 @@ func MayRejoin(v *View, id string, voters []string, r Rules) (c Change, why stri
 }
 
 // regainsVote reports whether a node has no vote, and has asked for one or was heard from recently.
-func (v *View) regainsVote(node string, r Rules) bool {
+func (v *Membership) regainsVote(node string, r Rules) bool {
 	i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.Node == node })
 	if i >= 0 && v.Servers[i].Voter {
 		return false

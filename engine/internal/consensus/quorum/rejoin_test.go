@@ -41,7 +41,7 @@ func TestMayRejoin(t *testing.T) {
 		"another is not meant to vote":  {servers: five(nonvoter("x")), id: "b", want: Demote},
 		"its own new ID does not count": {servers: five(nonvoter("e")), asking: []Server{voter("e.1")}, id: "e"},
 	} {
-		v := &View{Self: "a", Servers: tc.servers, Health: tc.health, Requests: tc.asking}
+		v := &Membership{Self: "a", Servers: tc.servers, Health: tc.health, Requests: tc.asking}
 		c, why := MayRejoin(v, tc.id, []string{"a", "b", "c", "d", "e"}, testRules)
 		if c.Kind != tc.want || c.Kind == Demote && c.Server != nonvoter(tc.id) || !strings.Contains(why, tc.why) || (why == "") != (tc.why == "") {
 			t.Errorf("%s: got %+v, %q", name, c, why)

@@ -23,5 +23,5 @@ func (p *Repairer) policy() (refill.Policy, error) {
 	if err := p.r.Status().Err; err != nil { // the snapshots of a quarantined server may be wrong
 		return refill.Policy{}, err
 	}
-	return refill.Policy{Disabled: !autoRepair(p.opts.Settings().Set), Leads: p.r.View().Ready}, nil
+	return refill.Policy{Disabled: !autoRepair(p.opts.Settings().Set), Leads: p.r.LeaderInfo().Ready}, nil
 }

@@ -50,7 +50,7 @@ type silence struct {
 const askAgainAfter = 30 * time.Second
 
 // lasts reports whether asking now would probably time out too.
-func (s *silence) lasts(v *View) bool {
+func (s *silence) lasts(v *LeaderInfo) bool {
 	return s != nil && s.leader == v.ID && (v.ID == "" || time.Since(s.at) < askAgainAfter)
 }
 
@@ -70,7 +70,7 @@ func (r *Replica) writeClaimed(w claimedWrite) {
 	q := &r.claims
 	q.mu.Lock()
 	verdict := admission.ErrUndecided
-	if r.view.Load().Ready {
+	if r.leaderInfo.Load().Ready {
 		verdict = q.Try(w.claim, q.mu.deciding)
 	}
 	if errors.Is(verdict, admission.ErrUndecided) {
@@ -125,9 +125,9 @@ func (r *Replica) decideClaims() {
 		if len(waiting) == 0 {
 			return
 		}
-		view, start := r.view.Load(), time.Now()
+		leaderInfo, start := r.leaderInfo.Load(), time.Now()
 		var undecided []claimedWrite
-		for i, verdict := range r.claimVerdicts(view, waiting) {
+		for i, verdict := range r.claimVerdicts(leaderInfo, waiting) {
 			r.concludeClaim(waiting[i], verdict)
 			if errors.Is(verdict, admission.ErrUndecided) {
 				undecided = append(undecided, waiting[i])
@@ -135,7 +135,7 @@ func (r *Replica) decideClaims() {
 		}
 		waiting = undecided
 		if len(waiting) > 0 {
-			r.awaitClaimRound(view, time.Since(start))
+			r.awaitClaimRound(leaderInfo, time.Since(start))
 		}
 	}
 }
@@ -154,12 +154,12 @@ func (q *claimQueue) withArrivals(waiting []claimedWrite) []claimedWrite {
 	return waiting
 }
 
-func (r *Replica) claimVerdicts(view *View, waiting []claimedWrite) []error {
+func (r *Replica) claimVerdicts(leaderInfo *LeaderInfo, waiting []claimedWrite) []error {
 	var verdict error
 	switch {
-	case !view.Self || r.ctx.Err() != nil || r.deferWrites.Load():
+	case !leaderInfo.Self || r.ctx.Err() != nil || r.deferWrites.Load():
 		verdict = contract.ErrNotLeader
-	case !view.Ready:
+	case !leaderInfo.Ready:
 		verdict = admission.ErrUndecided
 	default:
 		claims := make([]*admission.Claim, len(waiting))
@@ -172,7 +172,7 @@ func (r *Replica) claimVerdicts(view *View, waiting []claimedWrite) []error {
 }
 
 // awaitClaimRound returns when another round may have a different result. The last one took the given time.
-func (r *Replica) awaitClaimRound(view *View, took time.Duration) {
+func (r *Replica) awaitClaimRound(leaderInfo *LeaderInfo, took time.Duration) {
 	released, arrived := r.claims.Released(), r.claims.arrived
 	var pause <-chan time.Time
 	if r.claims.Shared() {
@@ -184,14 +184,14 @@ func (r *Replica) awaitClaimRound(view *View, took time.Duration) {
 	case <-released:
 	case <-arrived:
 	case <-pause:
-	case <-view.Changed:
+	case <-leaderInfo.Changed:
 	case <-r.ctx.Done():
 	}
 }
 
 // prefixReport returns the usage of the prefixes if this server leads, as a read would.
 func (r *Replica) prefixReport() (admission.PrefixReport, error) {
-	v := r.view.Load()
+	v := r.leaderInfo.Load()
 	if !v.Ready {
 		return nil, contract.ErrNotLeader
 	}
@@ -204,7 +204,7 @@ func (r *Replica) prefixReport() (admission.PrefixReport, error) {
 
 // askPrefixReport returns the prefixReport of the current leader. Only the first call waits for a leader that does not respond.
 func (r *Replica) askPrefixReport(ctx context.Context) (report admission.PrefixReport, err error) {
-	asked := r.view.Load() // a leader that is elected during the wait is not to blame for it
+	asked := r.leaderInfo.Load() // a leader that is elected during the wait is not to blame for it
 	if r.claims.silence.Load().lasts(asked) {
 		return nil, contract.ErrNoLeader
 	}

@@ -14,7 +14,7 @@ import (
 func TestOnlyTheFirstReportWaitsForALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &Replica{opts: Options{RetryWindow: time.Minute}}
-		r.view.init(nil)
+		r.leaderInfo.init(nil)
 		start := time.Now()
 		for range 10 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -26,7 +26,7 @@ func TestOnlyTheFirstReportWaitsForALeader(t *testing.T) {
 		if took := time.Since(start); took != time.Second {
 			t.Errorf("ten requests took %v", took)
 		}
-		if r.claims.silence.Load().lasts(&View{ID: "a", Addr: "a:8300"}) {
+		if r.claims.silence.Load().lasts(&LeaderInfo{ID: "a", Addr: "a:8300"}) {
 			t.Error("a new leader would not be asked")
 		}
 	})

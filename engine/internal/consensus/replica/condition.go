@@ -49,7 +49,7 @@ func (r *Replica) Fitness() (placement.Fitness, string) {
 	case fitness >= placement.AtRisk:
 	case trouble != "":
 		return placement.AtRisk, trouble
-	case fitness == placement.Fit && r.Ready() != nil && r.view.Load().Addr != "": // without a leader, no server is ready
+	case fitness == placement.Fit && r.Ready() != nil && r.leaderInfo.Load().Addr != "": // without a leader, no server is ready
 		return placement.Impaired, "it is not ready"
 	}
 	return fitness, condition.Reason

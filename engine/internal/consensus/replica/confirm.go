@@ -24,9 +24,9 @@ type confirmer struct {
 }
 
 type pendingRead struct {
-	q    kv.Query
-	view *View // the leadership to confirm
-	to   forward.Sink
+	q          kv.Query
+	leaderInfo *LeaderInfo // the leadership to confirm
+	to         forward.Sink
 }
 
 // Confirm implements feature.Leader, with a read of the empty key.
@@ -74,10 +74,10 @@ func (v *confirmer) run() {
 			return
 		}
 		v.mu.Unlock()
-		view := v.r.view.Load()
-		confirmed := view.Self && view.Ready && v.r.trans.Confirm(view.Term) == nil
+		leaderInfo := v.r.leaderInfo.Load()
+		confirmed := leaderInfo.Self && leaderInfo.Ready && v.r.trans.Confirm(leaderInfo.Term) == nil
 		for _, read := range reads {
-			if !confirmed || read.view.Term != view.Term {
+			if !confirmed || read.leaderInfo.Term != leaderInfo.Term {
 				read.to.Send(&forward.Reply{Outcome: forward.NotLeader})
 				continue
 			}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package replica runs one raft group on one server: the state machine, the view of the leader, and the paths of writes
+// Package replica runs one raft group on one server: the state machine, what it knows about the leader, and the paths of writes
 // and reads. Features connect to it through package feature. Package membership decides when it starts, and as which server.
 //
 // # Writes
@@ -37,14 +37,14 @@
 //
 // These parts of a Replica own their state:
 //
-//	currentView  who leads, and whether this server may serve reads   has its own lock
-//	tasks        the goroutines and the forwarding links              has its own lock
-//	coalescer    the commands that wait for a log entry               has its own lock
-//	claimQueue   the writes that wait for room in a prefix quota      has its own lock
-//	confirmer    the reads that wait for a majority                   has its own lock
-//	watchdog     the transfer in progress and earlier attempts        used by its goroutine only
-//	troubles     what the watchdog has observed about this server     atomics
-//	freshness    how current the local state is                       atomics, and a lock for Options.OnSettings
+//	leaderTracker  who leads, and whether this server may serve reads   has its own lock
+//	tasks          the goroutines and the forwarding links              has its own lock
+//	coalescer      the commands that wait for a log entry               has its own lock
+//	claimQueue     the writes that wait for room in a prefix quota      has its own lock
+//	confirmer      the reads that wait for a majority                   has its own lock
+//	watchdog       the transfer in progress and earlier attempts        used by its goroutine only
+//	troubles       what the watchdog has observed about this server     atomics
+//	freshness      how current the local state is                       atomics, and a lock for Options.OnSettings
 //
 // The rest stays in Replica. Raft, its transport and the state machine do not change after Start, and nearly every path uses
 // them. The signals of the shutdown form one sequence with stopping raft, which Shutdown shows in one place. transfers and
@@ -63,7 +63,7 @@
 //
 // Start also starts these, which end when raft has stopped:
 //
-//	watchLeader            maintains the view
+//	watchLeader            maintains the LeaderInfo
 //	watchdog.run           moves leadership
 //	coalescer.reap         fails the entries that are in flight at the end
 //	Transport.WatchLeader  notices a silent leader
@@ -74,7 +74,7 @@
 //
 //	Link.Run                        by link, for each peer; runs until the context is canceled
 //	one per accepted connection     by acceptForward, acceptAppends and leaderRPC.accept
-//	catchUp                         by refreshView on a new leader; at most one
+//	catchUp                         by refreshLeader on a new leader; at most one
 //	confirmer.run                   by the first waiting read; at most one
 //	decideClaims                    by the first write that waits for a prefix quota; at most one
 //	the admission of a restore      by admitRestoreKeys
@@ -90,13 +90,13 @@
 // # Lock order
 //
 //	Replica.starting → any other lock
-//	currentView.mu → tasks.mu
+//	leaderTracker.mu → tasks.mu
 //	claimQueue.mu → tasks.mu
 //
 // Replica.starting is a channel that Start holds while it runs, and that Shutdown takes and keeps. No other locks of this
 // package nest. Some are held during calls out of the package, which must not lead back to them:
 //
-//	currentView.mu        raft's getters, Transport.Leader and Options.OnFail
+//	leaderTracker.mu      raft's getters, Transport.Leader and Options.OnFail
 //	claimQueue.mu         admission.Claims.Try
 //	coalescer.mu          raft.Apply; replies are sent without it
 //	freshness.settingsMu  the state machine's Settings, and Options.OnSettings

@@ -28,7 +28,7 @@ const (
 
 // forwarding is what a follower knows about its connection to a leader. It is immutable.
 type forwarding struct {
-	view         *View
+	leaderInfo   *LeaderInfo
 	heard        time.Time // when data last arrived; zero if none has under this leader
 	cannotCommit error     // as the leader last reported
 }
@@ -36,12 +36,12 @@ type forwarding struct {
 func (r *Replica) forwardTimeout() time.Duration { return max(minForwardTimeout, r.contactTimeout()) }
 
 // cannotForward returns why a write that is forwarded to the leader of v would fail, or nil.
-func (r *Replica) cannotForward(v *View) error {
+func (r *Replica) cannotForward(v *LeaderInfo) error {
 	f, leader := r.fresh.forwarding.Load(), peernet.NodeOf(v.ID)
 	switch {
 	case r.opts.Endpoint.Link(v.ID).Fault == peernet.LargePacketLoss:
 		return fmt.Errorf("large packets between this server and %s, the leader, are lost", leader)
-	case f == nil || !f.view.sameLeader(v) || time.Since(f.heard) > r.forwardTimeout():
+	case f == nil || !f.leaderInfo.sameLeader(v) || time.Since(f.heard) > r.forwardTimeout():
 		return fmt.Errorf("this server cannot forward requests to %s, the leader", leader)
 	case f.cannotCommit != nil:
 		return fmt.Errorf("%s, the leader, cannot commit writes: %w", leader, f.cannotCommit)
@@ -52,7 +52,7 @@ func (r *Replica) cannotForward(v *View) error {
 // watchForwarding probes each leader other than this server, until the replica stops.
 func (r *Replica) watchForwarding() {
 	for r.ctx.Err() == nil {
-		v := r.view.Load()
+		v := r.leaderInfo.Load()
 		ctx, cancel := r.while(r.ctx, v.sameLeader)
 		if v.Addr != "" && !v.Self {
 			if link := r.link(v.Peer()); link != nil {
@@ -66,8 +66,8 @@ func (r *Replica) watchForwarding() {
 
 // probeLeader keeps one probe in flight until ctx is done, and replaces a connection that has become silent. Any data counts
 // as a response, because a probe may wait behind many writes.
-func (r *Replica) probeLeader(ctx context.Context, v *View, link *forward.Link) {
-	f, reads := forwarding{view: v}, link.Reads()
+func (r *Replica) probeLeader(ctx context.Context, v *LeaderInfo, link *forward.Link) {
+	f, reads := forwarding{leaderInfo: v}, link.Reads()
 	quiet := time.Now() // since the last data or reset
 	observe := func() {
 		if n := link.Reads(); n != reads {

@@ -62,7 +62,7 @@ func (r *Replica) MarkEmpty() { r.fresh.startedEmpty.Store(true) }
 
 // Status implements feature.Replica.
 func (r *Replica) Status() feature.Status {
-	v, f := r.view.Load(), &r.fresh
+	v, f := r.leaderInfo.Load(), &r.fresh
 	return feature.Status{
 		Err: r.inService(), Leader: v.leader, Changed: v.Changed, CaughtUp: f.caughtUp.Load(), StartedEmpty: f.startedEmpty.Load(),
 		Pending: kv.Effect{ChangesSettings: f.logChangesSettings.Load(), ChangesACLs: f.logChangesACLs.Load(), EnablesACLs: f.logEnablesACLs.Load()},
@@ -94,7 +94,7 @@ func (r *Replica) resetInspection() {
 func (r *Replica) watchCatchUp(log raft.LogStore) {
 	var catchUp readiness.CatchUp
 	for {
-		v := r.view.Load()
+		v := r.leaderInfo.Load()
 		var poll <-chan time.Time
 		if v.Ready {
 			break
@@ -149,8 +149,8 @@ func (r *Replica) watchContact() {
 	var lag readiness.Lag
 	var hadLeader time.Time // when a leader was last known
 	var leaderTerm uint64   // the term of that leader
-	for previous := new(View); r.inService() == nil; {
-		v := r.view.Load()
+	for previous := new(LeaderInfo); r.inService() == nil; {
+		v := r.leaderInfo.Load()
 		if previous.Addr != "" {
 			hadLeader, leaderTerm = time.Now(), previous.Term
 		}
@@ -202,7 +202,7 @@ func (r *Replica) awaitState(ctx context.Context, timeout time.Duration, met fun
 			return err
 		}
 		if time.Now().After(deadline) {
-			if r.view.Load().Addr == "" {
+			if r.leaderInfo.Load().Addr == "" {
 				return contract.ErrNoLeader
 			}
 			return fmt.Errorf("%w: partition %q lags behind its leader: retry, or use another node", contract.ErrNotReady, r.name)
@@ -224,7 +224,7 @@ func (r *Replica) readable(ctx context.Context) error {
 	if err := r.inService(); err != nil || r.fresh.caughtUp.Load() {
 		return err
 	}
-	if r.view.Load().Addr == "" || r.awaitState(ctx, shortWait, r.fresh.caughtUp.Load) != nil {
+	if r.leaderInfo.Load().Addr == "" || r.awaitState(ctx, shortWait, r.fresh.caughtUp.Load) != nil {
 		return r.errCatchingUp()
 	}
 	return nil

@@ -78,7 +78,7 @@ func (h *hooks) restored() {
 // eachTerm calls lead for each term that this server leads, until the replica stops.
 func (r *Replica) eachTerm(lead func(context.Context, feature.Leader)) {
 	for r.ctx.Err() == nil {
-		v := r.view.Load()
+		v := r.leaderInfo.Load()
 		if !v.Ready {
 			select {
 			case <-v.Changed:
@@ -86,19 +86,19 @@ func (r *Replica) eachTerm(lead func(context.Context, feature.Leader)) {
 			}
 			continue
 		}
-		term, cancel := r.while(r.ctx, func(now *View) bool { return now.Ready && now.Term == v.Term })
+		term, cancel := r.while(r.ctx, func(now *LeaderInfo) bool { return now.Ready && now.Term == v.Term })
 		lead(term, v.leader)
 		<-term.Done()
 		cancel()
 	}
 }
 
-// while returns a context that is canceled when the view no longer meets a condition.
-func (r *Replica) while(ctx context.Context, holds func(*View) bool) (context.Context, context.CancelFunc) {
+// while returns a context that is canceled when the LeaderInfo no longer meets a condition.
+func (r *Replica) while(ctx context.Context, holds func(*LeaderInfo) bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
-		for v := r.view.Load(); holds(v); v = r.view.Load() {
+		for v := r.leaderInfo.Load(); holds(v); v = r.leaderInfo.Load() {
 			select {
 			case <-v.Changed:
 			case <-ctx.Done():
@@ -116,7 +116,7 @@ type leadership struct {
 }
 
 func (l *leadership) current() bool {
-	v := l.r.view.Load()
+	v := l.r.leaderInfo.Load()
 	return v.Ready && v.Term == l.term
 }
 

@@ -36,7 +36,7 @@ func (r *Replica) Keyspace(ctx context.Context, prefix string, c contract.Consis
 	// A follower can apply a change before the leader does. It must not return that change yet, or a later read at the leader
 	// could return older data.
 	keys := r.machine.Keyspace()
-	if changed := keys.Index(prefix); changed > max(index, 1) && !r.view.Load().Self {
+	if changed := keys.Index(prefix); changed > max(index, 1) && !r.leaderInfo.Load().Self {
 		timeout := r.awaitKeys(ctx, maxLag, func() bool {
 			index, err = r.leaderKeyIndex(ctx, c)
 			return err != nil || index >= changed
@@ -72,7 +72,7 @@ func (r *Replica) leaderKeyIndex(ctx context.Context, c contract.Consistency) (u
 		return last.Index, err
 	}
 	switch {
-	case r.view.Load().Self: // a leader shares its confirmations
+	case r.leaderInfo.Load().Self: // a leader shares its confirmations
 		return read()
 	case c == contract.Consistent:
 		return r.keyReads.consistent.Do(ctx, read)

@@ -71,7 +71,7 @@ func newTestLeader(t *testing.T) *testLeader {
 	r.Use(l.sessions.Hooks())
 	r.floor.Set(lineage.Position{}, 0)
 	r.trans = raftnet.New(raftnet.Options{Self: peernet.Peer{ID: "a", Addr: "a"}, Raft: &r.running, Stream: a, VoteFloor: &r.floor, LeaseTime: ledLease,
-		Stalled: func() bool { return false }, OnLeader: r.view.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: log})
+		Stalled: func() bool { return false }, OnLeader: r.leaderInfo.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: log})
 	rc := raftConfig(&timing, "a", log)
 	servers := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
 	if err := raft.BootstrapCluster(rc, logs, logs, snaps, r.trans, servers); err != nil {
@@ -145,13 +145,13 @@ func (l *testLeader) releaseFirst(most int) int {
 	return len(held)
 }
 
-// elect waits until raft leads, and refreshes the view.
+// elect waits until raft leads, and refreshes the LeaderInfo.
 func (l *testLeader) elect() {
 	for !l.leads() {
 		time.Sleep(ledLease / 10)
 	}
 	synctest.Wait()
-	l.refreshView()
+	l.refreshLeader()
 	synctest.Wait()
 }
 
@@ -311,7 +311,7 @@ func TestReadsEndWithHandOver(t *testing.T) {
 		if len(l.held) == 0 {
 			t.Fatal("b did not receive TimeoutNow")
 		}
-		l.refreshView() // must not re-enable reads
+		l.refreshLeader() // must not re-enable reads
 		for _, c := range []contract.Consistency{contract.Default, contract.Consistent} {
 			if answered(l.read(c)) {
 				t.Errorf("a read with consistency %v was served", c)

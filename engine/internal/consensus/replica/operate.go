@@ -45,7 +45,7 @@ const operationTimeout = 15 * time.Second
 // Operate executes an operation on the leader. Unlike OnLeader it makes one attempt: a repeated transfer would move
 // leadership twice.
 func (r *Replica) Operate(ctx context.Context, o Operation, id string) error {
-	v := r.View()
+	v := r.LeaderInfo()
 	if v.Self || v.Addr == "" {
 		return o.Do(ctx, id) // Do refuses unless this server leads
 	}
@@ -65,12 +65,12 @@ func (r *Replica) Operate(ctx context.Context, o Operation, id string) error {
 	return nil
 }
 
-// AwaitSuccessor waits briefly until this server knows a leader other than the one in the given view, so that its next
+// AwaitSuccessor waits briefly until this server knows a leader other than the one in the given LeaderInfo, so that its next
 // response names the new leader. If this server is the new leader, it also waits until it is ready, because it refuses
 // operations until then.
-func (r *Replica) AwaitSuccessor(ctx context.Context, before *View) {
+func (r *Replica) AwaitSuccessor(ctx context.Context, before *LeaderInfo) {
 	poll(ctx, func() bool {
-		now := r.View()
+		now := r.LeaderInfo()
 		return now.Addr != "" && now.ID != before.ID && (now.Ready || !now.Self)
 	})
 }

@@ -22,7 +22,7 @@ func (r *Replica) Ready() error {
 	if err := r.inService(); err != nil {
 		return err
 	}
-	v := r.view.Load()
+	v := r.leaderInfo.Load()
 	switch {
 	case v.Addr == "" || time.Since(r.fresh.contact.Last()) > r.contactTimeout():
 		return fmt.Errorf("%w: partition %q has no leader", contract.ErrNotReady, r.name)
@@ -44,7 +44,7 @@ func (r *Replica) contactTimeout() time.Duration {
 }
 
 // cannotWrite returns why a write through this server would fail although there is a leader, or nil.
-func (r *Replica) cannotWrite(v *View) error {
+func (r *Replica) cannotWrite(v *LeaderInfo) error {
 	if v.Self {
 		return r.cannotCommit()
 	}
@@ -111,7 +111,7 @@ func (r *Replica) requireLevel(ctx context.Context, op kv.Op, c contract.Consist
 // several times before it reports the lock as lost, so for consistent reads, the time that the node has already been
 // without a leader is deducted.
 func (r *Replica) readWindow(c contract.Consistency) time.Duration {
-	if c != contract.Consistent || r.view.Load().Addr != "" {
+	if c != contract.Consistent || r.leaderInfo.Load().Addr != "" {
 		return r.opts.RetryWindow
 	}
 	last := r.fresh.contact.Last()

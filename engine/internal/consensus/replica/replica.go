@@ -102,8 +102,8 @@ type Replica struct {
 	quarantined atomic.Bool
 	failure     atomic.Pointer[error]
 
-	view     currentView
-	troubles troubles
+	leaderInfo leaderTracker
+	troubles   troubles
 
 	transfers   chan *transferRequest // TransferLeader → the watchdog; unbuffered; never closed
 	deferWrites atomic.Bool           // a transfer is waiting for its target to catch up or be elected
@@ -147,7 +147,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	r.coalescer.timeOfDay = o.TimeOfDay
 	r.coalescer.header = r.machine.AppendHeader
 	r.tasks.init()
-	r.view.init(func(term uint64) feature.Leader { return &leadership{r, term} })
+	r.leaderInfo.init(func(term uint64) feature.Leader { return &leadership{r, term} })
 	return r
 }
 

@@ -98,7 +98,7 @@ func (r *Replica) Read(ctx context.Context, q kv.Query, consistency contract.Con
 		return r.machine.Read(q), meta, nil
 	}
 	c := r.calls.Read(&q, consistency, r.readWindow(consistency))
-	if consistency == contract.Consistent && !r.view.Load().Self {
+	if consistency == contract.Consistent && !r.leaderInfo.Load().Self {
 		if term, _ := r.running.Following(); term > 0 { // until raft runs, Start may be writing r.id
 			c.Confirm(term, r.id)
 		}
@@ -112,7 +112,7 @@ func (r *Replica) Read(ctx context.Context, q kv.Query, consistency contract.Con
 
 // localMeta reports whether a read can be served locally without contacting another server, and returns its metadata.
 func (r *Replica) localMeta(c contract.Consistency) (contract.Meta, bool) {
-	v := r.view.Load()
+	v := r.leaderInfo.Load()
 	switch {
 	case c == contract.Stale:
 		return r.Meta(), true
@@ -124,7 +124,7 @@ func (r *Replica) localMeta(c contract.Consistency) (contract.Meta, bool) {
 
 // lastContact returns the time since the last contact with the leader.
 func (r *Replica) lastContact() time.Duration {
-	if r.view.Load().Self {
+	if r.leaderInfo.Load().Self {
 		return 0
 	}
 	var last time.Time
@@ -139,23 +139,23 @@ func (r *Replica) lastContact() time.Duration {
 
 // An attempt is one transmission of a call.
 type attempt struct {
-	view *View         // the leader that it was sent to
-	link *forward.Link // nil if this node leads
-	id   uint64
+	leaderInfo *LeaderInfo   // the leader that it was sent to
+	link       *forward.Link // nil if this node leads
+	id         uint64
 }
 
 // deliver sends a call to the current leader, retrying across elections, and returns the reply. It takes ownership of the
 // call. maybeApplied means that a leader may already have applied it.
 func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied bool) (forward.Reply, error) {
 	for tries := 0; ; tries++ {
-		view := r.view.Load()
-		if view.Addr == "" {
-			if err := r.pause(ctx, c, view, 0, maybeApplied); err != nil {
+		leaderInfo := r.leaderInfo.Load()
+		if leaderInfo.Addr == "" {
+			if err := r.pause(ctx, c, leaderInfo, 0, maybeApplied); err != nil {
 				return forward.Reply{}, err
 			}
 			continue
 		}
-		a, err := r.send(c, view)
+		a, err := r.send(c, leaderInfo)
 		if err != nil {
 			c.Release()
 			return forward.Reply{}, err
@@ -195,7 +195,7 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied boo
 			maybeApplied = true
 		}
 		r.stats.retried()
-		if err := r.pause(ctx, c, view, tries+1, maybeApplied); err != nil {
+		if err := r.pause(ctx, c, leaderInfo, tries+1, maybeApplied); err != nil {
 			return forward.Reply{}, err
 		}
 	}
@@ -211,13 +211,13 @@ func refusal(text string) error {
 }
 
 // send starts an attempt.
-func (r *Replica) send(c *forward.Call, view *View) (attempt, error) {
-	a := attempt{view: view}
-	if view.Self {
+func (r *Replica) send(c *forward.Call, leaderInfo *LeaderInfo) (attempt, error) {
+	a := attempt{leaderInfo: leaderInfo}
+	if leaderInfo.Self {
 		c.Serve(r)
 		return a, nil
 	}
-	a.link = r.link(peernet.Peer{ID: view.ID, Addr: view.Addr})
+	a.link = r.link(peernet.Peer{ID: leaderInfo.ID, Addr: leaderInfo.Addr})
 	if a.link == nil {
 		return a, contract.ErrStopping
 	}
@@ -234,16 +234,16 @@ func (r *Replica) await(ctx context.Context, c *forward.Call, a *attempt) (bool,
 		select {
 		case <-c.Done:
 			return true, nil
-		case <-a.view.Changed:
-			next := r.view.Load()
-			if next.Addr != "" && !a.view.sameLeader(next) {
+		case <-a.leaderInfo.Changed:
+			next := r.leaderInfo.Load()
+			if next.Addr != "" && !a.leaderInfo.sameLeader(next) {
 				if answered := a.abandon(c); answered {
 					return true, nil
 				}
 				return false, nil
 			}
 			// The leader is unchanged or has no successor yet, so it may still reply.
-			a.view = a.view.withSignal(next)
+			a.leaderInfo = a.leaderInfo.withSignal(next)
 		case <-c.Deadline.C:
 			return false, r.cancelAttempt(c, a, errWindow(c.Kind, true))
 		case <-ctx.Done():
@@ -276,16 +276,16 @@ func (r *Replica) cancelAttempt(c *forward.Call, a *attempt, err error) error {
 
 // pause waits until a retry may succeed: the leader has changed, or the backoff for the same one has expired. After an
 // error the call must not be used.
-func (r *Replica) pause(ctx context.Context, c *forward.Call, view *View, tries int, maybeApplied bool) error {
+func (r *Replica) pause(ctx context.Context, c *forward.Call, leaderInfo *LeaderInfo, tries int, maybeApplied bool) error {
 	var backoff <-chan time.Time // nil without a leader to retry
-	if view.Addr != "" {
+	if leaderInfo.Addr != "" {
 		t := time.NewTimer(forward.Backoff(tries))
 		defer t.Stop()
 		backoff = t.C
 	}
 	var err error
 	select {
-	case <-view.Changed:
+	case <-leaderInfo.Changed:
 		return nil
 	case <-backoff:
 		return nil

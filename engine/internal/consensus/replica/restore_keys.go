@@ -25,7 +25,7 @@ const (
 // admitRestoreKeys is admit for a restore of keys, whose size must be computed from the history. That needs the entries of all
 // earlier leaders. It may also take long, and the caller serves all requests of a follower, so it runs in its own goroutine.
 func (r *Replica) admitRestoreKeys(cmd []byte, to forward.Sink) {
-	if !r.view.Load().Ready {
+	if !r.leaderInfo.Load().Ready {
 		to.Send(&forward.Reply{Outcome: forward.NotLeader})
 		return
 	}

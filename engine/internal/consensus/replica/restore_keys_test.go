@@ -54,7 +54,7 @@ func TestFollowerChecksARestoreOnlyForAnOlderLeader(t *testing.T) {
 			r := &Replica{opts: Options{RetryWindow: time.Minute}, rpc: &leaderRPC{client: &http.Transport{}}}
 			r.rpc.client.RegisterProtocol("http", status)
 			r.claims.init(admission.NewQuota(1000, hclog.NewNullLogger()).Add(state, nil))
-			r.view.latest.Store(&View{ID: "b", Addr: "b:8300"})
+			r.leaderInfo.latest.Store(&LeaderInfo{ID: "b", Addr: "b:8300"})
 			if err := r.checkForOlderLeader(t.Context(), restore); !errors.Is(err, want) {
 				t.Errorf("after status %d: got %v, want %v", status, err, want)
 			}

@@ -48,7 +48,7 @@ func newLeaderRPC(r *Replica) *leaderRPC {
 	for _, h := range r.hooks.features {
 		for pattern, route := range h.Routes {
 			routes.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
-				leader := r.view.Load().leader
+				leader := r.leaderInfo.Load().leader
 				if leader == nil {
 					w.WriteHeader(http.StatusMisdirectedRequest)
 					return
@@ -69,7 +69,7 @@ func newLeaderRPC(r *Replica) *leaderRPC {
 	c.client = &http.Transport{IdleConnTimeout: rpcIdleTimeout, MaxIdleConnsPerHost: maxIdleRPCs, DisableCompression: true}
 	c.client.DialContext = func(ctx context.Context, _, to string) (net.Conn, error) {
 		id, _, err := net.SplitHostPort(to)
-		if v := r.view.Load(); err == nil && v.ID == id {
+		if v := r.leaderInfo.Load(); err == nil && v.ID == id {
 			return r.opts.Endpoint.Dial(ctx, peernet.Peer{ID: id, Addr: v.Addr}, peernet.KindHTTP)
 		}
 		return nil, contract.ErrNotLeader
@@ -138,7 +138,7 @@ func (r *Replica) AtLeader(ctx context.Context, call feature.Call) error {
 	if err := r.serving(ctx, contract.Default); err != nil {
 		return err
 	}
-	if v := r.view.Load(); v.Addr != "" && !v.Self {
+	if v := r.leaderInfo.Load(); v.Addr != "" && !v.Self {
 		if link := r.link(v.Peer()); link != nil {
 			if done, err := r.rpc.shortcut(ctx, v, link, &call); done {
 				return err
@@ -156,13 +156,13 @@ func (r *Replica) OnLeader(ctx context.Context, local func(feature.Leader) error
 	bound, cancel := context.WithTimeout(ctx, r.opts.RetryWindow)
 	defer cancel()
 	for tries := 0; ; tries++ {
-		v, err := r.view.Load(), contract.ErrNotLeader
+		v, err := r.leaderInfo.Load(), contract.ErrNotLeader
 		switch {
 		case v.Ready:
 			err = local(v.leader)
 		case v.Addr != "" && !v.Self:
 			// A paused leader never responds, so the attempt is canceled when it has a successor.
-			attempt, done := r.while(bound, func(now *View) bool { return now.Addr == "" || v.sameLeader(now) })
+			attempt, done := r.while(bound, func(now *LeaderInfo) bool { return now.Addr == "" || v.sameLeader(now) })
 			if err = remote(attempt, peernet.Peer{ID: v.ID, Addr: v.Addr}); err != nil && attempt.Err() != nil {
 				err = contract.ErrNotLeader
 			}

@@ -15,9 +15,9 @@ import (
 func TestRequestLeavesPausedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &Replica{opts: Options{RetryWindow: 7 * time.Second}}
-		r.view.latest.Store(&View{ID: "a", Addr: "a:1", Term: 1, Changed: make(chan struct{})})
-		time.AfterFunc(time.Second, func() { close(r.view.latest.Swap(&View{Changed: make(chan struct{})}).Changed) })
-		time.AfterFunc(2*time.Second, func() { close(r.view.latest.Swap(&View{ID: "b", Addr: "b:1", Term: 2}).Changed) })
+		r.leaderInfo.latest.Store(&LeaderInfo{ID: "a", Addr: "a:1", Term: 1, Changed: make(chan struct{})})
+		time.AfterFunc(time.Second, func() { close(r.leaderInfo.latest.Swap(&LeaderInfo{Changed: make(chan struct{})}).Changed) })
+		time.AfterFunc(2*time.Second, func() { close(r.leaderInfo.latest.Swap(&LeaderInfo{ID: "b", Addr: "b:1", Term: 2}).Changed) })
 		start := time.Now()
 		err := r.OnLeader(t.Context(), nil, func(ctx context.Context, to peernet.Peer) error {
 			if to.ID == "a" {

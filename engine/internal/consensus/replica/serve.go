@@ -22,7 +22,7 @@ const smallLoad = 1 << 10
 
 // Serve implements forward.Handler.
 func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
-	v := r.view.Load()
+	v := r.leaderInfo.Load()
 	if !v.Self {
 		to.Send(&forward.Reply{Outcome: forward.NotLeader})
 		return
@@ -100,7 +100,7 @@ func (r *Replica) admit(cmd []byte, to forward.Sink) {
 // mayMissHistory reports whether the log that this leader replays after its start may still enable the history of keys. A new
 // entry would then lack its time, and the history would date its changes before the restart.
 func (r *Replica) mayMissHistory() bool {
-	return !r.fresh.caughtUp.Load() && !r.view.Load().Ready && !r.machine.History().Enabled()
+	return !r.fresh.caughtUp.Load() && !r.leaderInfo.Load().Ready && !r.machine.History().Enabled()
 }
 
 // propose passes a command that fits the quotas through the features' checks to the coalescer, and reports whether that

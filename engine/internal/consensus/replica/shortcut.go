@@ -28,7 +28,7 @@ const (
 )
 
 // shortcut sends a call over the link to the leader of v. Unless done is true, the call must be repeated.
-func (c *leaderRPC) shortcut(ctx context.Context, v *View, link *forward.Link, call *feature.Call) (done bool, err error) {
+func (c *leaderRPC) shortcut(ctx context.Context, v *LeaderInfo, link *forward.Link, call *feature.Call) (done bool, err error) {
 	if at := c.shortcutFailed.Load(); at != nil && time.Since(*at) < shortcutPause {
 		return false, nil
 	}

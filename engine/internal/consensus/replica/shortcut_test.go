@@ -61,23 +61,23 @@ func TestShortcutRenewsSession(t *testing.T) {
 		follower, ctx := &leaderRPC{r: new(Replica)}, t.Context()
 		const id = "11111111-1111-1111-1111-111111111111"
 		var s kv.Session
-		if done, err := follower.shortcut(ctx, new(View), link, renewal(id, &s)); done {
+		if done, err := follower.shortcut(ctx, new(LeaderInfo), link, renewal(id, &s)); done {
 			t.Fatalf("a server that does not lead decided the call: %v", err)
 		}
 		l.elect()
-		if done, err := follower.shortcut(ctx, new(View), link, renewal(id, &s)); !done || !errors.Is(err, contract.ErrNoSession) {
+		if done, err := follower.shortcut(ctx, new(LeaderInfo), link, renewal(id, &s)); !done || !errors.Is(err, contract.ErrNoSession) {
 			t.Fatalf("an unknown session: done %v, error %v", done, err)
 		}
 		err := l.Propose(ctx, kv.Command{Op: kv.OpLevel, Index: kv.OpSession.Level()}, kv.NewSession(&kv.Session{ID: id, Node: "a", TTL: "1m", TTLValue: time.Minute}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if done, err := follower.shortcut(ctx, new(View), link, renewal(id, &s)); !done || err != nil || s.ID != id || s.TTLValue != time.Minute {
+		if done, err := follower.shortcut(ctx, new(LeaderInfo), link, renewal(id, &s)); !done || err != nil || s.ID != id || s.TTLValue != time.Minute {
 			t.Fatalf("done %v, error %v, session %+v", done, err, s)
 		}
 		l.holdBack(func(any) bool { return true })
 		time.Sleep(3 * ledLease / 4)
-		if done, err := follower.shortcut(ctx, new(View), link, renewal(id, &s)); done {
+		if done, err := follower.shortcut(ctx, new(LeaderInfo), link, renewal(id, &s)); done {
 			t.Fatalf("a leader without a read lease decided the call: %v", err)
 		}
 	})
@@ -103,7 +103,7 @@ func TestShortcutPauses(t *testing.T) {
 				for round := range int32(2) {
 					start := time.Now()
 					for range 3 {
-						if done, err := follower.shortcut(t.Context(), new(View), link, renewal("s", new(kv.Session))); done {
+						if done, err := follower.shortcut(t.Context(), new(LeaderInfo), link, renewal("s", new(kv.Session))); done {
 							t.Fatalf("the call is done: %v", err)
 						}
 					}
@@ -132,7 +132,7 @@ func TestShortcutSurvivesAPanic(t *testing.T) {
 		l.elect()
 		follower := &leaderRPC{r: new(Replica)}
 		for want := range int32(2) {
-			if done, err := follower.shortcut(t.Context(), new(View), link, renewal("s", new(kv.Session))); done || calls.Load() != want+1 {
+			if done, err := follower.shortcut(t.Context(), new(LeaderInfo), link, renewal("s", new(kv.Session))); done || calls.Load() != want+1 {
 				t.Fatalf("done %v, error %v, after %d calls of the route", done, err, calls.Load())
 			}
 		}

@@ -18,12 +18,12 @@ const resignTimeout = 2 * time.Second
 // Resign stops serving reads and, if this server leads and is not the only voter, transfers leadership. Clients of other nodes
 // then wait for milliseconds instead of an election.
 func (r *Replica) Resign(ctx context.Context) {
-	defer r.view.stopReads()
-	if !r.view.Load().Self || len(r.followingVoters()) == 0 || r.failure.Load() != nil {
+	defer r.leaderInfo.stopReads()
+	if !r.leaderInfo.Load().Self || len(r.followingVoters()) == 0 || r.failure.Load() != nil {
 		return
 	}
 	err := r.requestTransfer(ctx, Transfer{Why: "this server is stopping", Prepare: func(raft.Server) error {
-		r.view.stopReads()
+		r.leaderInfo.stopReads()
 		return nil
 	}})
 	if err != nil && r.leads() {
@@ -87,7 +87,7 @@ func (r *Replica) Quarantine() { r.quarantined.Store(true) }
 // first, because the leader could send its snapshot to a follower meanwhile. The future completes when raft has stopped.
 func (r *Replica) Halt() raft.Future {
 	stopped := r.raft.Shutdown()
-	r.refreshView()
+	r.refreshLeader()
 	r.coalescer.close()
 	r.conns.Close()
 	_ = r.trans.Close() // always nil

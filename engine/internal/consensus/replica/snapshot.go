@@ -37,7 +37,7 @@ func (r *Replica) Catalog(ctx context.Context, c contract.Consistency) (kv.Catal
 	case err == nil:
 	case ctx.Err() != nil:
 		err = ctx.Err()
-	case r.view.Load().Addr == "":
+	case r.leaderInfo.Load().Addr == "":
 		err = contract.ErrNoLeader
 	default:
 		err = fmt.Errorf("%w: it lacks the latest changes of the catalog: retry, or use another node", contract.ErrNotReady)
@@ -58,7 +58,7 @@ func (r *Replica) readCatalogIndex(ctx context.Context, c contract.Consistency) 
 		return catalogRead{a.Index, meta}, err
 	}
 	switch {
-	case c == contract.Stale || r.view.Load().Self: // a leader has a lease, or shares its confirmations
+	case c == contract.Stale || r.leaderInfo.Load().Self: // a leader has a lease, or shares its confirmations
 		return read()
 	case c == contract.Consistent:
 		return r.catalogReads.consistent.Do(ctx, read)
@@ -75,7 +75,7 @@ func (r *Replica) Snapshot(ctx context.Context, c contract.Consistency) (s featu
 	if !r.Running() || r.fresh.startedEmpty.Load() && !lineage.Servers(r.running.Servers()).Has(raft.ServerID(r.id)) {
 		return s, contract.ErrNotMember
 	}
-	s = feature.Snapshot{State: r.machine, KnownLeader: c != contract.Stale || r.view.Load().Addr != ""}
+	s = feature.Snapshot{State: r.machine, KnownLeader: c != contract.Stale || r.leaderInfo.Load().Addr != ""}
 	switch {
 	case c != contract.Stale:
 		err = r.awaitLeaderState(ctx)
@@ -156,7 +156,7 @@ func (r *Replica) replay(ctx context.Context) (m *kv.StateMachine, entries uint6
 		entries++
 	}
 	// A leader that appeared meanwhile may have replaced entries, and an empty state is not a useful backup.
-	if r.view.Load().Addr != "" || r.raft.CurrentTerm() != term || m.Index() == 0 {
+	if r.leaderInfo.Load().Addr != "" || r.raft.CurrentTerm() != term || m.Index() == 0 {
 		return nil, 0, r.errCatchingUp()
 	}
 	return m, entries, nil

@@ -25,17 +25,17 @@ func (r *Replica) Configuration() (api.RaftConfiguration, error) {
 		return api.RaftConfiguration{}, err
 	}
 	c := api.RaftConfiguration{Index: f.Index()}
-	view := r.view.Load()
+	leaderInfo := r.leaderInfo.Load()
 	for _, s := range f.Configuration().Servers {
 		out := api.RaftServer{
 			ID: string(s.ID), Node: peernet.NodeOf(string(s.ID)), Address: cmp.Or(r.opts.Endpoint.Address(string(s.ID)), string(s.Address)),
-			Leader: string(s.ID) == view.ID, Voter: s.Suffrage == raft.Voter, ProtocolVersion: "3",
+			Leader: string(s.ID) == leaderInfo.ID, Voter: s.Suffrage == raft.Voter, ProtocolVersion: "3",
 		}
 		switch {
 		case string(s.ID) == r.id:
 			out.Address = r.opts.Address
 			out.LastIndex = r.raft.LastIndex()
-		case view.Self: // a follower does not know the progress of the others
+		case leaderInfo.Self: // a follower does not know the progress of the others
 			out.LastIndex = r.trans.Ack(s.ID).Last
 		}
 		c.Servers = append(c.Servers, out)
@@ -63,19 +63,19 @@ func (r *Replica) Report() api.Partition {
 	if !r.Running() {
 		return api.Partition{Name: r.name, State: "Waiting", LastContactMS: -1}
 	}
-	view := r.view.Load()
+	leaderInfo := r.leaderInfo.Load()
 	s := api.Partition{
-		Name: r.name, State: r.state(r.raft).String(), Leader: peernet.NodeOf(view.ID), LeaderAddr: view.Addr, Term: r.raft.CurrentTerm(),
+		Name: r.name, State: r.state(r.raft).String(), Leader: peernet.NodeOf(leaderInfo.ID), LeaderAddr: leaderInfo.Addr, Term: r.raft.CurrentTerm(),
 		CommitIndex: r.raft.CommitIndex(), AppliedIndex: r.raft.AppliedIndex(), LastIndex: r.raft.LastIndex(),
 		Index: r.machine.Index(), Keys: r.machine.Keys(), LastContactMS: r.lastContact().Milliseconds(),
 	}
-	if !view.Self && r.raft.LastContact().IsZero() {
+	if !leaderInfo.Self && r.raft.LastContact().IsZero() {
 		s.LastContactMS = -1
 	}
 	if err := r.Ready(); err != nil {
 		s.NotReady = strings.TrimPrefix(err.Error(), contract.ErrNotReady.Error()+": ")
 	}
-	if view.Self {
+	if leaderInfo.Self {
 		if err := r.cannotCommit(); err != nil {
 			s.NoProgress = err.Error()
 		}
@@ -94,7 +94,7 @@ func (r *Replica) DiskSpare() int64 { return r.compactor.Spare() }
 
 // Meta returns the metadata of a stale read.
 func (r *Replica) Meta() contract.Meta {
-	return contract.Meta{Index: r.machine.Index(), KnownLeader: r.view.Load().Addr != "", LastContact: r.lastContact()}
+	return contract.Meta{Index: r.machine.Index(), KnownLeader: r.leaderInfo.Load().Addr != "", LastContact: r.lastContact()}
 }
 
 // stats are the metrics of one replica.

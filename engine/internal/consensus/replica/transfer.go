@@ -30,7 +30,7 @@ import (
 // placement.Health.Decide ranks the followers for step 2. A caller that must act once the successor is known, and before it
 // takes over, passes a function as Transfer.Prepare.
 //
-// The successor's higher term deposes this server. watchLeader then publishes a new view, and waiting requests are sent to
+// The successor's higher term deposes this server. watchLeader then publishes a new LeaderInfo, and waiting requests are sent to
 // the new leader. If the transfer fails, this server accepts writes again, but a lease that it gave up stays unused
 // in this term. A caller receives the error, while a trouble that persists leads back to step 2.
 
@@ -50,7 +50,7 @@ const (
 //
 // It returns contract.ErrRefused, without having delayed a write, if no successor responds and catches up within transferStep.
 func (r *Replica) TransferLeader(ctx context.Context, t Transfer) error {
-	if !r.view.Load().Ready {
+	if !r.leaderInfo.Load().Ready {
 		return r.errNotLeading()
 	}
 	if t.To == r.id {
@@ -65,7 +65,7 @@ func (r *Replica) TransferLeader(ctx context.Context, t Transfer) error {
 
 // requestTransfer waits for its turn, and then for the result.
 func (r *Replica) requestTransfer(ctx context.Context, t Transfer) error {
-	request := &transferRequest{Transfer: t, ctx: ctx, term: r.view.Load().Term, done: make(chan error, 1)}
+	request := &transferRequest{Transfer: t, ctx: ctx, term: r.leaderInfo.Load().Term, done: make(chan error, 1)}
 	select {
 	case r.transfers <- request:
 		return <-request.done // the watchdog observes ctx from here on, so that Prepare never outlives this call
@@ -186,7 +186,7 @@ func (r *Replica) handOver(ctx context.Context, term uint64, to raft.Server, t T
 	r.log.Info("transferring leadership", "to", to.ID, "because", t.Why)
 
 	// 4c. The target may be elected before the lease expires, so a majority must confirm reads from now on.
-	r.view.confirmReads()
+	r.leaderInfo.confirmReads()
 
 	// 4d. Raft tells the target to start an election.
 	start := time.Now()
@@ -238,7 +238,7 @@ func (w *watchdog) force(now time.Time, to raft.Server, v placement.Verdict) {
 // It requests a transfer from raft, which then accepts no more entries that other servers might receive and the next leader
 // lack. But raft's main loop may hang too, as in a membership change, so it falls back to forceElection.
 func (r *Replica) forceTransfer(to raft.Server) {
-	r.view.confirmReads()
+	r.leaderInfo.confirmReads()
 	done := make(chan error, 1) // buffered: the caller may be gone
 	started := r.Spawn(func() {
 		future := r.raft.LeadershipTransferToServer(to.ID, to.Address)
@@ -263,7 +263,7 @@ func (r *Replica) forceTransfer(to raft.Server) {
 // the others grant it although they receive this leader's heartbeats. Waiting clients have had no response, and retry with
 // the new leader.
 func (r *Replica) forceElection(to raft.Server) {
-	r.view.confirmReads()
+	r.leaderInfo.confirmReads()
 	if err := r.trans.ForceElection(to); err != nil {
 		r.log.Warn("the server did not become the leader", "to", to.ID, "error", err)
 	}

@@ -64,12 +64,12 @@ func (w *watchdog) run(stop <-chan struct{}) {
 	w.refuse(contract.ErrStopping)
 }
 
-// poll calls inspect every watchdogTick while it reports that this server leads. Otherwise it sleeps until the view
+// poll calls inspect every watchdogTick while it reports that this server leads. Otherwise it sleeps until the LeaderInfo
 // changes, as it does with every election, so that a follower is not woken.
 func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads bool)) {
 	for {
-		// Load the view first, so that an election after the inspection is not missed.
-		changed := w.r.view.Load().Changed
+		// Load the LeaderInfo first, so that an election after the inspection is not missed.
+		changed := w.r.leaderInfo.Load().Changed
 		var tick <-chan time.Time
 		if inspect(time.Now()) {
 			tick = alignedtick.Next(watchdogTick)

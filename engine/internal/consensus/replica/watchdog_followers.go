@@ -56,7 +56,7 @@ func (r *Replica) followingVoters() []raft.Server {
 	})
 }
 
-// followers returns the view from which every successor is chosen: acknowledgements, links and checks.
+// followers returns the facts from which every successor is chosen: acknowledgements, links and checks.
 func (w *watchdog) followers(now time.Time, voters []raft.Server) []placement.Follower {
 	commit := w.r.raft.CommitIndex()
 	followers := make([]placement.Follower, 0, len(voters))

@@ -70,7 +70,7 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 	}
 
 	// No successor could catch up with entries that do not arrive. That is the trouble Uncommitted.
-	commits := r.view.Load().Ready && uncommitted < r.opts.Timing.ElectionTimeout
+	commits := r.leaderInfo.Load().Ready && uncommitted < r.opts.Timing.ElectionTimeout
 	links, linksFail := w.observe(now, placement.BadLinks, commits && !r.otherVoters().MajorityWrites(), 0)
 	if linksFail {
 		links.Limit = badLinksLimit

@@ -17,7 +17,7 @@ func TestWatchdogPollsOnlyOnLeader(t *testing.T) {
 		var inspections atomic.Int64
 		r, stop, elected := &Replica{}, make(chan struct{}), make(chan struct{})
 		defer close(stop)
-		r.view.latest.Store(&View{Changed: elected})
+		r.leaderInfo.latest.Store(&LeaderInfo{Changed: elected})
 		go newWatchdog(r).poll(stop, func(time.Time) bool {
 			inspections.Add(1)
 			return leads.Load()
@@ -34,7 +34,7 @@ func TestWatchdogPollsOnlyOnLeader(t *testing.T) {
 		}
 		expect("as a follower", 0)
 		leads.Store(true)
-		r.view.latest.Store(&View{Self: true})
+		r.leaderInfo.latest.Store(&LeaderInfo{Self: true})
 		close(elected)
 		expect("as the leader", int64(time.Second/watchdogTick))
 		leads.Store(false)

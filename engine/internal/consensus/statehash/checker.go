@@ -161,7 +161,7 @@ func (c *Checker) appendMarkers(ctx context.Context) {
 		c.update(func(m *divergence.Monitor) {
 			due = m.Due(time.Now(), c.cfg.Interval(), c.changed.Load(), c.cfg.Partitions)
 		})
-		if v := r.View(); !due || !v.Ready {
+		if v := r.LeaderInfo(); !due || !v.Ready {
 			continue
 		}
 		var salt divergence.Salt

@@ -29,21 +29,21 @@ type Cataloger interface {
 
 // Catalog returns the caller's view of the catalog. The identity is resolved again after the read, during which a lagging
 // server may have applied a revocation and later changes.
-func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consistency) (acl.View, contract.Meta, error) {
+func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consistency) (acl.ReadableCatalog, contract.Meta, error) {
 	if err := g.node.Require(request.Catalog); err != nil {
-		return acl.View{}, contract.Meta{}, err
+		return acl.ReadableCatalog{}, contract.Meta{}, err
 	}
 	id, err := g.SettledIdentity(ctx, c)
 	if err != nil {
-		return acl.View{}, contract.Meta{}, err
+		return acl.ReadableCatalog{}, contract.Meta{}, err
 	}
 	all, m, err := g.backend.Catalog(ctx, partition, c)
 	if err == nil {
 		if id, err = g.Identity(ctx); err != nil {
-			return acl.View{}, contract.Meta{}, err
+			return acl.ReadableCatalog{}, contract.Meta{}, err
 		}
 	}
-	return acl.View{All: all, ID: id, Hidden: func() { MarkFiltered(ctx) }}, m, err
+	return acl.ReadableCatalog{All: all, ID: id, Hidden: func() { MarkFiltered(ctx) }}, m, err
 }
 
 // SessionNode reports whether the node of a new session is registered, and returns its checks. As in Consul, that needs no

@@ -35,7 +35,7 @@ type KeyReader interface {
 var ErrNoKeyspace = errors.New("this node has no copy of the keys")
 
 // Keys authorizes a list, and returns what the caller sees under the prefix. See KeyReader.Keyspace.
-func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.Consistency, maxLag time.Duration) (*KeyView, contract.Meta, error) {
+func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.Consistency, maxLag time.Duration) (*ReadableKeys, contract.Meta, error) {
 	if !g.node.Has(request.Keyspace) {
 		return nil, contract.Meta{}, ErrNoKeyspace
 	}
@@ -58,12 +58,12 @@ func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.C
 	if err != nil {
 		return nil, m, err
 	}
-	v := &KeyView{source: g.backend, all: all, partition: partition, prefix: prefix, filter: filter, rules: filter.Fingerprint()}
+	v := &ReadableKeys{source: g.backend, all: all, partition: partition, prefix: prefix, filter: filter, rules: filter.Fingerprint()}
 	return v, m, nil
 }
 
-// A KeyView is the keys under a prefix that one token may read, in one state. It is immutable.
-type KeyView struct {
+// ReadableKeys is the keys under a prefix that one token may read, in one state. It is immutable.
+type ReadableKeys struct {
 	source            KeyReader
 	all               kv.Keyspace
 	partition, prefix string
@@ -72,22 +72,24 @@ type KeyView struct {
 }
 
 // Rules identifies which keys the token may read. It is empty if that is every key with the prefix.
-func (v *KeyView) Rules() string { return v.rules }
+func (v *ReadableKeys) Rules() string { return v.rules }
 
 // Index returns the index of the last change under the prefix.
-func (v *KeyView) Index() uint64 { return v.all.Index(v.prefix) }
+func (v *ReadableKeys) Index() uint64 { return v.all.Index(v.prefix) }
 
 // LastChange returns the index of the last change of any key.
-func (v *KeyView) LastChange() uint64 { return v.all.Index("") }
+func (v *ReadableKeys) LastChange() uint64 { return v.all.Index("") }
 
 // Version is kv.Keyspace.Version.
-func (v *KeyView) Version() uint64 { return v.all.Version(v.prefix) }
+func (v *ReadableKeys) Version() uint64 { return v.all.Version(v.prefix) }
 
 // HasChangesSince is kv.Keyspace.HasChangesUnder.
-func (v *KeyView) HasChangesSince(index uint64) bool { return v.all.HasChangesUnder(v.prefix, index) }
+func (v *ReadableKeys) HasChangesSince(index uint64) bool {
+	return v.all.HasChangesUnder(v.prefix, index)
+}
 
 // Scope identifies everything besides an index that determines which keys a client has received. It is the same at every server.
-func (v *KeyView) Scope() string {
+func (v *ReadableKeys) Scope() string {
 	sum := sha256.Sum256([]byte(memo.Key(v.source.Lineage(v.partition), v.partition, v.prefix, v.rules)))
 	return hex.EncodeToString(sum[:12])
 }
@@ -98,7 +100,7 @@ const skipAfter = 16
 // Entries returns the readable entries in order, and sets hidden if it passes any other. With a separator, it truncates each
 // key as kv.QueryKeys does. It omits the names up to and including after. It calls visit before each key, hidden or not, and
 // stops if that returns false.
-func (v *KeyView) Entries(separator, after string, visit func() bool, hidden *bool) iter.Seq[kv.Entry] {
+func (v *ReadableKeys) Entries(separator, after string, visit func() bool, hidden *bool) iter.Seq[kv.Entry] {
 	return func(yield func(kv.Entry) bool) {
 		listing := v.filter.Listing(separator)
 		from, more := startAfter(&listing, after)
@@ -149,7 +151,7 @@ func startAfter(listing *keylist.Listing, name string) (string, bool) {
 }
 
 // hiddenPrefix returns the shortest prefix of key under which the token may read nothing, or "" if it has none.
-func (v *KeyView) hiddenPrefix(key string) string {
+func (v *ReadableKeys) hiddenPrefix(key string) string {
 	n := sort.Search(len(key), func(i int) bool { return !v.filter.AllowsSome(key[:i+1]) })
 	if n == len(key) {
 		return ""
@@ -160,7 +162,7 @@ func (v *KeyView) hiddenPrefix(key string) string {
 // Changes returns the readable changes since an index, and sets hidden if it passes any other. It stops and sets inexpressible
 // at a deleted prefix whose name cannot be sent, although the token may read keys under it: the token may not read the name
 // itself, or JSON would alter it. The client then needs the whole list. visit is as for Entries.
-func (v *KeyView) Changes(since uint64, visit func() bool, hidden, inexpressible *bool) iter.Seq[kv.Change] {
+func (v *ReadableKeys) Changes(since uint64, visit func() bool, hidden, inexpressible *bool) iter.Seq[kv.Change] {
 	return func(yield func(kv.Change) bool) {
 		for c := range v.all.Changes(v.prefix, since) {
 			if !visit() {

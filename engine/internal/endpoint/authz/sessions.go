@@ -20,8 +20,8 @@ const maxSessionLag = 500 * time.Millisecond
 // noSession reads only the index of the sessions, because no ID contains a slash.
 var noSession = kv.Query{Kind: kv.QuerySession, Key: "/"}
 
-// A SessionView is the sessions of one state, of which a response may show only those that ID may read.
-type SessionView struct {
+// ReadableSessions is the sessions of one state, of which a response may show only those that ID may read.
+type ReadableSessions struct {
 	All kv.SessionList
 	ID  *acl.Identity
 }
@@ -30,22 +30,22 @@ type SessionView struct {
 // sessions that had to be copied from the leader.
 func (g *Guard) Sessions(
 	ctx context.Context, partition, node string, c contract.Consistency, hold func(bytes int) error,
-) (SessionView, contract.Meta, error) {
+) (ReadableSessions, contract.Meta, error) {
 	if _, err := g.reader(ctx, c); err != nil {
-		return SessionView{}, contract.Meta{}, err
+		return ReadableSessions{}, contract.Meta{}, err
 	}
 	all, m, err := g.ownSessions(ctx, partition, c)
 	if errors.Is(err, ErrNoKeyspace) {
 		all, m, err = g.copySessions(ctx, partition, node, c, hold)
 	}
 	if err != nil {
-		return SessionView{}, m, err
+		return ReadableSessions{}, m, err
 	}
 	if _, err := g.reader(ctx, c); err != nil { // by catching up, the node may have learned of a migration
-		return SessionView{}, m, err
+		return ReadableSessions{}, m, err
 	}
 	id, err := g.identityAt(ctx, partition, c, all.Index())
-	return SessionView{all, id}, m, err
+	return ReadableSessions{all, id}, m, err
 }
 
 // ownSessions returns this node's copy of the sessions if that satisfies a consistency mode, and otherwise ErrNoKeyspace.

@@ -51,10 +51,10 @@ func (rd *Reader) Read(w http.ResponseWriter, r *http.Request, p *request.Params
 }
 
 // Sessions is like Read for authz.Guard.Sessions.
-func (rd *Reader) Sessions(w http.ResponseWriter, r *http.Request, p *request.Params, node string) (authz.SessionView, error) {
+func (rd *Reader) Sessions(w http.ResponseWriter, r *http.Request, p *request.Params, node string) (authz.ReadableSessions, error) {
 	hold := func(bytes int) error { return admission.Reserve(w, bytes) }
 	q := kv.Query{Kind: kv.QuerySessions, Key: node}
-	return repeat(rd, w, r, p, q, func(c contract.Consistency) (authz.SessionView, uint64, contract.Meta, error) {
+	return repeat(rd, w, r, p, q, func(c contract.Consistency) (authz.ReadableSessions, uint64, contract.Meta, error) {
 		v, m, err := rd.guard.Sessions(r.Context(), p.Partition, node, c, hold)
 		return v, v.All.Index(), m, err
 	})
@@ -90,13 +90,13 @@ func repeat[T any](
 
 // Catalog returns the state from which to serve q, and sets the index headers. For a blocking query, it waits until the
 // state is newer than the client's index.
-func (rd *Reader) Catalog(w http.ResponseWriter, r *http.Request, p *request.Params, q kv.Query) (acl.View, error) {
+func (rd *Reader) Catalog(w http.ResponseWriter, r *http.Request, p *request.Params, q kv.Query) (acl.ReadableCatalog, error) {
 	if err := p.Filter.Parse(); err != nil {
-		return acl.View{}, err
+		return acl.ReadableCatalog{}, err
 	}
 	wait, err := rd.Query(w, p, q)
 	if err != nil {
-		return acl.View{}, err
+		return acl.ReadableCatalog{}, err
 	}
 	c := p.Consistency()
 	if p.Cached {
@@ -111,7 +111,7 @@ func (rd *Reader) Catalog(w http.ResponseWriter, r *http.Request, p *request.Par
 		case p.Cached && c == contract.Stale && errors.Is(err, contract.ErrNotReady):
 			c = contract.Default
 		case err != nil:
-			return acl.View{}, err
+			return acl.ReadableCatalog{}, err
 		case c == contract.Stale && p.MaxStale > 0 && m.LastContact > p.MaxStale:
 			c = contract.Default // too stale for this client: read from the leader
 		case wait.Ready(all.Index(q)):
@@ -122,7 +122,7 @@ func (rd *Reader) Catalog(w http.ResponseWriter, r *http.Request, p *request.Par
 			return all, nil
 		default:
 			if err := wait.Wait(r.Context()); err != nil {
-				return acl.View{}, err
+				return acl.ReadableCatalog{}, err
 			}
 		}
 	}

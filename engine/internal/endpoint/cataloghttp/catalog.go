@@ -29,7 +29,7 @@ import (
 type Source interface {
 	// Catalog returns the caller's view of a state that has at least the entries that q selects, and sets the index
 	// headers. It obeys the consistency mode of p, and waits if p requests a blocking query.
-	Catalog(w http.ResponseWriter, r *http.Request, p *request.Params, q kv.Query) (acl.View, error)
+	Catalog(w http.ResponseWriter, r *http.Request, p *request.Params, q kv.Query) (acl.ReadableCatalog, error)
 }
 
 // Views takes the place of a Source on a client node, for the routes with routeattr.View. It is a blocking.ViewReader.
@@ -133,7 +133,7 @@ func (e *Endpoints) serveNode(w http.ResponseWriter, r *http.Request, p *request
 }
 
 // visitNode announces the decoding of a node's services and checks.
-func visitNode(c acl.View, node string, spend func(int) error) error {
+func visitNode(c acl.ReadableCatalog, node string, spend func(int) error) error {
 	for size := range c.All.RowSizes(node) {
 		if err := spend(size); err != nil {
 			return err
@@ -178,7 +178,7 @@ func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request,
 		}
 		l.key, l.version = memo.Key(l.key, "view", content.Key), content.Version
 		l.view = content
-		return l.serve(e, w, r, p, acl.View{}) // only ?near reads the catalog, and it is relayed
+		return l.serve(e, w, r, p, acl.ReadableCatalog{}) // only ?near reads the catalog, and it is relayed
 	}
 	q := kv.Query{Kind: kv.QueryService, Key: p.Rest}
 	c, err := e.source.Catalog(w, r, p, q)

@@ -47,11 +47,11 @@ func (l listRoute) queries() []string {
 }
 
 // A fixedSource serves one state to one token.
-type fixedSource acl.View
+type fixedSource acl.ReadableCatalog
 
-func (s fixedSource) Catalog(w http.ResponseWriter, _ *http.Request, _ *request.Params, _ kv.Query) (acl.View, error) {
+func (s fixedSource) Catalog(w http.ResponseWriter, _ *http.Request, _ *request.Params, _ kv.Query) (acl.ReadableCatalog, error) {
 	s.Hidden = func() { w.Header().Set("Hidden", "hidden: ") }
-	return acl.View(s), nil
+	return acl.ReadableCatalog(s), nil
 }
 
 // A webView is a client node's view of web.
@@ -162,7 +162,7 @@ func TestEquivalentTokensShareASight(t *testing.T) {
 	for node := range 4 {
 		catalog.Replace(node)
 		for _, id := range readers {
-			c := acl.View{All: catalog.Catalog(), ID: id}
+			c := acl.ReadableCatalog{All: catalog.Catalog(), ID: id}
 			s, err := e.narrow(t.Context(), &request.Params{}, c, lists.SightOf(id), scope{kind: kv.QueryChecks, version: uint64(node)})
 			if err != nil || s.SeesAll() {
 				t.Fatalf("got %+v, %v", s, err)

@@ -55,7 +55,7 @@ type response struct {
 }
 
 // serve responds with the list.
-func (l *listing[T]) serve(e *Endpoints, w http.ResponseWriter, r *http.Request, p *request.Params, c acl.View) error {
+func (l *listing[T]) serve(e *Endpoints, w http.ResponseWriter, r *http.Request, p *request.Params, c acl.ReadableCatalog) error {
 	ctx := r.Context()
 	key := memo.Key(l.elementsKey(p), l.sight.Nodes, l.sight.Services, p.Filter.Text, strconv.FormatBool(l.passing))
 	shared, err := memo.Get(ctx, e.cache, key, l.version, func(ctx context.Context, previous response) (response, int, error) {

@@ -20,8 +20,8 @@ import (
 
 type machine struct{ *kv.StateMachine }
 
-func (m machine) Catalog(http.ResponseWriter, *http.Request, *request.Params, kv.Query) (acl.View, error) {
-	return acl.View{All: m.StateMachine.Catalog()}, nil
+func (m machine) Catalog(http.ResponseWriter, *http.Request, *request.Params, kv.Query) (acl.ReadableCatalog, error) {
+	return acl.ReadableCatalog{All: m.StateMachine.Catalog()}, nil
 }
 
 // TestOnlyChangesAreDecoded fails if listing.elements does not reuse the previous elements.

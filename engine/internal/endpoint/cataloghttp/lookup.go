@@ -27,7 +27,7 @@ func dnsLookup(r *http.Request) (address netip.Addr, domain string, ok bool) {
 }
 
 // lookUpNodes returns the visible nodes with an address, or else one that is below a domain.
-func lookUpNodes(c acl.View, address netip.Addr, domain string) []api.Node {
+func lookUpNodes(c acl.ReadableCatalog, address netip.Addr, domain string) []api.Node {
 	found := []api.Node{}
 	if address.IsValid() {
 		return append(found, c.NodesAt(address)...)
@@ -39,7 +39,7 @@ func lookUpNodes(c acl.View, address netip.Addr, domain string) []api.Node {
 }
 
 // lookUpServices returns the visible services that have an instance with an address of its own, without their tags.
-func lookUpServices(c acl.View, address netip.Addr) map[string][]string {
+func lookUpServices(c acl.ReadableCatalog, address netip.Addr) map[string][]string {
 	found := map[string][]string{}
 	for _, name := range c.ServicesAt(address) {
 		found[name] = []string{}

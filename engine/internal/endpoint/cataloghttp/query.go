@@ -92,9 +92,9 @@ func (e *Endpoints) Query(w http.ResponseWriter, r *http.Request, p *request.Par
 
 // preparedQueries returns the catalog view that holds the prepared queries. It fails if the partition's level does not
 // support them yet.
-func (e *Endpoints) preparedQueries(w http.ResponseWriter, r *http.Request, p *request.Params) (acl.View, error) {
+func (e *Endpoints) preparedQueries(w http.ResponseWriter, r *http.Request, p *request.Params) (acl.ReadableCatalog, error) {
 	if err := e.allowsQueries(r, p); err != nil {
-		return acl.View{}, err
+		return acl.ReadableCatalog{}, err
 	}
 	return e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryPrepared})
 }
@@ -110,7 +110,7 @@ func (e *Endpoints) allowsQueries(r *http.Request, p *request.Params) error {
 }
 
 // preparedQueriesNow is like preparedQueries but never blocks.
-func (e *Endpoints) preparedQueriesNow(w http.ResponseWriter, r *http.Request, p *request.Params) (acl.View, error) {
+func (e *Endpoints) preparedQueriesNow(w http.ResponseWriter, r *http.Request, p *request.Params) (acl.ReadableCatalog, error) {
 	now := *p
 	now.Index, now.Wait = "", ""
 	return e.preparedQueries(w, r, &now)
@@ -210,7 +210,7 @@ func (e *Endpoints) createQuery(w http.ResponseWriter, r *http.Request, p *reque
 
 // queryForResponse replaces the hash of a query's token: by the secret if the cluster stores it and the caller may write
 // ACLs, and otherwise by a placeholder.
-func queryForResponse(c acl.View, q *api.PreparedQuery) *api.PreparedQuery {
+func queryForResponse(c acl.ReadableCatalog, q *api.PreparedQuery) *api.PreparedQuery {
 	if q.Token == "" {
 		return q
 	}

@@ -56,7 +56,7 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 // serviceListSights returns which instances count for the list of services, and which nodes ?node-meta and ?filter may
 // inspect. Without acl.Mode.Exact, an instance also counts if its node is hidden.
 func (e *Endpoints) serviceListSights(
-	ctx context.Context, p *request.Params, c acl.View, version uint64,
+	ctx context.Context, p *request.Params, c acl.ReadableCatalog, version uint64,
 ) (instances, nodes lists.Sight, err error) {
 	instances = lists.SightOf(c.ID)
 	if !c.ID.Mode().Exact {

@@ -76,7 +76,7 @@ func (c *classes) join(mask lists.Mask, candidate lists.Sight) lists.Sight {
 
 // narrow returns a sight that sees the same entries of a scope as s. Tokens that see the same entries receive the same sight,
 // whatever their rules are, and therefore share responses. If it hides any, narrow marks the response as filtered.
-func (e *Endpoints) narrow(ctx context.Context, p *request.Params, c acl.View, s lists.Sight, to scope) (lists.Sight, error) {
+func (e *Endpoints) narrow(ctx context.Context, p *request.Params, c acl.ReadableCatalog, s lists.Sight, to scope) (lists.Sight, error) {
 	if s.SeesAll() {
 		return s, nil
 	}

@@ -41,12 +41,12 @@ type selection struct {
 	last string // the name of the last element
 
 	tooLarge      bool
-	inexpressible bool  // see authz.KeyView.Changes
+	inexpressible bool  // see authz.ReadableKeys.Changes
 	err           error // of the work
 }
 
 // elements returns the elements of a response, and describes them in s. It stops early if work fails.
-func (q *listQuery) elements(work *cpugate.Work, v *authz.KeyView, maxBytes int, s *selection) iter.Seq[kv.Change] {
+func (q *listQuery) elements(work *cpugate.Work, v *authz.ReadableKeys, maxBytes int, s *selection) iter.Seq[kv.Change] {
 	return func(yield func(kv.Change) bool) {
 		n := 0
 		for c := range q.candidates(work, v, s) {
@@ -69,7 +69,7 @@ func (q *listQuery) elements(work *cpugate.Work, v *authz.KeyView, maxBytes int,
 }
 
 // candidates returns the readable elements without the limits. The changes since index 0 replace the whole prefix.
-func (q *listQuery) candidates(work *cpugate.Work, v *authz.KeyView, s *selection) iter.Seq[kv.Change] {
+func (q *listQuery) candidates(work *cpugate.Work, v *authz.ReadableKeys, s *selection) iter.Seq[kv.Change] {
 	visit := func() bool {
 		s.err = work.Spend(visitCost)
 		return s.err == nil
@@ -90,7 +90,7 @@ func (q *listQuery) candidates(work *cpugate.Work, v *authz.KeyView, s *selectio
 }
 
 // selectFor visits the elements without encoding them.
-func (q *listQuery) selectFor(v *authz.KeyView, maxBytes int, work *cpugate.Work) (s selection, _ error) {
+func (q *listQuery) selectFor(v *authz.ReadableKeys, maxBytes int, work *cpugate.Work) (s selection, _ error) {
 	defer work.Done()
 	names, name := sha256.New(), []byte(nil)
 	for c := range q.elements(work, v, maxBytes, &s) {
@@ -106,7 +106,7 @@ func (q *listQuery) selectFor(v *authz.KeyView, maxBytes int, work *cpugate.Work
 }
 
 // encode returns the JSON array of the elements. size is its estimated length.
-func (q *listQuery) encode(work *cpugate.Work, v *authz.KeyView, size int, p *request.Params) (*memo.Body, error) {
+func (q *listQuery) encode(work *cpugate.Work, v *authz.ReadableKeys, size int, p *request.Params) (*memo.Body, error) {
 	defer work.Done()
 	if err := work.Spend(size); err != nil { // before the buffer is allocated
 		return nil, err

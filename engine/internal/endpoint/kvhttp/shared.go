@@ -28,7 +28,7 @@ import (
 //	selection  the query, and the rules that hide a key      a visit of each element
 //	body       the query, the selected names and ?pretty     their encoding
 //
-// Both steps read through the request's own authz.KeyView. A body of changes depends on the rules instead of the names.
+// Both steps read through the request's own authz.ReadableKeys. A body of changes depends on the rules instead of the names.
 
 const (
 	// smallBytes is the size up to which a response is built for each request. Most responses with changes are small and are
@@ -49,8 +49,8 @@ var (
 )
 
 // keys returns what the request's token sees of this node's own keys. whole means that the request can also be forwarded.
-func (l *listRequest) keys(whole bool) (*authz.KeyView, contract.Meta, error) {
-	within := func(lag time.Duration) (*authz.KeyView, contract.Meta, error) {
+func (l *listRequest) keys(whole bool) (*authz.ReadableKeys, contract.Meta, error) {
+	within := func(lag time.Duration) (*authz.ReadableKeys, contract.Meta, error) {
 		return l.guard.Keys(l.r.Context(), l.p.Partition, l.query.Key, l.consistency, lag)
 	}
 	if !whole {
@@ -109,7 +109,7 @@ func (l *listRequest) share() error {
 }
 
 // shareChanges responds with the changes, or with all keys if the server cannot provide them.
-func (l *listRequest) shareChanges(v *authz.KeyView, m contract.Meta) error {
+func (l *listRequest) shareChanges(v *authz.ReadableKeys, m contract.Meta) error {
 	q, scope, index := l.query, v.Scope(), v.Index()
 	reset, now := resetReason(q.since, l.p.Scope, history{scope, v.LastChange(), v.HasChangesSince(q.since)})
 	if now {
@@ -151,7 +151,7 @@ func (l *listRequest) shareChanges(v *authz.KeyView, m contract.Meta) error {
 
 // build returns the body for a query, and charges it to the client. It returns errUnshared, with the selection,
 // if the body does not fit in memory or cannot be expressed.
-func (l *listRequest) build(v *authz.KeyView, q *listQuery) (s selection, body *memo.Body, err error) {
+func (l *listRequest) build(v *authz.ReadableKeys, q *listQuery) (s selection, body *memo.Body, err error) {
 	ctx := l.r.Context()
 	if s, err = q.selectFor(v, smallBytes, cpugate.Begin(ctx)); err != nil {
 		return s, nil, err

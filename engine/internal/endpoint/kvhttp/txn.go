@@ -153,7 +153,7 @@ func (e *Endpoints) transact(w http.ResponseWriter, r *http.Request, p *request.
 // servicesOfChecks returns a function that fills in the service name and tags of a check, which are not stored with the
 // check.
 func (e *Endpoints) servicesOfChecks(ctx context.Context, p *request.Params) func(*api.HealthCheck) {
-	read := sync.OnceValues(func() (acl.View, error) {
+	read := sync.OnceValues(func() (acl.ReadableCatalog, error) {
 		view, _, err := e.guard.Catalog(ctx, p.Partition, p.Consistency())
 		return view, err
 	})

@@ -31,7 +31,7 @@ type absence struct {
 }
 
 // examine plans to mark a node critical or to remove it, depending on how long it has been missing from gossip.
-func (r *reaper) examine(p *plan, now time.Time, key string, pool gossipView) {
+func (r *reaper) examine(p *plan, now time.Time, key string, pool gossipMembers) {
 	catalog := p.state.Catalog()
 	critical := ClientRegistration(&gossip.Member{Status: gossip.Failed}, "").Check
 	check, _ := catalog.CheckOf(key, contract.SerfHealth)
@@ -76,7 +76,7 @@ func writtenByLeader(check *api.HealthCheck) bool {
 func (r *reaper) forget(key string) { delete(r.missing, key) }
 
 // overdue returns the keys of the missing nodes that must be examined again.
-func (r *reaper) overdue(now time.Time, pool gossipView) (keys []string) {
+func (r *reaper) overdue(now time.Time, pool gossipMembers) (keys []string) {
 	for key, a := range r.missing {
 		if !now.Before(a.next) || pool.Reaped(a.name) {
 			keys = append(keys, key)

@@ -23,8 +23,8 @@ const (
 	sweepPerTick = 10
 )
 
-// gossipView is what the reconciler needs of gossip.
-type gossipView interface {
+// gossipMembers is what the reconciler needs of gossip.
+type gossipMembers interface {
 	// Members returns the same slice until a member changes.
 	Members() []gossip.Member
 	Reaped(name string) bool
@@ -37,7 +37,7 @@ type gossipView interface {
 type reconciler struct {
 	datacenter string
 
-	pool    gossipView
+	pool    gossipMembers
 	members []gossip.Member
 	byKey   map[string][]*gossip.Member // more than one if names differ only in case
 	servers []contract.Member
@@ -85,7 +85,7 @@ func (r *reconciler) allNodes(catalog kv.Catalog) []string {
 }
 
 // observe queues the nodes that the changes in gossip and among the servers affect.
-func (r *reconciler) observe(catalog kv.Catalog, servers []contract.Member, pool gossipView) {
+func (r *reconciler) observe(catalog kv.Catalog, servers []contract.Member, pool gossipMembers) {
 	first := r.pool == nil
 	r.pool = pool
 	if members := pool.Members(); len(members) != len(r.members) || len(members) > 0 && &members[0] != &r.members[0] {

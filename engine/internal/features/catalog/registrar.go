@@ -84,7 +84,7 @@ func (r *Registrar) run(ctx context.Context, l feature.Leader) {
 	defer tick.Stop()
 	nodes := newReconciler(r.opts.Datacenter)
 	for ticked := true; ; {
-		var pool gossipView
+		var pool gossipMembers
 		var gossiped <-chan struct{}
 		if p := r.opts.Gossip(); p != nil {
 			pool, gossiped = p, p.Changed()
@@ -115,7 +115,7 @@ func (r *Registrar) run(ctx context.Context, l feature.Leader) {
 }
 
 // reconcile brings the servers and one batch of other nodes up to date, with at most one log entry. pool may be nil.
-func (r *Registrar) reconcile(ctx context.Context, l feature.Leader, nodes *reconciler, servers []contract.Member, pool gossipView, ticked bool) error {
+func (r *Registrar) reconcile(ctx context.Context, l feature.Leader, nodes *reconciler, servers []contract.Member, pool gossipMembers, ticked bool) error {
 	now, state := time.Now(), r.replica.State()
 	servers = confirmedServers(state.Catalog(), servers, func(node string) bool {
 		at, _ := l.LastContact(node)

@@ -268,7 +268,7 @@ func (w *witness) conclude(q *inquiry, now time.Time) {
 // revoke publishes a node as a client node that has left. The leader would keep it in the catalog if it claimed to be a server.
 func (r *record) revoke() {
 	if r.member.Status = Left; r.member.Tags["role"] == "consul" {
-		r.member.Tags = maps.Clone(r.member.Tags) // published views share the map
+		r.member.Tags = maps.Clone(r.member.Tags) // published member sets share the map
 		r.member.Tags["role"] = "node"
 	}
 }
@@ -297,8 +297,8 @@ func (p *Pool) inquire(ctx context.Context) {
 	if p.witness == nil {
 		return
 	}
-	p.viewMu.Lock()
-	defer p.viewMu.Unlock()
+	p.memberSetMu.Lock()
+	defer p.memberSetMu.Unlock()
 	if p.reconfirm.Swap(false) {
 		p.witness.expire()
 	}
@@ -314,8 +314,8 @@ func (p *Pool) inquire(ctx context.Context) {
 }
 
 func (p *Pool) conclude(q *inquiry) {
-	p.viewMu.Lock()
-	defer p.viewMu.Unlock()
+	p.memberSetMu.Lock()
+	defer p.memberSetMu.Unlock()
 	p.witness.conclude(q, time.Now())
 	if q.failure && q.claim.Status == None { // serf may have dropped the node long before it stopped responding
 		p.reaped.Store(q.claim.Name, time.Now())

@@ -76,7 +76,7 @@ func (p *Pool) ForceLeave(name string, prune bool) error {
 	if err := force(name); err != nil {
 		return err
 	}
-	p.refreshView()
+	p.refreshMemberSet()
 	return nil
 }
 

@@ -87,10 +87,10 @@ type Member struct {
 	DelegateMin, DelegateMax, DelegateCur uint8
 }
 
-// A view is an immutable snapshot of the members.
-type view struct {
+// A memberSet is an immutable snapshot of the members.
+type memberSet struct {
 	members  []Member      // sorted by name
-	outdated chan struct{} // closed when the next view is published
+	outdated chan struct{} // closed when the next member set is published
 }
 
 // addressTag holds the address of a member that advertises a host name, because memberlist carries only IP addresses.
@@ -102,24 +102,24 @@ const addressTag = "addr"
 // Besides serf's goroutines, it starts run, listen, the inquiries and the socket's reader, which Close waits for, and the two that save
 // members and keys, which Close does not wait for because a disk may hang.
 type Pool struct {
-	cfg        Config
-	log        hclog.Logger
-	serf       atomic.Pointer[serf.Serf] // nil until run has created it
-	transport  atomic.Pointer[transport]
-	view       atomic.Pointer[view]
-	viewMu     sync.Mutex // serializes updates of view
-	events     ring
-	serfEvents chan serf.Event              // events from serf; must be drained promptly; never closed
-	dirty      chan struct{}                // signals that the members must be saved; depth 1; never closed
-	known      atomic.Pointer[savedMembers] // the file's content at startup; nil until it is read
-	started    time.Time
-	reaped     sync.Map // name → when serf forgot the member
-	left       atomic.Bool
-	joining    chan struct{} // holds a value during a join; depth 1; never closed
-	leaving    chan struct{} // closed when Leave has completed
-	stop       chan struct{} // closed by Close
-	once       sync.Once
-	wg         sync.WaitGroup
+	cfg         Config
+	log         hclog.Logger
+	serf        atomic.Pointer[serf.Serf] // nil until run has created it
+	transport   atomic.Pointer[transport]
+	memberSet   atomic.Pointer[memberSet]
+	memberSetMu sync.Mutex // serializes updates of memberSet
+	events      ring
+	serfEvents  chan serf.Event              // events from serf; must be drained promptly; never closed
+	dirty       chan struct{}                // signals that the members must be saved; depth 1; never closed
+	known       atomic.Pointer[savedMembers] // the file's content at startup; nil until it is read
+	started     time.Time
+	reaped      sync.Map // name → when serf forgot the member
+	left        atomic.Bool
+	joining     chan struct{} // holds a value during a join; depth 1; never closed
+	leaving     chan struct{} // closed when Leave has completed
+	stop        chan struct{} // closed by Close
+	once        sync.Once
+	wg          sync.WaitGroup
 
 	witness   *witness      // nil without Config.Trust; guarded by viewMu
 	inquiries chan *inquiry // completed ones, to listen; unbuffered; never closed
@@ -148,7 +148,7 @@ func Start(cfg Config) *Pool {
 	if cfg.Trust != nil {
 		p.witness, p.inquiries = newWitness(&cfg), make(chan *inquiry)
 	}
-	p.view.Store(&view{[]Member{{Name: cfg.Node, Address: cfg.Address, Tags: cfg.Tags, Status: Alive}}, make(chan struct{})})
+	p.memberSet.Store(&memberSet{[]Member{{Name: cfg.Node, Address: cfg.Address, Tags: cfg.Tags, Status: Alive}}, make(chan struct{})})
 	p.wg.Go(p.run)
 	return p
 }
@@ -303,8 +303,8 @@ func (p *Pool) tags() map[string]string {
 // less often, so that the cost of an idle node does not depend on the size of the pool.
 const membersPerPoll = 500
 
-// refreshIntervals returns how often a pool is polled, and the least time between the views that events cause. The latter
-// is 0 for a small pool, and lets the events of a mass failure share a view in a large one.
+// refreshIntervals returns how often a pool is polled, and the least time between the member sets that events cause. The latter
+// is 0 for a small pool, and lets the events of a mass failure share a member set in a large one.
 func refreshIntervals(members int, probe time.Duration) (poll, gap time.Duration) {
 	extra := time.Duration(members/membersPerPoll) * probe
 	return probe + extra, extra / 100
@@ -317,7 +317,7 @@ func (p *Pool) listen(ctx context.Context) {
 	defer refresh.Stop()
 	var earliest time.Time // of the next update
 	update := func() {
-		p.refreshView()
+		p.refreshMemberSet()
 		p.inquire(ctx)
 		p.releaseEvents()
 		p.announceSigner()
@@ -354,10 +354,10 @@ func (p *Pool) listen(ctx context.Context) {
 	}
 }
 
-// refreshView publishes a new view if the members have changed.
-func (p *Pool) refreshView() {
-	p.viewMu.Lock()
-	defer p.viewMu.Unlock()
+// refreshMemberSet publishes a new member set if the members have changed.
+func (p *Pool) refreshMemberSet() {
+	p.memberSetMu.Lock()
+	defer p.memberSetMu.Unlock()
 	var members []Member
 	for _, m := range p.serf.Load().Members() {
 		members = append(members, Member{
@@ -370,10 +370,10 @@ func (p *Pool) refreshView() {
 		members = p.witness.merge(members)
 	}
 	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
-	if reflect.DeepEqual(members, p.view.Load().members) {
+	if reflect.DeepEqual(members, p.memberSet.Load().members) {
 		return
 	}
-	close(p.view.Swap(&view{members, make(chan struct{})}).outdated)
+	close(p.memberSet.Swap(&memberSet{members, make(chan struct{})}).outdated)
 	select {
 	case p.dirty <- struct{}{}:
 	default:
@@ -418,10 +418,10 @@ func (p *Pool) saveMembers() {
 }
 
 // Members returns all known members, including this node, sorted by name. It returns the same slice until one changes.
-func (p *Pool) Members() []Member { return p.view.Load().members }
+func (p *Pool) Members() []Member { return p.memberSet.Load().members }
 
 // Changed returns a channel that is closed when Members next changes.
-func (p *Pool) Changed() <-chan struct{} { return p.view.Load().outdated }
+func (p *Pool) Changed() <-chan struct{} { return p.memberSet.Load().outdated }
 
 // Coordinates returns network coordinates by node name: this node's, those of the members that it has probed, and those
 // set with SetCoordinate.

@@ -57,7 +57,7 @@ func (s *localNames) Catalog(ctx context.Context, datacenter string, fresh dnsse
 	if err != nil {
 		return nil, err
 	}
-	c := localCatalog{source: s, view: acl.View{All: all}}
+	c := localCatalog{source: s, view: acl.ReadableCatalog{All: all}}
 	if on, _ := s.access.On(); on {
 		c.view.ID, err = s.access.Who(ctx, token)
 	}
@@ -78,7 +78,7 @@ func (s *localNames) read(ctx context.Context, fresh dnsserver.Freshness) (kv.Ca
 // localCatalog implements dnsserver.Catalog for one state of the replica.
 type localCatalog struct {
 	source *localNames
-	view   acl.View
+	view   acl.ReadableCatalog
 }
 
 func (c localCatalog) Node(_ context.Context, name string) (api.Node, bool, error) {

@@ -38,7 +38,7 @@ const dnsInstanceBytes = 700
 var errNoService = errors.New("the service has no instances")
 
 // visibleService returns the instances of a service that a view may see. It builds them once per change of the service.
-func visibleService(ctx context.Context, cache *memo.Cache, view acl.View, name string) (*dnsserver.Service, error) {
+func visibleService(ctx context.Context, cache *memo.Cache, view acl.ReadableCatalog, name string) (*dnsserver.Service, error) {
 	sight := lists.SightOf(view.ID)
 	key := memo.Key(name, sight.Nodes, sight.Services)
 	version := memo.CatalogVersion(view.All, kv.Query{Kind: kv.QueryService, Key: name})

@@ -52,7 +52,7 @@ func dnsReader(service, nodes string) *acl.Identity {
 func TestDNSServiceIsSharedOnlyByEqualPermissions(t *testing.T) {
 	m, cache := webCatalog(t), memo.New(memo.Config{})
 	get := func(id *acl.Identity) any {
-		s, err := visibleService(t.Context(), cache, acl.View{All: m.Catalog(), ID: id}, "web")
+		s, err := visibleService(t.Context(), cache, acl.ReadableCatalog{All: m.Catalog(), ID: id}, "web")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +104,7 @@ func TestDNSIndexesHideWhatTheTokenCannotRead(t *testing.T) {
 		service, nodes  string
 		found, services int
 	}{{"web", "n1", 1, 1}, {"db", "n1", 1, 0}, {"db", "n2", 0, 0}} {
-		c := localCatalog{view: acl.View{All: all, ID: dnsReader(tc.service, tc.nodes)}}
+		c := localCatalog{view: acl.ReadableCatalog{All: all, ID: dnsReader(tc.service, tc.nodes)}}
 		nodes, _ := c.NodesAt(t.Context(), netip.MustParseAddr("10.0.0.1"))
 		services, _ := c.ServicesAt(t.Context(), netip.MustParseAddr("10.0.1.1"))
 		below, _ := c.HasNodeBelow(t.Context(), "rack1")

@@ -85,7 +85,7 @@ func Definition(o kv.Object, ok bool) (*api.PreparedQuery, bool) {
 func Explain(c Catalog, name string) (*api.PreparedQuery, error) { return Find(catalog{c}, name) }
 
 // Run executes a query. The instances are shuffled, and then sorted by distance if the query or the request sets Near.
-func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryResult, error) {
+func (r *Runner) Run(ctx context.Context, c acl.ReadableCatalog, a *Request) (*api.QueryResult, error) {
 	q, err := Explain(c.All, a.Name) // executing a query requires no query permission, only access to the instances
 	if err == nil && q.Token != "" {
 		c.ID, err = r.Holder(ctx, q.Token)
@@ -122,7 +122,7 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Request) (*api.QueryRes
 }
 
 // choose returns the visible instances that a query selects, in their order.
-func (r *Runner) choose(work *cpugate.Work, c acl.View, q *api.PreparedQuery, a *Request, all []api.ServiceEntry) ([]api.ServiceEntry, error) {
+func (r *Runner) choose(work *cpugate.Work, c acl.ReadableCatalog, q *api.PreparedQuery, a *Request, all []api.ServiceEntry) ([]api.ServiceEntry, error) {
 	defer work.Done()
 	if err := work.Spend(len(all) * chooseCost); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ const InstanceBytes = 1 << 10
 
 // instances returns all instances of a service, which the caller must not modify. It decodes only those that have
 // changed since the last call.
-func (r *Runner) instances(ctx context.Context, c acl.View, service string) ([]api.ServiceEntry, error) {
+func (r *Runner) instances(ctx context.Context, c acl.ReadableCatalog, service string) ([]api.ServiceEntry, error) {
 	version := memo.CatalogVersion(c.All, kv.Query{Kind: kv.QueryService, Key: service})
 	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(ctx context.Context, previous decoded) (next decoded, _ int, err error) {
 		work := cpugate.Begin(ctx)
@@ -182,7 +182,7 @@ func (r *Runner) instances(ctx context.Context, c acl.View, service string) ([]a
 	return all.entries, err
 }
 
-func visible(c acl.View, all []api.ServiceEntry) []api.ServiceEntry {
+func visible(c acl.ReadableCatalog, all []api.ServiceEntry) []api.ServiceEntry {
 	return acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool {
 		return c.ID.May(acl.Node, e.Node.Node, acl.Read) && c.ID.May(acl.Service, e.Service.Service, acl.Read)
 	})
@@ -197,7 +197,7 @@ func limited(all []api.ServiceEntry, limit int) []api.ServiceEntry {
 
 // From resolves near to a node name. near is a node name or ID, _agent, or _ip for the node with the client's address.
 // The result is empty if near is empty or no node has that address.
-func From(c acl.View, near, agent, address string) string {
+func From(c acl.ReadableCatalog, near, agent, address string) string {
 	switch near {
 	case "":
 		return ""
@@ -214,7 +214,7 @@ func From(c acl.View, near, agent, address string) string {
 
 // nodeAt returns the first visible node with an address, or the empty string. Like a list of all nodes, it marks the
 // response as filtered if any node is hidden from the caller.
-func nodeAt(c acl.View, address string) string {
+func nodeAt(c acl.ReadableCatalog, address string) string {
 	if c.Hidden != nil && !c.ID.MayAll(acl.Node, "", acl.Read) {
 		for node := range c.All.NodeRows() {
 			if !c.ID.May(acl.Node, node.Name(), acl.Read) {

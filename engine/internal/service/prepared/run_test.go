@@ -108,7 +108,7 @@ func TestRun(t *testing.T) {
 			})}
 			tc.ask.Header, tc.ask.Query = http.Header{"X-Consul-Token": {"secret"}}, "stale"
 			var got result
-			found, err := run.Run(t.Context(), acl.View{All: m.Catalog()}, &tc.ask)
+			found, err := run.Run(t.Context(), acl.ReadableCatalog{All: m.Catalog()}, &tc.ask)
 			if err != nil {
 				got.Failed = err.Error()
 			} else {
@@ -124,7 +124,7 @@ func TestRun(t *testing.T) {
 				for _, wait := range []time.Duration{0, unresponsivePenalty} {
 					time.Sleep(wait)
 					begun := time.Now()
-					found, err = run.Run(t.Context(), acl.View{All: m.Catalog()}, &tc.ask)
+					found, err = run.Run(t.Context(), acl.ReadableCatalog{All: m.Catalog()}, &tc.ask)
 					if took := time.Since(begun); err != nil || found.Datacenter != "far" || (took < remoteTimeout) != (wait == 0) {
 						t.Errorf("after %v it took %v: %+v, %v", wait, took, found, err)
 					}
@@ -135,7 +135,7 @@ func TestRun(t *testing.T) {
 	// Without Near, results are shuffled to spread the load.
 	first := map[string]bool{}
 	for range 200 {
-		found, err := (&Runner{}).Run(t.Context(), acl.View{All: m.Catalog()}, &Request{Name: "web"})
+		found, err := (&Runner{}).Run(t.Context(), acl.ReadableCatalog{All: m.Catalog()}, &Request{Name: "web"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -182,7 +182,7 @@ func BenchmarkRun(b *testing.B) {
 	for _, name := range []string{"plain", "find-web-eu"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				if found, err := run.Run(b.Context(), acl.View{All: m.Catalog()}, &Request{Name: name, Agent: "on-10.0.0.3", Limit: 1}); err != nil || found.Nodes[0].Node.Node != "on-10.0.0.3" {
+				if found, err := run.Run(b.Context(), acl.ReadableCatalog{All: m.Catalog()}, &Request{Name: name, Agent: "on-10.0.0.3", Limit: 1}); err != nil || found.Nodes[0].Node.Node != "on-10.0.0.3" {
 					b.Fatal(found, err)
 				}
 			}

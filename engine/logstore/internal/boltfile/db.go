@@ -44,7 +44,7 @@ type Options struct {
 	NoFreelistSync bool
 	// Inspect is called once, before anything is written, if the layout has a large bucket. It must walk all of that
 	// bucket exactly once, so that Open can prove that no page has two uses.
-	Inspect func(*View) error
+	Inspect func(*ReadTx) error
 }
 
 // DB is an open database. Its methods may be called concurrently, except Close. Damage is reported as a
@@ -137,7 +137,7 @@ func (db *DB) openBolt(o bbolt.Options) error {
 }
 
 // verify reads every page that is in use.
-func (db *DB) verify(inspect func(*View) error) error {
+func (db *DB) verify(inspect func(*ReadTx) error) error {
 	m, err := db.newestMeta()
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (db *DB) verify(inspect func(*View) error) error {
 		return err
 	}
 	if large != nil {
-		if err := inspect(&View{snapshot: s, large: large, summary: st.summary}); err != nil {
+		if err := inspect(&ReadTx{snapshot: s, large: large, summary: st.summary}); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // FuzzPages checks that the parser reports any bytes as a database or as corrupt.
 func FuzzPages(f *testing.F) {
 	layout := Layout{Small: []string{"small"}, Large: "large"}
-	walkAll := func(v *View) error { return v.Walk(nil, nil, func(_, _ []byte) error { return nil }) }
+	walkAll := func(v *ReadTx) error { return v.Walk(nil, nil, func(_, _ []byte) error { return nil }) }
 	path := filepath.Join(f.TempDir(), "db")
 	if err := Create(path, path+".new", layout); err != nil {
 		f.Fatal(err)
@@ -45,7 +45,7 @@ func FuzzPages(f *testing.F) {
 			_, large, err = s.load(layout)
 		}
 		if err == nil {
-			err = errors.Join(walkAll(&View{snapshot: s, large: large}), s.checkFreelist())
+			err = errors.Join(walkAll(&ReadTx{snapshot: s, large: large}), s.checkFreelist())
 		}
 		if err != nil && (!errors.Is(err, vfs.ErrCorrupt) || bytes.Equal(b, seed)) {
 			t.Fatal(err)

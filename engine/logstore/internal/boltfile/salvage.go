@@ -7,7 +7,7 @@ import "io"
 
 // Salvage returns the last transaction of a database that nothing writes to, and the contents of its small buckets. It
 // verifies only those buckets and the manifest, so a damaged page of the large bucket fails only the walks that need it.
-func Salvage(path string, file io.ReaderAt, layout Layout) (*View, map[string]map[string][]byte, error) {
+func Salvage(path string, file io.ReaderAt, layout Layout) (*ReadTx, map[string]map[string][]byte, error) {
 	from := source{path, file}
 	m, err := from.newestMeta()
 	if err != nil {
@@ -21,5 +21,5 @@ func Salvage(path string, file io.ReaderAt, layout Layout) (*View, map[string]ma
 	if len(st.summary) == 0 {
 		return nil, nil, s.corrupt("it has no checksums that could show which of its parts are intact")
 	}
-	return &View{snapshot: s, large: large, summary: st.summary}, st.small, nil
+	return &ReadTx{snapshot: s, large: large, summary: st.summary}, st.small, nil
 }

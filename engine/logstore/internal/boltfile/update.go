@@ -15,7 +15,7 @@ import (
 
 // A Tx is a write transaction.
 type Tx struct {
-	before View
+	before ReadTx
 	bolt   *bbolt.Tx
 	layout Layout
 	next   *state
@@ -58,7 +58,7 @@ func (db *DB) updateLocked(change func(*Tx) error) error {
 			return err
 		}
 		defer tx.Rollback() //nolint:errcheck // it fails after a commit
-		if err := change(&Tx{before: View{s, large, st.summary}, bolt: tx, layout: db.layout, next: next}); err != nil {
+		if err := change(&Tx{before: ReadTx{s, large, st.summary}, bolt: tx, layout: db.layout, next: next}); err != nil {
 			return err
 		}
 		if err := putManifest(tx, next); err != nil {
@@ -115,7 +115,7 @@ func (tx *Tx) Set(bucket string, values map[string][]byte) error {
 }
 
 // Before returns the large bucket as it was before the transaction.
-func (tx *Tx) Before() *View { return &tx.before }
+func (tx *Tx) Before() *ReadTx { return &tx.before }
 
 // SetSummary replaces the summary of the large bucket.
 func (tx *Tx) SetSummary(summary []byte) { tx.next.summary = summary }

@@ -175,9 +175,9 @@ func (p *Placer) refresh() {
 
 // view returns the voters with this server in the place of the leader. The parameter since is when this server started to
 // lead. If it is zero, nothing is known about replication.
-func (p *Placer) view(since time.Time) *placement.View {
+func (p *Placer) view(since time.Time) *placement.Situation {
 	others, _ := p.otherVoters()
-	v := &placement.View{Others: make([]placement.Voter, len(others))}
+	v := &placement.Situation{Others: make([]placement.Voter, len(others))}
 	now, commit := time.Now(), p.r.Raft().Load().CommitIndex()
 	for i, id := range others {
 		s := &v.Others[i]
@@ -249,7 +249,7 @@ func (p *Placer) setDecision(leadsSince time.Time, why string) {
 // TransferLeader transfers leadership at an operator's request, to the server with an ID or, if that is empty, to the fittest
 // voter. The new leader then stays regardless of the policy, for a limited time.
 func (p *Placer) TransferLeader(ctx context.Context, id string) error {
-	return p.transfer(ctx, p.r.View().Term, placement.Decision{To: id, Reason: placement.Manual, Why: "an operator requested it"})
+	return p.transfer(ctx, p.r.LeaderInfo().Term, placement.Decision{To: id, Reason: placement.Manual, Why: "an operator requested it"})
 }
 
 // transfer executes a decision, and records it in the history. The target receives the history first, so that it has it

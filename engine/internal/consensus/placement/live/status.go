@@ -18,7 +18,7 @@ import (
 )
 
 // voters returns all voters, and the view that they are from.
-func (p *Placer) voters() ([]placement.Voter, *placement.View) {
+func (p *Placer) voters() ([]placement.Voter, *placement.Situation) {
 	p.mu.Lock()
 	since := p.mu.leadsSince
 	p.mu.Unlock()
@@ -40,7 +40,7 @@ func (p *Placer) Status() *api.LeaderPlacement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := &api.LeaderPlacement{Mode: p.mu.policy.Mode, PreferredLocality: p.mu.policy.PreferredLocality, Decision: p.mu.decision, Voters: []api.PlacementVoter{}}
-	leader := p.r.View().ID
+	leader := p.r.LeaderInfo().ID
 	for _, s := range voters {
 		voter := api.PlacementVoter{ID: s.ID, Locality: s.Locality, QuorumLatencyMS: milliseconds(s.Latency)}
 		if s.ID != leader {

@@ -11,29 +11,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A View is the large bucket as one transaction left it.
-type View struct {
+// A ReadTx is the large bucket as one transaction left it.
+type ReadTx struct {
 	*snapshot
 	large   []byte
 	summary []byte
 }
 
-// Summary returns the summary that belongs to the view. See DB.Summary.
-func (v *View) Summary() []byte { return v.summary }
+// Summary returns the summary that belongs to the transaction. See DB.Summary.
+func (v *ReadTx) Summary() []byte { return v.summary }
 
 // Walk visits the keys in [from, to]. A nil bound is open.
-func (v *View) Walk(from, to []byte, visit Visitor) error {
+func (v *ReadTx) Walk(from, to []byte, visit Visitor) error {
 	return walk{snapshot: v.snapshot, from: from, to: to, visit: visit}.bucket(v.large)
 }
 
-// View calls read with the latest view. It does not wait for a commit's syncs.
-func (db *DB) View(read func(*View) error) error {
+// View calls read with the latest transaction. It does not wait for a commit's syncs.
+func (db *DB) View(read func(*ReadTx) error) error {
 	return db.pinned(db.file, func(s *snapshot, st *state) error {
 		buckets, err := s.buckets()
 		if err != nil {
 			return err
 		}
-		return read(&View{snapshot: s, large: buckets[db.layout.Large], summary: st.summary})
+		return read(&ReadTx{snapshot: s, large: buckets[db.layout.Large], summary: st.summary})
 	})
 }
 
@@ -129,14 +129,14 @@ func (db *DB) Scrub() (int, error) {
 
 // ScrubView is like View, but bypasses the page cache, and returns the number of bytes read. The callback can get the
 // running total from bytes.
-func (db *DB) ScrubView(read func(v *View, bytes func() int) error) (int, error) {
+func (db *DB) ScrubView(read func(v *ReadTx, bytes func() int) error) (int, error) {
 	return db.uncached(func(c *counter) error {
 		return db.pinned(c, func(s *snapshot, st *state) error {
 			large, err := db.recheck(s, st)
 			if err != nil {
 				return err
 			}
-			return read(&View{snapshot: s, large: large, summary: st.summary}, func() int { return c.bytes })
+			return read(&ReadTx{snapshot: s, large: large, summary: st.summary}, func() int { return c.bytes })
 		})
 	})
 }

@@ -18,8 +18,8 @@ import (
 
 var errRaftStopped = errors.New("raft stopped unexpectedly")
 
-// A View is what this server knows about the leader. It is immutable, and replaced on every change.
-type View struct {
+// A LeaderInfo is what this server knows about the leader. It is immutable, and replaced on every change.
+type LeaderInfo struct {
 	Addr string // empty while no leader is known
 	ID   string
 	Term uint64
@@ -30,30 +30,30 @@ type View struct {
 	// confirm means that another server may have been told to start an election, which does not wait for this server's
 	// lease to expire. For the rest of the term a majority confirms default reads, like consistent ones.
 	confirm bool
-	// Changed is closed when the view is replaced.
+	// Changed is closed when the LeaderInfo is replaced.
 	Changed chan struct{}
 
 	leader feature.Leader // nil unless ready
 }
 
-// View returns what this server knows about the leader now.
-func (r *Replica) View() *View { return r.view.Load() }
+// LeaderInfo returns what this server knows about the leader now.
+func (r *Replica) LeaderInfo() *LeaderInfo { return r.leaderInfo.Load() }
 
 // Peer returns the leader's ID and address.
-func (v *View) Peer() peernet.Peer { return peernet.Peer{ID: v.ID, Addr: v.Addr} }
+func (v *LeaderInfo) Peer() peernet.Peer { return peernet.Peer{ID: v.ID, Addr: v.Addr} }
 
-// sameLeader reports whether both views have the same leader and term, so that a request sent under v may still succeed.
-func (v *View) sameLeader(w *View) bool {
+// sameLeader reports whether both values have the same leader and term, so that a request sent under v may still succeed.
+func (v *LeaderInfo) sameLeader(w *LeaderInfo) bool {
 	return v.Addr == w.Addr && v.Self == w.Self && v.Term == w.Term
 }
 
 // withSignal returns v's leader with the Changed channel of next.
-func (v *View) withSignal(next *View) *View {
-	return &View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: v.Self, Changed: next.Changed}
+func (v *LeaderInfo) withSignal(next *LeaderInfo) *LeaderInfo {
+	return &LeaderInfo{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: v.Self, Changed: next.Changed}
 }
 
-// watchLeader maintains the view until stop is closed. Raft's observations and leader channel only trigger a refresh: the
-// view is always built from raft's current state.
+// watchLeader maintains the LeaderInfo until stop is closed. Raft's observations and leader channel only trigger a refresh: the
+// LeaderInfo is always built from raft's current state.
 func (r *Replica) watchLeader(stop <-chan struct{}) {
 	seen := make(chan raft.Observation, 64) // from raft, which drops what does not fit; never closed
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
@@ -66,53 +66,53 @@ func (r *Replica) watchLeader(stop <-chan struct{}) {
 	r.raft.RegisterObserver(observer)
 	defer r.raft.DeregisterObserver(observer)
 	for {
-		r.refreshView()
+		r.refreshLeader()
 		select {
 		case <-seen:
 		case <-r.raft.LeaderCh():
 		case <-alignedtick.Next(100 * time.Millisecond): // terms change without an observation, and a dropped one must not matter
-		case <-r.view.claimed:
+		case <-r.leaderInfo.claimed:
 		case <-stop:
 			return
 		}
 	}
 }
 
-// refreshView publishes a new view if the leader has changed.
-func (r *Replica) refreshView() {
+// refreshLeader publishes a new LeaderInfo if the leader has changed.
+func (r *Replica) refreshLeader() {
 	r.trans.RefreshVoters()
-	r.view.mu.Lock()
-	defer r.view.mu.Unlock()
-	old := r.view.Load()
+	r.leaderInfo.mu.Lock()
+	defer r.leaderInfo.mu.Unlock()
+	old := r.leaderInfo.Load()
 	state := r.raft.State()
 	quarantined := r.quarantined.Load()
 	if quarantined {
 		state = raft.Shutdown
 	}
 	addr, id := r.raft.LeaderWithID()
-	v := &View{Addr: string(addr), ID: string(id), Term: r.raft.CurrentTerm(), Self: state == raft.Leader}
+	v := &LeaderInfo{Addr: string(addr), ID: string(id), Term: r.raft.CurrentTerm(), Self: state == raft.Leader}
 	if state == raft.Shutdown {
 		if !r.stopping.Load() && !quarantined {
 			r.Fail(errRaftStopped)
 		}
-		v = &View{Term: v.Term}
+		v = &LeaderInfo{Term: v.Term}
 	}
 	heard := r.trans.Leader()
 	if heard.Term > v.Term && heard.ID != r.id && state != raft.Shutdown {
 		// Raft adopts a newer term only after persisting it. Clients need not wait for that while the disks hang.
-		v = &View{Addr: heard.Addr, ID: heard.ID, Term: heard.Term}
+		v = &LeaderInfo{Addr: heard.Addr, ID: heard.ID, Term: heard.Term}
 	} else if v.Self {
 		v.Addr, v.ID = r.opts.Address, r.id
 	} else if v.ID == r.id {
 		v.Addr, v.ID = "", "" // it is stepping down, and raft still names it as leader
 	}
 	if old.sameLeader(v) {
-		if v.Self && !old.Ready && !r.view.mu.resigning {
+		if v.Self && !old.Ready && !r.leaderInfo.mu.resigning {
 			r.catchUpLocked(old) // an earlier attempt may have failed
 		}
 		return
 	}
-	r.view.publishLocked(v)
+	r.leaderInfo.publishLocked(v)
 	if v.Self {
 		r.log.Info("this node is now the partition's leader", "term", v.Term)
 		r.stats.elected()
@@ -123,26 +123,26 @@ func (r *Replica) refreshView() {
 }
 
 // catchUpLocked starts catchUp for v, unless it is already running.
-func (r *Replica) catchUpLocked(v *View) {
-	if !r.view.catchingUp.CompareAndSwap(false, true) {
+func (r *Replica) catchUpLocked(v *LeaderInfo) {
+	if !r.leaderInfo.catchingUp.CompareAndSwap(false, true) {
 		return
 	}
 	started := r.Spawn(func() {
-		defer r.view.catchingUp.Store(false)
+		defer r.leaderInfo.catchingUp.Store(false)
 		r.catchUp(v)
 	})
 	if !started {
-		r.view.catchingUp.Store(false)
+		r.leaderInfo.catchingUp.Store(false)
 	}
 }
 
 // catchUp waits until all entries of earlier terms are applied, and then lets the leader serve reads.
-func (r *Replica) catchUp(v *View) {
+func (r *Replica) catchUp(v *LeaderInfo) {
 	if err := r.Wait(r.raft.Barrier(0)); err != nil {
 		r.log.Debug("the new leader did not become ready to serve reads", "term", v.Term, "error", err)
 		return
 	}
-	r.view.markReady(v)
+	r.leaderInfo.markReady(v)
 }
 
 // Wait waits for a future, or until the replica has stopped: raft never completes futures that are queued at its shutdown.

@@ -39,7 +39,7 @@ func TestUnreadableMetaPage(t *testing.T) {
 	defer db.Close() //nolint:errcheck // nothing was written
 	for page := range int64(2) {
 		db.r = badSector{db.file, page * db.pageSize}
-		if err := db.View(func(*View) error { return nil }); !errors.Is(err, syscall.EIO) || !errors.Is(err, vfs.ErrUnreadable) {
+		if err := db.View(func(*ReadTx) error { return nil }); !errors.Is(err, syscall.EIO) || !errors.Is(err, vfs.ErrUnreadable) {
 			t.Errorf("reading with meta page %d unreadable: %v", page, err)
 		}
 		if err := db.Update(func(*Tx) error { return nil }); !errors.Is(err, syscall.EIO) {

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// View is a kv.Catalog that is filtered by an identity's read permissions.
-type View struct {
+// ReadableCatalog is a kv.Catalog that is filtered by an identity's read permissions.
+type ReadableCatalog struct {
 	All kv.Catalog
 	ID  *Identity
 	// Hidden, if not nil, is called when a result is filtered out.
@@ -32,29 +32,29 @@ func Visible[T any](all []T, hidden func(), may func(*T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !may(&one) })
 }
 
-func (v View) hide() {
+func (v ReadableCatalog) hide() {
 	if v.Hidden != nil {
 		v.Hidden()
 	}
 }
 
 // Index implements kv.Catalog.
-func (v View) Index(q kv.Query) uint64 { return v.All.Index(q) }
+func (v ReadableCatalog) Index(q kv.Query) uint64 { return v.All.Index(q) }
 
-func (v View) seesNode(name string) bool    { return v.ID.May(Node, name, Read) }
-func (v View) seesService(name string) bool { return v.ID.May(Service, name, Read) }
+func (v ReadableCatalog) seesNode(name string) bool    { return v.ID.May(Node, name, Read) }
+func (v ReadableCatalog) seesService(name string) bool { return v.ID.May(Service, name, Read) }
 
-func (v View) seesCheck(c *api.HealthCheck) bool {
+func (v ReadableCatalog) seesCheck(c *api.HealthCheck) bool {
 	return v.seesNode(c.Node) && (c.ServiceID == "" || v.seesService(c.ServiceName))
 }
 
 // Nodes returns the visible nodes.
-func (v View) Nodes() []api.Node {
+func (v ReadableCatalog) Nodes() []api.Node {
 	return Visible(v.All.Nodes(), v.Hidden, func(n *api.Node) bool { return v.seesNode(n.Node) })
 }
 
 // Node looks up a visible node by name or ID.
-func (v View) Node(name string) (api.Node, bool) {
+func (v ReadableCatalog) Node(name string) (api.Node, bool) {
 	n, ok := v.All.Node(name)
 	if ok && !v.seesNode(n.Node) {
 		v.hide()
@@ -65,7 +65,7 @@ func (v View) Node(name string) (api.Node, bool) {
 
 // NodesAt returns the visible nodes that have an address. Like NodeBelow and ServicesAt, it does not call Hidden, which would
 // reveal what a hidden entry contains.
-func (v View) NodesAt(address netip.Addr) (found []api.Node) {
+func (v ReadableCatalog) NodesAt(address netip.Addr) (found []api.Node) {
 	for node := range v.All.NodesAt(address) {
 		if v.seesNode(node.Name()) {
 			found = append(found, node.Node())
@@ -75,7 +75,7 @@ func (v View) NodesAt(address netip.Addr) (found []api.Node) {
 }
 
 // NodeBelow returns a visible node whose name ends in a dot and domain.
-func (v View) NodeBelow(domain string) (api.Node, bool) {
+func (v ReadableCatalog) NodeBelow(domain string) (api.Node, bool) {
 	for node := range v.All.NodesBelow(domain) {
 		if v.seesNode(node.Name()) {
 			return node.Node(), true
@@ -85,7 +85,7 @@ func (v View) NodeBelow(domain string) (api.Node, bool) {
 }
 
 // ServicesAt returns the service's name for each instance with an address of its own. It hides the same ones as Services.
-func (v View) ServicesAt(address netip.Addr) (found []string) {
+func (v ReadableCatalog) ServicesAt(address netip.Addr) (found []string) {
 	for node, service := range v.All.ServicesAt(address) {
 		if v.seesService(service.Name()) && (!v.ID.Mode().Exact || v.seesNode(node.Name())) {
 			found = append(found, service.Name())
@@ -104,7 +104,7 @@ func NodeName(c kv.Catalog, name string) string {
 }
 
 // seesRegistered is seesNode for a name in any spelling.
-func (v View) seesRegistered(node string) bool {
+func (v ReadableCatalog) seesRegistered(node string) bool {
 	if v.ID.Mode().Exact && !v.ID.MayAll(Node, "", Read) {
 		node = NodeName(v.All, node)
 	}
@@ -112,13 +112,13 @@ func (v View) seesRegistered(node string) bool {
 }
 
 // ServicesOf returns the visible services of a node.
-func (v View) ServicesOf(node string) []api.NodeService {
+func (v ReadableCatalog) ServicesOf(node string) []api.NodeService {
 	seen := v.seesRegistered(node)
 	return Visible(v.All.ServicesOf(node), v.Hidden, func(s *api.NodeService) bool { return seen && v.seesService(s.Service) })
 }
 
 // Services calls fn for every visible service. With Mode.Exact, its node must be visible too.
-func (v View) Services(fn func(node string, s *api.NodeService)) {
+func (v ReadableCatalog) Services(fn func(node string, s *api.NodeService)) {
 	byNode := v.ID.Mode().Exact && !v.ID.MayAll(Node, "", Read)
 	last, seen := "", !byNode
 	v.All.Services(func(node string, s *api.NodeService) {
@@ -134,15 +134,17 @@ func (v View) Services(fn func(node string, s *api.NodeService)) {
 }
 
 // ChecksOf returns the visible checks of a node.
-func (v View) ChecksOf(node string) []api.HealthCheck {
+func (v ReadableCatalog) ChecksOf(node string) []api.HealthCheck {
 	return Visible(v.All.ChecksOf(node), v.Hidden, v.seesCheck)
 }
 
 // Checks returns all visible checks.
-func (v View) Checks() []api.HealthCheck { return Visible(v.All.Checks(), v.Hidden, v.seesCheck) }
+func (v ReadableCatalog) Checks() []api.HealthCheck {
+	return Visible(v.All.Checks(), v.Hidden, v.seesCheck)
+}
 
 // Service returns the visible instances of a service on visible nodes.
-func (v View) Service(name string) []api.ServiceEntry {
+func (v ReadableCatalog) Service(name string) []api.ServiceEntry {
 	return Visible(v.All.Service(name), v.Hidden, func(e *api.ServiceEntry) bool { return v.seesService(e.Service.Service) && v.seesNode(e.Node.Node) })
 }
 
@@ -153,16 +155,16 @@ func QueryName(o *kv.Object) (name string, ruled bool) {
 }
 
 // seesAllQueries reports whether the identity sees every prepared query, whatever its query rules are.
-func (v View) seesAllQueries() bool {
+func (v ReadableCatalog) seesAllQueries() bool {
 	return v.ID == nil || v.ID.Mode().Exact && v.ID.May(ACL, "", Write)
 }
 
 // ListsUnnamedQueries reports whether prepared queries without a name may be listed and explained.
-func (v View) ListsUnnamedQueries() bool {
+func (v ReadableCatalog) ListsUnnamedQueries() bool {
 	return v.seesAllQueries() || !v.ID.Mode().Exact && v.ID.MayAll(Query, "", Read)
 }
 
-func (v View) seesObject(of kv.ObjectTable, o *kv.Object) bool {
+func (v ReadableCatalog) seesObject(of kv.ObjectTable, o *kv.Object) bool {
 	if of == kv.ACL {
 		return v.ID.May(ACL, "", Read)
 	}
@@ -174,7 +176,7 @@ func (v View) seesObject(of kv.ObjectTable, o *kv.Object) bool {
 }
 
 // Object looks up a visible object by name.
-func (v View) Object(of kv.ObjectTable, name string) (kv.Object, bool) {
+func (v ReadableCatalog) Object(of kv.ObjectTable, name string) (kv.Object, bool) {
 	o, ok := v.All.Object(of, name)
 	if !ok || !v.seesObject(of, &o) {
 		return kv.Object{}, false
@@ -183,7 +185,7 @@ func (v View) Object(of kv.ObjectTable, name string) (kv.Object, bool) {
 }
 
 // Aliased looks up a visible object by alias.
-func (v View) Aliased(of kv.ObjectTable, alias string) (kv.Object, bool) {
+func (v ReadableCatalog) Aliased(of kv.ObjectTable, alias string) (kv.Object, bool) {
 	o, ok := v.All.Aliased(of, alias)
 	if !ok || !v.seesObject(of, &o) {
 		return kv.Object{}, false
@@ -192,7 +194,7 @@ func (v View) Aliased(of kv.ObjectTable, alias string) (kv.Object, bool) {
 }
 
 // Lists reports whether the identity may list an object, and calls Hidden if not.
-func (v View) Lists(of kv.ObjectTable, o *kv.Object) bool {
+func (v ReadableCatalog) Lists(of kv.ObjectTable, o *kv.Object) bool {
 	listed := v.seesObject(of, o) && (of == kv.ACL || o.Alias != "" || v.ListsUnnamedQueries())
 	if !listed {
 		v.hide()
