@@ -85,9 +85,9 @@ func (l *Log) adopt(runs []run, sum uint32) error {
 			return inFile(l.cfg.Dir, damaged("%w", err))
 		}
 	}
-	led := &l.mu.led
-	led.adopt(max(runs[0].first, led.fenced+1), ops[len(ops)-1].seq)
-	l.mu.queue.pinned = led.last
+	tracker := &l.mu.tracker
+	tracker.adopt(max(runs[0].first, tracker.fenced+1), ops[len(ops)-1].seq)
+	l.mu.queue.pinned = tracker.last
 	l.mu.awaitsSnapshot = true
 	l.mu.mode.since = now
 	l.failOverLocked(now, "the journal does not fit on the primary's disk until a snapshot replaces it")
@@ -119,7 +119,7 @@ func (l *Log) readBacklog(runs []run, sum uint32) ([]*op, error) {
 		if err := resync(r.file, synced, end); err != nil {
 			return nil, sideAdvice(l.side.Dir(), err)
 		}
-		ops = slices.DeleteFunc(ops, func(o *op) bool { return o.seq <= l.mu.led.fenced })
+		ops = slices.DeleteFunc(ops, func(o *op) bool { return o.seq <= l.mu.tracker.fenced })
 		for len(ops) > 0 {
 			o := new(*ops[0]) // a copy, which does not keep the file's other records in memory
 			n := 1
@@ -156,8 +156,8 @@ func resync(f *journalFile, from, to int64) error {
 // fenceLocked returns the value of the next fence. Recovery ignores the epochs before the fence's, so it names the epoch
 // of the oldest record that is still needed.
 func (l *Log) fenceLocked() fence {
-	v := fence{epoch: l.mu.led.epoch, seq: l.mu.led.applied}
-	if v.seq < l.mu.led.adopted {
+	v := fence{epoch: l.mu.tracker.epoch, seq: l.mu.tracker.applied}
+	if v.seq < l.mu.tracker.adopted {
 		v.epoch = l.mu.queue.ops[0].adoptedFrom
 	}
 	return v

@@ -111,7 +111,7 @@ func (l *Log) step() stepResult {
 		return worked
 	}
 	compactTo, arming := l.mu.compactTo, l.armingLocked()
-	closed, open := l.mu.closed, l.mu.led.open && !l.restsLocked()
+	closed, open := l.mu.closed, l.mu.tracker.open && !l.restsLocked()
 	l.mu.Unlock()
 	switch {
 	case closed:
@@ -130,18 +130,18 @@ func (l *Log) step() stepResult {
 
 // fenceDueLocked reports whether the next call on the primary is a fence.
 func (l *Log) fenceDueLocked(now time.Time) bool {
-	led := &l.mu.led
+	tracker := &l.mu.tracker
 	switch {
-	case !led.open:
+	case !tracker.open:
 		return false
-	case led.wantsFence(), l.mu.wantsFence:
+	case tracker.wantsFence(), l.mu.wantsFence:
 		return true
 	case len(l.mu.queue.ops) == 0:
 		return false
 	}
 	head := l.mu.queue.ops[0]
-	return head.kind != opAppend && !led.mayShorten(head.seq) ||
-		led.applied > led.fenced && now.Sub(l.mu.fenced) > max(probeEvery, lateFactor*min(l.mu.calls.sustained(), maxSlow))
+	return head.kind != opAppend && !tracker.mayShorten(head.seq) ||
+		tracker.applied > tracker.fenced && now.Sub(l.mu.fenced) > max(probeEvery, lateFactor*min(l.mu.calls.sustained(), maxSlow))
 }
 
 // batchLocked returns the next batch from the head of the queue: one operation, the operations of one SetAll, or
@@ -151,10 +151,10 @@ func (l *Log) batchLocked() []*op {
 	if len(l.mu.queue.ops) == 0 || l.mu.awaitsSnapshot {
 		return nil
 	}
-	head, led, n := l.mu.queue.ops[0], &l.mu.led, 1
+	head, tracker, n := l.mu.queue.ops[0], &l.mu.tracker, 1
 	if head.kind == opAppend {
 		n = mergeable(l.mu.queue.ops, maxOp, func(o *op) bool {
-			return !led.open || !led.closing || o.seq <= led.closeAt || head.seq > led.closeAt
+			return !tracker.open || !tracker.closing || o.seq <= tracker.closeAt || head.seq > tracker.closeAt
 		})
 	}
 	for head.lead != 0 && n < len(l.mu.queue.ops) && l.mu.queue.ops[n].lead == head.lead {

@@ -96,13 +96,13 @@ func (l *Log) checkSide() time.Duration {
 
 	l.mu.Lock()
 	a := &l.mu.side
-	if elsewhere := l.checkMountLocked(mounts); trouble == nil && elsewhere != nil && !l.mu.led.open {
+	if elsewhere := l.checkMountLocked(mounts); trouble == nil && elsewhere != nil && !l.mu.tracker.open {
 		a.stale = true
 		l.disarmLocked(elsewhere)
 	}
 	switch {
 	case l.mu.closed:
-	case trouble != nil && !l.mu.led.open:
+	case trouble != nil && !l.mu.tracker.open:
 		l.disarmLocked(trouble)
 		if !errors.Is(trouble, ErrHung) {
 			old := a.journal
@@ -193,7 +193,7 @@ func (l *Log) reopenJournal(old *journal, mounts uint64) time.Duration {
 		a.epoch = max(a.epoch, r.epoch)
 		r.file.newest = 0 // the disk is disarmed, so the fence has passed all its records
 	}
-	j.prepare(l.side, l.mu.led.fenced)
+	j.prepare(l.side, l.mu.tracker.fenced)
 	l.wakeApplier()
 	return sideCheckInterval
 }
@@ -242,7 +242,7 @@ func (l *Log) sideBrokenLocked(err error) {
 // armingLocked reports whether the applier has a record to write.
 func (l *Log) armingLocked() bool {
 	a := &l.mu.side
-	return l.side != nil && (a.want != a.armed || a.want != (len(l.record.Armed) > 0)) && !l.mu.led.open
+	return l.side != nil && (a.want != a.armed || a.want != (len(l.record.Armed) > 0)) && !l.mu.tracker.open
 }
 
 // writeArmed updates the record on the primary to the state that the armer wants. It runs on the applier. A failure,
@@ -287,7 +287,7 @@ func (l *Log) writeArmed() {
 func (l *Log) raiseEpoch(want bool) error {
 	l.mu.Lock()
 	held := l.mu.side.epoch
-	at := fence{epoch: l.mu.led.epoch, seq: l.mu.led.applied}
+	at := fence{epoch: l.mu.tracker.epoch, seq: l.mu.tracker.applied}
 	l.mu.Unlock()
 	if !want || held < at.epoch {
 		return nil
@@ -298,8 +298,8 @@ func (l *Log) raiseEpoch(want bool) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.led.epoch = at.epoch // no epoch is open while the side disk is disarmed
-	l.mu.led.onFenced(at.seq)
+	l.mu.tracker.epoch = at.epoch // no epoch is open while the side disk is disarmed
+	l.mu.tracker.onFenced(at.seq)
 	return nil
 }
 

@@ -16,14 +16,14 @@ func (l *Log) obsoleteLocked() []*op {
 	if !l.mu.mode.failedOver {
 		return nil // the backlog of a hedge is not worth emptying the primary
 	}
-	led := &l.mu.led
+	tracker := &l.mu.tracker
 	n := 0
 	for _, o := range l.mu.queue.ops {
-		if o.kind != opAppend || !led.journaled(o.seq) {
+		if o.kind != opAppend || !tracker.journaled(o.seq) {
 			break
 		}
 		compacted := o.seq > l.mu.reset && o.lastIndex() < l.mu.compactTo
-		reset := o.seq < l.mu.reset && led.journaled(l.mu.reset)
+		reset := o.seq < l.mu.reset && tracker.journaled(l.mu.reset)
 		if !compacted && !reset {
 			break
 		}
@@ -40,7 +40,7 @@ func (l *Log) skip(obsolete []*op) {
 		return
 	}
 	l.mu.Lock()
-	l.mu.led.onSkipped(obsolete[len(obsolete)-1].seq)
+	l.mu.tracker.onSkipped(obsolete[len(obsolete)-1].seq)
 	l.mu.Unlock()
 	l.onApplied(obsolete, start)
 }
@@ -51,7 +51,7 @@ func (l *Log) awaitsSnapshotLocked() bool {
 		return false
 	}
 	head := l.mu.queue.ops[0]
-	return head.kind == opAppend && l.mu.led.journaled(head.seq) && l.mu.queue.bytes > l.cfg.Room()
+	return head.kind == opAppend && l.mu.tracker.journaled(head.seq) && l.mu.queue.bytes > l.cfg.Room()
 }
 
 // noRoomLocked returns the error for Fatal if writes have waited for MaxSync behind a backlog that does not fit. Raft

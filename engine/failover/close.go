@@ -30,7 +30,7 @@ func (l *Log) Close(ctx context.Context) error {
 	if !l.mu.closed {
 		l.mu.closed = true
 		l.mu.mode.why = "the log is being closed"
-		l.mu.led.startClosing()
+		l.mu.tracker.startClosing()
 	}
 	l.mu.Unlock()
 	l.wakeApplier()
@@ -85,7 +85,7 @@ func (l *Log) primaryErr() error {
 func (l *Log) releaseAll() error {
 	l.owned.Wait()
 	l.mu.Lock()
-	led, journal := l.mu.led, l.mu.side.journal
+	tracker, journal := l.mu.tracker, l.mu.side.journal
 	for _, o := range l.mu.unacked {
 		o.done <- ErrClosed
 	}
@@ -93,11 +93,11 @@ func (l *Log) releaseAll() error {
 	l.mu.Unlock()
 
 	var errs []error
-	if led.pending() == 0 {
-		errs = append(errs, l.disarm(led))
+	if tracker.pending() == 0 {
+		errs = append(errs, l.disarm(tracker))
 	} else {
 		errs = append(errs, l.primary.corruption)
-		if led.open {
+		if tracker.open {
 			l.cfg.Logger.Warn("the side disk has the only copy of some writes: the next start needs it", "dir", l.cfg.Dir, "side", l.side.Dir())
 		}
 	}
@@ -113,9 +113,9 @@ func (l *Log) releaseAll() error {
 }
 
 // disarm fences all applied operations and records that no side disk is needed.
-func (l *Log) disarm(led ledger) error {
-	if led.open {
-		if err := l.fence.writeBoth(fence{epoch: led.epoch, seq: led.applied}); err != nil {
+func (l *Log) disarm(tracker opTracker) error {
+	if tracker.open {
+		if err := l.fence.writeBoth(fence{epoch: tracker.epoch, seq: tracker.applied}); err != nil {
 			return err
 		}
 	}

@@ -224,8 +224,8 @@ func (l *Log) SetLimits(threshold, maxSync time.Duration) {
 	l.mu.hedge.base = 0
 	if l.offLocked() {
 		l.mu.mode.why = "failover was disabled"
-		l.mu.led.startClosing()
-		if !l.mu.led.open {
+		l.mu.tracker.startClosing()
+		if !l.mu.tracker.open {
 			l.epochEndedLocked(l.clock.now())
 		}
 	}
@@ -242,6 +242,6 @@ func (l *Log) SetHedge(d time.Duration) {
 	}
 	l.mu.hedge.fixed = d
 	l.mu.hedge.base = 0
-	l.mu.led.either = d != HedgeAuto
+	l.mu.tracker.either = d != HedgeAuto
 	l.wakeApplier()
 }

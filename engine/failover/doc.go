@@ -15,7 +15,7 @@
 //
 // An acknowledged operation survives any later power failure. A restart recovers a prefix of the operations that
 // includes all acknowledged ones. While one of the two disks is healthy, no operation waits much longer than the hedge
-// delay (hedge.go). ledger.go implements the rules behind these guarantees, and model_test.go checks them exhaustively.
+// delay (hedge.go). tracker.go implements the rules behind these guarantees, and model_test.go checks them exhaustively.
 // README.md lists the rules, the crash cases and the limits.
 //
 // Reads of entries that only the primary has wait while it is stalled or being reopened. Elections and leadership are
@@ -45,14 +45,14 @@
 //	clock         time without the pauses of the process   has its own lock
 //	fenceFile     the two slots of the fence               written by the applier
 //	compaction    the pace of removing old entries         used by the applier
-//	ledger        where each operation is durable          under Log.mu
+//	opTracker     where each operation is durable          under Log.mu
 //	queue         the operations that the primary lacks    under Log.mu
 //	overlay       the log as readers see it                under Log.mu
 //	hedge, mode   the hedge delay; the active disk         under Log.mu
 //
 // The parts under Log.mu cannot have separate locks. An operation gets its number, becomes readable and is passed to the
 // disks in one step, or they could see different orders. The remaining fields stay in Log because each decision to open
-// an epoch, close it or disarm the side disk reads several of them together with the ledger.
+// an epoch, close it or disarm the side disk reads several of them together with the tracker.
 //
 // # Goroutines
 //

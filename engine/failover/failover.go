@@ -30,17 +30,17 @@ import (
 
 // hedgeLocked opens an epoch, or cancels its closing, if o is late and the side disk is usable.
 func (l *Log) hedgeLocked(o *op, now time.Time) {
-	led := &l.mu.led
-	if led.open && !led.closing {
+	tracker := &l.mu.tracker
+	if tracker.open && !tracker.closing {
 		return // every operation is already journaled
 	}
-	if led.ackable(o.seq) || !l.lateLocked(o, now) || !l.canFailOverLocked() {
+	if tracker.ackable(o.seq) || !l.lateLocked(o, now) || !l.canFailOverLocked() {
 		return
 	}
-	if !led.open {
+	if !tracker.open {
 		l.mu.hedging = true
 	}
-	led.openEpoch()
+	tracker.openEpoch()
 	l.issueLocked()
 }
 
@@ -64,8 +64,8 @@ func (l *Log) sideDownLocked() bool {
 // issueLocked passes the operations that the open epoch's journal lacks to the side disk. Once the budget is exhausted,
 // it treats that disk as failed.
 func (l *Log) issueLocked() {
-	led := &l.mu.led
-	from, to := led.toIssue()
+	tracker := &l.mu.tracker
+	from, to := tracker.toIssue()
 	if from > to || l.mu.sideErr != nil {
 		return
 	}
@@ -77,13 +77,13 @@ func (l *Log) issueLocked() {
 	// The range is within the queue: the queue holds all operations above applied, and the applier does not pass
 	// closeAt while the epoch is closing.
 	ops := l.mu.queue.ops[l.positionLocked(from) : l.positionLocked(to)+1]
-	led.onIssued(to)
+	tracker.onIssued(to)
 	l.side.write(&journalWrite{
 		journal: l.mu.side.journal,
-		epoch:   led.epoch,
+		epoch:   tracker.epoch,
 		ops:     slices.Clone(ops),
-		durable: led.durableInEpoch(),
-		fenced:  led.fenced,
+		durable: tracker.durableInEpoch(),
+		fenced:  tracker.fenced,
 		result:  l.onJournaled,
 	})
 }
@@ -97,14 +97,14 @@ func (l *Log) onJournaled(epoch uint64, upTo seq, took time.Duration, err error)
 	defer l.report()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.mu.led.open || epoch != l.mu.led.epoch || l.mu.sideErr != nil {
+	if !l.mu.tracker.open || epoch != l.mu.tracker.epoch || l.mu.sideErr != nil {
 		return
 	}
 	if err != nil {
 		l.sideFailedLocked(err)
 		return
 	}
-	l.mu.led.onDurable(epoch, upTo)
+	l.mu.tracker.onDurable(epoch, upTo)
 	l.ackLocked()
 	l.spillLocked() // entries that the journal has need not stay in memory
 }
@@ -152,7 +152,7 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 	defer l.mu.Unlock()
 	newest := batch[len(batch)-1].seq // before pop clears the batch
 	size := l.mu.queue.pop(batch)
-	l.mu.led.onApplied(newest)
+	l.mu.tracker.onApplied(newest)
 	l.mu.view.applied(newest)
 	l.endLocked(now)
 	if !l.mu.mode.failedOver || size < largeWrite { // the batches of a backlog would raise the hedge delay for the failback
@@ -169,8 +169,8 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 // failbackLocked starts closing the epoch if the conditions for a failback are met. The applier calls it after each
 // call on the primary, with that call's start time and size in bytes.
 func (l *Log) failbackLocked(now, start time.Time, size int) {
-	led := &l.mu.led
-	if !led.open {
+	tracker := &l.mu.tracker
+	if !tracker.open {
 		l.epochEndedLocked(now)
 		return
 	}
@@ -191,8 +191,8 @@ func (l *Log) failbackLocked(now, start time.Time, size int) {
 	default:
 		return
 	}
-	led.startClosing()
-	if !led.open { // the fence had already passed all records
+	tracker.startClosing()
+	if !tracker.open { // the fence had already passed all records
 		l.epochEndedLocked(now)
 	}
 }
@@ -205,7 +205,7 @@ func (l *Log) failbackLocked(now, start time.Time, size int) {
 // fails.
 func (l *Log) writeFence() {
 	l.mu.Lock()
-	open := l.mu.led.open
+	open := l.mu.tracker.open
 	v := l.fenceLocked()
 	l.mu.Unlock()
 	if !open {
@@ -228,12 +228,12 @@ func (l *Log) writeFence() {
 	l.mu.fenced = now
 	l.mu.wantsFence = l.mu.wantsFence && l.fence.effective.seq < v.seq
 	l.respondedLocked(now, now.Sub(start))
-	l.mu.led.onFenced(l.fence.effective.seq) // ends a closing epoch whose records it has passed
+	l.mu.tracker.onFenced(l.fence.effective.seq) // ends a closing epoch whose records it has passed
 	l.failbackLocked(now, start, 0)
 	l.ackLocked()
 }
 
-// Step 8 follows as soon as the ledger has closed the epoch.
+// Step 8 follows as soon as the tracker has closed the epoch.
 
 // epochEndedLocked updates the state after an epoch has closed. No journal record is needed from then on.
 func (l *Log) epochEndedLocked(now time.Time) {

@@ -31,7 +31,7 @@ type Log struct {
 
 	mu struct {
 		sync.Mutex
-		led     ledger
+		tracker opTracker
 		view    overlay
 		stable  map[string]stableValue // raft's keys, and all values that this process wrote
 		queue   queue
@@ -273,11 +273,11 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 	o.size = recordSize(o)
 	o.since = l.clock.begin()
 	l.mu.submitted = o.since
-	o.seq = l.mu.led.last + 1
+	o.seq = l.mu.tracker.last + 1
 	if err := l.pushLocked(o); err != nil {
 		return err
 	}
-	l.mu.led.submit(o.kind == opAppend)
+	l.mu.tracker.submit(o.kind == opAppend)
 	o.hedge = l.hedgeAfterLocked(o.since, o.size)
 	if waited {
 		l.mu.unacked = append(l.mu.unacked, o)
@@ -309,7 +309,7 @@ func (l *Log) pushLocked(o *op) error {
 func (l *Log) dispatchLocked(now time.Time) {
 	// If the head of the queue is already late, a new operation is hedged immediately.
 	l.hedgeLocked(l.mu.queue.ops[0], now)
-	if l.mu.led.closing {
+	if l.mu.tracker.closing {
 		l.hedgeLocked(l.mu.queue.ops[len(l.mu.queue.ops)-1], now) // the head may already be acknowledged
 	}
 	l.issueLocked()
@@ -327,8 +327,8 @@ func (l *Log) wakeApplier() {
 // ackableLocked reports whether o may be acknowledged. The records of one SetAll have different keys, so replaying some of
 // them over a primary that has all changes nothing.
 func (l *Log) ackableLocked(o *op) bool {
-	led := &l.mu.led
-	return led.ackable(o.seq) || o.lead != 0 && led.applied >= o.seq && !led.replayableBelow(o.lead)
+	tracker := &l.mu.tracker
+	return tracker.ackable(o.seq) || o.lead != 0 && tracker.applied >= o.seq && !tracker.replayableBelow(o.lead)
 }
 
 // ackLocked acknowledges all waiting operations that are safe to acknowledge.

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// This file model-checks the ledger's rules. It runs a ledger against an abstract primary, fence and journal, and
+// This file model-checks the tracker's rules. It runs a tracker against an abstract primary, fence and journal, and
 // explores every order of completions, late writes, torn writes, crashes and restarts in a history of a few operations.
 // After each crash, the recovered log must match a prefix of the history that includes every acknowledged operation.
 //
@@ -45,10 +45,10 @@ type modelRecord struct {
 
 // state is one point of the search.
 type state struct {
-	led   ledger
-	ops   []modelOp // all operations so far; ops[i] has seq i+1
-	acked seq       // newest operation ever acknowledged
-	disk  disk
+	tracker opTracker
+	ops     []modelOp // all operations so far; ops[i] has seq i+1
+	acked   seq       // newest operation ever acknowledged
+	disk    disk
 
 	applying    []seq // in flight on the primary; the log learns the outcome when the call returns
 	landed      int   // number of operations in applying that are already durable
@@ -124,7 +124,7 @@ func (s *state) key() string {
 			put(0)
 		}
 	}
-	l := &s.led
+	l := &s.tracker
 	put(int(l.last), int(l.applied), int(l.fenced), int(l.epoch), int(l.first), int(l.issued), int(l.durable), int(l.closeAt))
 	put(int(l.other), s.covered)
 	flag(s.skipping)
@@ -179,13 +179,13 @@ func (t *trail) String() string {
 }
 
 func (m *search) ack(s *state) {
-	for n := s.acked + 1; n <= s.led.last; n++ {
-		ok := s.led.ackable(n)
+	for n := s.acked + 1; n <= s.tracker.last; n++ {
+		ok := s.tracker.ackable(n)
 		if m.r.ackPrimaryAnytime {
-			ok = ok || s.led.applied >= n
+			ok = ok || s.tracker.applied >= n
 		}
 		if m.r.eitherAlways {
-			l := s.led
+			l := s.tracker
 			l.other = 0
 			ok = ok || l.ackable(n)
 		}
@@ -217,7 +217,7 @@ func (m *search) next(s state, visit func(string, state)) {
 		}
 		for _, op := range choices {
 			step(fmt.Sprintf("submit%v", op), func(n *state) {
-				n.led.submit(op.entry != 0)
+				n.tracker.submit(op.entry != 0)
 				n.ops = append(n.ops, op)
 			})
 		}
@@ -225,27 +225,27 @@ func (m *search) next(s state, visit func(string, state)) {
 
 	// An epoch opens because the primary is late. Or a close is canceled because an operation is waiting, even if only
 	// for the fence.
-	if s.led.pending() > 0 && !s.led.open || s.led.open && s.led.closing && s.acked < s.led.last {
+	if s.tracker.pending() > 0 && !s.tracker.open || s.tracker.open && s.tracker.closing && s.acked < s.tracker.last {
 		step("open", func(n *state) {
-			wasOpen := n.led.open
-			n.led.openEpoch()
+			wasOpen := n.tracker.open
+			n.tracker.openEpoch()
 			if (m.r.openAtLast && !wasOpen) || (m.r.reopenGap && wasOpen) {
-				n.led.issued = max(n.led.issued, n.led.last-1)
-				n.led.durable = max(n.led.durable, n.led.last-1)
+				n.tracker.issued = max(n.tracker.issued, n.tracker.last-1)
+				n.tracker.durable = max(n.tracker.durable, n.tracker.last-1)
 			}
 			if m.r.openAtLast && !wasOpen {
-				n.led.first = n.led.last
+				n.tracker.first = n.tracker.last
 			}
 		})
 	}
 
 	// The journal's writer takes the operations that the journal lacks.
-	if from, to := s.led.toIssue(); from <= to && len(s.writing) == 0 {
+	if from, to := s.tracker.toIssue(); from <= to && len(s.writing) == 0 {
 		step("issue", func(n *state) {
 			for q := from; q <= to; q++ {
-				n.writing = append(n.writing, modelRecord{n.led.epoch, q, n.ops[q-1]})
+				n.writing = append(n.writing, modelRecord{n.tracker.epoch, q, n.ops[q-1]})
 			}
-			n.led.onIssued(to)
+			n.tracker.onIssued(to)
 		})
 	}
 	// Another record becomes durable, or the write returns.
@@ -257,17 +257,17 @@ func (m *search) next(s state, visit func(string, state)) {
 	} else if len(s.writing) > 0 {
 		step("side durable", func(n *state) {
 			r := n.writing[len(n.writing)-1]
-			n.led.onDurable(r.epoch, r.seq)
+			n.tracker.onDurable(r.epoch, r.seq)
 			n.writing, n.wrote = nil, 0
 		})
 	}
 
 	// The applier takes one operation, or consecutive appends.
-	if len(s.applying) == 0 && s.fencing == 0 && s.led.pending() > 0 {
-		head := s.led.applied + 1
-		for _, upTo := range slices.Compact([]seq{head, s.led.last}) {
+	if len(s.applying) == 0 && s.fencing == 0 && s.tracker.pending() > 0 {
+		head := s.tracker.applied + 1
+		for _, upTo := range slices.Compact([]seq{head, s.tracker.last}) {
 			truncates := slices.ContainsFunc(s.ops[head-1:upTo], func(op modelOp) bool { return op.entry == 0 })
-			if truncates && upTo > head || truncates && !m.r.truncateUnfenced && !s.led.mayShorten(head) {
+			if truncates && upTo > head || truncates && !m.r.truncateUnfenced && !s.tracker.mayShorten(head) {
 				continue
 			}
 			step(fmt.Sprintf("apply..%d", upTo), func(n *state) {
@@ -279,9 +279,9 @@ func (m *search) next(s state, visit func(string, state)) {
 	}
 	if m.maySkip(&s) {
 		step("skip", func(n *state) {
-			n.applying = []seq{n.led.applied + 1}
+			n.applying = []seq{n.tracker.applied + 1}
 			n.skipping = true
-			n.covered = max(n.covered, n.ops[n.led.applied].at+1)
+			n.covered = max(n.covered, n.ops[n.tracker.applied].at+1)
 		})
 	}
 	// Another operation becomes durable without the log's knowledge, or the call returns.
@@ -299,36 +299,36 @@ func (m *search) next(s state, visit func(string, state)) {
 	} else if len(s.applying) > 0 {
 		step("primary returns", func(n *state) {
 			if n.skipping && !m.r.eitherSkipped {
-				n.led.onSkipped(n.applying[0])
+				n.tracker.onSkipped(n.applying[0])
 			}
 			n.skipping = false
-			n.led.onApplied(n.applying[len(n.applying)-1])
+			n.tracker.onApplied(n.applying[len(n.applying)-1])
 			n.applying, n.landed = nil, 0
 		})
 	}
 
 	// Failback: stop journaling, drain, fence.
-	if s.led.open && !s.led.closing && s.led.issued >= s.led.first {
-		step("close", func(n *state) { n.led.startClosing() })
+	if s.tracker.open && !s.tracker.closing && s.tracker.issued >= s.tracker.first {
+		step("close", func(n *state) { n.tracker.startClosing() })
 	}
-	if m.r.closeUnfenced && s.led.wantsFence() {
-		step("close unfenced", func(n *state) { n.led.open, n.led.closing = false, false })
+	if m.r.closeUnfenced && s.tracker.wantsFence() {
+		step("close unfenced", func(n *state) { n.tracker.open, n.tracker.closing = false, false })
 	}
 	// A fence may be written at any time during an epoch. It names the newest applied operation.
-	if s.fencing == 0 && len(s.applying) == 0 && s.led.open && s.led.applied > s.led.fenced {
-		step("fence", func(n *state) { n.fencing, n.fenceLanded = n.led.applied, false })
+	if s.fencing == 0 && len(s.applying) == 0 && s.tracker.open && s.tracker.applied > s.tracker.fenced {
+		step("fence", func(n *state) { n.fencing, n.fenceLanded = n.tracker.applied, false })
 	}
 	if s.fencing != 0 && !s.fenceLanded {
 		step("fence lands", func(n *state) {
-			n.disk.other, n.disk.fence = n.disk.fence, fenceValue{n.led.epoch, n.fencing}
+			n.disk.other, n.disk.fence = n.disk.fence, fenceValue{n.tracker.epoch, n.fencing}
 			n.fenceLanded = true
 		})
 	} else if s.fencing != 0 {
 		step("fence returns", func(n *state) {
 			if m.r.oneSlot {
-				n.led.onFenced(n.disk.fence.seq)
+				n.tracker.onFenced(n.disk.fence.seq)
 			} else {
-				n.led.onFenced(n.disk.other.seq)
+				n.tracker.onFenced(n.disk.other.seq)
 			}
 			n.fencing, n.fenceLanded = 0, false
 		})
@@ -345,10 +345,10 @@ func (m *search) next(s state, visit func(string, state)) {
 
 // maySkip reports whether the applier is idle, and its next operation is a journaled append that a snapshot may cover.
 func (m *search) maySkip(s *state) bool {
-	if !m.backlog || len(s.applying) > 0 || s.fencing != 0 || !s.led.journaled(s.led.applied+1) {
+	if !m.backlog || len(s.applying) > 0 || s.fencing != 0 || !s.tracker.journaled(s.tracker.applied+1) {
 		return false
 	}
-	pending := s.ops[s.led.applied:]
+	pending := s.ops[s.tracker.applied:]
 	return !slices.ContainsFunc(pending, func(op modelOp) bool { return op.entry == 0 && op.at <= pending[0].at })
 }
 
@@ -377,8 +377,8 @@ func (m *search) adopt(n *state, records []modelRecord) {
 	}
 	n.disk.applied = first.seq - 1
 	n.disk.other = n.disk.fence
-	n.led = ledger{fenced: n.disk.fence.seq, epoch: last.epoch, either: m.either}
-	n.led.adopt(first.seq, last.seq)
+	n.tracker = opTracker{fenced: n.disk.fence.seq, epoch: last.epoch, either: m.either}
+	n.tracker.adopt(first.seq, last.seq)
 }
 
 // recovered returns the log that a restart recovers from the disks, its newest operation and the newest epoch.
@@ -461,7 +461,7 @@ func (m *search) crash(n *state) {
 	n.disk.primary, n.disk.applied = log, last
 	n.disk.fence = fenceValue{epoch, max(last, n.disk.fence.seq)}
 	n.disk.other = n.disk.fence
-	n.led = ledger{last: last, applied: last, fenced: n.disk.fence.seq, epoch: epoch, either: m.either}
+	n.tracker = opTracker{last: last, applied: last, fenced: n.disk.fence.seq, epoch: epoch, either: m.either}
 	n.applying, n.landed, n.fencing, n.fenceLanded, n.writing, n.wrote = nil, 0, 0, false, nil, 0
 	n.skipping = false
 	n.crashes++
@@ -473,7 +473,7 @@ func (m *search) run() int {
 		s    state
 		path *trail
 	}
-	stack := []node{{s: state{led: ledger{either: m.either}}}}
+	stack := []node{{s: state{tracker: opTracker{either: m.either}}}}
 	for len(stack) > 0 && m.bad == "" && len(m.seen) < 3_000_000 {
 		at := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]

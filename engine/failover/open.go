@@ -301,7 +301,7 @@ func (o *opening) keepArmed(l *Log, journals []armedJournal) error {
 	}
 	for _, j := range journals {
 		if j.journal == l.mu.side.journal {
-			j.journal.prepare(l.side, l.mu.led.fenced)
+			j.journal.prepare(l.side, l.mu.tracker.fenced)
 			continue
 		}
 		if err := j.journal.Close(); err != nil {

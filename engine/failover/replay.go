@@ -72,7 +72,7 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 	if err := p.fence(); err != nil {
 		return err
 	}
-	l.mu.led = ledger{last: p.at.seq, applied: p.at.seq, fenced: p.at.seq, epoch: epoch, either: o.cfg.Hedge != HedgeAuto}
+	l.mu.tracker = opTracker{last: p.at.seq, applied: p.at.seq, fenced: p.at.seq, epoch: epoch, either: o.cfg.Hedge != HedgeAuto}
 	l.mu.hedge.fixed = o.cfg.Hedge
 	l.mu.replayed = p.replayed
 	if p.replayed > 0 {
@@ -95,7 +95,7 @@ func (p *replay) run(r *run, sum uint32) error {
 	for len(ops) > 0 {
 		head, n := ops[0], 1
 		if p.at.seq > p.fenced.seq && head.shortens() {
-			// After a crash, earlier operations must not be replayed onto the shortened log. See ledger.mayShorten.
+			// After a crash, earlier operations must not be replayed onto the shortened log. See opTracker.mayShorten.
 			if err := p.fence(); err != nil {
 				return err
 			}

@@ -132,7 +132,7 @@ func (l *Log) renewJournal() error {
 	corrupt := l.mu.side.corrupt
 	switch {
 	case corrupt == nil || !l.mu.side.armed:
-	case !l.mu.led.open:
+	case !l.mu.tracker.open:
 		l.sideBrokenLocked(corrupt)
 	case len(l.mu.queue.ops) > 0 && l.clock.since(l.mu.queue.ops[0].since) > l.sideLimitLocked():
 		return fmt.Errorf("cannot replace %s until the log in %s has caught up with it", corrupt.Path, l.cfg.Dir)
@@ -183,7 +183,7 @@ func (l *Log) neededPart(f *journalFile) (end int64, uses int) {
 	if f.removed {
 		return 0, f.uses
 	}
-	if f.newest <= l.mu.led.fenced {
+	if f.newest <= l.mu.tracker.fenced {
 		return journalStart, f.uses
 	}
 	return max(f.synced, journalStart), f.uses

@@ -199,7 +199,7 @@ func (l *Log) reportSpaceLocked(now time.Time) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j.growth, j.fenced, j.removals = max(l.mu.growth.rate, 0), max(j.fenced, l.mu.led.fenced), removeRate
+	j.growth, j.fenced, j.removals = max(l.mu.growth.rate, 0), max(j.fenced, l.mu.tracker.fenced), removeRate
 	if len(j.spareLocked()) > preparedFiles {
 		j.callAllocatorLocked(s)
 	}

@@ -30,19 +30,19 @@ type extent struct {
 // positionLocked returns the position of operation s in the queue. The result is valid only if no later operation has been
 // spilled.
 func (l *Log) positionLocked(s seq) int {
-	return len(l.mu.queue.ops) - int(l.mu.led.last+1-s) //nolint:gosec // within the queue
+	return len(l.mu.queue.ops) - int(l.mu.tracker.last+1-s) //nolint:gosec // within the queue
 }
 
 // spillLocked brings the queue back within the memory budget, as far as the journal has its operations.
 func (l *Log) spillLocked() {
-	budget, led := l.cfg.MemoryBudget, &l.mu.led
+	budget, tracker := l.cfg.MemoryBudget, &l.mu.tracker
 	for budget > 0 && l.mu.queue.held > budget {
-		from := max(l.mu.queue.pinned, led.applied) + 1
-		if from > led.durable {
+		from := max(l.mu.queue.pinned, tracker.applied) + 1
+		if from > tracker.durable {
 			return
 		}
 		at := l.positionLocked(from)
-		durable := l.mu.queue.ops[at : l.positionLocked(led.durable)+1]
+		durable := l.mu.queue.ops[at : l.positionLocked(tracker.durable)+1]
 		head := durable[0]
 		if head.kind != opAppend {
 			l.mu.queue.pinned = from
@@ -52,7 +52,7 @@ func (l *Log) spillLocked() {
 		if n == len(durable) {
 			return // the extent can still grow, and many small ones would not bound the memory
 		}
-		o := spilledOp(durable[:n], led.epoch)
+		o := spilledOp(durable[:n], tracker.epoch)
 		l.mu.queue.replace(at, n, o)
 		l.mu.view.spill(o)
 	}
@@ -133,7 +133,7 @@ func (l *Log) entriesOf(o *op) ([]*raft.Log, error) {
 	for {
 		entries, err := l.readSpilled(o)
 		l.mu.Lock()
-		applied := l.mu.led.applied >= o.seq
+		applied := l.mu.tracker.applied >= o.seq
 		if c := &l.mu.extents; err == nil && !applied {
 			copy(c[1:], c[:])
 			c[0].op, c[0].entries = o, entries

@@ -113,7 +113,7 @@ func setRank(key []byte) int {
 func (l *Log) submitTogether(ops []*op) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	lead := l.mu.led.last + 1
+	lead := l.mu.tracker.last + 1
 	for i, o := range ops {
 		o.lead = lead
 		if err := l.enqueueLocked(o, i == len(ops)-1); err != nil {

@@ -81,9 +81,9 @@ func (l *Log) Status() Status {
 		Active: "primary", Threshold: l.mu.threshold, MaxSync: l.mu.maxSync,
 		Hedge: l.hedgeAfterLocked(now, 0),
 		Hung:  l.mu.call.age(now), Stalled: l.stalledLocked(now),
-		Switches: m.switches, Hedges: m.hedges, EpochOpen: l.mu.led.open,
+		Switches: m.switches, Hedges: m.hedges, EpochOpen: l.mu.tracker.open,
 		LastSwitch: l.mu.switched, LastReason: m.lastReason,
-		Replayed: l.mu.replayed, Pending: l.mu.led.pending(), Bytes: int(l.mu.queue.bytes), Memory: l.mu.queue.held,
+		Replayed: l.mu.replayed, Pending: l.mu.tracker.pending(), Bytes: int(l.mu.queue.bytes), Memory: l.mu.queue.held,
 		Outlasting: l.mu.outlasting, AwaitsSnapshot: l.mu.awaitsSnapshot,
 		Budget:     Budget{Bytes: l.capacityLocked(), Used: l.mu.queue.bytes},
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
@@ -120,7 +120,7 @@ func (l *Log) sideStatusLocked(b *Budget) SideStatus {
 	var makeErr error
 	if a.journal != nil {
 		var used int64
-		used, makeErr = a.journal.bytesUsed(l.side, l.mu.led.fenced)
+		used, makeErr = a.journal.bytesUsed(l.side, l.mu.tracker.fenced)
 		b.Used = max(b.Used, used)
 	}
 	s.Free = max(b.Bytes-b.Used, 0)

@@ -80,7 +80,7 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 	switch {
 	case l.mu.hedge.concurrent():
 		return true
-	case l.mu.led.open && l.mu.led.closing && l.backloggedLocked(o):
+	case l.mu.tracker.open && l.mu.tracker.closing && l.backloggedLocked(o):
 		// The side disk is back before the primary has caught up, so the fence is many calls away.
 		return true
 	case waited < o.hedge:
@@ -90,10 +90,10 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 		return busy >= l.thresholdLocked()/2
 	case l.mu.choreEnd.After(o.since):
 		return now.Sub(l.mu.choreEnd) >= o.hedge
-	case l.mu.led.open && l.mu.led.closing:
+	case l.mu.tracker.open && l.mu.tracker.closing:
 		// The operation waits for four calls: the one in flight, both slots of the fence, and its own.
 		return busy >= o.hedge || waited >= 4*o.hedge
-	case !l.mu.led.open && l.mu.fenced.After(o.since):
+	case !l.mu.tracker.open && l.mu.fenced.After(o.since):
 		// The fence was written while the operation waited, so only its own call remains. That call gets a new allowance,
 		// or each closed epoch would immediately open the next.
 		return now.Sub(l.mu.fenced) >= o.hedge || waited >= 4*o.hedge
@@ -137,8 +137,8 @@ func (l *Log) stalledLocked(now time.Time) time.Duration {
 	}
 	if n := len(l.mu.queue.ops); n > 0 {
 		at := 0
-		if led := &l.mu.led; led.open && led.durable >= l.mu.queue.ops[0].seq {
-			at = l.positionLocked(led.durable + 1)
+		if tracker := &l.mu.tracker; tracker.open && tracker.durable >= l.mu.queue.ops[0].seq {
+			at = l.positionLocked(tracker.durable + 1)
 		}
 		if at < n {
 			oldest = max(oldest, now.Sub(l.mu.queue.ops[at].since))

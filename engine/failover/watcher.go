@@ -63,15 +63,15 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 	for _, o := range l.mu.unacked {
 		l.hedgeLocked(o, now)
 	}
-	if len(l.mu.unacked) > 0 && l.mu.led.open {
+	if len(l.mu.unacked) > 0 && l.mu.tracker.open {
 		// The primary has the operation, but the side disk is slow. A fence lets the primary acknowledge it.
 		o := l.mu.unacked[0]
-		if o.seq <= l.mu.led.applied && now.Sub(o.since) > o.hedge && !l.mu.wantsFence {
+		if o.seq <= l.mu.tracker.applied && now.Sub(o.since) > o.hedge && !l.mu.wantsFence {
 			l.mu.wantsFence = true
 			l.wakeApplier()
 		}
 	}
-	if len(l.mu.queue.ops) > 0 && l.mu.led.open {
+	if len(l.mu.queue.ops) > 0 && l.mu.tracker.open {
 		l.overdueLocked(l.mu.queue.ops[0], now)
 	}
 	if err := l.noRoomLocked(now); err != nil {
@@ -93,14 +93,14 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 
 // pendingLocked reports whether an operation or an epoch is waiting for a disk.
 func (l *Log) pendingLocked() bool {
-	return len(l.mu.queue.ops) > 0 || len(l.mu.unacked) > 0 || (l.mu.led.open && !l.restsLocked())
+	return len(l.mu.queue.ops) > 0 || len(l.mu.unacked) > 0 || (l.mu.tracker.open && !l.restsLocked())
 }
 
 // restsLocked reports whether an epoch of HedgeAtOnce, which stays open indefinitely, is idle because the fence has
 // passed all its operations.
 func (l *Log) restsLocked() bool {
-	led := &l.mu.led
-	return l.mu.hedge.concurrent() && !l.mu.mode.failedOver && !led.closing && led.fenced == led.last && l.mu.sideErr == nil
+	tracker := &l.mu.tracker
+	return l.mu.hedge.concurrent() && !l.mu.mode.failedOver && !tracker.closing && tracker.fenced == tracker.last && l.mu.sideErr == nil
 }
 
 // idleLocked reports whether nothing is pending, and the primary has no chore either.

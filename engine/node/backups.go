@@ -22,7 +22,7 @@ func (n *Node) newBackups() *backups.Backups {
 	return backups.New(backups.Options{
 		Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Node: n.cfg.Node, Partitions: n.partitionNames(), Prefix: n.backupPrefix, Logger: n.log,
 		Usage: n.quota.Usage, Memory: n.cfg.Limits.Memory,
-		Opened:  func() <-chan struct{} { return n.gate.Opened() },
+		Opened:  func() <-chan struct{} { return n.setup.Opened() },
 		Replica: func(name string) (feature.Replica, error) { return n.partition(name) },
 	})
 }
@@ -74,7 +74,7 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 
 // Restore implements httpapi.Restorer.
 func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOptions) error {
-	if n.gate.Pending() {
+	if n.setup.Pending() {
 		return n.restoreDuringSetup(ctx, r, o)
 	}
 	return n.backups.Restore(ctx, r, o)
@@ -82,8 +82,8 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 
 // CheckRestore implements httpapi.RestoreChecker.
 func (n *Node) CheckRestore(ctx context.Context, r io.Reader, o httpapi.RestoreOptions) error {
-	if n.gate.Pending() {
-		return n.backups.CheckRestore(ctx, r, o, n.gate.Require)
+	if n.setup.Pending() {
+		return n.backups.CheckRestore(ctx, r, o, n.setup.Require)
 	}
 	return n.backups.CheckRestore(ctx, r, o, nil)
 }

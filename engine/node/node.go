@@ -55,8 +55,8 @@ type Node struct {
 	stores     *stores.Set
 	partitions []*partition // in the order of the stores
 	access     *resolver.Resolver
-	gate       *setup.Gate
-	migration  *importer.Gate
+	setup      *setup.Manager
+	migration  *importer.Migration
 	services   *localstate.Agent // registered with this node
 	views      *publisher.Publisher
 	console    *console.Console

@@ -183,7 +183,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 			OwnerToken: cfg.OwnerToken, Node: cfg.Node, Config: cfg.Restrictions.ACL, SetupPending: n.SetupPending, Logger: n.log,
 		})
 		r.Use(n.access.Hooks())
-		n.gate = n.newGate(r)
+		n.setup = n.newSetup(r)
 		n.migration = n.newMigration(r)
 		r.Use(n.migration.Hooks())
 	}

@@ -78,7 +78,7 @@ func (n *Node) resolveCurrent(ctx context.Context, secret string) (*acl.Identity
 	if !n.partitions[0].Status().CaughtUp {
 		return nil, fmt.Errorf("%w: it has not caught up with its cluster", contract.ErrNotReady)
 	}
-	if err := n.gate.Err(); err != nil { // the setup may yet enable ACLs
+	if err := n.setup.Err(); err != nil { // the setup may yet enable ACLs
 		return nil, err
 	}
 	return n.access.ResolveToken(ctx, secret)

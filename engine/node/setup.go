@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// newGate returns the gate for the replica of the default partition.
-func (n *Node) newGate(r feature.Replica) *setup.Gate {
+// newSetup returns the gate for the replica of the default partition.
+func (n *Node) newSetup(r feature.Replica) *setup.Manager {
 	return setup.New(r, setup.Options{
 		Await: n.stores.AwaitSetup(), ClusterID: n.cfg.ClusterID, Partitions: n.partitionNames(),
 		Replica: func(name string) (feature.Replica, error) { return n.partition(name) },
@@ -28,12 +28,12 @@ func (n *Node) newGate(r feature.Replica) *setup.Gate {
 func (n *Node) onSettings(s kv.Settings) {
 	n.stores.Apply(s)
 	n.front.SetSettings(s.Set)
-	n.gate.OnSettings(s)
+	n.setup.OnSettings(s)
 	n.settingsChanged.Raise()
 }
 
 // SetupPending implements httpapi.SetupGate.
-func (n *Node) SetupPending() bool { return n.gate.Pending() }
+func (n *Node) SetupPending() bool { return n.setup.Pending() }
 
 // IsOwner implements httpapi.SetupGate.
 func (n *Node) IsOwner(secret string) bool {
@@ -41,16 +41,16 @@ func (n *Node) IsOwner(secret string) bool {
 }
 
 // Setup implements httpapi.SetupGate.
-func (n *Node) Setup(ctx context.Context) (api.Setup, error) { return n.gate.State(ctx) }
+func (n *Node) Setup(ctx context.Context) (api.Setup, error) { return n.setup.State(ctx) }
 
 // CompleteSetup implements httpapi.SetupGate.
 func (n *Node) CompleteSetup(ctx context.Context, settings map[string]*string) (kv.Result, error) {
-	return n.gate.Complete(ctx, settings)
+	return n.setup.Complete(ctx, settings)
 }
 
 // RestoreBackup implements httpapi.SetupGate.
 func (n *Node) RestoreBackup(ctx context.Context, r api.BackupRestore) (api.BackupRestored, error) {
-	if err := n.gate.Require(ctx); err != nil {
+	if err := n.setup.Require(ctx); err != nil {
 		return api.BackupRestored{}, err
 	}
 	return n.backups.ReadNewest(ctx, r, func(archive io.Reader) error {
@@ -61,24 +61,24 @@ func (n *Node) RestoreBackup(ctx context.Context, r api.BackupRestore) (api.Back
 // restoreDuringSetup restores an archive and records the restore in the cluster's setup state. With o.OnlyEmpty, it
 // resumes an interrupted attempt.
 func (n *Node) restoreDuringSetup(ctx context.Context, archive io.Reader, o httpapi.RestoreOptions) error {
-	if err := n.backups.RestoreInitial(ctx, archive, o, n.gate.Require); err != nil {
+	if err := n.backups.RestoreInitial(ctx, archive, o, n.setup.Require); err != nil {
 		return err
 	}
-	if err := n.gate.RecordRestore(ctx); err != nil {
+	if err := n.setup.RecordRestore(ctx); err != nil {
 		return fmt.Errorf("recording the restore: %w", err)
 	}
 	return nil
 }
 
 // newMigration returns the migration gate for the replica of the default partition.
-func (n *Node) newMigration(r feature.Replica) *importer.Gate {
+func (n *Node) newMigration(r feature.Replica) *importer.Migration {
 	return importer.New(r, importer.Options{
 		ClusterID: n.cfg.ClusterID, Datacenter: n.cfg.datacenter(), OtherPartitions: n.partitionNames()[1:], Usage: n.quota.Usage, Prefixes: n.quota.Prefixes,
 	})
 }
 
 // Migration serves holdfast migrate through the HTTP API. The type is internal, so other modules cannot use it.
-func (n *Node) Migration() *importer.Gate { return n.migration }
+func (n *Node) Migration() *importer.Migration { return n.migration }
 
 // closed returns an error while a setup or a migration keeps the cluster closed to clients.
-func (n *Node) closed() error { return cmp.Or(n.gate.Err(), n.migration.Err()) }
+func (n *Node) closed() error { return cmp.Or(n.setup.Err(), n.migration.Err()) }

@@ -36,7 +36,7 @@ func (n *Node) Stores() api.NodeStores {
 	out := api.NodeStores{
 		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
 		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
-		Problems: n.problems(time.Now()), Backup: n.backups.Status(), SetupPending: n.gate.Pending(), LoadBalancer: n.front.BalancerStatus(),
+		Problems: n.problems(time.Now()), Backup: n.backups.Status(), SetupPending: n.setup.Pending(), LoadBalancer: n.front.BalancerStatus(),
 		Data: n.quota.Usage(), History: n.timeline.Incidents(), Unauthenticated: n.front.Unauthenticated(), Views: n.views.Status(),
 	}
 	if n.cfg.RunningConfig != nil {
@@ -95,7 +95,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	}
 	add(health.Backup, n.backups.Problem())
 	add(health.BackupRetention, n.backups.RetentionProblem())
-	add(health.SetupPending, n.gate.Problem())
+	add(health.SetupPending, n.setup.Problem())
 	add(health.Migrating, n.migration.Problem())
 	return found
 }
@@ -131,7 +131,7 @@ func (n *Node) Ready() error {
 	if n.leaving.Load() {
 		return fmt.Errorf("%w: it is leaving the cluster", contract.ErrNotReady)
 	}
-	return cmp.Or(n.gate.Err(), n.partitionsReady())
+	return cmp.Or(n.setup.Err(), n.partitionsReady())
 }
 
 func (n *Node) partitionsReady() error {

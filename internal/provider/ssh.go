@@ -32,7 +32,7 @@ type Access struct {
 	Key        sshhost.Key
 	KnownHosts []string
 	Record     bool
-	Ledger     *sshhost.Ledger
+	PinStore   *sshhost.PinStore
 	Jump       []sshhost.Endpoint
 	Proxy      sshhost.ProxyCommand
 	Dial       sshhost.Dialer
@@ -163,9 +163,9 @@ func access(ctx context.Context, o types.Object, ds *diag.Diagnostics) (a Access
 }
 
 // opener returns env.Env.SSH for this configuration.
-func (p *holdfast) opener(a Access, keys *sshhost.Ledger, unknown string) func(map[string]spec.Machine) (platform.Platform, error) {
+func (p *holdfast) opener(a Access, keys *sshhost.PinStore, unknown string) func(map[string]spec.Machine) (platform.Platform, error) {
 	if a.Record { // otherwise no key is trusted on first use, and the operator's files decide
-		a.Ledger = keys
+		a.PinStore = keys
 	}
 	return func(machines map[string]spec.Machine) (platform.Platform, error) {
 		if unknown != "" {

@@ -105,7 +105,7 @@ func TestMigrationClosesTheCluster(t *testing.T) {
 }
 
 // The leader refuses reads and writes during a migration, even if the server that receives them does not. The test fails
-// without Gate.admit and Gate.admitRead.
+// without Migration.admit and Migration.admitRead.
 func TestMigrationIsEnforcedByTheLeader(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -108,8 +108,8 @@ func (d *drain) observe(ctx context.Context) []plan.Node {
 
 // await polls until why returns no reason to wait. The expected duration is takes, and the timeout is takes plus slack.
 func (d *drain) await(ctx context.Context, why func([]plan.Node, string, time.Duration) string, takes, slack time.Duration) error {
-	gate := step.Gate(func(ctx context.Context) (string, error) { return why(d.observe(ctx), d.node, takes), nil })
-	return gate.Wait(ctx, step.Options{Gate: takes + slack, PollInterval: d.apply.pollInterval()})
+	gate := step.HealthGate(func(ctx context.Context) (string, error) { return why(d.observe(ctx), d.node, takes), nil })
+	return gate.Wait(ctx, step.Options{GateTimeout: takes + slack, PollInterval: d.apply.pollInterval()})
 }
 
 // call sends a request to the node's engine.

@@ -112,7 +112,7 @@ func (w *Apply) demoteIfNeeded(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return step.Gate(func(ctx context.Context) (string, error) { return w.stillVotes(ctx, name), nil }).Wait(ctx, w.steps())
+	return step.HealthGate(func(ctx context.Context) (string, error) { return w.stillVotes(ctx, name), nil }).Wait(ctx, w.steps())
 }
 
 // stillVotes returns why the named server is not known to be a non-voter in every partition, or the empty string.

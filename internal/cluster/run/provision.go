@@ -196,7 +196,7 @@ func (w *Apply) awaitSteps(ctx context.Context, name string) error {
 }
 
 // staysHealthy returns a gate that opens once the named nodes have served for soakTime without interruption.
-func (w *Apply) staysHealthy(names []string) step.Gate {
+func (w *Apply) staysHealthy(names []string) step.HealthGate {
 	var since time.Time
 	return gate(w, func(nodes []plan.Node, _ string) string {
 		for _, name := range names {

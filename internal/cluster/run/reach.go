@@ -250,7 +250,7 @@ func (w *Apply) nodeSpec(name string, machines map[string]platform.Machine) (*ag
 }
 
 // unlessSkipped returns a gate that fails without waiting if only the return of a skipped node could open it.
-func (w *Apply) unlessSkipped(decide func([]plan.Node, string) string, name string) step.Gate {
+func (w *Apply) unlessSkipped(decide func([]plan.Node, string) string, name string) step.HealthGate {
 	return func(ctx context.Context) (string, error) {
 		nodes, err := w.Observe(ctx)
 		if err != nil {

@@ -73,7 +73,7 @@ func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step
 
 // converting describes an engine that may still be converting its log. That needs no timeout, because the engine stops a
 // conversion that makes no progress. An engine that hangs afterwards is also reported as starting, and is excluded.
-func converting(all engines, node string) step.Gate {
+func converting(all engines, node string) step.HealthGate {
 	return func(ctx context.Context) (string, error) {
 		why, err := gate(all, plan.Starts, node)(ctx)
 		if why == "" || all.Hung(ctx, node) {
@@ -84,7 +84,7 @@ func converting(all engines, node string) step.Gate {
 }
 
 // gate returns a gate that observes the cluster and evaluates the pure function decide for a node.
-func gate(all engines, decide func(nodes []plan.Node, name string) string, node string) step.Gate {
+func gate(all engines, decide func(nodes []plan.Node, name string) string, node string) step.HealthGate {
 	return func(ctx context.Context) (string, error) {
 		nodes, err := all.Observe(ctx)
 		if err != nil {
@@ -95,7 +95,7 @@ func gate(all engines, decide func(nodes []plan.Node, name string) string, node 
 }
 
 // failback reports the logs that are about to return to their data disks.
-func failback(look func(context.Context) ([]plan.Node, error)) step.Gate {
+func failback(look func(context.Context) ([]plan.Node, error)) step.HealthGate {
 	return func(ctx context.Context) (string, error) {
 		nodes, err := look(ctx)
 		return plan.Failback(nodes), err
@@ -108,7 +108,7 @@ func (w *Apply) steps() step.Options {
 	o := step.Options{Progress: func(text string) { w.Step("%s", text) }, PollInterval: w.pollInterval()}
 	o.Recovering, o.RecoveryTime = failback(w.Observe), plan.FailbackTime
 	if w.Want.Location.Remote() {
-		o.Gate = 2 * gracePeriodSSH
+		o.GateTimeout = 2 * gracePeriodSSH
 	}
 	return o
 }

@@ -191,7 +191,7 @@ func TestRestartsStop(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := cluster(t)
 				tc.change(s)
-				err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Gate: 5 * time.Second})
+				err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{GateTimeout: 5 * time.Second})
 				if !errors.Is(err, tc.is) {
 					t.Fatal(err)
 				}
@@ -234,7 +234,7 @@ func TestLongRestarts(t *testing.T) {
 			}
 			began := time.Now()
 			var said []string
-			err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Gate: time.Minute, PollInterval: time.Second, Progress: func(line string) { said = append(said, line) }})
+			err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{GateTimeout: time.Minute, PollInterval: time.Second, Progress: func(line string) { said = append(said, line) }})
 			if took := time.Since(began).Truncate(time.Minute); (err == nil) != (tc.done == 4) || len(s.done) != tc.done || took != tc.took {
 				t.Errorf("%s: restarted %v in %v: %v", name, s.done, took, err)
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// hostKeysKey is the key in the private state that has the machines' host keys, by sshhost.LedgerName. Without it,
+// hostKeysKey is the key in the private state that has the machines' host keys, by sshhost.PinStoreName. Without it,
 // record_host_keys would trust any key on each new CI runner.
 const hostKeysKey = "host_keys"
 
@@ -38,7 +38,7 @@ func (r *Resource) saveHostKeys(ctx context.Context, l spec.Location, state priv
 	keys := map[string]string{}
 	maps.Copy(keys, stored)
 	for _, m := range l.Machines {
-		name := sshhost.LedgerName(m.InstanceID, m.Address, m.Port)
+		name := sshhost.PinStoreName(m.InstanceID, m.Address, m.Port)
 		if key := r.env.HostKeys.Key(name); key != "" {
 			keys[name] = key
 		}

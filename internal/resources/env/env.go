@@ -47,7 +47,7 @@ type Env struct {
 	Progress   *progress.Log
 	Adopted    Adoptions
 	// HostKeys has the keys that the states of clusters pin. They apply to the connections of all resources.
-	HostKeys sshhost.Ledger
+	HostKeys sshhost.PinStore
 
 	mu struct {
 		sync.Mutex

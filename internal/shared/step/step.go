@@ -19,17 +19,17 @@ type Step struct {
 	// Text describes the step in plans and progress reports.
 	Text string
 	// Precondition is the step's precondition, and Done checks that the step has completed. Each is polled until it opens or
-	// Options.Gate expires. A nil gate is always open.
-	Precondition, Done Gate
-	// ExtraTimeout extends the timeout of Done beyond Options.Gate.
+	// Options.GateTimeout expires. A nil gate is always open.
+	Precondition, Done HealthGate
+	// ExtraTimeout extends the timeout of Done beyond Options.GateTimeout.
 	ExtraTimeout time.Duration
 	// Busy describes work in progress whose duration grows with the data, or returns "". While the step is busy, for up
 	// to BusyFor, Done does not time out.
-	Busy    Gate
+	Busy    HealthGate
 	BusyFor time.Duration
 	// Working, if set, describes work of unknown duration that has its own watchdog, or returns "". During that work, Done
 	// does not time out and BusyFor does not elapse.
-	Working Gate
+	Working HealthGate
 	// Prepare, if set, runs once Precondition is met, and Precondition is then checked again. Cancel reverses it if the
 	// step fails before Do has succeeded; its context is not canceled.
 	Prepare func(context.Context) error
@@ -37,18 +37,18 @@ type Step struct {
 	Do      func(context.Context) error
 }
 
-// A Gate inspects the cluster and returns the reason to keep waiting. It is open if the reason is empty.
-type Gate func(context.Context) (why string, err error)
+// A HealthGate inspects the cluster and returns the reason to keep waiting. It is open if the reason is empty.
+type HealthGate func(context.Context) (why string, err error)
 
 // Options configures a run. Zero values select the defaults.
 type Options struct {
-	// Gate is how long each gate may take to open. The default is 30 s.
-	Gate time.Duration
+	// GateTimeout is how long each gate may take to open. The default is 30 s.
+	GateTimeout time.Duration
 	// PollInterval is the interval between polls of a gate. The default is 100 ms.
 	PollInterval time.Duration
 	// Recovering, if set, describes an automatic recovery that is in progress, or returns "". During a recovery, a
 	// closed gate does not time out until it has waited for RecoveryTime.
-	Recovering   Gate
+	Recovering   HealthGate
 	RecoveryTime time.Duration
 	// Progress, if set, receives the text of each step as it starts, and periodic updates while the step is busy or waits
 	// for a recovery.
@@ -68,7 +68,7 @@ func (e *Incomplete) Error() string { return e.Step + ": " + e.Why }
 // Unwrap returns Err.
 func (e *Incomplete) Unwrap() error { return e.Err }
 
-// ErrGateTimeout is returned when a gate stays closed for longer than Options.Gate. It wraps
+// ErrGateTimeout is returned when a gate stays closed for longer than Options.GateTimeout. It wraps
 // context.DeadlineExceeded.
 var ErrGateTimeout = fmt.Errorf("the health check did not pass in time: %w", context.DeadlineExceeded)
 
@@ -120,7 +120,7 @@ func (s *Step) perform(ctx context.Context, o Options) (why string, err error) {
 
 // await waits for Done. If the step was busy when a wait started, a timeout starts another wait.
 func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
-	o.Gate += s.ExtraTimeout
+	o.GateTimeout += s.ExtraTimeout
 	until := time.Now().Add(s.BusyFor)
 	for first := true; ; first = false {
 		busy := ""
@@ -146,8 +146,8 @@ func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
 }
 
 func (o Options) withDefaults() Options {
-	if o.Gate == 0 {
-		o.Gate = 30 * time.Second
+	if o.GateTimeout == 0 {
+		o.GateTimeout = 30 * time.Second
 	}
 	if o.PollInterval == 0 {
 		o.PollInterval = 100 * time.Millisecond
@@ -158,8 +158,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Wait waits up to Options.Gate for the gate to open. The error includes the last reason that it was closed.
-func (g Gate) Wait(ctx context.Context, o Options) error {
+// Wait waits up to Options.GateTimeout for the gate to open. The error includes the last reason that it was closed.
+func (g HealthGate) Wait(ctx context.Context, o Options) error {
 	if why, err := g.wait(ctx, o.withDefaults()); err != nil {
 		return fmt.Errorf("%s: %w", why, err)
 	}
@@ -167,13 +167,13 @@ func (g Gate) Wait(ctx context.Context, o Options) error {
 }
 
 // wait polls the gate until it opens. On a timeout, it returns the last reason that the gate was closed.
-func (g Gate) wait(ctx context.Context, o Options) (string, error) {
+func (g HealthGate) wait(ctx context.Context, o Options) (string, error) {
 	if g == nil {
 		return "", nil
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	limit := timeout{options: &o, start: time.Now(), timer: time.AfterFunc(o.Gate, func() { cancel(ErrGateTimeout) })}
+	limit := timeout{options: &o, start: time.Now(), timer: time.AfterFunc(o.GateTimeout, func() { cancel(ErrGateTimeout) })}
 	defer limit.timer.Stop()
 	tick := time.NewTicker(o.PollInterval)
 	defer tick.Stop()
@@ -224,8 +224,8 @@ func (t *timeout) extend(ctx context.Context) {
 	if t.polled = time.Now(); what == "" || err != nil { // the gate reports a failed observation
 		return
 	}
-	left := max(o.Gate, o.RecoveryTime) - time.Since(t.start)
-	t.timer.Reset(min(o.Gate, left))
+	left := max(o.GateTimeout, o.RecoveryTime) - time.Since(t.start)
+	t.timer.Reset(min(o.GateTimeout, left))
 	if left > 0 && time.Since(t.reported) >= recoveryReport {
 		t.reported = time.Now()
 		o.Progress(fmt.Sprintf("%s (for at most %v more)", what, left.Round(time.Second)))

@@ -17,7 +17,7 @@ import (
 // first failure stops the run.
 func TestRun(t *testing.T) {
 	broken := errors.New("broken")
-	opens := func(after time.Duration, err error) Gate {
+	opens := func(after time.Duration, err error) HealthGate {
 		from := time.Now()
 		return func(context.Context) (string, error) {
 			if time.Since(from) < after {
@@ -59,7 +59,7 @@ func TestRun(t *testing.T) {
 					}
 					n++
 					return s, nil
-				}, Options{Gate: 5 * time.Second, Progress: func(text string) { told.WriteString(text) }})
+				}, Options{GateTimeout: 5 * time.Second, Progress: func(text string) { told.WriteString(text) }})
 				if !errors.Is(err, tc.is) || err != nil && err.Error() != tc.err || done.String() != tc.done || !strings.HasPrefix(told.String(), tc.done) {
 					t.Errorf("%v; done %s, reported %s", err, &done, &told)
 				}
@@ -72,7 +72,7 @@ func TestRun(t *testing.T) {
 func TestInterruptedObservation(t *testing.T) {
 	for completed, want := range []string{"a is unreachable", "b is catching up"} {
 		synctest.Test(t, func(t *testing.T) {
-			gate := Gate(func(ctx context.Context) (string, error) {
+			gate := HealthGate(func(ctx context.Context) (string, error) {
 				if completed--; completed >= 0 {
 					return "b is catching up", nil
 				}

@@ -221,7 +221,7 @@ func (g *Guard) AdmitDuringSetup(r *http.Request, traits routeattr.Set) error {
 // Migrator is a Backend that holdfast migrate can copy into and out of.
 type Migrator interface {
 	// Migration returns nil only if the node lacks request.Migrations.
-	Migration() *importer.Gate
+	Migration() *importer.Migration
 }
 
 // migrating reports whether this node's state has a migration in progress.
@@ -241,7 +241,7 @@ func (g *Guard) AdmitDuringMigration(ctx context.Context, traits routeattr.Set) 
 }
 
 // Migration returns the cluster's side of a migration, which requires ACL write permission.
-func (g *Guard) Migration(r *http.Request) (*importer.Gate, error) {
+func (g *Guard) Migration(r *http.Request) (*importer.Migration, error) {
 	if err := g.node.Require(request.Migrations); err != nil {
 		return nil, err
 	}

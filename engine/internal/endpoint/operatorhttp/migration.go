@@ -15,13 +15,13 @@ import (
 )
 
 // Migrating turns serve into the handler of a migrateproto route. serve returns the value to respond with.
-func (e *Endpoints) Migrating(serve func(*importer.Gate, http.ResponseWriter, *http.Request) (any, error)) request.Handler {
+func (e *Endpoints) Migrating(serve func(*importer.Migration, http.ResponseWriter, *http.Request) (any, error)) request.Handler {
 	return func(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-		g, err := e.guard.Migration(r)
+		mig, err := e.guard.Migration(r)
 		if err != nil {
 			return err
 		}
-		v, err := serve(g, w, r)
+		v, err := serve(mig, w, r)
 		if err != nil {
 			return err
 		}
@@ -40,16 +40,16 @@ func readMigration(w http.ResponseWriter, r *http.Request, v any) error {
 	return nil
 }
 
-func (e *Endpoints) MigrationState(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+func (e *Endpoints) MigrationState(mig *importer.Migration, w http.ResponseWriter, r *http.Request) (any, error) {
 	if r.Method == http.MethodPut {
 		var b migrateproto.Begin
 		if err := readMigration(w, r, &b); err != nil {
 			return nil, err
 		}
 		authz.AuditDetail(r.Context(), "source", b.Source)
-		return g.Begin(r.Context(), b)
+		return mig.Begin(r.Context(), b)
 	}
-	s, err := g.State(r.Context())
+	s, err := mig.State(r.Context())
 	switch on, allows := e.guard.Access.On(); {
 	case !on:
 		s.ACL = migrateproto.ACLOff
@@ -63,55 +63,55 @@ func (e *Endpoints) MigrationState(g *importer.Gate, w http.ResponseWriter, r *h
 
 // MigrationTables responds with everything but the keys.
 func (e *Endpoints) MigrationTables(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	g, err := e.guard.Migration(r)
+	mig, err := e.guard.Migration(r)
 	if err != nil {
 		return err
 	}
-	tables, err := g.Tables(r.Context())
+	tables, err := mig.Tables(r.Context())
 	if err != nil {
 		return err
 	}
 	return request.WriteComputed(w, r, p, tables.Encode)
 }
 
-func (*Endpoints) MigrationChecksum(g *importer.Gate, _ http.ResponseWriter, r *http.Request) (any, error) {
-	return g.Checksum(r.Context())
+func (*Endpoints) MigrationChecksum(mig *importer.Migration, _ http.ResponseWriter, r *http.Request) (any, error) {
+	return mig.Checksum(r.Context())
 }
 
-func (*Endpoints) MigrationCheck(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+func (*Endpoints) MigrationCheck(mig *importer.Migration, w http.ResponseWriter, r *http.Request) (any, error) {
 	var objects []migrateproto.Object
 	if err := readMigration(w, r, &objects); err != nil {
 		return nil, err
 	}
-	return g.Check(r.Context(), objects)
+	return mig.Check(r.Context(), objects)
 }
 
-func (*Endpoints) MigrationChanges(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+func (*Endpoints) MigrationChanges(mig *importer.Migration, w http.ResponseWriter, r *http.Request) (any, error) {
 	var c migrateproto.Changes
 	if err := readMigration(w, r, &c); err != nil {
 		return nil, err
 	}
-	return true, g.Apply(r.Context(), &c)
+	return true, mig.Apply(r.Context(), &c)
 }
 
-func (*Endpoints) MigrationComplete(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+func (*Endpoints) MigrationComplete(mig *importer.Migration, w http.ResponseWriter, r *http.Request) (any, error) {
 	var c migrateproto.Complete
 	if err := readMigration(w, r, &c); err != nil {
 		return nil, err
 	}
-	return true, g.Complete(r.Context(), c)
+	return true, mig.Complete(r.Context(), c)
 }
 
 // MigrationKeys streams all keys as a JSON array.
 func (e *Endpoints) MigrationKeys(w http.ResponseWriter, r *http.Request, _ *request.Params) error {
-	g, err := e.guard.Migration(r)
+	mig, err := e.guard.Migration(r)
 	if err != nil {
 		return err
 	}
 	w.Header()["Content-Type"] = request.JSONType
 	out := bufio.NewWriterSize(&deadlineWriter{w, http.NewResponseController(w)}, archiveStep)
 	enc, separator := json.NewEncoder(out), "["
-	err = g.Keys(r.Context(), func(k *migrateproto.Key) error {
+	err = mig.Keys(r.Context(), func(k *migrateproto.Key) error {
 		_, _ = out.WriteString(separator) // the error is sticky
 		separator = ","
 		return enc.Encode(k)

@@ -30,7 +30,7 @@ type Absent struct{}
 func (Absent) AfterLeaderLoss(string, func()) func() bool { return func() bool { return true } }
 func (Absent) IsOwner(string) bool                        { return false }
 func (Absent) Lineage(string) string                      { return "" }
-func (Absent) Migration() *importer.Gate                  { return nil }
+func (Absent) Migration() *importer.Migration             { return nil }
 func (Absent) PrefixSizes(int) []api.PrefixUsage          { return nil }
 func (Absent) Readable(context.Context) error             { return nil }
 func (Absent) SetupPending() bool                         { return false }

@@ -37,8 +37,8 @@ type encoder struct {
 	methods    map[string]*login.Method // nil for an invalid one
 }
 
-func (g *Gate) encoder(state kv.Catalog) *encoder {
-	return &encoder{state, g.opts.Datacenter, map[string]*login.Method{}}
+func (mig *Migration) encoder(state kv.Catalog) *encoder {
+	return &encoder{state, mig.opts.Datacenter, map[string]*login.Method{}}
 }
 
 // checkRule validates a binding rule, if its auth method is stored or preceded it in the request.

@@ -16,8 +16,8 @@ import (
 const pageBytes = 32 << 10
 
 // Keys calls fn for every key of one state. The key is valid until fn returns.
-func (g *Gate) Keys(ctx context.Context, fn func(*migrateproto.Key) error) error {
-	m, err := g.state(ctx)
+func (mig *Migration) Keys(ctx context.Context, fn func(*migrateproto.Key) error) error {
+	m, err := mig.state(ctx)
 	if err != nil {
 		return err
 	}
@@ -46,8 +46,8 @@ func (g *Gate) Keys(ctx context.Context, fn func(*migrateproto.Key) error) error
 }
 
 // Checksum returns the checksum of all keys.
-func (g *Gate) Checksum(ctx context.Context) (sum migrateproto.Checksum, err error) {
-	err = g.Keys(ctx, func(k *migrateproto.Key) error {
+func (mig *Migration) Checksum(ctx context.Context) (sum migrateproto.Checksum, err error) {
+	err = mig.Keys(ctx, func(k *migrateproto.Key) error {
 		sum.Add(k.Digest())
 		return nil
 	})

@@ -27,8 +27,8 @@ type Tables struct {
 }
 
 // Tables returns the newest tables.
-func (g *Gate) Tables(ctx context.Context) (Tables, error) {
-	m, err := g.state(ctx)
+func (mig *Migration) Tables(ctx context.Context) (Tables, error) {
+	m, err := mig.state(ctx)
 	if err != nil {
 		return Tables{}, err
 	}

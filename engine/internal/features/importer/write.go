@@ -17,12 +17,12 @@ import (
 const commandBytes = 256 << 10
 
 // Check returns for each object why it cannot be stored, or "".
-func (g *Gate) Check(ctx context.Context, objects []migrateproto.Object) ([]string, error) {
-	m, err := g.state(ctx)
+func (mig *Migration) Check(ctx context.Context, objects []migrateproto.Object) ([]string, error) {
+	m, err := mig.state(ctx)
 	if err != nil {
 		return nil, err
 	}
-	e, reasons := g.encoder(m.Catalog()), make([]string, len(objects))
+	e, reasons := mig.encoder(m.Catalog()), make([]string, len(objects))
 	for i := range objects {
 		if _, err := e.put(ctx, &objects[i]); err != nil {
 			reasons[i] = err.Error()
@@ -32,27 +32,27 @@ func (g *Gate) Check(ctx context.Context, objects []migrateproto.Object) ([]stri
 }
 
 // Apply writes changes. Nothing is written if one is invalid; after any other error, some may have been.
-func (g *Gate) Apply(ctx context.Context, c *migrateproto.Changes) error {
+func (mig *Migration) Apply(ctx context.Context, c *migrateproto.Changes) error {
 	if c.Run == 0 && len(c.Keys)+len(c.DeleteKeys) > 0 {
 		return fmt.Errorf("%w: keys can be written only during a migration", kv.ErrInvalid)
 	}
-	m, record, err := g.current(ctx, c.Run)
+	m, record, err := mig.current(ctx, c.Run)
 	if err != nil {
 		return err
 	}
-	groups, err := g.encoder(m.Catalog()).operations(ctx, c)
+	groups, err := mig.encoder(m.Catalog()).operations(ctx, c)
 	if err != nil {
 		return err
 	}
 	if index, locks := floors(c); c.Run != 0 && (index > min(m.Index(), catalogIndex(m)) || len(locks) > 0) {
-		if err := g.advance(ctx, kv.Advance(index, locks)); err != nil {
+		if err := mig.advance(ctx, kv.Advance(index, locks)); err != nil {
 			return err
 		}
 	}
 	ops, size := []kv.TxnOp{fence(record)}, 0
 	for _, group := range groups {
 		if len(ops)+len(group) > kv.MaxTxnOps || size > commandBytes {
-			if err := g.fenced(ctx, ops...); err != nil {
+			if err := mig.fenced(ctx, ops...); err != nil {
 				return err
 			}
 			ops, size = ops[:1], 0
@@ -61,7 +61,7 @@ func (g *Gate) Apply(ctx context.Context, c *migrateproto.Changes) error {
 			ops, size = append(ops, op), size+len(op.Key)+len(op.Value)
 		}
 	}
-	return g.fenced(ctx, ops...)
+	return mig.fenced(ctx, ops...)
 }
 
 // floors returns the highest index that the changes had at their source, and the keys that have been locked there.

@@ -30,7 +30,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Options configure a Gate.
+// Options configure a Manager.
 type Options struct {
 	// Await is the store's AwaitSetup.
 	Await     bool
@@ -40,8 +40,8 @@ type Options struct {
 	Replica    func(partition string) (feature.Replica, error)
 }
 
-// Gate is the state of the setup on one server.
-type Gate struct {
+// Manager is the state of the setup on one server.
+type Manager struct {
 	opts    Options
 	replica feature.Replica // of the default partition
 	opened  chan struct{}   // closed by open
@@ -49,29 +49,29 @@ type Gate struct {
 }
 
 // New returns a gate for the replica of the default partition. The caller must pass changes of settings to OnSettings.
-func New(r feature.Replica, o Options) *Gate {
-	g := &Gate{opts: o, replica: r, opened: make(chan struct{})}
-	g.open = sync.OnceFunc(func() { close(g.opened) })
+func New(r feature.Replica, o Options) *Manager {
+	m := &Manager{opts: o, replica: r, opened: make(chan struct{})}
+	m.open = sync.OnceFunc(func() { close(m.opened) })
 	if !o.Await {
-		g.open()
+		m.open()
 	}
-	return g
+	return m
 }
 
 // Pending reports whether the server is closed to clients. It does not block.
-func (g *Gate) Pending() bool { return g.opts.Await && g.replica.State().Settings().Index == 0 }
+func (m *Manager) Pending() bool { return m.opts.Await && m.replica.State().Settings().Index == 0 }
 
 // Err returns contract.ErrSetupPending while the server is closed to clients.
-func (g *Gate) Err() error {
-	if g.Pending() {
+func (m *Manager) Err() error {
+	if m.Pending() {
 		return contract.ErrSetupPending
 	}
 	return nil
 }
 
 // Problem describes a pending setup for the status, or returns nil.
-func (g *Gate) Problem() *api.Problem {
-	if !g.Pending() {
+func (m *Manager) Problem() *api.Problem {
+	if !m.Pending() {
 		return nil
 	}
 	return &api.Problem{
@@ -81,20 +81,20 @@ func (g *Gate) Problem() *api.Problem {
 }
 
 // OnSettings observes the cluster's settings. It does not block.
-func (g *Gate) OnSettings(s kv.Settings) {
+func (m *Manager) OnSettings(s kv.Settings) {
 	if s.Index > 0 {
-		g.open()
+		m.open()
 	}
 }
 
 // Opened is closed once the server accepts clients.
-func (g *Gate) Opened() <-chan struct{} { return g.opened }
+func (m *Manager) Opened() <-chan struct{} { return m.opened }
 
 // indexes waits until all partitions are as recent as their leaders, and returns their indexes.
-func (g *Gate) indexes(ctx context.Context) (map[string]uint64, error) {
+func (m *Manager) indexes(ctx context.Context) (map[string]uint64, error) {
 	all := map[string]uint64{}
-	for _, name := range g.opts.Partitions {
-		r, err := g.opts.Replica(name)
+	for _, name := range m.opts.Partitions {
+		r, err := m.opts.Replica(name)
 		if err != nil {
 			return nil, err
 		}
@@ -108,11 +108,11 @@ func (g *Gate) indexes(ctx context.Context) (map[string]uint64, error) {
 }
 
 // Require returns contract.ErrRefused unless a majority confirms that the setup is pending.
-func (g *Gate) Require(ctx context.Context) error {
-	if _, err := g.indexes(ctx); err != nil {
+func (m *Manager) Require(ctx context.Context) error {
+	if _, err := m.indexes(ctx); err != nil {
 		return err
 	}
-	if !g.Pending() {
+	if !m.Pending() {
 		return fmt.Errorf("%w: the cluster's setup is already complete", contract.ErrRefused)
 	}
 	return nil
@@ -128,12 +128,12 @@ type record struct {
 }
 
 // RecordRestore marks everything that the cluster holds as restored. It does nothing once the cluster is open.
-func (g *Gate) RecordRestore(ctx context.Context) error {
-	indexes, err := g.indexes(ctx)
-	if err != nil || !g.Pending() || g.replica.State().Level() < kv.OpObjects.Level() {
+func (m *Manager) RecordRestore(ctx context.Context) error {
+	indexes, err := m.indexes(ctx)
+	if err != nil || !m.Pending() || m.replica.State().Level() < kv.OpObjects.Level() {
 		return err
 	}
-	text, err := json.Marshal(record{g.opts.ClusterID, indexes})
+	text, err := json.Marshal(record{m.opts.ClusterID, indexes})
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (g *Gate) RecordRestore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	res, err := g.replica.Apply(ctx, cmd)
+	res, err := m.replica.Apply(ctx, cmd)
 	if err != nil {
 		return err
 	}
@@ -149,20 +149,20 @@ func (g *Gate) RecordRestore(ctx context.Context) error {
 }
 
 // State returns the state of the setup, as recent as the leader's.
-func (g *Gate) State(ctx context.Context) (api.Setup, error) {
+func (m *Manager) State(ctx context.Context) (api.Setup, error) {
 	var err error
-	if g.Pending() {
-		_, err = g.indexes(ctx)
+	if m.Pending() {
+		_, err = m.indexes(ctx)
 	} else {
-		_, err = g.replica.Snapshot(ctx, contract.Default)
+		_, err = m.replica.Snapshot(ctx, contract.Default)
 	}
 	if err != nil {
 		return api.Setup{}, err
 	}
-	state := g.replica.State()
-	s := api.Setup{Pending: g.Pending()}
+	state := m.replica.State()
+	s := api.Setup{Pending: m.Pending()}
 	if o, ok := state.Catalog().Object(kv.ACL, recordName); ok {
-		if r := acl.Decode[record](&o); r.ClusterID == g.opts.ClusterID {
+		if r := acl.Decode[record](&o); r.ClusterID == m.opts.ClusterID {
 			s.Restored = &api.Restored{Indexes: r.Indexes, ACLIndex: o.ModifyIndex}
 		}
 	}
@@ -176,16 +176,16 @@ func (g *Gate) State(ctx context.Context) (api.Setup, error) {
 }
 
 // Complete changes the settings, which opens the cluster. The result reports an invalid setting.
-func (g *Gate) Complete(ctx context.Context, settings map[string]*string) (kv.Result, error) {
-	if err := g.Require(ctx); err != nil {
+func (m *Manager) Complete(ctx context.Context, settings map[string]*string) (kv.Result, error) {
+	if err := m.Require(ctx); err != nil {
 		return kv.Result{}, err
 	}
 	all := map[string]*string{}
-	if g.replica.State().Level() >= kv.Level9 {
+	if m.replica.State().Level() >= kv.Level9 {
 		all[kv.SettingRestrictBootstrap] = new("true")
 	}
 	if maps.Copy(all, settings); len(all) == 0 { // a command must name a setting: reset one that was never set
 		all[kv.SettingMaxSyncDuration] = nil
 	}
-	return g.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: all})
+	return m.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: all})
 }

@@ -97,7 +97,7 @@ func (backend) IsOwner(string) bool                        { return false }
 func (backend) LeaderAddress(string) (string, error)       { return "", nil }
 func (backend) Leave(context.Context) error                { return nil }
 func (backend) Lineage(string) string                      { return "" }
-func (backend) Migration() *importer.Gate                  { return nil }
+func (backend) Migration() *importer.Migration             { return nil }
 func (backend) Timeline() *timeline.Timeline               { return nil }
 func (backend) PrefixSizes(int) []api.PrefixUsage          { return nil }
 func (backend) Settings() api.Settings                     { return api.Settings{} }

@@ -124,7 +124,7 @@ type Agent struct {
 
 		charges charges
 
-		ledger
+		syncState
 		disk
 	}
 }

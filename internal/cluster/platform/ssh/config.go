@@ -78,8 +78,8 @@ type Access struct {
 	KnownHosts []string // known_hosts files; "~/" is the home directory
 	// Record appends an unknown machine's key to the first file of KnownHosts.
 	Record bool
-	// Ledger, if not nil, keeps the machines' keys beyond that file.
-	Ledger *sshhost.Ledger
+	// PinStore, if not nil, keeps the machines' keys beyond that file.
+	PinStore *sshhost.PinStore
 	// Jump lists the jump hosts in connection order.
 	Jump []sshhost.Endpoint
 	// Proxy, if set, connects to the first jump host, or else to each machine.
@@ -174,7 +174,7 @@ func (a Access) hostConfig(n Node) sshhost.Config {
 		key = sshhost.HostKey{Files: a.KnownHosts, Record: a.Record}
 	}
 	key.Alias = n.ForeignID
-	key.Ledger = a.Ledger
+	key.PinStore = a.PinStore
 	n.Instance.Name = cmp.Or(n.Instance.Name, n.ForeignID)
 	route := a.route(n)
 	return sshhost.Config{

@@ -104,8 +104,8 @@ type HostKey struct {
 	// Alias, if set, names the machine in Files independently of its address, like OpenSSH's HostKeyAlias. Keys are recorded
 	// under it. A key that is listed for the address is still accepted, but does not prevent a new machine's key from being recorded.
 	Alias string
-	// Ledger, if not nil, receives the accepted key. A key that is pinned in it overrides the keys in Files, but not Given.
-	Ledger *Ledger
+	// PinStore, if not nil, receives the accepted key. A key that is pinned in it overrides the keys in Files, but not Given.
+	PinStore *PinStore
 	// Again, if not nil, fetches a replacement for Given. It is for machines that generate their keys during boot and
 	// publish them one by one. While the machine presents an unlisted key, Again is called and the connection is
 	// retried, for at most keysBound and BootTimeout. Calls are never concurrent.

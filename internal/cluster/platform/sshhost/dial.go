@@ -272,7 +272,7 @@ func (h *Host) explain(err error) error {
 	machine := attempt.on.Address
 	refusal, _ := errors.AsType[*HostKeyError](err)
 	switch {
-	case refusal != nil && refusal.Source == ledgerSource:
+	case refusal != nil && refusal.Source == pinStoreSource:
 		e.What = machine + " has a different host key"
 		e.Next = "If the machine was replaced, change the node's instance_id. If its keys were regenerated, check them on its console " +
 			"(ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub), set the node's host_keys to the new fingerprint, and apply. " +

@@ -39,7 +39,7 @@ var certificates = []string{ssh.CertAlgoED25519v01, ssh.CertAlgoECDSA256v01, ssh
 type hostKeyCheck struct {
 	endpoint Endpoint
 	given    []pin
-	pinned   *pin // the key that the ledger requires, if any
+	pinned   *pin // the key that the pin store requires, if any
 	// known holds the lines of the alias if it has keys or may get one, and otherwise equals byAddress.
 	known, byAddress hostfile.Host
 	damaged          []hostfile.Place
@@ -57,7 +57,7 @@ func newHostKeyCheck(e Endpoint) (*hostKeyCheck, error) {
 		}
 		c.given = append(c.given, p)
 	}
-	entry := e.HostKey.Ledger.get(c.ledgerName())
+	entry := e.HostKey.PinStore.get(c.pinStoreName())
 	if entry.trust >= trustPinned && len(c.given) == 0 {
 		c.pinned = &entry.key
 	}
@@ -147,7 +147,7 @@ func (c *hostKeyCheck) judge(key ssh.PublicKey) error {
 		}
 		return nil
 	case c.pinned != nil && matches(*c.pinned) && verdict == hostfile.New && c.endpoint.HostKey.Record:
-		return c.record(key) // for later processes that do not load the ledger
+		return c.record(key) // for later processes that do not load the pin store
 	case c.pinned != nil && matches(*c.pinned):
 		return nil
 	case c.pinned == nil && verdict == hostfile.Known:
@@ -177,16 +177,16 @@ func (c *hostKeyCheck) record(key ssh.PublicKey) error {
 }
 
 func (c *hostKeyCheck) accept(key ssh.PublicKey, why trust) {
-	c.endpoint.HostKey.Ledger.put(c.ledgerName(), ledgerEntry{pinOf(key), why})
+	c.endpoint.HostKey.PinStore.put(c.pinStoreName(), pinStoreEntry{pinOf(key), why})
 }
 
-func (c *hostKeyCheck) ledgerName() string {
-	return LedgerName(c.endpoint.HostKey.Alias, c.endpoint.Address, c.endpoint.Port)
+func (c *hostKeyCheck) pinStoreName() string {
+	return PinStoreName(c.endpoint.HostKey.Alias, c.endpoint.Address, c.endpoint.Port)
 }
 
 func (c *hostKeyCheck) source() string {
 	if c.pinned != nil {
-		return ledgerSource
+		return pinStoreSource
 	}
 	var from []string
 	switch {

@@ -50,12 +50,12 @@ func (r *running) do(ctx context.Context, line, head string, release func()) (Re
 		release()
 		return Result{}, r.failed(err)
 	}
-	gate := &gate{}
-	gate.mu.in = r.cmd.Stdin
+	stdinGuard := &stdinGuard{}
+	stdinGuard.mu.in = r.cmd.Stdin
 	// Buffered, so that the goroutine below never blocks.
 	over := make(chan error, 1)
 	// Both goroutines exit with the command, or at the latest when the connection closes.
-	go func() { r.feed(stdin, session, gate, head) }()
+	go func() { r.feed(stdin, session, stdinGuard, head) }()
 	go func() {
 		err := session.Wait()
 		_ = session.Close() // unblocks feed if the command left input unread
@@ -68,7 +68,7 @@ func (r *running) do(ctx context.Context, line, head string, release func()) (Re
 		kill(session)
 		err = errKilled
 	}
-	reading := gate.shut()
+	reading := stdinGuard.shut()
 	result := Result{}
 	var cut1, cut2 bool
 	result.Stdout, cut1 = last(stdout, limit)
@@ -167,7 +167,7 @@ func (r *running) readable(t *tail) string {
 // feed writes the command's standard input. A read error must not look like EOF to the command, so the session is then
 // closed without sending EOF. Write errors are ignored: the command has exited without reading everything, and its
 // status reports the outcome.
-func (r *running) feed(stdin io.WriteCloser, session *ssh.Session, in *gate, head string) {
+func (r *running) feed(stdin io.WriteCloser, session *ssh.Session, in *stdinGuard, head string) {
 	_, err := io.WriteString(stdin, head)
 	if err == nil {
 		_, _ = io.Copy(stdin, in)
@@ -179,9 +179,9 @@ func (r *running) feed(stdin io.WriteCloser, session *ssh.Session, in *gate, hea
 	_ = stdin.Close()
 }
 
-// gate reads a command's standard input until it is shut, so that the caller's reader is not used after Run has
+// stdinGuard reads a command's standard input until it is shut, so that the caller's reader is not used after Run has
 // returned.
-type gate struct {
+type stdinGuard struct {
 	mu struct {
 		sync.Mutex
 		in  io.Reader // nil if empty or shut
@@ -190,7 +190,7 @@ type gate struct {
 }
 
 // Read implements io.Reader.
-func (g *gate) Read(p []byte) (int, error) {
+func (g *stdinGuard) Read(p []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.mu.in == nil {
@@ -203,14 +203,14 @@ func (g *gate) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (g *gate) failed() bool {
+func (g *stdinGuard) failed() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.mu.err != nil
 }
 
 // shut stops further reads and returns any read error.
-func (g *gate) shut() error {
+func (g *stdinGuard) shut() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.mu.in = nil

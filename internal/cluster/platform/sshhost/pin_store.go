@@ -11,16 +11,16 @@ import (
 	"sync"
 )
 
-// A Ledger carries host keys between runs that share no known_hosts file. The caller loads the keys of earlier runs with
+// A PinStore carries host keys between runs that share no known_hosts file. The caller loads the keys of earlier runs with
 // Pin, and stores those that Key returns. The zero value is ready, and safe for concurrent use.
-type Ledger struct {
+type PinStore struct {
 	mu struct {
 		sync.Mutex
-		entries map[string]ledgerEntry
+		entries map[string]pinStoreEntry
 	}
 }
 
-type ledgerEntry struct {
+type pinStoreEntry struct {
 	key   pin
 	trust trust
 }
@@ -34,34 +34,34 @@ const (
 	trustVerified                  // the configuration lists it, or an authority has certified it
 )
 
-// ledgerSource is the HostKeyError.Source of a pinned key.
-const ledgerSource = "pinned in the Terraform state"
+// pinStoreSource is the HostKeyError.Source of a pinned key.
+const pinStoreSource = "pinned in the Terraform state"
 
-// LedgerName returns the name of a machine in a Ledger: its instance ID if it has one, and otherwise its address.
-func LedgerName(instanceID, address string, port int) string {
+// PinStoreName returns the name of a machine in a PinStore: its instance ID if it has one, and otherwise its address.
+func PinStoreName(instanceID, address string, port int) string {
 	return cmp.Or(instanceID, net.JoinHostPort(address, strconv.Itoa(cmp.Or(port, 22))))
 }
 
 // Pin requires a key, as Key returned it, from the named machine. It fails if this run has already trusted another key on
 // first use, because that connection may still be open.
-func (l *Ledger) Pin(name, key string) error {
+func (l *PinStore) Pin(name, key string) error {
 	p, err := parsePin(key)
 	if err != nil {
 		return fmt.Errorf("the pinned host key of %s: %w", name, err)
 	}
-	was := l.put(name, ledgerEntry{p, trustPinned})
+	was := l.put(name, pinStoreEntry{p, trustPinned})
 	if was.trust == trustFile && was.key != p {
-		return &HostKeyError{Address: name, Got: was.key.String(), Want: []string{key}, Source: ledgerSource}
+		return &HostKeyError{Address: name, Got: was.key.String(), Want: []string{key}, Source: pinStoreSource}
 	}
 	return nil
 }
 
 // Key returns the type and fingerprint of the named machine's key, or "" if it is unknown.
-func (l *Ledger) Key(name string) string { return l.get(name).key.String() }
+func (l *PinStore) Key(name string) string { return l.get(name).key.String() }
 
-func (l *Ledger) get(name string) ledgerEntry {
+func (l *PinStore) get(name string) pinStoreEntry {
 	if l == nil {
-		return ledgerEntry{}
+		return pinStoreEntry{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,14 +69,14 @@ func (l *Ledger) get(name string) ledgerEntry {
 }
 
 // put stores e unless the previous entry, which it returns, is trusted more.
-func (l *Ledger) put(name string, e ledgerEntry) ledgerEntry {
+func (l *PinStore) put(name string, e pinStoreEntry) pinStoreEntry {
 	if l == nil {
-		return ledgerEntry{}
+		return pinStoreEntry{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.entries == nil {
-		l.mu.entries = map[string]ledgerEntry{}
+		l.mu.entries = map[string]pinStoreEntry{}
 	}
 	was := l.mu.entries[name]
 	if e.trust >= was.trust {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// TestLedger connects from a series of runners, which share only what the ledger has stored.
-func TestLedger(t *testing.T) {
+// TestPinStore connects from a series of runners, which share only what the pin store has stored.
+func TestPinStore(t *testing.T) {
 	first, second := newKey(t), newKey(t)
 	state := map[string]string{}
 	for _, tc := range []struct {
@@ -36,16 +36,16 @@ func TestLedger(t *testing.T) {
 		{name: "a key from the file, without an ID", file: "10.0.0.1 " + first.Line(), key: first},
 		{name: "is pinned by address", key: second, want: ErrHostKey},
 	} {
-		var ledger Ledger
+		var pins PinStore
 		file := filepath.Join(t.TempDir(), "known_hosts")
 		err := os.WriteFile(file, []byte(tc.file+"\n"), 0o600)
 		for name, key := range state {
-			err = errors.Join(err, ledger.Pin(name, key))
+			err = errors.Join(err, pins.Pin(name, key))
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		keys := HostKey{Given: tc.given, Files: []string{file}, Record: true, Alias: tc.id, Ledger: &ledger}
+		keys := HostKey{Given: tc.given, Files: []string{file}, Record: true, Alias: tc.id, PinStore: &pins}
 		c, err := newHostKeyCheck(Endpoint{Address: "10.0.0.1", Port: 22, HostKey: keys})
 		if err != nil {
 			t.Fatal(err)
@@ -54,32 +54,32 @@ func TestLedger(t *testing.T) {
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
-		state[c.ledgerName()] = ledger.Key(c.ledgerName())
+		state[c.pinStoreName()] = pins.Key(c.pinStoreName())
 	}
 }
 
-func TestLedgerReportsAnEarlierConnection(t *testing.T) {
-	var ledger Ledger
-	ledger.put("i-1", ledgerEntry{pinOf(newKey(t).Signer.PublicKey()), trustFile})
-	err := ledger.Pin("i-1", newKey(t).Line())
+func TestPinStoreReportsAnEarlierConnection(t *testing.T) {
+	var pins PinStore
+	pins.put("i-1", pinStoreEntry{pinOf(newKey(t).Signer.PublicKey()), trustFile})
+	err := pins.Pin("i-1", newKey(t).Line())
 	if !errors.Is(err, ErrHostKey) {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestLedgerAcceptsACertifiedKey(t *testing.T) {
-	var ledger Ledger
+func TestPinStoreAcceptsACertifiedKey(t *testing.T) {
+	var pins PinStore
 	authority := newKey(t)
 	certificate := &ssh.Certificate{
 		Key: newKey(t).Signer.PublicKey(), CertType: ssh.HostCert, ValidPrincipals: []string{"10.0.0.1"}, ValidBefore: ssh.CertTimeInfinity,
 	}
 	file := filepath.Join(t.TempDir(), "known_hosts")
-	err := errors.Join(certificate.SignCert(rand.Reader, authority.Signer), ledger.Pin("i-1", newKey(t).Line()),
+	err := errors.Join(certificate.SignCert(rand.Reader, authority.Signer), pins.Pin("i-1", newKey(t).Line()),
 		os.WriteFile(file, []byte("@cert-authority 10.0.* "+authority.Line()+"\n"), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys := HostKey{Files: []string{file}, Record: true, Alias: "i-1", Ledger: &ledger}
+	keys := HostKey{Files: []string{file}, Record: true, Alias: "i-1", PinStore: &pins}
 	c, err := newHostKeyCheck(Endpoint{Address: "10.0.0.1", Port: 22, HostKey: keys})
 	if err == nil {
 		err = c.judge(certificate)

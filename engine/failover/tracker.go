@@ -7,7 +7,7 @@ package failover
 // they continue above every number that was fenced or replayed.
 type seq uint64
 
-// A ledger tracks where each operation is durable, and decides what may be journaled, applied and acknowledged. It has
+// An opTracker records where each operation is durable, and decides what may be journaled, applied and acknowledged. It has
 // no clock, I/O or lock. The log calls it with its mutex held, and model_test.go calls it with every order of
 // completions and crashes that a short history allows.
 //
@@ -19,7 +19,7 @@ type seq uint64
 // Operations up to applied are durable on the primary, and operations from first to durable are durable in the journal.
 // Recovery replays all durable journal records above fenced, in order. The rules below ensure that this replay never
 // erases an acknowledged operation.
-type ledger struct {
+type opTracker struct {
 	last    seq // the newest operation
 	applied seq // the newest operation durable on the primary
 	fenced  seq // the operation that the durable fence names
@@ -45,7 +45,7 @@ type ledger struct {
 }
 
 // submit counts a new operation, whose sequence number is then last.
-func (l *ledger) submit(isAppend bool) {
+func (l *opTracker) submit(isAppend bool) {
 	l.last++
 	if !isAppend {
 		l.other = l.last
@@ -54,7 +54,7 @@ func (l *ledger) submit(isAppend bool) {
 
 // openEpoch starts journaling. All operations that the primary has not applied are journaled, in order, before any
 // later one (rule 1). If the epoch was closing, it stays open instead, so that its chain has no gap.
-func (l *ledger) openEpoch() {
+func (l *opTracker) openEpoch() {
 	if l.open {
 		l.closing = false
 		return
@@ -66,14 +66,14 @@ func (l *ledger) openEpoch() {
 }
 
 // startChain makes the first unapplied operation the first of the chain.
-func (l *ledger) startChain() {
+func (l *opTracker) startChain() {
 	l.first = l.applied + 1
 	l.issued = l.applied
 	l.durable = l.applied
 }
 
 // adopt opens an epoch that continues the durable records of earlier processes, which the primary lacks (rule 23).
-func (l *ledger) adopt(first, last seq) {
+func (l *opTracker) adopt(first, last seq) {
 	l.applied = first - 1
 	l.openEpoch()
 	l.last = last
@@ -84,7 +84,7 @@ func (l *ledger) adopt(first, last seq) {
 }
 
 // durableInEpoch returns the newest operation that is durable in the open epoch's own chain, or 0.
-func (l *ledger) durableInEpoch() seq {
+func (l *opTracker) durableInEpoch() seq {
 	if l.durable < l.first || l.durable <= l.adopted {
 		return 0
 	}
@@ -92,7 +92,7 @@ func (l *ledger) durableInEpoch() seq {
 }
 
 // journaled reports whether operation s is durable in the journal.
-func (l *ledger) journaled(s seq) bool { return l.open && s >= l.first && s <= l.durable }
+func (l *opTracker) journaled(s seq) bool { return l.open && s >= l.first && s <= l.durable }
 
 // toIssue returns the range [from, to] of operations that the journal lacks; to < from if it is empty. The caller
 // passes them to the journal's writer and calls onIssued, without releasing its mutex in between.
@@ -100,7 +100,7 @@ func (l *ledger) journaled(s seq) bool { return l.open && s >= l.first && s <= l
 // While recovery has nothing to replay, operations that the primary has applied are omitted. They may already be
 // acknowledged, and replaying a torn write that kept only earlier records would erase them. If the journal has records
 // of this epoch, all of them fenced, omitting operations starts a new epoch, because a chain cannot have gaps.
-func (l *ledger) toIssue() (from, to seq) {
+func (l *opTracker) toIssue() (from, to seq) {
 	if !l.open {
 		return 1, 0
 	}
@@ -118,38 +118,38 @@ func (l *ledger) toIssue() (from, to seq) {
 }
 
 // onIssued records that all operations up to s were passed to the journal's writer.
-func (l *ledger) onIssued(s seq) { l.issued = max(l.issued, s) }
+func (l *opTracker) onIssued(s seq) { l.issued = max(l.issued, s) }
 
 // onDurable records that all journal records up to s are durable. It ignores a write that completes after its epoch has
 // closed.
-func (l *ledger) onDurable(epoch uint64, s seq) {
+func (l *opTracker) onDurable(epoch uint64, s seq) {
 	if l.open && epoch == l.epoch {
 		l.durable = max(l.durable, s)
 	}
 }
 
 // onApplied records that the primary has all operations up to s.
-func (l *ledger) onApplied(s seq) { l.applied = max(l.applied, s) }
+func (l *opTracker) onApplied(s seq) { l.applied = max(l.applied, s) }
 
 // onSkipped records that the primary was emptied instead of receiving the appends up to s (rule 21). Rule 19 does not
 // cover them: earlier versions would replay them over later entries.
-func (l *ledger) onSkipped(s seq) { l.other = max(l.other, s) }
+func (l *opTracker) onSkipped(s seq) { l.other = max(l.other, s) }
 
 // onFenced records that a fence at s is durable.
-func (l *ledger) onFenced(s seq) {
+func (l *opTracker) onFenced(s seq) {
 	l.fenced = max(l.fenced, s)
 	l.endIfFenced()
 }
 
 // endIfFenced completes the closing of an epoch once the fence has passed its records.
-func (l *ledger) endIfFenced() {
+func (l *opTracker) endIfFenced() {
 	if l.open && l.closing && l.fenced >= l.closeAt {
 		l.open, l.closing = false, false
 	}
 }
 
 // startClosing stops journaling. Later operations are acknowledged only after the fence is written.
-func (l *ledger) startClosing() {
+func (l *opTracker) startClosing() {
 	if l.open && !l.closing {
 		l.closing = true
 		l.closeAt = l.issued
@@ -159,7 +159,7 @@ func (l *ledger) startClosing() {
 
 // wantsFence reports whether the applier must write the fence now, because the epoch is closing and the primary has all
 // journaled operations.
-func (l *ledger) wantsFence() bool {
+func (l *opTracker) wantsFence() bool {
 	return l.open && l.closing && l.applied >= l.closeAt
 }
 
@@ -169,7 +169,7 @@ func (l *ledger) wantsFence() bool {
 // when it is applied and no earlier record can be replayed over it. It may thus acknowledge the first operation of an
 // epoch if it wins the race, but a later one only after the fence has passed all earlier records. As an exception,
 // replaying only appends removes nothing from a log that has them (rule 19).
-func (l *ledger) ackable(s seq) bool {
+func (l *opTracker) ackable(s seq) bool {
 	if l.journaled(s) {
 		return true
 	}
@@ -177,7 +177,7 @@ func (l *ledger) ackable(s seq) bool {
 }
 
 // replayableBelow reports whether recovery could replay a record older than s.
-func (l *ledger) replayableBelow(s seq) bool {
+func (l *opTracker) replayableBelow(s seq) bool {
 	if !l.open {
 		return false // the fence has passed all records of a closed epoch
 	}
@@ -187,10 +187,10 @@ func (l *ledger) replayableBelow(s seq) bool {
 // mayShorten reports whether operation s, which is not an append, may be applied to the primary. Entries may be removed
 // only when no earlier record can be replayed. Otherwise an append could be replayed onto a log that is too short,
 // which would leave a gap that nothing can fill (rule 11). The applier writes the fence first.
-func (l *ledger) mayShorten(s seq) bool { return !l.replayableBelow(s) }
+func (l *opTracker) mayShorten(s seq) bool { return !l.replayableBelow(s) }
 
 // oldestReplayable returns the first operation whose record recovery would replay, if that record exists.
-func (l *ledger) oldestReplayable() seq { return max(l.first, l.fenced+1) }
+func (l *opTracker) oldestReplayable() seq { return max(l.first, l.fenced+1) }
 
 // pending returns the number of operations that the primary has not applied.
-func (l *ledger) pending() int { return int(l.last - l.applied) }
+func (l *opTracker) pending() int { return int(l.last - l.applied) }

@@ -58,23 +58,28 @@ type Options struct {
 	Prefixes func(top int) []api.PrefixUsage
 }
 
-// Gate is the state of a migration on one server. It is safe for concurrent use.
-type Gate struct {
+// Gate is the name of Migration in the released signature of node.Node.Migration.
+type Gate = Migration
+
+// Migration is the state of a migration on one server. It is safe for concurrent use.
+type Migration struct {
 	opts    Options
 	replica feature.Replica
 }
 
 // New returns the gate for the replica of the default partition. The caller must install its Hooks.
-func New(r feature.Replica, o Options) *Gate { return &Gate{opts: o, replica: r} }
+func New(r feature.Replica, o Options) *Migration { return &Migration{opts: o, replica: r} }
 
 // Hooks returns the hooks to install in the replica.
-func (g *Gate) Hooks() feature.Hooks { return feature.Hooks{Admit: g.admit, AdmitRead: g.admitRead} }
+func (mig *Migration) Hooks() feature.Hooks {
+	return feature.Hooks{Admit: mig.admit, AdmitRead: mig.admitRead}
+}
 
 // admit refuses writes of keys that a lagging server forwards. The migration would mistake them for its own.
-func (g *Gate) admit(cmd []byte) ([]byte, *kv.Result, error) {
+func (mig *Migration) admit(cmd []byte) ([]byte, *kv.Result, error) {
 	switch kv.OpOf(cmd) {
 	case kv.OpPut, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpDeleteTree, kv.OpLock, kv.OpUnlock, kv.OpTxn, kv.OpSwitch, kv.OpRestoreKeys:
-		if err := g.Err(); err != nil {
+		if err := mig.Err(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -82,38 +87,38 @@ func (g *Gate) admit(cmd []byte) ([]byte, *kv.Result, error) {
 }
 
 // admitRead refuses reads of keys that a lagging server forwards. Servers use the empty key to compare their progress.
-func (g *Gate) admitRead(q kv.Query) error {
+func (mig *Migration) admitRead(q kv.Query) error {
 	switch {
-	case q.Kind == kv.QueryGet && q.Key == "", q.Kind == kv.QueryKeys && q.Key == "" && g.replica.State().Keys() == 0:
+	case q.Kind == kv.QueryGet && q.Key == "", q.Kind == kv.QueryKeys && q.Key == "" && mig.replica.State().Keys() == 0:
 		return nil
 	case q.Kind == kv.QueryGet, q.Kind == kv.QueryTxn, q.Kind == kv.QueryCatalogTxn, q.Kind.IsList():
-		return g.Err()
+		return mig.Err()
 	}
 	return nil
 }
 
 // Err returns ErrPending while the local state has a migration in progress. It does not block.
-func (g *Gate) Err() error {
-	if _, pending := g.replica.State().Catalog().Object(kv.ACL, recordName); pending {
+func (mig *Migration) Err() error {
+	if _, pending := mig.replica.State().Catalog().Object(kv.ACL, recordName); pending {
 		return ErrPending
 	}
 	return nil
 }
 
 // Confirmed is like Err, but catches up with the leader before it refuses, so that all servers open at the same time.
-func (g *Gate) Confirmed(ctx context.Context) error {
-	if g.Err() == nil {
+func (mig *Migration) Confirmed(ctx context.Context) error {
+	if mig.Err() == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	_, _, _ = g.replica.Catalog(ctx, contract.Default) // without a leader, the local state decides
-	return g.Err()
+	_, _, _ = mig.replica.Catalog(ctx, contract.Default) // without a leader, the local state decides
+	return mig.Err()
 }
 
 // Problem describes a migration in progress for the status, or returns nil.
-func (g *Gate) Problem() *api.Problem {
-	p := g.pending(g.replica.State().Catalog())
+func (mig *Migration) Problem() *api.Problem {
+	p := mig.pending(mig.replica.State().Catalog())
 	if p == nil {
 		return nil
 	}
@@ -123,41 +128,41 @@ func (g *Gate) Problem() *api.Problem {
 	}
 }
 
-func (g *Gate) pending(c kv.Catalog) *migrateproto.Pending {
+func (mig *Migration) pending(c kv.Catalog) *migrateproto.Pending {
 	o, ok := c.Object(kv.ACL, recordName)
 	if !ok {
 		return nil
 	}
 	r := acl.Decode[record](&o)
 	p := &migrateproto.Pending{Source: r.Source, Started: r.Started, Run: o.ModifyIndex, KeyIndex: r.KeyIndex, ObjectIndex: o.CreateIndex}
-	if r.Created != o.CreateIndex || r.ClusterID != g.opts.ClusterID {
+	if r.Created != o.CreateIndex || r.ClusterID != mig.opts.ClusterID {
 		p.KeyIndex = math.MaxUint64
 	}
 	return p
 }
 
 // state returns a state with every acknowledged write.
-func (g *Gate) state(ctx context.Context) (*kv.StateMachine, error) {
-	s, err := g.replica.Snapshot(ctx, contract.Consistent)
+func (mig *Migration) state(ctx context.Context) (*kv.StateMachine, error) {
+	s, err := mig.replica.Snapshot(ctx, contract.Consistent)
 	return s.State, err
 }
 
 // State describes the cluster, except for its ACL mode.
-func (g *Gate) State(ctx context.Context) (migrateproto.State, error) {
-	m, err := g.state(ctx)
+func (mig *Migration) State(ctx context.Context) (migrateproto.State, error) {
+	m, err := mig.state(ctx)
 	if err != nil {
 		return migrateproto.State{}, err
 	}
 	settings := m.Settings()
 	s := migrateproto.State{
-		ClusterID: g.opts.ClusterID, Datacenter: g.opts.Datacenter, OtherPartitions: g.opts.OtherPartitions, Level: m.Level(), Pending: g.pending(m.Catalog()),
-		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *g.opts.Usage(),
+		ClusterID: mig.opts.ClusterID, Datacenter: mig.opts.Datacenter, OtherPartitions: mig.opts.OtherPartitions, Level: m.Level(), Pending: mig.pending(m.Catalog()),
+		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *mig.opts.Usage(),
 		Secrets: settings.Set[kv.SettingSecretStorage],
 		Enforces: migrateproto.Enforcement{
 			ExactRules: settings.Enabled(kv.SettingExactRules), AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
 		},
 	}
-	for _, p := range g.opts.Prefixes(0) {
+	for _, p := range mig.opts.Prefixes(0) {
 		s.PrefixQuotas = append(s.PrefixQuotas, migrateproto.PrefixQuota{Prefix: p.Prefix, Bytes: p.DataBytes, QuotaBytes: p.QuotaBytes})
 	}
 	if o, ok := m.Catalog().Object(kv.ACL, migrateproto.ReceiptRecord); ok {
@@ -171,8 +176,8 @@ func catalogIndex(m *kv.StateMachine) uint64 {
 }
 
 // current returns the newest state and the record in it, if run is the current one. For run 0 there must be no record.
-func (g *Gate) current(ctx context.Context, run uint64) (*kv.StateMachine, *kv.Object, error) {
-	m, err := g.state(ctx)
+func (mig *Migration) current(ctx context.Context, run uint64) (*kv.StateMachine, *kv.Object, error) {
+	m, err := mig.state(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -190,48 +195,48 @@ func (g *Gate) current(ctx context.Context, run uint64) (*kv.StateMachine, *kv.O
 const maxSource = 256
 
 // Begin closes the cluster, or resumes a migration in progress.
-func (g *Gate) Begin(ctx context.Context, b migrateproto.Begin) (*migrateproto.Pending, error) {
+func (mig *Migration) Begin(ctx context.Context, b migrateproto.Begin) (*migrateproto.Pending, error) {
 	if b.Source == "" || len(b.Source) > maxSource {
 		return nil, fmt.Errorf("%w: the source needs a name of 1 to %d bytes", kv.ErrInvalid, maxSource)
 	}
-	m, o, err := g.current(ctx, b.Run)
+	m, o, err := mig.current(ctx, b.Run)
 	if err != nil {
 		return nil, err
 	}
 	r := acl.Decode[record](o)
 	if b.Run == 0 {
 		r = record{Source: b.Source, Started: time.Now().UTC().Truncate(time.Second)}
-		if o, err = g.store(ctx, r, 0); err != nil {
+		if o, err = mig.store(ctx, r, 0); err != nil {
 			return nil, err
 		}
 	}
-	if r.Created != o.CreateIndex || r.ClusterID != g.opts.ClusterID {
-		res, err := g.replica.Apply(ctx, kv.Command{Op: kv.OpBarrier}) // the barrier is applied after every write that was already admitted
+	if r.Created != o.CreateIndex || r.ClusterID != mig.opts.ClusterID {
+		res, err := mig.replica.Apply(ctx, kv.Command{Op: kv.OpBarrier}) // the barrier is applied after every write that was already admitted
 		if err != nil {
 			return nil, err
 		}
-		r.KeyIndex, r.Created, r.ClusterID = res.Index, o.CreateIndex, g.opts.ClusterID
+		r.KeyIndex, r.Created, r.ClusterID = res.Index, o.CreateIndex, mig.opts.ClusterID
 	}
 	r.Runs++
-	if o, err = g.store(ctx, r, o.ModifyIndex); err != nil {
+	if o, err = mig.store(ctx, r, o.ModifyIndex); err != nil {
 		return nil, err
 	}
-	if p := g.pending(m.Catalog()); p != nil && p.Run == o.ModifyIndex {
+	if p := mig.pending(m.Catalog()); p != nil && p.Run == o.ModifyIndex {
 		return p, nil
 	}
 	return nil, errSuperseded
 }
 
 // store replaces the record if its ModifyIndex equals index, and returns the new record.
-func (g *Gate) store(ctx context.Context, r record, index uint64) (*kv.Object, error) {
+func (mig *Migration) store(ctx context.Context, r record, index uint64) (*kv.Object, error) {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := g.fenced(ctx, kv.ACL.SetIf(&kv.Object{Name: recordName, JSON: text}, index)); err != nil {
+	if err := mig.fenced(ctx, kv.ACL.SetIf(&kv.Object{Name: recordName, JSON: text}, index)); err != nil {
 		return nil, err
 	}
-	m, err := g.state(ctx)
+	m, err := mig.state(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -243,15 +248,15 @@ func (g *Gate) store(ctx context.Context, r record, index uint64) (*kv.Object, e
 }
 
 // Complete opens the cluster, and stores the receipt atomically with that.
-func (g *Gate) Complete(ctx context.Context, c migrateproto.Complete) error {
+func (mig *Migration) Complete(ctx context.Context, c migrateproto.Complete) error {
 	if c.Run == 0 {
 		return fmt.Errorf("%w: the run is missing", kv.ErrInvalid)
 	}
-	_, o, err := g.current(ctx, c.Run)
+	_, o, err := mig.current(ctx, c.Run)
 	if err != nil {
 		return err
 	}
-	if err := g.advance(ctx, kv.AdvanceQueries(c.Index)); err != nil {
+	if err := mig.advance(ctx, kv.AdvanceQueries(c.Index)); err != nil {
 		return err
 	}
 	ops := []kv.TxnOp{fence(o), kv.ACL.Delete(recordName)}
@@ -262,14 +267,14 @@ func (g *Gate) Complete(ctx context.Context, c migrateproto.Complete) error {
 		}
 		ops = append(ops, kv.ACL.Set(&kv.Object{Name: migrateproto.ReceiptRecord, JSON: text}))
 	}
-	return g.fenced(ctx, ops...)
+	return mig.fenced(ctx, ops...)
 }
 
-func (g *Gate) advance(ctx context.Context, cmd kv.Command) error {
+func (mig *Migration) advance(ctx context.Context, cmd kv.Command) error {
 	if err := cmd.Validate(); err != nil {
 		return err
 	}
-	_, err := g.replica.Apply(ctx, cmd)
+	_, err := mig.replica.Apply(ctx, cmd)
 	return err
 }
 
@@ -282,12 +287,12 @@ func fence(o *kv.Object) kv.TxnOp {
 }
 
 // fenced applies operations atomically. The first is a condition on the record.
-func (g *Gate) fenced(ctx context.Context, ops ...kv.TxnOp) error {
+func (mig *Migration) fenced(ctx context.Context, ops ...kv.TxnOp) error {
 	cmd, err := kv.ChangeObjects(ops...)
 	if err != nil {
 		return err
 	}
-	res, err := g.replica.Apply(ctx, cmd)
+	res, err := mig.replica.Apply(ctx, cmd)
 	switch {
 	case err != nil || res.OK:
 		return err

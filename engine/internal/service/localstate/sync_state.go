@@ -43,8 +43,8 @@ func (k key) compare(o key) int {
 	return cmp.Or(cmp.Compare(k.table, o.table), cmp.Compare(k.id, o.id))
 }
 
-// ledger tracks how the catalog may differ from the node.
-type ledger struct {
+// syncState tracks how the catalog may differ from the node.
+type syncState struct {
 	pending map[key]*record
 	// failure is why the last round was incomplete, and failingSince when the first such round ended.
 	failure      error
