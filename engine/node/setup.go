@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// newSetup returns the gate for the replica of the default partition.
+// newSetup returns the manager of the setup for the replica of the default partition.
 func (n *Node) newSetup(r feature.Replica) *setup.Manager {
 	return setup.New(r, setup.Options{
 		Await: n.stores.AwaitSetup(), ClusterID: n.cfg.ClusterID, Partitions: n.partitionNames(),

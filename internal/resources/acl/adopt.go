@@ -44,7 +44,7 @@ func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existin
 	if err != nil {
 		return false, err
 	}
-	found, same := *m, r.has(*m, existing)
+	found, same := *m, r.matches(*m, existing)
 	P(&found).fromAPI(existing)
 	n, id := m.named(), P(&found).named().ID
 	if !r.adopts(setup.Restored, n.object(r.what, id.ValueString()), r.modifyIndex(existing), same) {

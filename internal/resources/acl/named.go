@@ -99,7 +99,7 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 			if gerr != nil {
 				return err
 			}
-			if !errors.Is(err, api.ErrOutcomeUnknown) || !r.has(m, there) {
+			if !errors.Is(err, api.ErrOutcomeUnknown) || !r.matches(m, there) {
 				adopted, aerr := r.adopt(ctx, c, &m, there, &resp.Diagnostics)
 				if exists = !adopted && aerr == nil; exists {
 					return err
@@ -122,8 +122,8 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
 
-// has reports whether the cluster's object equals what m specifies, ignoring the ID.
-func (r *object[M, T, P]) has(m M, there T) bool {
+// matches reports whether the cluster's object equals what m specifies, ignoring the ID.
+func (r *object[M, T, P]) matches(m M, there T) bool {
 	want := P(&m).toAPI()
 	id := P(&m).named().ID
 	P(&m).fromAPI(there)

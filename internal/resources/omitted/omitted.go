@@ -24,7 +24,7 @@ func Warnings(planned, prior tftypes.Value) (ds diag.Diagnostics) {
 		before := find(prior, "", parent)
 		var places []string
 		for _, f := range find(planned, "", parent) {
-			if k.onChange && slices.ContainsFunc(before, func(b found) bool { return b.value.Equal(f.value) }) {
+			if k.onChange && slices.ContainsFunc(before, func(b locatedObject) bool { return b.value.Equal(f.value) }) {
 				continue
 			}
 			o := objectOf(f.value)
@@ -41,14 +41,14 @@ func Warnings(planned, prior tftypes.Value) (ds diag.Diagnostics) {
 	return ds
 }
 
-// found is an object and its path.
-type found struct {
+// A locatedObject is an object and its path.
+type locatedObject struct {
 	at    string
 	value tftypes.Value
 }
 
 // find returns the known objects that steps lead to from v, which is at the given path.
-func find(v tftypes.Value, at string, steps []string) (all []found) {
+func find(v tftypes.Value, at string, steps []string) (all []locatedObject) {
 	var elements []tftypes.Value
 	switch {
 	case v.IsNull(), !v.IsKnown():
@@ -59,7 +59,7 @@ func find(v tftypes.Value, at string, steps []string) (all []found) {
 		}
 		return all
 	case len(steps) == 0:
-		return []found{{at, v}}
+		return []locatedObject{{at, v}}
 	}
 	return find(objectOf(v)[steps[0]], strings.TrimPrefix(at+"."+steps[0], "."), steps[1:])
 }

@@ -36,8 +36,8 @@ func nodeIn(ctx context.Context, c Catalog, name string) (*api.Node, error) {
 
 func (e *explanation) explainNode(ctx context.Context, c Catalog) error {
 	s := e.subject
-	served := asDNS(ctx, e, func(ctx context.Context) (*api.Node, error) { return nodeIn(ctx, c, s.name) })
-	current, unread := asCaller(ctx, e, s.datacenter, func(ctx context.Context, c remoteCatalog) (*api.Node, error) { return nodeIn(ctx, c, s.name) })
+	served := readAsDNS(ctx, e, func(ctx context.Context) (*api.Node, error) { return nodeIn(ctx, c, s.name) })
+	current, unread := readAsCaller(ctx, e, s.datacenter, func(ctx context.Context, c remoteCatalog) (*api.Node, error) { return nodeIn(ctx, c, s.name) })
 	if err := cmp.Or(e.tolerate(unread), e.identify(ctx)); err != nil {
 		return err
 	}
@@ -70,22 +70,27 @@ func (e *explanation) explainNode(ctx context.Context, c Catalog) error {
 	return nil //nolint:nilerr // tolerate has turned the failed read into a note
 }
 
-// occupants are the nodes and services that have an address. They are a Catalog for lookup.reverse alone.
-type occupants struct {
+// addressOwners are the nodes and services that are registered with one IP address.
+//
+// The type also implements the two methods of Catalog that lookup.reverse calls. An explanation can thus run the real reverse
+// lookup on only those entries that the caller may read. The embedded Catalog is nil, so any other method panics.
+type addressOwners struct {
 	Catalog
 
 	nodes    []api.Node
 	services []string
 }
 
-func (o occupants) NodesAt(context.Context, netip.Addr) ([]api.Node, error)  { return o.nodes, nil }
-func (o occupants) ServicesAt(context.Context, netip.Addr) ([]string, error) { return o.services, nil }
+func (o addressOwners) NodesAt(context.Context, netip.Addr) ([]api.Node, error) { return o.nodes, nil }
+func (o addressOwners) ServicesAt(context.Context, netip.Addr) ([]string, error) {
+	return o.services, nil
+}
 
-func (o occupants) hasNode(name string) bool {
+func (o addressOwners) hasNode(name string) bool {
 	return slices.ContainsFunc(o.nodes, func(n api.Node) bool { return n.Node == name })
 }
 
-func occupantsOf(ctx context.Context, c Catalog, address netip.Addr) (o occupants, err error) {
+func ownersOf(ctx context.Context, c Catalog, address netip.Addr) (o addressOwners, err error) {
 	o.nodes, err = c.NodesAt(ctx, address)
 	if err != nil {
 		return o, err
@@ -97,8 +102,8 @@ func occupantsOf(ctx context.Context, c Catalog, address netip.Addr) (o occupant
 
 func (e *explanation) explainReverse(ctx context.Context, c Catalog) error {
 	address := e.subject.address
-	served := asDNS(ctx, e, func(ctx context.Context) (occupants, error) { return occupantsOf(ctx, c, address) })
-	current, err := asCaller(ctx, e, "", func(ctx context.Context, c remoteCatalog) (occupants, error) { return occupantsOf(ctx, c, address) })
+	served := readAsDNS(ctx, e, func(ctx context.Context) (addressOwners, error) { return ownersOf(ctx, c, address) })
+	current, err := readAsCaller(ctx, e, "", func(ctx context.Context, c remoteCatalog) (addressOwners, error) { return ownersOf(ctx, c, address) })
 	if err := cmp.Or(err, e.identify(ctx)); err != nil {
 		return err
 	}

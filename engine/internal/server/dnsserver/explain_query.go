@@ -16,14 +16,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 )
 
-// explainQuery applies the definition that the caller can read. DNS's own execution could show that a hidden query takes
-// precedence, or that a hidden instance prevents a failover.
+// explainQuery explains the name of a prepared query. It reads the query's definition with the caller's token, and applies it to
+// the instances that the caller may read.
+//
+// It does not execute the query with the DNS token, because that token may see more than the caller's. The result could then
+// reveal that a query which the caller cannot read matches the name first, or that an instance which it cannot read keeps the
+// query from failing over.
 func (e *explanation) explainQuery(ctx context.Context, c Catalog) error {
 	s := e.subject
-	q, err := asCaller(ctx, e, s.datacenter, func(ctx context.Context, c remoteCatalog) (*api.PreparedQuery, error) {
-		var found struct{ Query api.PreparedQuery }
-		err := c.get(ctx, "/v1/query/"+s.name+"/explain", url.Values{}, &found)
-		return &found.Query, err
+	q, err := readAsCaller(ctx, e, s.datacenter, func(ctx context.Context, c remoteCatalog) (*api.PreparedQuery, error) {
+		var response struct{ Query api.PreparedQuery }
+		err := c.get(ctx, "/v1/query/"+s.name+"/explain", url.Values{}, &response)
+		return &response.Query, err
 	})
 	if errors.Is(err, errNotFound) || isDenial(err) {
 		return cmp.Or(e.noteUnknown(ctx, "prepared query", s.name, queryNames), e.identify(ctx))
@@ -33,7 +37,7 @@ func (e *explanation) explainQuery(ctx context.Context, c Catalog) error {
 	}
 	all, err := e.candidates(ctx, c, q.Service.Service)
 	if err == nil && q.Token != "" {
-		all, err = e.withOwnToken(ctx, q, all)
+		all, err = e.candidatesWithQueryToken(ctx, q, all)
 	}
 	if err == nil && len(all) == 0 {
 		err = e.noteUnknown(ctx, "service", q.Service.Service, serviceNames)
@@ -86,10 +90,12 @@ func mismatchReasons(m prepared.Mismatch) (all []api.Reason) {
 	return all
 }
 
-// withOwnToken returns the candidates of a query that has a token. Such a query has the same results for everyone, so the
-// caller's execution stands for that of DNS.
-func (e *explanation) withOwnToken(ctx context.Context, q *api.PreparedQuery, all []candidate) ([]candidate, error) {
-	result, err := asCaller(ctx, e, e.subject.datacenter, func(ctx context.Context, c remoteCatalog) (api.QueryResult, error) {
+// candidatesWithQueryToken replaces the candidates of a query whose definition includes a token.
+//
+// Such a query reads the catalog with that token, regardless of who executes it. The caller can therefore execute it, and receives
+// the same instances as DNS. Results from another datacenter are ignored here, because explainFailover reports them.
+func (e *explanation) candidatesWithQueryToken(ctx context.Context, q *api.PreparedQuery, all []candidate) ([]candidate, error) {
+	result, err := readAsCaller(ctx, e, e.subject.datacenter, func(ctx context.Context, c remoteCatalog) (api.QueryResult, error) {
 		result, _, err := c.Query(ctx, e.subject.name)
 		return result, err
 	})
@@ -107,11 +113,13 @@ func (e *explanation) withOwnToken(ctx context.Context, q *api.PreparedQuery, al
 			entries = append(entries, *c.current)
 		}
 	}
-	return executed(q, entries, result.Nodes), nil
+	return candidatesOfExecution(q, entries, result.Nodes), nil
 }
 
-// executed returns the candidates for the entries that the caller has read, given the results of an execution.
-func executed(q *api.PreparedQuery, entries, results []api.ServiceEntry) (all []candidate) {
+// candidatesOfExecution compares the entries that the caller has read with the results of an execution of the query. If the query
+// selects an entry but has not returned it, the token with which it ran may not read that entry. All other entries count as
+// visible to DNS, and the query's filters explain later why some of them are excluded.
+func candidatesOfExecution(q *api.PreparedQuery, entries, results []api.ServiceEntry) (all []candidate) {
 	returned := map[instanceKey]bool{}
 	for n := range results {
 		returned[keyOf(&results[n])] = true
@@ -141,19 +149,19 @@ func (e *explanation) explainFailover(ctx context.Context, c Catalog, q *api.Pre
 		e.note(api.ReasonFailover, "the query may fail over to another datacenter, which is shown only to tokens that may read the service, all nodes and all queries")
 		return nil
 	}
-	result := asDNS(ctx, e, func(ctx context.Context) (api.QueryResult, error) {
+	result := readAsDNS(ctx, e, func(ctx context.Context) (api.QueryResult, error) {
 		result, _, err := c.Query(ctx, e.subject.name)
 		return result, err
 	})
-	there := strings.ToLower(result.Datacenter)
-	if there == "" || there == cmp.Or(e.subject.datacenter, e.cfg.Datacenter) {
+	datacenter := strings.ToLower(result.Datacenter)
+	if datacenter == "" || datacenter == cmp.Or(e.subject.datacenter, e.cfg.Datacenter) {
 		e.note(api.ReasonFailover, "the query finds no instances in other datacenters")
 		return nil
 	}
-	entries, err := e.currentInstances(ctx, there, q.Service.Service)
+	entries, err := e.currentInstances(ctx, datacenter, q.Service.Service)
 	if err != nil {
 		return err
 	}
-	e.note(api.ReasonFailover, "the query fails over to the datacenter %s", quote(there))
-	return e.judge(ctx, there, executed(q, entries, result.Nodes), querySelection(&q.Service))
+	e.note(api.ReasonFailover, "the query fails over to the datacenter %s", quote(datacenter))
+	return e.judge(ctx, datacenter, candidatesOfExecution(q, entries, result.Nodes), querySelection(&q.Service))
 }

@@ -25,15 +25,16 @@ import (
 // callerTimeout is how long a read of the caller waits for the leader, and then for any server.
 const callerTimeout = 3 * time.Second
 
-// asCaller reads the catalog of a datacenter with the caller's requests: the leader's if possible, and otherwise any server's.
-func asCaller[T any](ctx context.Context, e *explanation, datacenter string, read func(context.Context, remoteCatalog) (T, error)) (T, error) {
+// readAsCaller reads the catalog of a datacenter with the token of the client that has requested the explanation. It reads from
+// the leader. Once that has failed, this and all later reads of the explanation accept the state of any server.
+func readAsCaller[T any](ctx context.Context, e *explanation, datacenter string, read func(context.Context, remoteCatalog) (T, error)) (T, error) {
 	for {
 		c := remoteCatalog{Remote: Remote{Transport: e.in.Requests}, datacenter: datacenter, freshness: Freshness{Leader: !e.leaderless}, takesTurns: true}
 		bounded, cancel := context.WithTimeout(ctx, callerTimeout)
-		found, err := read(bounded, c)
+		result, err := read(bounded, c)
 		cancel()
 		if !isOutage(err) || e.leaderless {
-			return found, err
+			return result, err
 		}
 		e.leaderless = true
 	}
@@ -53,11 +54,12 @@ func isDenial(err error) bool {
 	return ok && refusal.Status == http.StatusForbidden
 }
 
-// asDNS reads the node's Source within the time that a query has. After a failure, the response is SERVFAIL.
-func asDNS[T any](ctx context.Context, e *explanation, read func(context.Context) (T, error)) (found T) {
+// readAsDNS performs a read as a real DNS query would: from the node's Source, with the DNS token, and within a query's timeout.
+// It returns no error, because a failure is part of the explanation: it records in e.failure that the response is SERVFAIL.
+func readAsDNS[T any](ctx context.Context, e *explanation, read func(context.Context) (T, error)) (result T) {
 	ctx, cancel := context.WithTimeout(ctx, e.timeout(e.subject))
 	defer cancel()
-	found, err := read(ctx)
+	result, err := read(ctx)
 	switch { // the error's text may name the DNS token
 	case err == nil:
 	case isDenial(err):
@@ -65,7 +67,7 @@ func asDNS[T any](ctx context.Context, e *explanation, read func(context.Context
 	default:
 		e.failure = servfail("this node cannot read the catalog", "Run holdfast status.")
 	}
-	return found
+	return result
 }
 
 // identify resolves the tokens. It must follow the reads.
@@ -98,7 +100,7 @@ func (e *explanation) mayShow(node, service string) bool {
 }
 
 func (e *explanation) currentInstances(ctx context.Context, datacenter, service string) ([]api.ServiceEntry, error) {
-	return asCaller(ctx, e, datacenter, func(ctx context.Context, c remoteCatalog) (all []api.ServiceEntry, err error) {
+	return readAsCaller(ctx, e, datacenter, func(ctx context.Context, c remoteCatalog) (all []api.ServiceEntry, err error) {
 		err = c.get(ctx, "/v1/health/service/"+service, url.Values{}, &all)
 		return all, err
 	})
@@ -140,7 +142,7 @@ func queryNames(ctx context.Context, c remoteCatalog) (names []string, err error
 // noteUnknown says that nothing readable has a name, and suggests a similar one if the caller can list those.
 func (e *explanation) noteUnknown(ctx context.Context, noun, name string, list nameList) error {
 	why := reason(api.ReasonNotFound, "no %s that you may read is named %q", noun, name)
-	known, _ := asCaller(ctx, e, e.subject.datacenter, list) // a suggestion is optional
+	known, _ := readAsCaller(ctx, e, e.subject.datacenter, list) // a suggestion is optional
 	if err := suggest(ctx, &why, name, known); err != nil {
 		return err
 	}

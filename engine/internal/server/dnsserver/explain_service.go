@@ -103,7 +103,7 @@ func (e *explanation) noteUnknownTag(ctx context.Context, all []candidate) error
 // candidates joins the instances that DNS has with those that the caller's read returns. DNS is read first, because the other
 // read brings the node's copy up to date.
 func (e *explanation) candidates(ctx context.Context, c Catalog, name string) (all []candidate, _ error) {
-	service := asDNS(ctx, e, func(ctx context.Context) (*Service, error) { return c.Service(ctx, name) })
+	service := readAsDNS(ctx, e, func(ctx context.Context) (*Service, error) { return c.Service(ctx, name) })
 	entries, unread := e.currentInstances(ctx, e.subject.datacenter, name)
 	if err := cmp.Or(e.tolerate(unread), e.identify(ctx)); err != nil {
 		return nil, err

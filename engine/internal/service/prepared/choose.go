@@ -57,7 +57,7 @@ func Find(all Stored, name string) (*api.PreparedQuery, error) {
 func Choose(q *api.ServiceQuery, all []api.ServiceEntry) []api.ServiceEntry {
 	chosen := []api.ServiceEntry{}
 	for i := range all {
-		if e := &all[i]; isHealthy(q, e.Checks) && tagged(q.Tags, e.Service.Tags) && has(e.Node.Meta, q.NodeMeta) && has(e.Service.Meta, q.ServiceMeta) {
+		if e := &all[i]; isHealthy(q, e.Checks) && tagged(q.Tags, e.Service.Tags) && containsMeta(e.Node.Meta, q.NodeMeta) && containsMeta(e.Service.Meta, q.ServiceMeta) {
 			chosen = append(chosen, *e)
 		}
 	}
@@ -86,8 +86,8 @@ func MismatchOf(q *api.ServiceQuery, e *api.ServiceEntry) Mismatch {
 	return Mismatch{
 		Checks:      slices.DeleteFunc(slices.Clone(e.Checks), func(c api.HealthCheck) bool { return !fails(q, &c) }),
 		Tags:        slices.DeleteFunc(slices.Clone(q.Tags), func(tag string) bool { return tagged([]string{tag}, e.Service.Tags) }),
-		NodeMeta:    !has(e.Node.Meta, q.NodeMeta),
-		ServiceMeta: !has(e.Service.Meta, q.ServiceMeta),
+		NodeMeta:    !containsMeta(e.Node.Meta, q.NodeMeta),
+		ServiceMeta: !containsMeta(e.Service.Meta, q.ServiceMeta),
 	}
 }
 
@@ -101,9 +101,10 @@ func tagged(wanted, tags []string) bool {
 	return true
 }
 
-func has(is, wanted map[string]string) bool {
+// containsMeta reports whether meta has each of the wanted keys with the wanted value.
+func containsMeta(meta, wanted map[string]string) bool {
 	for name, want := range wanted {
-		if v, ok := is[name]; !ok || v != want {
+		if v, ok := meta[name]; !ok || v != want {
 			return false
 		}
 	}

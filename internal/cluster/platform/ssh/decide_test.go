@@ -38,9 +38,9 @@ func said(text string) answer {
 	text, lost := strings.CutSuffix(text, "*")
 	name, node, _ := strings.Cut(text, "/")
 	if lost {
-		return answer{found: found{address: "m", spec: &claim{Cluster: map[string]agentapi.Cluster{"one": one, "two": two}[name], Node: node}}}
+		return answer{inspection: inspection{address: "m", spec: &claim{Cluster: map[string]agentapi.Cluster{"one": one, "two": two}[name], Node: node}}}
 	}
-	return answer{found: found{address: "m", record: &record{Cluster: map[string]agentapi.Cluster{"one": one, "two": two}[name], Node: node, Destroying: destroying}}}
+	return answer{inspection: inspection{address: "m", record: &record{Cluster: map[string]agentapi.Cluster{"one": one, "two": two}[name], Node: node, Destroying: destroying}}}
 }
 
 func all(a, b, c string) answers { return answers{"a": said(a), "b": said(b), "c": said(c)} }
@@ -88,31 +88,31 @@ func TestOwningCluster(t *testing.T) {
 }
 
 func TestCheckUsableAs(t *testing.T) {
-	own := found{spec: &claim{Cluster: one, Node: "a"}}
+	own := inspection{spec: &claim{Cluster: one, Node: "a"}}
 	for _, tc := range []struct {
-		name   string
-		found  found
-		ending []string
-		known  bool // the node holds data
-		want   error
+		name       string
+		inspection inspection
+		ending     []string
+		known      bool // the node holds data
+		want       error
 	}{
-		{name: "free", found: found{}},
-		{name: "its own", found: said("one/a").found},
-		{name: "another node", found: said("one/b").found, want: errOtherNode},
-		{name: "another cluster", found: said("two/a").found, want: errOther},
-		{name: "another cluster being destroyed", found: said("two/a!").found, ending: []string{"id-2"}},
-		{name: "not marked, but its cluster is being destroyed", found: said("two/a").found, ending: []string{"id-2"}},
-		{name: "half destroyed itself", found: said("one/a!").found, ending: []string{"id-1"}, want: errDestroying},
-		{name: "its own agent without a record", found: own},
-		{name: "another's agent without a record", found: found{spec: &claim{Cluster: two, Node: "a"}}, want: errOther},
-		{name: "free, but the node holds data", found: found{}, known: true, want: errBlank},
-		{name: "the node that holds data", found: said("one/a").found, known: true},
-		{name: "that node without its record", found: own, known: true},
-		{name: "a cluster being destroyed, but the node holds data", found: said("two/a!").found, ending: []string{"id-2"}, known: true, want: errBlank},
-		{name: "same id, other name", found: found{record: &record{Cluster: agentapi.Cluster{Name: "x", ID: "id-1"}, Node: "a"}}, want: errOther},
+		{name: "free", inspection: inspection{}},
+		{name: "its own", inspection: said("one/a").inspection},
+		{name: "another node", inspection: said("one/b").inspection, want: errOtherNode},
+		{name: "another cluster", inspection: said("two/a").inspection, want: errOther},
+		{name: "another cluster being destroyed", inspection: said("two/a!").inspection, ending: []string{"id-2"}},
+		{name: "not marked, but its cluster is being destroyed", inspection: said("two/a").inspection, ending: []string{"id-2"}},
+		{name: "half destroyed itself", inspection: said("one/a!").inspection, ending: []string{"id-1"}, want: errDestroying},
+		{name: "its own agent without a record", inspection: own},
+		{name: "another's agent without a record", inspection: inspection{spec: &claim{Cluster: two, Node: "a"}}, want: errOther},
+		{name: "free, but the node holds data", inspection: inspection{}, known: true, want: errBlank},
+		{name: "the node that holds data", inspection: said("one/a").inspection, known: true},
+		{name: "that node without its record", inspection: own, known: true},
+		{name: "a cluster being destroyed, but the node holds data", inspection: said("two/a!").inspection, ending: []string{"id-2"}, known: true, want: errBlank},
+		{name: "same id, other name", inspection: inspection{record: &record{Cluster: agentapi.Cluster{Name: "x", ID: "id-1"}, Node: "a"}}, want: errOther},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if err := tc.found.checkUsableAs(one, platform.Node{Name: "a", Known: tc.known}, tc.ending); !errors.Is(err, tc.want) {
+			if err := tc.inspection.checkUsableAs(one, platform.Node{Name: "a", Known: tc.known}, tc.ending); !errors.Is(err, tc.want) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 		})
@@ -121,7 +121,7 @@ func TestCheckUsableAs(t *testing.T) {
 
 // Clones share a machine ID, and containers share their host's boot ID.
 func TestTwice(t *testing.T) {
-	machine := func(id, boot string) answer { return answer{found: found{machine: id, boot: boot}} }
+	machine := func(id, boot string) answer { return answer{inspection: inspection{machine: id, boot: boot}} }
 	for _, tc := range []struct {
 		name string
 		a, b answer
@@ -184,9 +184,9 @@ func TestParseLook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := found{address: "m", machine: "0123", boot: "b-1", pki: true, binary: true, spec: &claim{Cluster: two, Node: "x"}, servers: []string{"x", "y"},
+	want := inspection{address: "m", machine: "0123", boot: "b-1", pki: true, binary: true, spec: &claim{Cluster: two, Node: "x"}, servers: []string{"x", "y"},
 		addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("fe80::1")}}
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(found{}), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(inspection{}), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 		t.Error(diff)
 	}
 	for _, bad := range []string{"", "holdfast: machine=1", "holdfast: record=!\nholdfast: complete=yes", "holdfast: spec=!\nholdfast: complete=yes"} {
@@ -260,7 +260,7 @@ func TestLoss(t *testing.T) {
 		"unreachable":               {said("?"), nil},
 		"a server":                  {said("one/c"), nil},
 		"a server without a record": {said("one/c*"), nil},
-		"reinstalled with its disk": {answer{found: found{disk: &claim{one, "c"}}}, nil},
+		"reinstalled with its disk": {answer{inspection: inspection{disk: &claim{one, "c"}}}, nil},
 		"another cluster's client":  {client("two/c"), nil},
 	} {
 		if d := cmp.Diff(tc.want, answers{"a": said("-"), "b": said("-"), "c": tc.third}.loss(one.ID)); d != "" {

@@ -49,9 +49,9 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		}
 	}
 	// phase runs f on the named nodes and returns those on which it succeeded.
-	phase := func(names []string, f func(*node, found, say) error) (well []string) {
+	phase := func(names []string, f func(*node, inspection, say) error) (well []string) {
 		_ = p.each(names, func(n *node) error {
-			err := f(n, all[n.name].found, p.nodeProgress(n))
+			err := f(n, all[n.name].inspection, p.nodeProgress(n))
 			mu.Lock()
 			defer mu.Unlock()
 			if failed.add(n.name, err); err == nil {
@@ -61,8 +61,8 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		})
 		return well
 	}
-	emptied := phase(phase(ours, func(n *node, f found, _ say) error { return n.mark(ctx, f) }),
-		func(n *node, f found, say say) error { return n.empty(ctx, id, f, say) })
+	emptied := phase(phase(ours, func(n *node, f inspection, _ say) error { return n.mark(ctx, f) }),
+		func(n *node, f inspection, say say) error { return n.empty(ctx, id, f, say) })
 	if len(failed) > 0 {
 		if len(emptied) > 0 {
 			p.report("cleaned up %s; the records are kept until all machines are cleaned up", plural.Count(len(emptied), "machine"))
@@ -70,7 +70,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		return &problem.Cause{What: "the cluster is not completely destroyed", Err: failed.join(len(all)),
 			Next: "Fix that and destroy again; an apply cannot repair the cluster. " + goneForGood}
 	}
-	phase(emptied, func(n *node, _ found, say say) error {
+	phase(emptied, func(n *node, _ inspection, say say) error {
 		say("removed")
 		return n.forget(ctx)
 	})
@@ -96,7 +96,7 @@ func (p *Platform) Remove(ctx context.Context, id, name string, progress func(st
 		return platform.ErrReinstalled
 	}
 	for _, step := range []func() error{
-		func() error { return n.empty(ctx, id, a.found, say) },
+		func() error { return n.empty(ctx, id, a.inspection, say) },
 		func() error { return n.forget(ctx) },
 	} {
 		if err := step(); err != nil {
@@ -108,7 +108,7 @@ func (p *Platform) Remove(ctx context.Context, id, name string, progress func(st
 }
 
 // mark records that a destroy has started. A lost record is recreated for this purpose.
-func (n *node) mark(ctx context.Context, f found) error {
+func (n *node) mark(ctx context.Context, f inspection) error {
 	if f.record == nil {
 		return n.claim(ctx, &record{Format: recordFormat, Version: recordVersion, Cluster: f.spec.Cluster, Node: f.spec.Node, Destroying: true})
 	}
@@ -121,7 +121,7 @@ func (n *node) mark(ctx context.Context, f found) error {
 }
 
 // empty removes all of the cluster's software and data from the machine, but keeps the record.
-func (n *node) empty(ctx context.Context, id string, f found, say say) error {
+func (n *node) empty(ctx context.Context, id string, f inspection, say say) error {
 	switch {
 	case f.binary:
 		say("stopping the engine and the agent, and removing the cluster's files")

@@ -13,7 +13,7 @@ import (
 
 // TestWithoutDisk checks which blank machines are awaited, and then refused, because their nodes may have voted.
 func TestWithoutDisk(t *testing.T) {
-	disk := func(node string) answer { return answer{found: found{disk: &claim{one, node}}} }
+	disk := func(node string) answer { return answer{inspection: inspection{disk: &claim{one, node}}} }
 	blank, withSpec := said("-"), said("one/a*")
 	withSpec.servers = []string{"a", "b"}
 	ephemeral := platform.Node{Known: true, Stores: []platform.Device{{AllowEphemeral: true}}}
@@ -66,14 +66,14 @@ func TestRecordOfCloudDisks(t *testing.T) {
 // Clones may share the machine ID, and containers share the boot ID.
 func TestFingerprint(t *testing.T) {
 	seen := map[string]bool{}
-	for _, f := range []found{{machine: "m1", boot: "b1"}, {machine: "m1", boot: "b2"}, {machine: "m2", boot: "b1"}} {
-		got, err := answer{found: f}.fingerprint()
+	for _, f := range []inspection{{machine: "m1", boot: "b1"}, {machine: "m1", boot: "b2"}, {machine: "m2", boot: "b1"}} {
+		got, err := answer{inspection: f}.fingerprint()
 		if err != nil || seen[got] {
 			t.Errorf("machine %s, boot %s: got %q, %v; want a new value", f.machine, f.boot, got, err)
 		}
 		seen[got] = true
 	}
-	if got, err := (answer{found: found{machine: "m1"}}).fingerprint(); err == nil {
+	if got, err := (answer{inspection: inspection{machine: "m1"}}).fingerprint(); err == nil {
 		t.Errorf("a machine without a boot ID has the fingerprint %q", got)
 	}
 }

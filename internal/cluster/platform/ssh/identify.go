@@ -31,8 +31,8 @@ const (
 	inspectOutputLimit = 2 * agentapi.MaxBody // a spec, in base64
 )
 
-// found is the result of inspecting a machine.
-type found struct {
+// An inspection is the result of inspecting a machine.
+type inspection struct {
 	address string // the address that was dialled
 	// machine and boot are the machine ID and boot ID. Only the pair is unique: clones may share the first, and
 	// containers on one host share the second.
@@ -57,7 +57,7 @@ type found struct {
 
 // claim returns the node that the machine belongs to, according to its record, its agent's spec or its disks, in that
 // order. It returns nil for an unclaimed machine.
-func (f found) claim() *claim {
+func (f inspection) claim() *claim {
 	switch {
 	case f.record != nil:
 		return &claim{f.record.Cluster, f.record.Node}
@@ -74,10 +74,12 @@ type claim struct {
 }
 
 // identify determines which node the machine belongs to. It changes nothing.
-func (n *node) identify(ctx context.Context) (found, error) { return n.identifyIn(ctx, n.expected()) }
+func (n *node) identify(ctx context.Context) (inspection, error) {
+	return n.identifyIn(ctx, n.expected())
+}
 
 // identifyIn is like identify, for the cluster with the given ID. If the ID is empty, no disk is read.
-func (n *node) identifyIn(ctx context.Context, expected string) (found, error) {
+func (n *node) identifyIn(ctx context.Context, expected string) (inspection, error) {
 	if n.readOnly {
 		return n.identifyAsObserver(ctx)
 	}
@@ -85,19 +87,19 @@ func (n *node) identifyIn(ctx context.Context, expected string) (found, error) {
 		Env:     map[string]string{"DIR": stateDir, "BINARY": binaryPath, "UNIT": unitPath, "EXPECTED": expected, "LC_ALL": "C"},
 		Timeout: inspectTimeout, OutputLimit: inspectOutputLimit})
 	if err != nil {
-		return found{}, err
+		return inspection{}, err
 	}
 	f, err := parseLook(n.cfg.Address, result.Stdout)
 	f.disk = f.own(expected, n.name)
 	return f, err
 }
 
-func parseLook(address string, out []byte) (found, error) {
+func parseLook(address string, out []byte) (inspection, error) {
 	a := sshhost.Answer(out)
 	if a["complete"] != "yes" {
-		return found{}, fmt.Errorf("%w: inspecting %s returned incomplete output", sshhost.ErrAnswer, stateDir)
+		return inspection{}, fmt.Errorf("%w: inspecting %s returned incomplete output", sshhost.ErrAnswer, stateDir)
 	}
-	f := found{address: address, machine: a["machine"], boot: a["boot"], pki: a["pki"] == "yes", binary: a["binary"] == "yes", unit: a["unit"] == "yes", addresses: parseAddresses(a["addresses"]), disks: parseDisks(a["disks"])}
+	f := inspection{address: address, machine: a["machine"], boot: a["boot"], pki: a["pki"] == "yes", binary: a["binary"] == "yes", unit: a["unit"] == "yes", addresses: parseAddresses(a["addresses"]), disks: parseDisks(a["disks"])}
 	f.rebooted = platform.ParseRebootRecord(a["rebooted"]).Served(f.boot)
 	if f.unread = strings.TrimSpace(a["unread"]); f.unread == "" && len(f.disks) < len(strings.Fields(a["disks"])) {
 		f.unread = "a disk with a corrupt " + store.FileName
@@ -105,16 +107,16 @@ func parseLook(address string, out []byte) (found, error) {
 	if text, ok := a["record"]; ok {
 		b, err := base64.StdEncoding.DecodeString(text)
 		if err != nil {
-			return found{}, fmt.Errorf("%w: node.json: %w", sshhost.ErrAnswer, err)
+			return inspection{}, fmt.Errorf("%w: node.json: %w", sshhost.ErrAnswer, err)
 		}
 		if f.record, err = decodeRecord(b); err != nil {
-			return found{}, unreadable(address, err)
+			return inspection{}, unreadable(address, err)
 		}
 	}
 	if text, ok := a["spec"]; ok {
 		b, err := base64.StdEncoding.DecodeString(text)
 		if err != nil {
-			return found{}, fmt.Errorf("%w: spec.json: %w", sshhost.ErrAnswer, err)
+			return inspection{}, fmt.Errorf("%w: spec.json: %w", sshhost.ErrAnswer, err)
 		}
 		var spec struct {
 			Spec struct {
@@ -123,7 +125,7 @@ func parseLook(address string, out []byte) (found, error) {
 			} `json:"spec"`
 		}
 		if err := json.Unmarshal(b, &spec); err != nil {
-			return found{}, &problem.Cause{What: "the cluster of the agent on " + address + " cannot be determined", Err: fmt.Errorf("%s/spec.json: %w", stateDir, err),
+			return inspection{}, &problem.Cause{What: "the cluster of the agent on " + address + " cannot be determined", Err: fmt.Errorf("%s/spec.json: %w", stateDir, err),
 				Next: "Restore the file from a copy, or, if the machine holds nothing that is needed, remove " + stateDir + " there."}
 		}
 		f.spec = &spec.Spec.claim
@@ -135,7 +137,7 @@ func parseLook(address string, out []byte) (found, error) {
 }
 
 // own returns the owner of the store that identifies a reinstalled machine as the given node, or nil.
-func (f found) own(cluster, node string) *claim {
+func (f inspection) own(cluster, node string) *claim {
 	for _, d := range f.disks {
 		if cluster != "" && d.Cluster.ID == cluster && d.Node == node {
 			return &d
@@ -177,15 +179,15 @@ func parseAddresses(text string) []netip.Addr {
 	return all
 }
 
-// has reports whether the machine has the address. It returns true if the machine's addresses are unknown.
-func (f found) has(address string) bool {
+// mayHaveAddress reports whether the machine has the address. It returns true if the machine's addresses are unknown.
+func (f inspection) mayHaveAddress(address string) bool {
 	ip, err := netip.ParseAddr(address)
 	return err != nil || len(f.addresses) == 0 || ip.IsLoopback() || slices.Contains(f.addresses, ip)
 }
 
 // checkUsableAs returns an error unless the machine may be used as the given node of the cluster. The parameter ending lists
 // the IDs of clusters that will be destroyed first.
-func (f found) checkUsableAs(cluster agentapi.Cluster, node platform.Node, ending []string) error {
+func (f inspection) checkUsableAs(cluster agentapi.Cluster, node platform.Node, ending []string) error {
 	const elsewhere = "Use another machine, or destroy that cluster first; nothing was changed."
 	refuse := func(err error, has claim, next string) error {
 		return &problem.Cause{What: f.address + " is not used",
@@ -217,7 +219,7 @@ func (f found) checkUsableAs(cluster agentapi.Cluster, node platform.Node, endin
 }
 
 // otherDisks describes the data disks of a machine that lacks the expected one.
-func (f found) otherDisks() (text string) {
+func (f inspection) otherDisks() (text string) {
 	for _, d := range f.disks {
 		text += fmt.Sprintf("; it has the disk of node %s of cluster %s (%s)", d.Node, d.Cluster.Name, d.Cluster.ID)
 	}
@@ -229,7 +231,7 @@ func (f found) otherDisks() (text string) {
 
 // answer is the result or error of inspecting one node's machine.
 type answer struct {
-	found
+	inspection
 	err   error
 	known bool // the node was created earlier, according to the caller or its disk
 	// createsUser is set if the machine may reject a login because it is still booting.

@@ -78,6 +78,6 @@ func (as answers) loss(id string) *platform.Loss {
 
 // awaitsServers reports whether the machine is a client of a cluster whose servers are being created. Its spec
 // may still name the servers that were lost.
-func (f found) awaitsServers() bool {
+func (f inspection) awaitsServers() bool {
 	return f.record != nil && f.record.Client && f.record.Ownership != nil && f.record.Ownership.Unfinished
 }

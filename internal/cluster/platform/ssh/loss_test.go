@@ -47,7 +47,7 @@ func TestUnreadableDiskIsNoLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.disk = f.own(one.ID, "a")
-		if loss, err := (answers{"a": {found: f}}).provenLoss(one.ID); !errors.Is(err, tc.err) || (loss != nil) != (tc.err == nil) {
+		if loss, err := (answers{"a": {inspection: f}}).provenLoss(one.ID); !errors.Is(err, tc.err) || (loss != nil) != (tc.err == nil) {
 			t.Errorf("%s: got %v, %v; want %v", name, loss, err, tc.err)
 		}
 	}

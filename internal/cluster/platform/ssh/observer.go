@@ -29,18 +29,18 @@ func (n *node) dialAsObserver(ctx context.Context) (net.Conn, error) {
 }
 
 // identifyAsObserver is identify for read-only credentials.
-func (n *node) identifyAsObserver(ctx context.Context) (found, error) {
+func (n *node) identifyAsObserver(ctx context.Context) (inspection, error) {
 	c, err := n.fetchClaim(ctx)
 	if err != nil {
-		return found{}, err
+		return inspection{}, err
 	}
-	f := found{address: n.cfg.Address, spec: &claim{Cluster: c.Cluster, Node: c.Node}, binary: true, unit: true}
+	f := inspection{address: n.cfg.Address, spec: &claim{Cluster: c.Cluster, Node: c.Node}, binary: true, unit: true}
 	for _, s := range c.Servers {
 		f.servers = append(f.servers, s.Name)
 	}
 	if len(c.Record) > 0 {
 		if f.record, err = decodeRecord(c.Record); err != nil {
-			return found{}, unreadable(n.cfg.Address, err)
+			return inspection{}, unreadable(n.cfg.Address, err)
 		}
 	}
 	return f, nil

@@ -35,7 +35,7 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 	if err != nil {
 		return err
 	}
-	wrong := p.each(names(nodes), func(n *node) error { return n.checkNetwork(ctx, c.Ports, all[n.name].found) })
+	wrong := p.each(names(nodes), func(n *node) error { return n.checkNetwork(ctx, c.Ports, all[n.name].inspection) })
 	return wrong.join(len(nodes))
 }
 
@@ -54,7 +54,7 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		all[n.name] = answer{found: f}
+		all[n.name] = answer{inspection: f}
 		return nil
 	})
 	cluster := agentapi.Cluster{Name: c.Name, ID: c.ID}
@@ -76,18 +76,18 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 }
 
 // inspect connects to the machine, checks its requirements and determines its owner.
-func (n *node) inspect(ctx context.Context, requirements sshhost.Requirements) (found, error) {
+func (n *node) inspect(ctx context.Context, requirements sshhost.Requirements) (inspection, error) {
 	if err := n.wait(ctx); err != nil {
-		return found{}, err
+		return inspection{}, err
 	}
 	bound, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	facts, err := n.host.Facts(bound, binaryPath)
 	if err != nil {
-		return found{}, err
+		return inspection{}, err
 	}
 	if err := together(facts.Check(n.cfg.Address, requirements)); err != nil {
-		return found{}, err
+		return inspection{}, err
 	}
 	return n.identify(ctx)
 }
@@ -113,9 +113,9 @@ func (as answers) sharedMachines() errs {
 }
 
 // checkNetwork checks that the node will be able to listen on its ports, and that they can be reached over SSH.
-func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f found) error {
+func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f inspection) error {
 	var all []error
-	if !f.has(n.address) {
+	if !f.mayHaveAddress(n.address) {
 		all = append(all, &problem.Cause{What: "its server cannot listen on " + n.address, Err: fmt.Errorf("%w: it has %v", errAddress, f.addresses),
 			Next: "Set cluster_address to the one of these at which the other nodes reach it."})
 	}

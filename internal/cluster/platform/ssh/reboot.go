@@ -37,13 +37,13 @@ const rebootTimeout = 10 * time.Minute
 var _ platform.Stopper = (*Platform)(nil)
 
 // needsReboot reports whether the machine is node n of the cluster, and has yet to serve its triggers.
-func (f found) needsReboot(id string, n platform.Node) bool {
+func (f inspection) needsReboot(id string, n platform.Node) bool {
 	r := f.record
 	return r != nil && r.Cluster.ID == id && r.Node == n.Name && !r.Destroying && n.Reboot.Due(f.rebooted)
 }
 
 // checkRebootable refuses a reboot that could not be confirmed, or that would kill the apply. own is this machine's boot ID.
-func (f found) checkRebootable(own string) error {
+func (f inspection) checkRebootable(own string) error {
 	what := f.address + " is not rebooted"
 	switch f.boot {
 	case "":
@@ -104,7 +104,7 @@ func (p *Platform) Stop(ctx context.Context, c platform.Cluster, name string, pr
 }
 
 // reboot records the triggers and starts the shutdown.
-func (n *node) reboot(ctx context.Context, f found, triggers platform.Triggers) error {
+func (n *node) reboot(ctx context.Context, f inspection, triggers platform.Triggers) error {
 	if err := f.checkRebootable(ownBootID()); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 
 func TestCheckRebootable(t *testing.T) {
 	for boot, want := range map[string]error{"other": nil, "own": errOwnMachine, "": errNoBootID} {
-		if err := (found{boot: boot}).checkRebootable("own"); !errors.Is(err, want) {
+		if err := (inspection{boot: boot}).checkRebootable("own"); !errors.Is(err, want) {
 			t.Errorf("boot ID %q: got %v, want %v", boot, err, want)
 		}
 	}

@@ -33,7 +33,7 @@ func TestReinstalledMachine(t *testing.T) {
 		if err := f.checkUsableAs(cluster, platform.Node{Name: tc.node, Known: true}, nil); !errors.Is(err, tc.want) {
 			t.Errorf("expected is %q, node %s: %v, want %v", tc.expected, tc.node, err, tc.want)
 		}
-		whose, ok, err := answers{tc.node: {found: f}}.owningCluster()
+		whose, ok, err := answers{tc.node: {inspection: f}}.owningCluster()
 		if ok != (tc.want == nil) || ok && whose != cluster || err != nil {
 			t.Errorf("expected is %q, node %s: it holds %v, %t, %v", tc.expected, tc.node, whose, ok, err)
 		}

@@ -202,7 +202,7 @@ func (p *Platform) identifyAll(ctx context.Context, names []string, connect func
 	_ = p.each(names, func(n *node) error {
 		a := answer{createsUser: n.cfg.ForeignID != "" && !n.readOnly}
 		if a.err = connect(n, ctx); a.err == nil {
-			a.found, a.err = n.identify(ctx)
+			a.inspection, a.err = n.identify(ctx)
 		}
 		mu.Lock()
 		defer mu.Unlock()
