@@ -57,7 +57,7 @@ type Lock struct {
 	session string
 	shared  string // a semaphore's key that lists the holders; key is then this client's contender key
 
-	background context.Context //nolint:containedctx // for the goroutines that renew and watch
+	background context.Context // for the goroutines that renew and watch
 	end        context.CancelFunc
 	running    sync.WaitGroup
 

@@ -38,7 +38,7 @@ func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 // inMemory returns a client that is connected to handler through in-memory pipes.
 func inMemory(t *testing.T, handler http.Handler) *api.Client {
 	t.Helper()
-	return inMemoryServer(t, &http.Server{Handler: handler}) //nolint:gosec // a test needs no timeouts
+	return inMemoryServer(t, &http.Server{Handler: handler})
 }
 
 // inMemoryServer starts srv and returns a client that is connected to it through in-memory pipes.

@@ -132,7 +132,7 @@ func (r *realLog) close(t testing.TB) {
 
 func logs(first uint64, term uint64, texts ...string) (out []*raft.Log) {
 	for i, text := range texts {
-		out = append(out, &raft.Log{Index: first + uint64(i), Term: term, Data: []byte(text)}) //nolint:gosec // small
+		out = append(out, &raft.Log{Index: first + uint64(i), Term: term, Data: []byte(text)})
 	}
 	return out
 }

@@ -70,7 +70,7 @@ func (s *saga) append() {
 	}
 	configures := s.rnd.IntN(8) == 0
 	var entries []*raft.Log
-	for i := range uint64(1 + s.rnd.IntN(3)) { //nolint:gosec // small
+	for i := range uint64(1 + s.rnd.IntN(3)) {
 		text := fmt.Sprintf("%d.%d%s", len(s.trace), i, long)
 		e := entry(from+i, s.terms.now()+1, text)
 		if configures {

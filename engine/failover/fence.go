@@ -157,7 +157,7 @@ func (f *fenceFile) write(v fence) error {
 	f.writes.Or(1)
 	counter := f.counter + 1
 	b := encodeFence(counter, v, f.sum)
-	_, err := f.file.WriteAt(b, int64(counter%2)*fenceSlot) //nolint:gosec // 0 or 1
+	_, err := f.file.WriteAt(b, int64(counter%2)*fenceSlot)
 	if err == nil {
 		err = f.file.SyncData()
 	}

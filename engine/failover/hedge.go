@@ -84,13 +84,13 @@ type histogram struct {
 }
 
 func bucket(d time.Duration) int {
-	us := uint64(max(d.Microseconds(), 1)) //nolint:gosec // positive
+	us := uint64(max(d.Microseconds(), 1))
 	exp := bits.Len64(us) - 1
 	sub := 0
 	if exp >= 3 {
-		sub = int(us>>(exp-3)) & 7 //nolint:gosec // three bits
+		sub = int(us>>(exp-3)) & 7
 	} else {
-		sub = int(us<<(3-exp)) & 7 //nolint:gosec // three bits
+		sub = int(us<<(3-exp)) & 7
 	}
 	return min(exp*8+sub, 8*32-1)
 }

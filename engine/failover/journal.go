@@ -173,7 +173,7 @@ func encodeHeader(h journalHeader) ([]byte, error) {
 	}
 	b := []byte(journalMagic)
 	b = binary.LittleEndian.AppendUint32(b, journalVersion)
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(body))) //nolint:gosec // an identity is short
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(body)))
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(body, castagnoli))
 	b = append(b, body...)
 	if len(b) > journalStart {

@@ -62,8 +62,8 @@ func contiguous(logs []*raft.Log) error {
 	}
 	from := logs[0].Index
 	for i, l := range logs {
-		if l.Index != from+uint64(i) { //nolint:gosec // small
-			return fmt.Errorf("entry %d follows entry %d in one append", l.Index, from+uint64(i)-1) //nolint:gosec // small
+		if l.Index != from+uint64(i) {
+			return fmt.Errorf("entry %d follows entry %d in one append", l.Index, from+uint64(i)-1)
 		}
 	}
 	return nil

@@ -167,7 +167,7 @@ func (s *Side) probe(file vfs.File) vfs.File {
 			}
 		}
 		start = s.clock.now()
-		stamp := binary.LittleEndian.AppendUint64(nil, uint64(time.Now().UnixNano())) //nolint:gosec // the value does not matter
+		stamp := binary.LittleEndian.AppendUint64(nil, uint64(time.Now().UnixNano()))
 		if _, err := file.WriteAt(stamp, 0); err != nil {
 			return err
 		}

@@ -74,7 +74,7 @@ func appendRecord(dst []byte, o *op, sum, prev uint32, epoch uint64, durable seq
 	dst = le.AppendUint64(dst, uint64(o.seq))
 	dst = le.AppendUint64(dst, uint64(durable))
 	dst = append(dst, byte(o.kind), 0, 0, 0)
-	dst = le.AppendUint32(dst, uint32(o.size-recordHeader)) //nolint:gosec // bounded by the journal file's size
+	dst = le.AppendUint32(dst, uint32(o.size-recordHeader)) // bounded by the journal file's size
 	switch o.kind {
 	case opAppend:
 		dst = le.AppendUint32(dst, uint32(len(o.logs)))
@@ -103,7 +103,7 @@ func appendEntry(dst []byte, l *raft.Log) []byte {
 	if !l.AppendedAt.IsZero() {
 		at = l.AppendedAt.UnixNano()
 	}
-	dst = le.AppendUint64(dst, uint64(at)) //nolint:gosec // the bits, read back the same way
+	dst = le.AppendUint64(dst, uint64(at)) // the bits, read back the same way
 	dst = le.AppendUint32(dst, uint32(len(l.Data)))
 	dst = append(dst, l.Data...)
 	dst = le.AppendUint32(dst, uint32(len(l.Extensions)))
@@ -215,7 +215,7 @@ func (d *decoder) bytes(n int) []byte {
 
 func (d *decoder) entry() *raft.Log {
 	l := &raft.Log{Index: d.u64(), Term: d.u64(), Type: raft.LogType(d.take(1)[0])}
-	if at := int64(d.u64()); at != 0 { //nolint:gosec // the bits, as they were written
+	if at := int64(d.u64()); at != 0 { // the bits, as they were written
 		l.AppendedAt = time.Unix(0, at)
 	}
 	l.Data = d.bytes(int(d.u32()))

@@ -130,7 +130,7 @@ func newSaga(t *testing.T, seed uint64) *saga {
 			if op.Kind&vfstest.Syncs == 0 {
 				return 0
 			}
-			return time.Duration(1+(uint64(op.Off)+uint64(len(op.Path))*7+seed)%5) * time.Millisecond //nolint:gosec // small
+			return time.Duration(1+(uint64(op.Off)+uint64(len(op.Path))*7+seed)%5) * time.Millisecond
 		})
 	}
 	return s

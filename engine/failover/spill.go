@@ -30,7 +30,7 @@ type extent struct {
 // positionLocked returns the position of operation s in the queue. The result is valid only if no later operation has been
 // spilled.
 func (l *Log) positionLocked(s seq) int {
-	return len(l.mu.queue.ops) - int(l.mu.tracker.last+1-s) //nolint:gosec // within the queue
+	return len(l.mu.queue.ops) - int(l.mu.tracker.last+1-s)
 }
 
 // spillLocked brings the queue back within the memory budget, as far as the journal has its operations.

@@ -33,7 +33,7 @@ func TestTermsAreAnsweredInOrder(t *testing.T) {
 		var both sync.WaitGroup
 		for i := range at {
 			both.Go(func() {
-				if err := m.log.SetUint64([]byte(raftkey.CurrentTerm), 5+uint64(i)); err != nil { //nolint:gosec // small
+				if err := m.log.SetUint64([]byte(raftkey.CurrentTerm), 5+uint64(i)); err != nil {
 					t.Error(err)
 				}
 				at[i] = time.Now()
@@ -107,7 +107,7 @@ func TestRaftReadsNoDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for !<-node.LeaderCh() { //nolint:revive // until it leads
+		for !<-node.LeaderCh() { // until it leads
 		}
 		terms = append(terms, node.CurrentTerm())
 		if err := node.Shutdown().Error(); err != nil {

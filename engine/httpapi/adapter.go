@@ -187,6 +187,6 @@ type allowAll struct{}
 
 func (allowAll) Again() (uint64, func())                               { return 0, func() {} }
 func (allowAll) Settled(context.Context) error                         { return nil }
-func (allowAll) Holder(context.Context, string) (*acl.Identity, error) { return nil, nil } //nolint:nilnil // a nil identity has all permissions
+func (allowAll) Holder(context.Context, string) (*acl.Identity, error) { return nil, nil } // a nil identity has all permissions
 func (allowAll) On() (on, allows bool)                                 { return false, true }
-func (allowAll) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } //nolint:nilnil // a nil identity has all permissions
+func (allowAll) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } // a nil identity has all permissions

@@ -90,7 +90,7 @@ func statusOf(s string) (byte, error) {
 	}
 	for i, name := range statuses {
 		if s == name {
-			return byte(i), nil //nolint:gosec // few
+			return byte(i), nil
 		}
 	}
 	return 0, fmt.Errorf("%w: a check's status must be passing, warning or critical, not %q", ErrInvalid, s)

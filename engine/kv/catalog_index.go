@@ -170,7 +170,7 @@ func shareBytes(s string, rest *[]byte) string {
 	}
 	found := (*rest)[at:]
 	*rest = found[len(s):]
-	return unsafe.String(&found[0], len(s)) //nolint:gosec // a row's bytes never change
+	return unsafe.String(&found[0], len(s)) // a row's bytes never change
 }
 
 func appendAddressKey(keys [][]byte, kind byte, address string, name []byte) [][]byte {

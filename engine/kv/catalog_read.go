@@ -167,7 +167,7 @@ func CatalogEntry(e *Entry) any {
 	}
 	r := &row{value: append([]byte{0}, e.Value...), create: e.CreateIndex, modify: e.ModifyIndex}
 	c := Catalog{&state{}}
-	switch tableID(e.Flags) { //nolint:gosec // other values match no table
+	switch tableID(e.Flags) { // other values match no table
 	case tableNodes:
 		return c.node(r)
 	case tableServices:

@@ -188,7 +188,7 @@ func (f metaFilter) checksWith(status string) iter.Seq2[[]byte, *row] {
 	return func(yield func([]byte, *row) bool) {
 		x := &f.v.catalog
 		if code := slices.Index(statuses[:], status); code >= 0 {
-			term := statusTerm(byte(code)) //nolint:gosec // few
+			term := statusTerm(byte(code))
 			if x.rarest(append([][]byte{term}, f.terms...)) == 0 {
 				for _, name := range x.rows(term) {
 					if node, _ := splitName(name); f.matches(node) && !yield(name, f.v.tables[tableChecks].get(name)) {

@@ -70,7 +70,7 @@ func TestCatalog(t *testing.T) {
 				m = New()
 				apply(t, m, registration(t, &api.CatalogRegistration{Node: "other", Address: "x", Service: &api.NodeService{ID: "x", Service: "x"}}),
 					Command{Op: OpLoad, Key: "l", Value: export},
-					Command{Op: OpSwitch, Key: "l", Index: uint64(rows), Value: AppendLoadSum(nil, LoadSum(0, export))}) //nolint:gosec // not negative
+					Command{Op: OpSwitch, Key: "l", Index: uint64(rows), Value: AppendLoadSum(nil, LoadSum(0, export))})
 			default:
 				t.Fatalf("unknown command %q", d.Cmd)
 			}

@@ -26,7 +26,7 @@ const (
 // At returns the command with the time for the checks whose status it changes. Other commands are returned unchanged.
 func (c Command) At(now time.Time) Command {
 	if c.Op == OpCatalog {
-		c.Flags = uint64(max(now.Unix(), 0)) //nolint:gosec // not negative
+		c.Flags = uint64(max(now.Unix(), 0))
 	}
 	return c
 }
@@ -59,7 +59,7 @@ func (t *txn) withTime(o *txnOp, previous []byte) *txnOp {
 	if previous != nil {
 		_, end = cutTime(previous)
 	} else if t.seconds > 0 && t.seconds <= maxSeconds {
-		end = []byte(timeMember + time.Unix(int64(t.seconds), 0).UTC().Format(timeLayout) + `"}`) //nolint:gosec // in range
+		end = []byte(timeMember + time.Unix(int64(t.seconds), 0).UTC().Format(timeLayout) + `"}`)
 	}
 	timed := *o
 	start, _ := cutTime(o.value)

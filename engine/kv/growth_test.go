@@ -27,9 +27,9 @@ func BenchmarkGrowth(b *testing.B) {
 				begun := time.Now()
 				cmds := make([]Command, 0, 100)
 				for i := range keys {
-					binary.LittleEndian.PutUint64(value, uint64(i)) //nolint:gosec // not negative
+					binary.LittleEndian.PutUint64(value, uint64(i))
 					// Scatter the keys, because clients do not write in key order.
-					cmds = append(cmds, Command{Op: OpPut, Key: fmt.Sprintf("app/%08x", uint32(i)*2654435761), Value: append([]byte(nil), value...)}) //nolint:gosec // it wraps
+					cmds = append(cmds, Command{Op: OpPut, Key: fmt.Sprintf("app/%08x", uint32(i)*2654435761), Value: append([]byte(nil), value...)})
 					if len(cmds) == cap(cmds) {
 						apply(b, m, cmds...)
 						cmds = cmds[:0]

@@ -169,7 +169,7 @@ func (m *StateMachine) addToHistory(t *txn, f *frame) {
 	history := t.ownHistory()
 	at, author := history.Tick(t.now), m.authors.Of(f.accessor, f.node)
 	for i, r := range t.recorded {
-		r.Time, r.Index, r.Seq, r.Author = at, t.index, uint32(i), author //nolint:gosec // a number of keys in memory
+		r.Time, r.Index, r.Seq, r.Author = at, t.index, uint32(i), author
 		history.Add(r, t.bytes)
 	}
 	history.Trim(t.bytes)

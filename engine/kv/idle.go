@@ -132,5 +132,5 @@ func (t IdleTimers) Running() (running bool) {
 }
 
 func (t IdleTimers) of(r *row) time.Duration {
-	return time.Duration(t.v.idleClock() - (&wire.Reader{Rest: r.value}).Uvarint()) //nolint:gosec // the clock takes centuries to overflow
+	return time.Duration(t.v.idleClock() - (&wire.Reader{Rest: r.value}).Uvarint()) // the clock takes centuries to overflow
 }

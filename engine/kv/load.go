@@ -200,7 +200,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 	keepACLs := t.level >= strictLevel && f.flags&KeepACLs != 0
 	t.recordSweep(undo.Switch, nil, t.keys, t.bytes)
 	t.subtractBytes(t.bytes)
-	t.tree, t.keys, t.bytes = l.tree, int64(l.keys-l.rows), l.bytes //nolint:gosec // a number of keys in memory
+	t.tree, t.keys, t.bytes = l.tree, int64(l.keys-l.rows), l.bytes
 	catalogAt := t.nextCatalogIndex()
 	for id := range tables {
 		current, staged := &t.tables[id], &l.tables[id]

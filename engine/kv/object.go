@@ -79,7 +79,7 @@ func (t ObjectTable) DeleteIf(name string, index uint64) TxnOp {
 
 func (t ObjectTable) op(act int, o *Object, index uint64) TxnOp {
 	value := append(wire.AppendString(wire.AppendString(nil, o.Alias), o.Session), o.JSON...)
-	return TxnOp{Verb: Verb(t) + Verb(act), Key: o.Name, Value: value, Index: index}.withoutUnusedValue() //nolint:gosec // few
+	return TxnOp{Verb: Verb(t) + Verb(act), Key: o.Name, Value: value, Index: index}.withoutUnusedValue()
 }
 
 // ChangeObjects returns the command that applies the operations atomically.

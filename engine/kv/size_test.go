@@ -86,7 +86,7 @@ func TestBytesMatchesTheHeap(t *testing.T) {
 		var stats runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc) //nolint:gosec // the size of a heap
+		return int64(stats.HeapAlloc)
 	}
 	for _, size := range []int{0, 1000} {
 		padding := strings.Repeat("x", size)

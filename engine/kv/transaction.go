@@ -93,7 +93,7 @@ func VerbOf(name string) Verb {
 func CatalogVerb(among Verb, name string) Verb {
 	for act, is := range actionNames {
 		if is == name {
-			return among + Verb(act) //nolint:gosec // few
+			return among + Verb(act)
 		}
 	}
 	return 0
@@ -436,7 +436,7 @@ func AppendTxnResult(dst []byte, r *TxnResult) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(r.Errors)))
 	for _, e := range r.Errors {
-		dst = wire.AppendString(binary.AppendUvarint(dst, uint64(e.Op)), e.What) //nolint:gosec // a place in a list
+		dst = wire.AppendString(binary.AppendUvarint(dst, uint64(e.Op)), e.What)
 	}
 	return appendHolders(dst, r.Entries)
 }
@@ -474,10 +474,10 @@ func appendHolders(dst []byte, entries []Entry) []byte {
 			n++
 		}
 	}
-	dst = binary.AppendUvarint(dst, uint64(n)) //nolint:gosec // not negative
+	dst = binary.AppendUvarint(dst, uint64(n))
 	for i := range entries {
 		if s := entries[i].Session; s != "" {
-			dst = wire.AppendString(binary.AppendUvarint(dst, uint64(i)), s) //nolint:gosec // not negative
+			dst = wire.AppendString(binary.AppendUvarint(dst, uint64(i)), s)
 		}
 	}
 	return dst

@@ -80,7 +80,7 @@ func lockShared(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockName)
 	f, err := filelock.LockShared(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil //nolint:nilnil // a copy of a log has no lock, and gets none
+		return nil, nil // a copy of a log has no lock, and gets none
 	}
 	if errors.Is(err, filelock.ErrLocked) {
 		err = fmt.Errorf("%w: %s is locked by an engine", ErrLocked, path)

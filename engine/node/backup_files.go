@@ -62,7 +62,7 @@ func FetchEncryptedBackup(ctx context.Context, b options.Backup, name, file, ide
 		plain, err := backupcrypt.Decrypt(r, backupcrypt.Identity(identity))
 		switch {
 		case errors.Is(err, backupcrypt.ErrNoIdentity):
-			return nil, nil //nolint:nilnil // as documented
+			return nil, nil
 		case err != nil:
 			return nil, err
 		}

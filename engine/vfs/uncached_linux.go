@@ -39,13 +39,13 @@ func (f directFile) ReadAt(p []byte, off int64) (int, error) {
 	skip := int(off % directAlign)
 	size := (skip + len(p) + directAlign - 1) &^ (directAlign - 1)
 	buf := make([]byte, size+directAlign)
-	buf = buf[-uintptr(unsafe.Pointer(&buf[0]))&(directAlign-1):][:size] //nolint:gosec // only the address is used
+	buf = buf[-uintptr(unsafe.Pointer(&buf[0]))&(directAlign-1):][:size] // only the address is used
 	got := 0
 	err := f.control(func(fd int) error {
 		for got < skip+len(p) {
 			n, err := unix.Pread(fd, buf[got:], off-int64(skip)+int64(got))
 			if errors.Is(err, unix.EINVAL) { // the disk needs a larger alignment
-				if _, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0); err == nil { //nolint:gosec // a descriptor
+				if _, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0); err == nil {
 					n, err = unix.Pread(fd, buf[got:], off-int64(skip)+int64(got))
 				}
 			}

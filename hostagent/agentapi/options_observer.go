@@ -25,7 +25,7 @@ func isPublicKey(v string) bool {
 		return false
 	}
 	key, err := base64.StdEncoding.DecodeString(words[1])
-	head := append(binary.BigEndian.AppendUint32(nil, uint32(len(kind))), kind...) //nolint:gosec // a spec is far below 4 GiB
+	head := append(binary.BigEndian.AppendUint32(nil, uint32(len(kind))), kind...)
 	return err == nil && len(key) > len(head) && bytes.HasPrefix(key, head)
 }
 

@@ -6,7 +6,7 @@ package agentapi
 import "regexp"
 
 // DNSTokenSecret is the name of the DNS token in Secrets. The agent stores it, like the gossip key.
-const DNSTokenSecret = "holdfast:dns_token" //nolint:gosec // the name of a secret
+const DNSTokenSecret = "holdfast:dns_token"
 
 var tokenRE = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 

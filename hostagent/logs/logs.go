@@ -55,7 +55,7 @@ type Logs struct {
 	log   hclog.InterceptLogger
 	fatal sync.Once
 	// ctx is canceled at the end of Close, which aborts the sinks' network calls.
-	ctx    context.Context //nolint:containedctx // the context of the goroutines that this value owns
+	ctx    context.Context // the context of the goroutines that this value owns
 	cancel context.CancelFunc
 
 	// change serializes Reload and Close.

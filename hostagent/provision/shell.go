@@ -49,7 +49,7 @@ func runShell(ctx context.Context, node string, s *Step, g runInputs) error {
 		return err
 	}
 	out := newOutput(g)
-	cmd := exec.Command(shellPath, "-eu", "/dev/fd/3") //nolint:noctx // CommandContext would not kill the whole process group
+	cmd := exec.Command(shellPath, "-eu", "/dev/fd/3") // CommandContext would not kill the whole process group
 	cmd.ExtraFiles = []*os.File{script}
 	if g.lock != nil {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, g.lock)

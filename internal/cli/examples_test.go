@@ -121,7 +121,7 @@ func runExamples(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("the help of %s has no example", name)
 	}
 	for _, line := range lines {
-		cmd := exec.Command("sh", "-c", here.Replace(line)) //nolint:noctx // killAll kills the remaining processes
+		cmd := exec.Command("sh", "-c", here.Replace(line)) // killAll kills the remaining processes
 		cmd.Dir, cmd.Env = ts.MkAbs("."), []string{"PATH=" + ts.Getenv("PATH"), "WORK=" + ts.Getenv("WORK"), "HOLDFAST_HTTP_ADDR=" + ts.Getenv("HOLDFAST_HTTP_ADDR")}
 		cmd.Env = append(cmd.Env, "HOLDFAST_HTTP_TOKEN_FILE="+ts.Getenv("HOLDFAST_HTTP_TOKEN_FILE"))
 		if strings.HasPrefix(line, "holdfast start") {

@@ -59,7 +59,7 @@ func (env *Env) DiscardInput() {
 func Interruptible(ctx context.Context, r io.ReadSeeker) io.ReadSeeker { return &contextReader{ctx, r} }
 
 type contextReader struct {
-	ctx context.Context //nolint:containedctx // the reader does not outlive the command's context
+	ctx context.Context
 	io.ReadSeeker
 }
 

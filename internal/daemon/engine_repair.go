@@ -72,7 +72,7 @@ func restartAfter(cause error, c *config.Config, n runningNode, signals <-chan o
 		}
 	}
 	if program, err := os.Executable(); err == nil && !hasAgent(c) {
-		cause = errors.Join(cause, syscall.Exec(program, os.Args, os.Environ())) //nolint:gosec // its own command line
+		cause = errors.Join(cause, syscall.Exec(program, os.Args, os.Environ()))
 	}
 	return &agentapi.Error{What: "the engine failed", Why: cause.Error(), Next: "Its next start repairs the file."}
 }

@@ -71,7 +71,7 @@ func paceCollector(ctx context.Context, env *command.Env, memory int64) {
 			percent = next
 			debug.SetGCPercent(percent)
 		}
-		if next := softLimit(memory, int64(live)); next != limit && memory > 0 { //nolint:gosec // the size of a heap
+		if next := softLimit(memory, int64(live)); next != limit && memory > 0 {
 			limit = next
 			debug.SetMemoryLimit(limit)
 		}

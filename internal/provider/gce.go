@@ -39,7 +39,7 @@ import (
 // are those of Google's provider (ProviderConfigure and HandleSDKDefaults in its source).
 const (
 	endpointVariable    = "HOLDFAST_GCE_ENDPOINT"
-	tokenVariable       = "GOOGLE_OAUTH_ACCESS_TOKEN" //nolint:gosec // the name of a variable
+	tokenVariable       = "GOOGLE_OAUTH_ACCESS_TOKEN"
 	impersonateVariable = "GOOGLE_IMPERSONATE_SERVICE_ACCOUNT"
 	billingVariable     = "GOOGLE_BILLING_PROJECT"
 	overrideVariable    = "USER_PROJECT_OVERRIDE"

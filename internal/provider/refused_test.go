@@ -80,7 +80,7 @@ func TestAccCreateRefused(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
 	own := filepath.Join(s.dir, "thesis.txt")
-	listener, err := net.Listen("tcp", "0.0.0.0:0") //nolint:gosec // the test needs a listener on all addresses
+	listener, err := net.Listen("tcp", "0.0.0.0:0") // the test needs a listener on all addresses
 	if err != nil {
 		t.Fatal(err)
 	}

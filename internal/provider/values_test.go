@@ -111,7 +111,7 @@ type values struct {
 func newValues(t *testing.T) *values {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "holdfast")
-	if err := os.WriteFile(binary, nil, 0o755); err != nil { //nolint:gosec // it must be executable
+	if err := os.WriteFile(binary, nil, 0o755); err != nil { // it must be executable
 		t.Fatal(err)
 	}
 	t.Setenv("HOLDFAST_BINARY", binary)

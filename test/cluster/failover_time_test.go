@@ -102,7 +102,7 @@ func TestNoElectionUnderPacketLoss(t *testing.T) {
 		w.lead("a") // the best place, from which leader placement does not transfer
 		time.Sleep(time.Second)
 		leader := w.Leader("default")
-		term, random := w.partition(leader).Term, rand.New(rand.NewPCG(1, 2)) //nolint:gosec // not for security
+		term, random := w.partition(leader).Term, rand.New(rand.NewPCG(1, 2))
 		w.links.Delay(func(way virtual.Way) time.Duration {
 			delay := wanDelay(way)
 			for timeout := 200*time.Millisecond + 2*delay; random.IntN(100) < 5; timeout *= 2 {

@@ -114,7 +114,7 @@ const (
 )
 
 func (p credential) dial(address string) net.Conn {
-	cfg := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the server's checks are tested
+	cfg := &tls.Config{InsecureSkipVerify: true} // the server's checks are tested
 	if p.certs != nil {
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return new(p.certs.Current().Certificate()), nil

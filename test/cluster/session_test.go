@@ -192,7 +192,7 @@ func TestWaitingClients(t *testing.T) {
 		ask := func(index uint64) chan error {
 			done := make(chan error, 1)
 			go func() {
-				resp, err := c.http().Get(fmt.Sprintf("http://%s/v1/kv/k?raw&index=%d", c.Node(follower).HTTPAddr(), index)) //nolint:noctx // the test fails if no response arrives
+				resp, err := c.http().Get(fmt.Sprintf("http://%s/v1/kv/k?raw&index=%d", c.Node(follower).HTTPAddr(), index))
 				if err == nil {
 					var body []byte
 					body, err = io.ReadAll(resp.Body)

@@ -70,7 +70,7 @@ func TestWaitingProcess(t *testing.T) {
 		t.Skip("runs only as a subprocess of BenchmarkWaiting")
 	}
 	for i := range waitingClients {
-		conn, err := net.Dial("tcp", at) //nolint:noctx // on this machine
+		conn, err := net.Dial("tcp", at)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,7 +89,7 @@ func inUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return int64(m.HeapInuse + m.StackInuse) //nolint:gosec // a heap size does not overflow
+	return int64(m.HeapInuse + m.StackInuse)
 }
 
 // p99 returns the 99th percentile latency of writes to keys that no query watches.

@@ -112,7 +112,7 @@ func (w *edited) write(c edits.Config) {
 	hide := func(v any) any { return fmt.Sprintf(`${jsondecode(timestamp() == "" ? "" : %q)}`, encode(v)) }
 	binary, err := os.ReadFile(terraform.Built(w.t))
 	must(w.t, err)
-	must(w.t, os.Chmod(w.tf.File(w.t, "holdfast", string(binary)+strconv.Itoa(c.Build)), 0o700)) //nolint:gosec // it must be executable
+	must(w.t, os.Chmod(w.tf.File(w.t, "holdfast", string(binary)+strconv.Itoa(c.Build)), 0o700)) // it must be executable
 	own := map[string]any{"name": w.name, "timeouts.update": "5m"}                               // an apply waits this long for a disconnected server
 	if c.Values["binary_version"] != nil {                                                       // all builds have one version here
 		own["binary_version"] = build.VersionIn(binary)

@@ -83,9 +83,9 @@ func TestGuideFromLaptop(t *testing.T) {
 			c.name = "orders"
 			home := c.home()
 			must(t, os.WriteFile(filepath.Join(home, "acme-prod.json"), serviceAccountKey(t, token), 0o600))
-			env := append(c.tf.Env, "HOME="+home) //nolint:gocritic // the directory of examples/gce is not used any more
+			env := append(c.tf.Env, "HOME="+home) // the directory of examples/gce is not used any more
 			c.tf = terraform.New(t, "provider")
-			c.tf.Env = append(env, realGcloud(t, c.endpoint)...) //nolint:gocritic // as above
+			c.tf.Env = append(env, realGcloud(t, c.endpoint)...)
 			for _, other := range []string{"api.tf", "ssh.tf"} {
 				must(t, os.Remove(filepath.Join(c.tf.Path, other)))
 			}

@@ -134,7 +134,7 @@ func (d driftCheck) login() (*ssh.Client, error) {
 		return nil, err
 	}
 	return ssh.Dial("tcp", sshAddress(d.instance("a")), &ssh.ClientConfig{User: observer.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(signer)},
-		HostKeyCallback: ssh.InsecureIgnoreHostKey()}) //nolint:gosec // the machine belongs to this test
+		HostKeyCallback: ssh.InsecureIgnoreHostKey()})
 }
 
 // checkLimits checks what the key can do on the machine without the provider.

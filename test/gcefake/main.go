@@ -201,7 +201,7 @@ func enter(ctx context.Context, prepare func(context.Context) error, pidFile str
 		if pidFile == "" {
 			return nil
 		}
-		return os.WriteFile(pidFile, []byte(strconv.Itoa(pid)+"\n"), 0o644) //nolint:gosec // no secret
+		return os.WriteFile(pidFile, []byte(strconv.Itoa(pid)+"\n"), 0o644)
 	})
 	if err == nil && code != 0 {
 		err = exitCode(code)
@@ -219,7 +219,7 @@ func command(ctx context.Context, argv []string, endpoint string) error {
 	if err := iap.Install(bin); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the user supplies the command
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), "HOLDFAST_GCE_ENDPOINT="+endpoint, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	err = cmd.Run()

@@ -34,7 +34,7 @@ func TestRun(t *testing.T) {
 		path   string
 		status int
 	}{{"", 200}, {"/zones", 503}, {"/zones", 200}, {"/zones/us-west2-a", 404}} {
-		resp, err := http.Get(base + want.path) //nolint:noctx // loopback
+		resp, err := http.Get(base + want.path)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -129,7 +129,7 @@ func keyName(writer, key int) string { return fmt.Sprintf("%s%d/%d", keyPrefix, 
 func value(writer int, version uint64, size int) []byte {
 	var seed [32]byte
 	binary.BigEndian.PutUint64(seed[:], version)
-	binary.BigEndian.PutUint64(seed[versionSize:], uint64(writer)) //nolint:gosec // an index
+	binary.BigEndian.PutUint64(seed[versionSize:], uint64(writer))
 	b := make([]byte, size)
 	_, _ = rand.NewChaCha8(seed).Read(b) // it never fails
 	copy(b, seed[:versionSize])

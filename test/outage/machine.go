@@ -63,7 +63,7 @@ func (n *machine) install(o options, program []byte, hosts string) (err error) {
 // start runs the agent, and waits until it responds.
 func (n *machine) start(ctx context.Context) error {
 	const script = `mount -t proc proc /proc && mount --bind "$1/etc" /etc && exec "$1/holdfast" agent -dir "$2" -socket "$3" -log-file "$1/agent.log"`
-	cmd := exec.Command("/bin/sh", "-c", script, "machine", n.boot.Dir, n.nodeDir(), n.socket()) //nolint:noctx // kill stops the process
+	cmd := exec.Command("/bin/sh", "-c", script, "machine", n.boot.Dir, n.nodeDir(), n.socket()) // kill stops the process
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID, Unshareflags: unix.CLONE_NEWNS, Pdeathsig: unix.SIGKILL, Setsid: true}
 	if err := cmd.Start(); err != nil {

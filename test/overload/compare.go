@@ -65,7 +65,7 @@ func compare(ctx context.Context, o options) error {
 	}
 	clusters := [2]*cluster{{binary: o.baseline, first: 11}, {binary: o.holdfast, first: 21}}
 	for i, c := range clusters {
-		defer c.stop() //nolint:gocritic,revive // both run until the end
+		defer c.stop() // both run until the end
 		if err := c.start(ctx); err != nil {
 			return err
 		}

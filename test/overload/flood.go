@@ -208,7 +208,7 @@ func (f *flood) exchange(ctx context.Context, c *connection, i int, r request) (
 	}()
 
 	waiting := time.AfterFunc(heldAfter, func() { f.markHeavy(i) })
-	resp, err := http.ReadResponse(c.reader, nil) //nolint:bodyclose // closing it would read it
+	resp, err := http.ReadResponse(c.reader, nil) // closing it would read it
 	waiting.Stop()
 	if err != nil {
 		f.tally.record(name, response{})

@@ -342,7 +342,7 @@ func fill(ctx context.Context, n *node.Node, o *options) error {
 
 // command runs holdfast against one engine.
 func (c *cluster) command(ctx context.Context, engine int, args ...string) error {
-	cmd := exec.CommandContext(ctx, c.holdfast, args...) //nolint:gosec // the binary under test
+	cmd := exec.CommandContext(ctx, c.holdfast, args...)
 	cmd.Env = append(os.Environ(), "HOLDFAST_HTTP_ADDR="+c.http[engine])
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)

@@ -227,7 +227,7 @@ func (s *Shell) config() *ssh.ClientConfig {
 	c := &ssh.ClientConfig{
 		User:            s.login.User,
 		Auth:            []ssh.AuthMethod{ssh.PublicKeys(s.login.Signer)},
-		HostKeyCallback: ssh.InsecureIgnoreHostKey(), //nolint:gosec // only if no host key is pinned
+		HostKeyCallback: ssh.InsecureIgnoreHostKey(), // only if no host key is pinned
 	}
 	if pinned != nil {
 		c.HostKeyAlgorithms = []string{pinned.Type()}

@@ -44,7 +44,7 @@ func live() int64 {
 	runtime.GC()
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
-	return int64(s.HeapAlloc) //nolint:gosec // memory
+	return int64(s.HeapAlloc)
 }
 
 // sampler is a writer that samples the live heap every 64 MiB.

@@ -252,7 +252,7 @@ func testRaft(t *testing.T, h *harness) {
 		if r.LastIndex() < last || r.CurrentTerm() < term {
 			t.Fatalf("restarted at index %d, term %d; stopped at %d, %d", r.LastIndex(), r.CurrentTerm(), last, term)
 		}
-		for !<-r.LeaderCh() { //nolint:revive // waits until it leads
+		for !<-r.LeaderCh() { // waits until it leads
 		}
 		for range 20 {
 			if err := r.Apply([]byte("x"), 10*time.Second).Error(); err != nil {

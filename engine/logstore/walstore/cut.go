@@ -43,7 +43,7 @@ func (f *files) cutSealed(segments []types.SegmentInfo) {
 // space but loses no data.
 func (f *files) cut(info types.SegmentInfo) {
 	path := f.path(segment.FileName(info))
-	if err := cutFile(f.fs, path, int64(info.IndexStart)); err != nil { //nolint:gosec // an offset of 32 bits
+	if err := cutFile(f.fs, path, int64(info.IndexStart)); err != nil {
 		f.log.Warn("a sealed segment uses more disk space than it needs", "path", path, "error", err)
 	}
 }

@@ -71,7 +71,7 @@ func appendFrameHeader(b []byte, typ byte, value uint32) []byte {
 type location struct{ offset, length, crc uint32 }
 
 func locate(offset, length int64, crc uint32) location {
-	return location{uint32(offset), uint32(length), crc} //nolint:gosec // raft-wal's offsets have 32 bits
+	return location{uint32(offset), uint32(length), crc} // raft-wal's offsets have 32 bits
 }
 
 // batch is what could be read from one offset on.
@@ -152,7 +152,7 @@ func (f *frames) looksLikeEntry(off int64) bool {
 	for range 2 {                           // data and extensions
 		var n uint64
 		n, off = f.varint(off)
-		off += int64(min(n, uint64(length))) //nolint:gosec // 32 bits
+		off += int64(min(n, uint64(length)))
 	}
 	return end-off == timeLen || end-off == timeLen+1
 }
@@ -199,7 +199,7 @@ func (f *frames) batch(start int64, index, base uint64) batch {
 			index++
 		case typ == frameIndex && uint64(value) == 4*(index-base):
 			f.sum(off, frameLen(length), &crc, nil)
-			b.indexStart = uint64(off + frameHeaderLen) //nolint:gosec // an offset
+			b.indexStart = uint64(off + frameHeaderLen)
 		default:
 			return b
 		}

@@ -29,7 +29,7 @@ func FuzzTail(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		size := int64(len(b))
 		s, err := scan(b)
-		if err != nil || s.last < 0 || s.last > s.end || s.end > size || s.indexStart > uint64(size) { //nolint:gosec // a length
+		if err != nil || s.last < 0 || s.last > s.end || s.end > size || s.indexStart > uint64(size) {
 			t.Fatalf("%+v, %v in %d bytes", s, err, size)
 		}
 		for _, e := range s.entries {

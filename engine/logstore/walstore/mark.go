@@ -54,7 +54,7 @@ func (m *mark) of(segment uint64) mark {
 
 func (m *mark) encode() []byte {
 	b := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte(markHeader), m.segment), m.last)
-	b = binary.LittleEndian.AppendUint64(b, uint64(m.length)) //nolint:gosec // not negative
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.length))
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -67,7 +67,7 @@ func readMark(fsys vfs.FS, dir string) (m *mark, err error) {
 	b := make([]byte, markLen)
 	copy(b, content)
 	field := func(i int) uint64 { return binary.LittleEndian.Uint64(b[len(markHeader)+8*i:]) }
-	found := mark{segment: field(0), last: field(1), length: int64(field(2))} //nolint:gosec // verified below
+	found := mark{segment: field(0), last: field(1), length: int64(field(2))} // verified below
 	if string(found.encode()) == string(b) {
 		m = &found
 	}

@@ -187,7 +187,7 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 		if _, err := file.WriteAt(sealBatch(scan.entries), scan.end); err != nil {
 			return nil, err
 		}
-		scan.indexStart = uint64(scan.end + frameHeaderLen) //nolint:gosec // an offset
+		scan.indexStart = uint64(scan.end + frameHeaderLen)
 		return scan.survey, file.SyncData()
 	}
 	return scan.survey, nil

@@ -111,7 +111,7 @@ func (w *rewriter) writeAll(batches iter.Seq2[[]*raft.Log, error]) error {
 func (w *rewriter) create(base uint64) error {
 	info := types.SegmentInfo{
 		ID: w.next.NextSegmentID, BaseIndex: base, MinIndex: base, Codec: wal.CodecBinaryV1, CreateTime: time.Now(),
-		SizeLimit: uint32(w.segmentSize), //nolint:gosec // validated with the configuration
+		SizeLimit: uint32(w.segmentSize), // validated with the configuration
 	}
 	file, err := w.fs.Create(w.path(info) + rewrittenSuffix)
 	if err != nil {
@@ -163,7 +163,7 @@ func (w *rewriter) seal() error {
 		return err
 	}
 	w.current().SealTime = time.Now()
-	w.current().IndexStart = uint64(w.end + frameHeaderLen) //nolint:gosec // an offset
+	w.current().IndexStart = uint64(w.end + frameHeaderLen)
 	return errors.Join(w.file.SyncData(), w.closeFile())
 }
 

@@ -108,7 +108,7 @@ func (f *frames) laterBatch(bad batch, badIndex, base uint64, end int64) (start 
 	}
 	for off := resume(bad); off < end && f.err == nil; {
 		index, _ := f.varint(off + frameHeaderLen)
-		fit := uint64((off - bad.start) / frameLen(minEntryLen)) //nolint:gosec // off is above bad.start
+		fit := uint64((off - bad.start) / frameLen(minEntryLen)) // off is above bad.start
 		if index <= badIndex || index-badIndex > fit || !f.looksLikeEntry(off) {
 			off += frameHeaderLen
 			continue
@@ -134,7 +134,7 @@ func (f *frames) surveySealed(info types.SegmentInfo) (*survey, error) {
 	// A batch that the search found after a gap may really be data inside an entry, so the segment's index must confirm
 	// the offset of each such entry.
 	for i := s.gaps[0].next - s.base; i < uint64(len(s.entries)); i++ {
-		listed := f.at(int64(info.IndexStart+4*i), 4) //nolint:gosec // checkSegments bounds IndexStart
+		listed := f.at(int64(info.IndexStart+4*i), 4) // checkSegments bounds IndexStart
 		if len(listed) < 4 || binary.LittleEndian.Uint32(listed) != s.entries[i].offset {
 			s.entries[i] = location{}
 		}
@@ -181,7 +181,7 @@ func (s *survey) requireSealed(path string, info types.SegmentInfo) error {
 		return err
 	}
 	// If the index was written as a separate batch, checking the entries has not verified it.
-	if s.indexStart == 0 && uint64(s.rest.start+frameHeaderLen) == info.IndexStart { //nolint:gosec // an offset
+	if s.indexStart == 0 && uint64(s.rest.start+frameHeaderLen) == info.IndexStart {
 		return corrupt(path, "the index at offset %d fails its checksum", info.IndexStart)
 	}
 	return nil

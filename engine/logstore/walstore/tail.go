@@ -50,7 +50,7 @@ func scanTail(f *frames, path string, info types.SegmentInfo, durable mark) (tai
 	switch {
 	case s.indexStart > 0: // nothing is appended to a sealed segment
 	case s.foreign || f.complete(s.rest, t.dirty, s.next()):
-		t.lastIndex = max(t.lastIndex, s.next()+uint64(max(len(s.rest.entries), 1))-1) //nolint:gosec // a length
+		t.lastIndex = max(t.lastIndex, s.next()+uint64(max(len(s.rest.entries), 1))-1)
 	default:
 		// A single stray word that is not a frame header counts as damage to unused space, not as a torn batch.
 		start, _ := f.written(t.rest.start, t.dirty)
@@ -106,7 +106,7 @@ func (t tailScan) tornEntries() (first, last uint64) {
 
 // sealBatch returns the batch that seals a segment with these entries.
 func sealBatch(entries []location) []byte {
-	b := appendFrameHeader(nil, frameIndex, uint32(4*len(entries))) //nolint:gosec // less than the segment's size
+	b := appendFrameHeader(nil, frameIndex, uint32(4*len(entries)))
 	for _, e := range entries {
 		b = binary.LittleEndian.AppendUint32(b, e.offset)
 	}

@@ -48,7 +48,7 @@ func (w WALFiles) Create(dir, name string, size uint64) (types.WritableFile, err
 	if err != nil {
 		return nil, err
 	}
-	if err := f.Allocate(int64(size)); err != nil { //nolint:gosec // a segment's size
+	if err := f.Allocate(int64(size)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return &walFile{File: f, fs: w.FS, dir: dir}, nil

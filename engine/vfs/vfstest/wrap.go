@@ -223,7 +223,7 @@ func Cached(t *testing.T, path string) (cached, all int) {
 	}
 	defer func() { _ = unix.Munmap(b) }() // cannot fail for a valid mapping
 	pages := make([]byte, (len(b)+os.Getpagesize()-1)/os.Getpagesize())
-	//nolint:gosec // x/sys has no mincore
+	// x/sys has no mincore
 	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
 		t.Fatal(errno)
 	}

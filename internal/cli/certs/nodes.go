@@ -198,7 +198,7 @@ const exitGracePeriod = 2 * time.Second
 
 // dialCommand starts a process that serves as one connection. Closing the connection kills the process.
 func dialCommand(command []string) (net.Conn, error) {
-	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec // the user supplies the command
+	cmd := exec.Command(command[0], command[1:]...)
 	c := &commandConn{cmd: cmd, name: command[0], stderr: &tail{}, reaped: make(chan struct{})}
 	cmd.Stderr = c.stderr
 	in, err := cmd.StdinPipe()

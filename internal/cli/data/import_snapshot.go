@@ -30,7 +30,7 @@ type tableImport struct {
 // connectTables prepares the import of a snapshot's tables. It returns nil, with a warning, if only keys can be imported.
 func (o *importFile) connectTables(ctx context.Context, file io.ReadSeeker, contents *consuldata.Snapshot) (*tableImport, error) {
 	if o.keysOnly {
-		return nil, nil //nolint:nilnil // only keys are imported
+		return nil, nil // only keys are imported
 	}
 	t := &tableImport{source: migrate.FromSnapshot(file, contents)}
 	var err error
@@ -56,7 +56,7 @@ func (o *importFile) connectTables(ctx context.Context, file io.ReadSeeker, cont
 	if n := len(contents.Objects); n > 0 {
 		fmt.Fprintf(o.Env.Stderr, "Warning: only keys are imported, and not the snapshot's %d ACL objects, catalog entries and queries: %s.\n", n, why)
 	}
-	return nil, nil //nolint:nilnil // likewise
+	return nil, nil
 }
 
 // checkKeysProtected refuses to import only the keys of a snapshot with ACLs into a cluster that serves keys without a token.

@@ -23,7 +23,7 @@ import (
 // Begin implements Target. Consul cannot be closed to clients.
 func (*consul) Begin(context.Context, migrateproto.Begin) (*migrateproto.Pending, error) {
 	return nil, nil
-} //nolint:nilnil // see Target
+} // see Target
 
 // Complete implements Target.
 func (*consul) Complete(context.Context, migrateproto.Complete) error { return nil }

@@ -204,7 +204,7 @@ func (p *keyPass) prune() error {
 
 // keyWriter writes keys in concurrent batches. No key may be given twice.
 type keyWriter struct {
-	ctx    context.Context //nolint:containedctx // the group's context
+	ctx    context.Context
 	group  *errgroup.Group
 	target Target
 	batch  migrateproto.Changes

@@ -137,7 +137,7 @@ func (p *Platform) Serve(t *testing.T) {
 	p.clients = map[string]*agentapi.Client{}
 	for name, a := range p.Agents {
 		l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
-		server := &http.Server{Handler: agentapi.Handler(a)} //nolint:gosec // it serves only an in-process pipe
+		server := &http.Server{Handler: agentapi.Handler(a)} // it serves only an in-process pipe
 		var wg sync.WaitGroup
 		wg.Go(func() { _ = server.Serve(l) }) // returns an error when closed
 		t.Cleanup(func() {

@@ -43,7 +43,7 @@ type Resetter interface {
 func LossOf(ctx context.Context, p Platform, id string) (*Loss, error) {
 	r, ok := p.(Resetter)
 	if !ok {
-		return nil, nil //nolint:nilnil // no loss is known
+		return nil, nil // no loss is known
 	}
 	return r.Loss(ctx, id)
 }

@@ -76,7 +76,7 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 		}
 		left = w.holdReboots(ctx, left)
 		if len(left) == 0 {
-			return nil, nil //nolint:nilnil // no step is left
+			return nil, nil // no step is left
 		}
 		stop := w.nextStop(ctx, left)
 		s := &step.Step{

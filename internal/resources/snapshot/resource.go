@@ -175,7 +175,7 @@ func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
 		ds.Append(plaintextWarning(ctx, c, m.File.ValueString())...)
 	}
 	m.SnapshotID, m.Created = types.StringValue(info.ID), types.StringValue(info.Created.Format(time.RFC3339))
-	m.Index, m.Keys = types.Int64Value(int64(info.Index)), types.Int64Value(info.Keys) //nolint:gosec // an index never reaches 2^63
+	m.Index, m.Keys = types.Int64Value(int64(info.Index)), types.Int64Value(info.Keys) // an index never reaches 2^63
 }
 
 // plaintextWarning warns if the cluster encrypts its scheduled backups, because the user may expect the same of file.

@@ -233,7 +233,7 @@ func (p *policy) add(key string, value any) error {
 		p.ignore(key, enterprise)
 		return nil
 	}
-	resource := Resource(slices.Index(resourceNames[:], name)) //nolint:gosec // -1 does not convert to a valid resource
+	resource := Resource(slices.Index(resourceNames[:], name)) // -1 does not convert to a valid resource
 	if resource >= Resources || prefix && !resource.Named() {
 		return parseError("unknown rule type %q: the types are %s, and the first %d also have a _prefix form", key, strings.Join(resourceNames[:], ", "), ACL)
 	}
@@ -317,7 +317,7 @@ func (p *policy) bodyOf(resource Resource, key, name string, body any) (Access, 
 }
 
 func accessOf(resource Resource, what, text string) (Access, error) {
-	a := Access(slices.Index(accesses[1:], strings.ToLower(text)) + 1) //nolint:gosec // few
+	a := Access(slices.Index(accesses[1:], strings.ToLower(text)) + 1)
 	if a == Unspecified || a == List && resource != Key {
 		choice := "read, write or deny"
 		if resource == Key {

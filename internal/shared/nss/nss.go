@@ -63,7 +63,7 @@ func getent(database, key string) []string {
 	const timeout = 10 * time.Second // a directory server may not respond
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "getent", "--", database, key).Output() //nolint:gosec // the key is not interpreted
+	out, err := exec.CommandContext(ctx, "getent", "--", database, key).Output()
 	if err != nil {
 		return nil
 	}

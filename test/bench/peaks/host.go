@@ -29,7 +29,7 @@ type host struct {
 
 // newHost returns a host with the load's token. Hosts with the same number share an address.
 func (c *cluster) newHost(n node, number int) *host {
-	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 1, byte(number/250), byte(1+number%250))}} //nolint:gosec // a few thousand hosts
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 1, byte(number/250), byte(1+number%250))}}
 	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: c.tls}
 	return &host{transport, n, c.appToken}
 }

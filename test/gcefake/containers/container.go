@@ -131,7 +131,7 @@ func udev(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // the usual mode of a system directory
+	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, "control"), nil, 0o600)
@@ -140,7 +140,7 @@ func udev(dir string) error {
 // configure prepares the root file system for a boot.
 func (k *container) configure(m emulator.Machine) error {
 	disks := filepath.Join(k.root, disksDir)
-	return errors.Join(k.writeConfiguration(m), os.RemoveAll(disks), os.Mkdir(disks, 0o755)) //nolint:gosec // as on any machine
+	return errors.Join(k.writeConfiguration(m), os.RemoveAll(disks), os.Mkdir(disks, 0o755))
 }
 
 // writeConfiguration writes the host name, network configuration and udev rules into the root file system.
@@ -154,7 +154,7 @@ func (k *container) writeConfiguration(m emulator.Machine) error {
 		"etc/udev/rules.d/66-local-ssds.rules": localSSDRule,
 		"etc/hosts":                            fmt.Sprintf("127.0.0.1 localhost\n%s %s\n169.254.169.254 metadata.google.internal metadata\n", k.address, m.Name),
 	} {
-		if err := os.WriteFile(filepath.Join(k.root, name), []byte(text), 0o644); err != nil { //nolint:gosec // as on any machine
+		if err := os.WriteFile(filepath.Join(k.root, name), []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
@@ -166,7 +166,7 @@ func (k *container) power(ctx context.Context, m emulator.Machine, argv []string
 	var enter strings.Builder
 	for _, h := range world.Hierarchies() {
 		group := filepath.Join(h, k.world.Group(), m.Name+"-"+strconv.FormatUint(m.ID, 10))
-		if err := os.MkdirAll(group, 0o755); err != nil { //nolint:gosec // the usual mode of a cgroup
+		if err := os.MkdirAll(group, 0o755); err != nil {
 			return err
 		}
 		fmt.Fprintf(&enter, "echo $$ >%s/cgroup.procs\n", group)

@@ -108,7 +108,7 @@ func (k *container) insert(file string, a emulator.Attachment) (*loop, error) {
 		return nil, err
 	}
 	l.name = filepath.Join(k.root, disksDir, filepath.Base(l.path))
-	if err := os.WriteFile(l.name, []byte(a.DeviceName), 0o644); err != nil { //nolint:gosec // a file inside the test machine
+	if err := os.WriteFile(l.name, []byte(a.DeviceName), 0o644); err != nil {
 		return nil, errors.Join(err, l.detach())
 	}
 	k.mu.Lock()

@@ -209,7 +209,7 @@ func TestViolations(t *testing.T) {
 		`{"sizeGb":"10"}`:             "body.name: compute.disks.insert requires it",
 	} {
 		c.ForgetCalls()
-		resp, err := http.Post(c.url+disks, "application/json", strings.NewReader(body)) //nolint:noctx // a body of a few bytes
+		resp, err := http.Post(c.url+disks, "application/json", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}

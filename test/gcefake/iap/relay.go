@@ -87,7 +87,7 @@ func Relay(connect func(context.Context, Request) (net.Conn, error)) http.Handle
 // send sends a message that consists of a length and bytes.
 func send(ws *websocket.Conn, tag uint16, data []byte) error {
 	message := binary.BigEndian.AppendUint16(nil, tag)
-	message = binary.BigEndian.AppendUint32(message, uint32(len(data))) //nolint:gosec // at most maxData
+	message = binary.BigEndian.AppendUint32(message, uint32(len(data))) // at most maxData
 	return websocket.Message.Send(ws, append(message, data...))
 }
 

@@ -39,7 +39,7 @@ func (f *Firewall) Enforce(n emulator.Network) error {
 	if script == f.loaded {
 		return nil
 	}
-	cmd := exec.Command("nft", "-f", "-") //nolint:noctx // it does not block
+	cmd := exec.Command("nft", "-f", "-")
 	cmd.Stdin = strings.NewReader(script)
 	out, err := cmd.CombinedOutput()
 	if err != nil {

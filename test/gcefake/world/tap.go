@@ -28,7 +28,7 @@ func (w *World) Tap() (*os.File, error) {
 	}
 	if err == nil {
 		var out []byte
-		if out, err = exec.Command("ip", "link", "set", request.Name(), "master", Bridge, "up").CombinedOutput(); err != nil { //nolint:noctx // it does not block
+		if out, err = exec.Command("ip", "link", "set", request.Name(), "master", Bridge, "up").CombinedOutput(); err != nil {
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out)))
 		}
 	}

@@ -70,7 +70,7 @@ func Enter(ctx context.Context, began func(pid int) error) (code int, err error)
 	}
 	runtime.LockOSThread() // Pdeathsig watches the thread
 	defer runtime.UnlockOSThread()
-	cmd := exec.Command(self, os.Args[1:]...) //nolint:noctx // it gets SIGTERM and time to exit
+	cmd := exec.Command(self, os.Args[1:]...) // it gets SIGTERM and time to exit
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID, Pdeathsig: unix.SIGKILL}
@@ -163,11 +163,11 @@ func (w *World) network() error {
 		"addr add 169.254.169.254/32 dev " + Bridge,
 		"link set " + Bridge + " up",
 	} {
-		if out, err := exec.Command("ip", strings.Fields(line)...).CombinedOutput(); err != nil { //nolint:noctx // it does not block
+		if out, err := exec.Command("ip", strings.Fields(line)...).CombinedOutput(); err != nil {
 			return fmt.Errorf("ip %s: %w: %s", line, err, strings.TrimSpace(string(out)))
 		}
 	}
-	l, err := net.Listen("tcp", MetadataAddress) //nolint:noctx // it does not block
+	l, err := net.Listen("tcp", MetadataAddress)
 	if err != nil {
 		return fmt.Errorf("the metadata server: %w", err)
 	}

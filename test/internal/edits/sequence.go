@@ -25,7 +25,7 @@ type sequence struct {
 
 // Run creates a cluster in w and edits it. It returns the history, and the first violation of a rule.
 func Run(w World, shape Shape, seed uint64, edits int) (history string, err error) {
-	random := rand.New(rand.NewPCG(seed, uint64(slices.Index(Shapes, shape)))) //nolint:gosec // it must be reproducible
+	random := rand.New(rand.NewPCG(seed, uint64(slices.Index(Shapes, shape)))) // it must be reproducible
 	s := &sequence{source: &source{Rand: random, serial: 3}, world: w, config: Initial(shape)}
 	err = s.run(edits)
 	return strings.Join(s.history, "\n"), err

@@ -142,7 +142,7 @@ func removeAbandoned(dir string, ours func(name string) bool) {
 
 // writer and reader fail once their context is canceled.
 type writer struct {
-	ctx   context.Context //nolint:containedctx // scoped to one write call
+	ctx   context.Context // scoped to one write call
 	f     *os.File
 	pacer *vfs.Pacer // the disk may be shared with an engine
 }
@@ -157,7 +157,7 @@ func (w *writer) Write(b []byte) (int, error) {
 }
 
 type reader struct {
-	ctx context.Context //nolint:containedctx // scoped to one read call
+	ctx context.Context // scoped to one read call
 	r   io.Reader
 }
 

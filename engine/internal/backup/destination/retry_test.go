@@ -5,7 +5,7 @@ package destination
 
 import (
 	"bytes"
-	"crypto/md5" //nolint:gosec // S3's checksum
+	"crypto/md5" // S3's checksum
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -109,7 +109,7 @@ func (b *fakeBucket) serve(w http.ResponseWriter, r *http.Request, body []byte) 
 	case r.Method == http.MethodPost:
 		fmt.Fprint(w, "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>")
 	default:
-		if sum := md5.Sum(body); r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) { //nolint:gosec // S3's checksum
+		if sum := md5.Sum(body); r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]) { // S3's checksum
 			http.Error(w, "wrong Content-MD5", http.StatusBadRequest)
 			return
 		}

@@ -169,7 +169,7 @@ func gzipMember(all []*deflated, length int) *Body {
 
 func gzipTrailer(crc uint32, length int) []byte {
 	trailer := binary.LittleEndian.AppendUint32([]byte(finalBlock), crc)
-	return binary.LittleEndian.AppendUint32(trailer, uint32(length)) //nolint:gosec // the format takes it modulo 2^32
+	return binary.LittleEndian.AppendUint32(trailer, uint32(length)) // the format takes it modulo 2^32
 }
 
 // A GzipStream compresses a response part by part. It holds no compressor in between, so a slow reader costs no memory. The zero

@@ -16,7 +16,7 @@ func PeerClosed(conn net.Conn) (closed bool) {
 		return PeerClosed(wrapper.NetConn())
 	}
 	control(conn, func(fd int) {
-		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) //nolint:gosec // a descriptor fits
+		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
 		closed = err == nil && ready > 0
 	})
 	return closed

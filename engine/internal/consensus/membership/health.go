@@ -131,7 +131,7 @@ func assignIndexes(before *contract.Members, seen contract.Members, now time.Tim
 		known[member.ID] = member
 	}
 	// The time is a lower bound, so that the index does not restart after all servers were stopped.
-	next, changed := max(before.Index+1, uint64(now.Unix())), len(before.Servers) != len(seen.Servers) //nolint:gosec // after 1970
+	next, changed := max(before.Index+1, uint64(now.Unix())), len(before.Servers) != len(seen.Servers)
 	for i := range seen.Servers {
 		member := &seen.Servers[i]
 		previous, existed := known[member.ID]

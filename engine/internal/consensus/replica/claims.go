@@ -178,7 +178,7 @@ func (r *Replica) awaitClaimRound(leaderInfo *LeaderInfo, took time.Duration) {
 	if r.claims.Shared() {
 		// Two leaders whose announcements exclude each other must not repeat them at the same time.
 		released, arrived = nil, nil
-		pause = time.After(time.Millisecond + rand.N(4*min(took, 100*time.Millisecond)+time.Millisecond)) //nolint:gosec // jitter
+		pause = time.After(time.Millisecond + rand.N(4*min(took, 100*time.Millisecond)+time.Millisecond)) // jitter
 	}
 	select {
 	case <-released:

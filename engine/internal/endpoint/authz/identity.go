@@ -95,7 +95,7 @@ var policyNames = map[bool][]string{true: {"allow"}, false: {"deny"}}
 // Identity returns the identity of a request's sender. While ACLs are disabled it returns nil, which has all permissions.
 func (g *Guard) Identity(ctx context.Context) (*acl.Identity, error) {
 	if on, _ := g.Access.On(); !on {
-		return nil, nil //nolint:nilnil // a nil identity has all permissions
+		return nil, nil // a nil identity has all permissions
 	}
 	c, _ := ctx.Value(callerKey{}).(*caller)
 	switch {
@@ -140,7 +140,7 @@ func secretIn(ctx context.Context) string {
 // token's permissions.
 func (g *Guard) Holder(ctx context.Context, hash string) (*acl.Identity, error) {
 	if on, _ := g.Access.On(); !on {
-		return nil, nil //nolint:nilnil // a nil identity has all permissions
+		return nil, nil // a nil identity has all permissions
 	}
 	return g.Access.Holder(ctx, hash)
 }

@@ -22,7 +22,7 @@ import (
 type Local struct {
 	guard  *Guard
 	agent  *localstate.Agent
-	ctx    context.Context //nolint:containedctx // the request's
+	ctx    context.Context // the request's
 	id     *acl.Identity
 	token  string // used to sync to the catalog
 	node   string

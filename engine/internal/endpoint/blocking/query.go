@@ -78,7 +78,7 @@ func (rd *Reader) Unreplicated(w http.ResponseWriter, p *request.Params, waiter 
 
 func (rd *Reader) parse(w http.ResponseWriter, p *request.Params, waiter Waiter, q kv.Query) (*Query, error) {
 	if p.Index == "" && p.Wait == "" {
-		return nil, nil //nolint:nilnil // the request does not block
+		return nil, nil // the request does not block
 	}
 	after, err := strconv.ParseUint(p.Index, 10, 64)
 	if p.Index != "" && err != nil {
@@ -91,7 +91,7 @@ func (rd *Reader) parse(w http.ResponseWriter, p *request.Params, waiter Waiter,
 		}
 	}
 	if after == 0 || waiter == nil {
-		return nil, nil //nolint:nilnil // the request does not block
+		return nil, nil // the request does not block
 	}
 	if wait <= 0 {
 		wait = rd.node.Times.Wait

@@ -35,7 +35,7 @@ func Accepted(r *http.Request) bool {
 // A Writer decides at the first write whether to compress a response. The caller must call Close.
 type Writer struct {
 	http.ResponseWriter
-	ctx     context.Context //nolint:containedctx // the request's
+	ctx     context.Context // the request's
 	started bool
 	z       *memo.GzipStream // nil unless the response is compressed
 	failed  bool

@@ -77,7 +77,7 @@ func (e *Endpoints) DNS(w http.ResponseWriter, r *http.Request, p *request.Param
 
 func (e *Endpoints) dnsIdentity(ctx context.Context) (*acl.Identity, error) {
 	if on, _ := e.guard.Access.On(); !on {
-		return nil, nil //nolint:nilnil // a nil identity has all permissions
+		return nil, nil // a nil identity has all permissions
 	}
 	return e.guard.Access.Who(ctx, e.guard.Restrictions.ACL.Token(acl.TokenDNS))
 }

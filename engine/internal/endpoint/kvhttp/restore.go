@@ -196,7 +196,7 @@ func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.P
 	if err != nil {
 		return err
 	}
-	counts := api.KVCounts{Created: int(done.Created), Changed: int(done.Changed), Deleted: int(done.Deleted)} //nolint:gosec // numbers of keys in memory
+	counts := api.KVCounts{Created: int(done.Created), Changed: int(done.Changed), Deleted: int(done.Deleted)}
 	authz.AuditDetail(ctx, "keys", strconv.Itoa(counts.Total()))
 	e.guard.RecordRestore(ctx, p.Partition, point.Keys.Key, int64(counts.Total()), "to "+formatTime(point.At))
 	return request.WriteJSON(w, api.KVRestored{KVCounts: counts, Index: res.Index, UndoAt: done.Before}, p.Pretty)

@@ -22,7 +22,7 @@ type filterParam struct {
 	Text   string
 	parsed *filter.Filter
 	// Set by BindFilter.
-	ctx     context.Context //nolint:containedctx // the request's
+	ctx     context.Context // the request's
 	maxCost int
 }
 

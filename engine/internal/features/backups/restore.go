@@ -186,7 +186,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 			return fmt.Errorf("%w: the partition %q holds %d keys, but the restore requires it to be empty", contract.ErrRefused, part.Name, keys)
 		}
 		loads[part.Name] = &load{restore: r, name: part.Name, replica: p, id: r.id}
-		need += uint64(part.Size) //nolint:gosec // checked: not negative
+		need += uint64(part.Size)
 	}
 	if len(loads) == 0 && !skipped {
 		return fmt.Errorf("%w: the snapshot has no partition %q", contract.ErrRefused, r.options.Partition)
@@ -194,7 +194,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 	if has := machineMemory(); need > has {
 		return fmt.Errorf("%w: the snapshot has %d MB of keys, but this machine has %d MB of memory", contract.ErrRefused, need>>20, has>>20)
 	}
-	r.loads, r.usage, r.memory = loads, r.opts.usage(), cmp.Or(r.opts.Memory, int64(min(machineMemory(), math.MaxInt64))) //nolint:gosec // it is bounded
+	r.loads, r.usage, r.memory = loads, r.opts.usage(), cmp.Or(r.opts.Memory, int64(min(machineMemory(), math.MaxInt64)))
 	r.size = admission.Restore{Own: m.ClusterID == r.opts.ClusterID, SourceQuota: m.DataQuota}
 	return nil
 }

@@ -178,7 +178,7 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 	m, unusable := a.usableMode(ctx)
 	if unusable == nil {
 		if !m.on { // the node has just caught up
-			return nil, nil //nolint:nilnil // the identity with every permission
+			return nil, nil // the identity with every permission
 		}
 		if id, err := a.authority.Resolve(a.state(), secret, m.allows); err == nil {
 			return id, nil

@@ -60,7 +60,7 @@ func (c *Conn) awaitParsing(part []byte) *Refusal {
 
 // exchangeWork is the turn in which a response is sent.
 type exchangeWork struct {
-	ctx     context.Context //nolint:containedctx // the request's; nil if the response takes no turns
+	ctx     context.Context // the request's; nil if the response takes no turns
 	sending cpugate.Pass
 	kept    bool // the turn lasts from BeginSend to EndSend, and not only for one write
 }

@@ -22,7 +22,7 @@ const (
 // Between Spend and Done, the goroutine must not begin other Work, or wait for the network, a shared result, or a lock whose
 // holder may call Spend.
 type Work struct {
-	ctx     context.Context //nolint:containedctx // it does not outlive the request
+	ctx     context.Context // it does not outlive the request
 	kind    Kind
 	urgency urgency
 

@@ -51,7 +51,7 @@ func (l *listener) Accept() (net.Conn, error) {
 type Conn struct {
 	net.Conn
 	listener  *listener
-	open      context.Context //nolint:containedctx // the lifetime of the connection
+	open      context.Context // the lifetime of the connection
 	cancel    context.CancelFunc
 	responded atomic.Bool
 	queued    atomic.Bool

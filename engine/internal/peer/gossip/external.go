@@ -37,7 +37,7 @@ type externalCoordinates struct {
 }
 
 func (e *externalCoordinates) set(c externalCoordinate) error {
-	if c.Coord == nil || !c.Coord.IsValid() || len(c.Coord.Vec) != int(coordinate.DefaultConfig().Dimensionality) { //nolint:gosec // the dimensionality is 8
+	if c.Coord == nil || !c.Coord.IsValid() || len(c.Coord.Vec) != int(coordinate.DefaultConfig().Dimensionality) {
 		return ErrBadCoordinate
 	}
 	e.mu.Lock()

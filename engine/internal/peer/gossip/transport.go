@@ -99,7 +99,7 @@ func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, 
 	if len(b) > maxPacket-1 {
 		return time.Time{}, fmt.Errorf("a packet of %d bytes", len(b))
 	}
-	frame := append(binary.LittleEndian.AppendUint16(make([]byte, 0, 2+len(b)), uint16(len(b))), b...) //nolint:gosec // checked above
+	frame := append(binary.LittleEndian.AppendUint16(make([]byte, 0, 2+len(b)), uint16(len(b))), b...)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mu.closed {

@@ -37,7 +37,7 @@ var errUnusable = errors.New("the server's new connection accepts no requests")
 // A Transport sends a client node's requests to each server as streams on one connection. If a server declines that, each
 // request has a connection to itself. It never sends a write twice, and is safe for concurrent use.
 type Transport struct {
-	ctx     context.Context //nolint:containedctx // the node's lifetime
+	ctx     context.Context // the node's lifetime
 	plain   *plainTransport
 	streams *http.Transport // only creates connections: its own pool would dial one for each request of a burst
 

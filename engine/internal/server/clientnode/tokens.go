@@ -272,7 +272,7 @@ func (a *tokenCache) check(ctx context.Context, secret string, timeout time.Dura
 		return was.id, nil
 	case a.mu.mode == aclOff:
 		a.assumeOffLocked()
-		return nil, nil //nolint:nilnil // the identity with every permission
+		return nil, nil // the identity with every permission
 	case !a.mu.heard && !a.config.Enabled:
 		err = errors.Join(errNeverHeard, err)
 	}

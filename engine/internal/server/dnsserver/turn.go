@@ -14,7 +14,7 @@ import (
 
 // A turn is the place of one query at the gate, which it needs to build and send a large response. A nil turn never waits.
 type turn struct {
-	ctx     context.Context //nolint:containedctx // the query's; that of a lookup may expire at a recursor
+	ctx     context.Context // the query's; that of a lookup may expire at a recursor
 	server  *Server
 	client  budget.Client
 	pass    cpugate.Pass

@@ -408,7 +408,7 @@ func TestTLS(t *testing.T) {
 	s := New(&http.Server{Handler: http.HandlerFunc(echo), ReadHeaderTimeout: testTimeout, ErrorLog: log.New(io.Discard, "", 0)},
 		func(r *http.Request) bool { return r.URL.Path == "/brief" })
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = s.Serve(tls.NewListener(ln, &tls.Config{Certificates: with.TLS.Certificates})) }) //nolint:gosec // the lowest version does not matter
+	wg.Go(func() { _ = s.Serve(tls.NewListener(ln, &tls.Config{Certificates: with.TLS.Certificates})) })
 	defer func() { _ = s.Close(); wg.Wait() }()
 	for _, path := range []string{"/brief", "/other", "/brief"} {
 		resp, err := with.Client().Get("https://" + ln.Addr().String() + path)

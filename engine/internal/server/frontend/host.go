@@ -26,7 +26,7 @@ func Host(path string, total, free int64) httpapi.Host {
 	record(err)
 	out.Host.OS = runtime.GOOS
 	d := &out.Disk
-	d.Path, d.Total, d.Free = path, uint64(max(total, 0)), uint64(max(free, 0)) //nolint:gosec // not below 0
+	d.Path, d.Total, d.Free = path, uint64(max(total, 0)), uint64(max(free, 0))
 	d.Used, d.UsedPercent = used(d.Total, d.Free)
 	return out
 }

@@ -37,7 +37,7 @@ func describeSystem(out *httpapi.Host, now time.Time, record func(error)) {
 		stat, err := proc.Stat()
 		record(err)
 		out.Host.BootTime = stat.BootTime
-		out.Host.Uptime, _ = used(uint64(now.Unix()), stat.BootTime) //nolint:gosec // after 1970
+		out.Host.Uptime, _ = used(uint64(now.Unix()), stat.BootTime)
 	}
 	var kernel unix.Utsname
 	record(unix.Uname(&kernel))

@@ -142,7 +142,7 @@ func (f *Frontend) stopHTTP(ctx context.Context) {
 type drainer struct {
 	draining atomic.Bool
 	// ctx is canceled when draining starts, which makes blocking queries return.
-	ctx    context.Context //nolint:containedctx // the node's own, for all requests
+	ctx    context.Context // the node's own, for all requests
 	cancel context.CancelFunc
 }
 

@@ -164,7 +164,7 @@ func (a *Agent) loadLocked(files map[string]*file, side sideRead) {
 			files[f.ID], unsaved = f, append(unsaved, f.ID)
 		}
 	}
-	a.mu.clock = uint64(max(time.Now().UnixNano(), 0)) //nolint:gosec // not negative; above a side file that could not be read
+	a.mu.clock = uint64(max(time.Now().UnixNano(), 0)) // above a side file that could not be read
 	// A crash can leave a check that has moved in the files of two services. The newer one counts.
 	for _, f := range slices.SortedFunc(maps.Values(files), func(x, y *file) int { return cmp.Compare(y.Serial, x.Serial) }) {
 		a.mu.clock = max(a.mu.clock, f.Serial)

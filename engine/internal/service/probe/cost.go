@@ -35,7 +35,7 @@ func Descriptors(c *servicedef.Check) int {
 
 // A run owns the connections of one call of Prober.Run. net/http would leave those open whose TLS handshake hangs.
 type run struct {
-	ctx      context.Context //nolint:containedctx // it ends with the run
+	ctx      context.Context // it ends with the run
 	grow     func(int64) error
 	received atomic.Int64
 

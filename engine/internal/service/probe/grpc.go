@@ -44,7 +44,7 @@ var grpcStatuses = map[uint64]string{0: "UNKNOWN", 2: "NOT_SERVING", 3: "SERVICE
 func (p Prober) grpcHealth(ctx context.Context, c *servicedef.Check) error {
 	address, service, _ := strings.Cut(c.GRPC, "/")
 	message := protowire.AppendString(protowire.AppendTag(nil, grpcField, protowire.BytesType), service)
-	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...) //nolint:gosec // a definition is small
+	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 	target := url.URL{Scheme: "http", Host: address, Path: grpcMethod}
 	transport := p.transport(nil)
 	transport.Protocols = new(http.Protocols)

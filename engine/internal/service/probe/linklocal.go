@@ -44,7 +44,7 @@ func LinkLocal(ip netip.Addr) bool {
 // LiteralTarget returns the IP address that a check specifies. ok is false for a host name, and for a check without a target.
 func LiteralTarget(c *servicedef.Check) (ip netip.Addr, ok bool) {
 	var target url.URL
-	switch c.Kind() { //nolint:exhaustive // the others connect to nothing
+	switch c.Kind() { // the others connect to nothing
 	case servicedef.HTTP:
 		if u, err := url.Parse(c.HTTP); err == nil {
 			target = *u

@@ -76,7 +76,7 @@ func verdict(what string, err error) (status, output string) {
 func (p Prober) tlsConfig(c *servicedef.Check, protocols ...string) *tls.Config {
 	config := &tls.Config{
 		ServerName: c.TLSServerName, NextProtos: protocols, MinVersion: tls.VersionTLS12,
-		InsecureSkipVerify: c.TLSSkipVerify, //nolint:gosec // as the definition specifies
+		InsecureSkipVerify: c.TLSSkipVerify, // as the definition specifies
 	}
 	if p.NodeTLS != nil {
 		node := p.NodeTLS()

@@ -21,7 +21,7 @@ const pipeGrace = time.Second
 // script runs a command without a shell. Exit code 0 is passing, 1 is a warning, and anything else is critical.
 func script(ctx context.Context, args []string) (status, output string) {
 	var out head
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the operator has enabled script checks
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...) // the operator has enabled script checks
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, pipeGrace
 	resident.Prefetch(cmd)
 	switch err := subprocess.Run(cmd); {

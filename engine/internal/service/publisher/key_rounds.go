@@ -138,5 +138,5 @@ func (c nodeClock) atLeast(now time.Time) uint64 {
 	if c.number == 0 {
 		return 0
 	}
-	return c.number + uint64(now.Sub(c.arrival).Microseconds())*5/6 //nolint:gosec // monotonic
+	return c.number + uint64(now.Sub(c.arrival).Microseconds())*5/6
 }

@@ -24,7 +24,7 @@ type subscriber struct {
 func (sub *subscriber) assign(u *viewproto.Update, grant viewproto.Grant) {
 	grant.Policy = sub.policy
 	if sub.who != nil && !sub.who.Expires.IsZero() {
-		grant.Expires = uint64(sub.who.Expires.UnixMilli()) //nolint:gosec // it has not passed
+		grant.Expires = uint64(sub.who.Expires.UnixMilli())
 	}
 	if grant != sub.grant {
 		u.Grants = append(u.Grants, grant)

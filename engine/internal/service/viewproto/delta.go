@@ -118,7 +118,7 @@ var deflaters = sync.Pool{New: func() any {
 // Diff returns the delta that turns one list into another.
 func Diff(from, to *List) []byte {
 	b := []byte{formatPlain}
-	number := func(n int) { b = binary.AppendUvarint(b, uint64(n)) } //nolint:gosec // not negative
+	number := func(n int) { b = binary.AppendUvarint(b, uint64(n)) }
 	step := func(kind, n int) { number(n<<2 | kind) }
 	consumed := 0 // items of the old list
 	keepUntil := func(position int) {

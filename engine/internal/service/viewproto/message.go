@@ -170,7 +170,7 @@ type Grant struct {
 
 // Expired reports whether the token has expired.
 func (g Grant) Expired(now time.Time) bool {
-	return g.Expires != 0 && uint64(now.UnixMilli()) >= g.Expires //nolint:gosec // after 1970
+	return g.Expires != 0 && uint64(now.UnixMilli()) >= g.Expires
 }
 
 // An Update is a message of a server. The first one is sent without a request. Numbers are uvarints, and each list starts
@@ -268,7 +268,7 @@ func ReadUpdate(from *bufio.Reader) (*Update, error) {
 	u := &Update{Position: Position{d.number(), d.number()}, Pong: d.number(), Confirmed: d.number()}
 	flags := d.upTo(flagKnownLeader | flagKeys)
 	u.KnownLeader = flags&flagKnownLeader != 0
-	u.LastContact = time.Duration(min(d.number(), uint64(math.MaxInt64/time.Millisecond))) * time.Millisecond //nolint:gosec // limited
+	u.LastContact = time.Duration(min(d.number(), uint64(math.MaxInt64/time.Millisecond))) * time.Millisecond
 	u.Changes = readList(&d, d.change)
 	u.Grants = readList(&d, func() Grant {
 		return Grant{Subscription: d.number(), Stream: d.number(), Policy: Policy(d.upTo(byte(PolicyDeny))), Hidden: d.upTo(1) == 1, Expires: d.number()}

@@ -80,7 +80,7 @@ func (d *decoder) bytes(limit uint64) (b []byte) {
 		return nil
 	}
 	d.left -= n
-	for want := int(n); len(b) < want && d.err == nil; { //nolint:gosec // limited
+	for want := int(n); len(b) < want && d.err == nil; {
 		have := len(b)
 		more := min(want-have, max(have, 64<<10))
 		b = slices.Grow(b, more)[:have+more]

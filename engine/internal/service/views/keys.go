@@ -27,7 +27,7 @@ type keyProgress struct {
 
 // clockLocked returns the present time in the unit of pings. Later pings have greater numbers.
 func (s *Store) clockLocked() uint64 {
-	return max(s.mu.sent+1, uint64(time.Since(s.epoch).Microseconds())) - 1 //nolint:gosec // monotonic
+	return max(s.mu.sent+1, uint64(time.Since(s.epoch).Microseconds())) - 1
 }
 
 // acknowledgeKeysLocked records how recent the views of keys are after an update.

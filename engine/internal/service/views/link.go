@@ -200,7 +200,7 @@ func (s *Store) numberLocked() uint64 {
 
 // sentAt returns when a ping or barrier was sent.
 func (s *Store) sentAt(number uint64) time.Time {
-	return s.epoch.Add(min(time.Duration(number)*time.Microsecond, time.Since(s.epoch))) //nolint:gosec // checked against Store.mu.sent
+	return s.epoch.Add(min(time.Duration(number)*time.Microsecond, time.Since(s.epoch))) // checked against Store.mu.sent
 }
 
 // Read implements io.Reader.

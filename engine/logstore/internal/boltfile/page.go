@@ -195,7 +195,7 @@ func (s *snapshot) header(id uint64, size int64) (node, error) {
 	return n, nil
 }
 
-func (s *snapshot) offset(id uint64) int64 { return int64(id) * s.meta.pageSize } //nolint:gosec // below meta.pages
+func (s *snapshot) offset(id uint64) int64 { return int64(id) * s.meta.pageSize } // below meta.pages
 
 // extend reads more of a page, until n has at least size bytes.
 func (s *snapshot) extend(n node, id uint64, size int64) (node, error) {
@@ -256,13 +256,13 @@ func (s *snapshot) freelistHeader() (n node, start, end int64, err error) {
 	if n, err = s.header(s.meta.freelist, pageHeaderLen+8); err != nil {
 		return nil, 0, 0, err
 	}
-	start, count := pageHeaderLen, uint64(n.count()) //nolint:gosec // 16 bits
+	start, count := pageHeaderLen, uint64(n.count())
 	if count == longFreelist {
 		start, count = pageHeaderLen+8, min(native.Uint64(n[pageHeaderLen:]), s.meta.pages)
 	}
-	end = start + 8*int64(count) //nolint:gosec // at most meta.pages
+	end = start + 8*int64(count) // at most meta.pages
 	// bbolt sizes the list before it takes the list's own pages out of it.
-	slack := 8 * int64(n.overflow()+2) //nolint:gosec // 32 bits
+	slack := 8 * int64(n.overflow()+2)
 	if extra := s.offset(n.overflow()); n.flags() != freelistPage || end+slack < extra || end > extra+s.meta.pageSize {
 		return nil, 0, 0, s.corrupt("the free list in page %d has an invalid header", s.meta.freelist)
 	}

@@ -48,7 +48,7 @@ func (db *DB) pinned(r io.ReaderAt, read func(*snapshot, *state) error) error {
 		if err != nil {
 			return err
 		}
-		//nolint:gosec // bbolt converts them from unsigned numbers
+		// bbolt converts them from unsigned numbers
 		m := meta{pageSize: db.pageSize, txid: uint64(tx.ID()), pages: uint64(tx.Size() / db.pageSize), root: uint64(tx.Cursor().Bucket().RootPage())}
 		for _, st := range []*state{known.durable, known.committing} {
 			if st != nil && st.txid == m.txid {

@@ -13,7 +13,7 @@ import (
 const maxDepth = 64
 
 // SkipRest stops a walk without an error when a Visitor returns it.
-var SkipRest = errors.New("skip the remaining keys") //nolint:revive,staticcheck,errname // named like fs.SkipAll
+var SkipRest = errors.New("skip the remaining keys") //nolint:staticcheck // named like fs.SkipAll
 
 // A Visitor receives keys in ascending order. It may keep its arguments.
 type Visitor func(key, value []byte) error

@@ -74,7 +74,7 @@ func (db *DB) updateLocked(change func(*Tx) error) error {
 }
 
 func putManifest(tx *bbolt.Tx, st *state) error {
-	st.txid = uint64(tx.ID()) //nolint:gosec // bbolt converts it from an unsigned number
+	st.txid = uint64(tx.ID()) // bbolt converts it from an unsigned number
 	b, err := tx.CreateBucketIfNotExists([]byte(manifestBucket))
 	if err != nil {
 		return err

@@ -301,7 +301,7 @@ func (b *Builder) awaitImage(ctx context.Context, r ImageSpec) (*Image, error) {
 		case err != nil:
 			return nil, compute.WithAdvice("image "+r.Image(), err)
 		case i == nil:
-			return nil, nil //nolint:nilnil // the image does not exist
+			return nil, nil // the image does not exist
 		case !i.BuiltAs(r.Name):
 			return nil, notOurs(*i)
 		case i.Status == "READY":

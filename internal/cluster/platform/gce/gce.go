@@ -479,7 +479,7 @@ func (p *Platform) Ownership(ctx context.Context, id string) (*platform.Ownershi
 		return nil, compute.WithAdvice("the project cannot be inspected", err)
 	}
 	if have = have.Of(id); have.Destroying() {
-		return nil, nil //nolint:nilnil // a partly destroyed cluster has no owner
+		return nil, nil // a partly destroyed cluster has no owner
 	}
 	if len(have.Disks) == 0 && len(have.Firewalls) > 0 { // an interrupted apply left only rules, or the disks are in an unresponsive zone
 		if err := have.CheckComplete("the cluster's owner cannot be determined"); err != nil {

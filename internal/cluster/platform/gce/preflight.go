@@ -341,7 +341,7 @@ func (f *preflightRun) fits(node, path string, kind *computepb.MachineType) {
 	if err := checkBinary(f.c.Binary, kind); err != nil {
 		f.found.Add(model.NodeError{Node: node, Err: err})
 	}
-	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a small number; 2 counts the side disk and the boot disk
+	disks := int32(len(f.c.Stores) + 2) // 2 counts the side disk and the boot disk
 	if model.IsClient(f.c, node) {
 		disks = 1
 	}

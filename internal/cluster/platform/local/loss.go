@@ -29,7 +29,7 @@ func (l *Local) Loss(_ context.Context, id string) (*platform.Loss, error) {
 	case rec == nil:
 		return &platform.Loss{}, nil
 	case rec.ID != id && rec.ID != "":
-		return nil, nil //nolint:nilnil // another cluster is there
+		return nil, nil // another cluster is there
 	}
 	if !rec.Unrecorded { // without a record, look has already returned an error if any data remains
 		if has, err := l.hasData(rec); err != nil || has {

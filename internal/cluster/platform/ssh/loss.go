@@ -44,7 +44,7 @@ var errMayHaveData = errors.New("a disk may still have data of the cluster")
 func (as answers) provenLoss(id string) (*platform.Loss, error) {
 	loss := as.loss(id)
 	if loss == nil {
-		return nil, nil //nolint:nilnil // no loss is known
+		return nil, nil // no loss is known
 	}
 	for _, name := range as.names() {
 		a, why := as[name], ""

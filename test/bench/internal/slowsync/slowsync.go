@@ -67,7 +67,7 @@ func Start(d time.Duration, start func() error) (release func(), err error) {
 	}
 	waiting, err := delay.New(func(id uint64) {
 		r := response{id: id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
-		_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&r))) //nolint:gosec // fails if the process was killed
+		_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&r))) // fails if the process was killed
 	})
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
@@ -78,7 +78,7 @@ func Start(d time.Duration, start func() error) (release func(), err error) {
 		_ = conn.Read(func(uintptr) bool { // until the listener is closed
 			for pending(fd) {
 				var n notification
-				if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&n))); errno == 0 { //nolint:gosec // see seccomp_unotify(2)
+				if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&n))); errno == 0 { // see seccomp_unotify(2)
 					waiting.Put(n.id, d)
 				}
 			}
@@ -96,7 +96,7 @@ func Start(d time.Duration, start func() error) (release func(), err error) {
 // pending reports whether a sync is waiting. Without one, receiving a notification would block despite O_NONBLOCK.
 func pending(fd int) bool {
 	for {
-		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}} //nolint:gosec // a descriptor
+		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 		if _, err := unix.Poll(fds, 0); !errors.Is(err, unix.EINTR) {
 			return fds[0].Revents&unix.POLLIN != 0
 		}
@@ -112,10 +112,10 @@ func intercept() (int, error) {
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_USER_NOTIF},
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
 	}
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]} //nolint:gosec // the filter has five instructions
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	// Signals must not interrupt a waiting sync.
 	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
-	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program))) //nolint:gosec // see seccomp(2)
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program))) // see seccomp(2)
 	if errno != 0 {
 		return 0, fmt.Errorf("intercepting syncs, which needs root and Linux 5.19: %w", errno)
 	}

@@ -139,7 +139,7 @@ func (w *World) binaryFile(number int) string {
 	fmt.Fprintf(&content, "holdfast-supports: level=%d revision=%d;", build.Own().Level, build.Own().Revision)
 	fmt.Fprintf(&content, "holdfast-version:%s;", edits.Version(number))
 	path := filepath.Join(w.dir, "holdfast")
-	w.must(os.WriteFile(path, content.Bytes(), 0o700)) //nolint:gosec // it must be executable
+	w.must(os.WriteFile(path, content.Bytes(), 0o700)) // it must be executable
 	w.change(func() { w.builds[fmt.Sprintf("%x", sha256.Sum256(content.Bytes()))] = content.Bytes() })
 	return path
 }

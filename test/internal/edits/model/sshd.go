@@ -115,7 +115,7 @@ func serveRequest(conn io.ReadWriter, handler http.Handler) {
 	}
 	recorder := httptest.NewRecorder()
 	handler.ServeHTTP(recorder, r)
-	response := recorder.Result() //nolint:bodyclose // Write closes it
+	response := recorder.Result() // Write closes it
 	response.Close = true
 	response.ContentLength = int64(recorder.Body.Len())
 	out := bufio.NewWriter(conn)

@@ -115,7 +115,7 @@ func (a *Agent) deleteExpired(ctx context.Context, store destination.Store, made
 
 // watchdog cancels a context when the destination stops making progress.
 type watchdog struct {
-	ctx    context.Context //nolint:containedctx // the context that it cancels
+	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
 }

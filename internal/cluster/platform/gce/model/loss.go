@@ -25,7 +25,7 @@ func (o Observed) HasData() bool {
 // but was not found. o must hold the resources of only that cluster.
 func (o Observed) Loss(cluster, id string) (*platform.Loss, error) {
 	if o.HasData() {
-		return nil, nil //nolint:nilnil // nothing is lost
+		return nil, nil // nothing is lost
 	}
 	if err := o.CheckComplete("the data disks cannot be inspected"); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 )
 
 // A Constraint is the name of an organization policy constraint. The errors of Violations wrap it.
-type Constraint string //nolint:errname // it is a name first
+type Constraint string
 
 func (c Constraint) Error() string { return string(c) }
 

@@ -5,7 +5,7 @@ package hostfile
 
 import (
 	"crypto/hmac"
-	"crypto/sha1" //nolint:gosec // required by the format, which uses it only to hide host names
+	"crypto/sha1" // required by the format, which uses it only to hide host names
 	"encoding/base64"
 	"strconv"
 	"strings"
