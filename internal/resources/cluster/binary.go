@@ -53,20 +53,20 @@ func recordApplied(ctx context.Context, w *run.Apply, state private, ds *diag.Di
 
 // binary returns the path of the binary that the nodes of want shall run. The error wraps env.ErrUnknown if the decision
 // has to wait for the apply.
-func (r *Resource) binary(ctx context.Context, want spec.Cluster, has existing) (string, error) {
+func (r *Resource) binary(ctx context.Context, want spec.Cluster, current existing) (string, error) {
 	local, err := r.env.FindBinary(want.Binary)
 	if want.BinaryVersion == "" || (err != nil && !errors.Is(err, env.ErrNoBinary)) {
 		return local, err
 	}
 	if r.env.ReadOnly { // observers cannot copy a file, and install nothing
-		_, err := plan.ChooseBuild(want, run.BuildOf(local), has.Trusted(want.BinaryVersion))
+		_, err := plan.ChooseBuild(want, run.BuildOf(local), current.Trusted(want.BinaryVersion))
 		return "", err
 	}
-	from := run.Binaries{Local: local, Installed: has.Installed}
-	if len(has.Servers) == 0 {
+	from := run.Binaries{Local: local, Installed: current.Installed}
+	if len(current.Servers) == 0 {
 		return from.For(ctx, want)
 	}
-	p, openErr := r.env.Open(withCurrentMachines(has.location, want.Location)) // a server that leaves can be the source too
+	p, openErr := r.env.Open(withCurrentMachines(current.location, want.Location)) // a server that leaves can be the source too
 	if openErr == nil {
 		from.Platform = p
 	}
@@ -88,12 +88,16 @@ func (r *Resource) plannedBinary(ctx context.Context, c change) (string, error) 
 	if err != nil || path == "" {
 		return "", err
 	}
-	// The plan's copy does not help if another runner applies it, after another provider has deleted the machines.
+	// If this runner lacks the pinned version, the plan has just copied it from a server. A saved plan may be applied on
+	// another runner, which has to copy it again. By then, the cloud's provider may have replaced the machines whose
+	// instance_id is not known yet. The plan therefore requires a server that responds and keeps its machine.
 	local, _ := r.env.FindBinary(want.Binary)
+	copied := path != local
 	replaced := func(name string) bool { return c.Unknown.Any("nodes." + name + ".instance_id") }
 	isSource := func(name string) bool { return c.Recorded.Nodes[name].Responds && !replaced(name) }
 	servers := c.Old.Servers()
-	if path != local && want.Location.Machines != nil && slices.ContainsFunc(servers, replaced) && !slices.ContainsFunc(servers, isSource) {
+	losesSources := slices.ContainsFunc(servers, replaced) && !slices.ContainsFunc(servers, isSource)
+	if copied && want.Location.Machines != nil && losesSources {
 		return "", plan.NoPinnedBinary(want.BinaryVersion, "all servers that have its binary may be replaced (a copy is in "+path+")")
 	}
 	return path, nil
@@ -108,8 +112,8 @@ func (r *Resource) wantedBuild(want spec.Cluster, installed plan.Installed) plan
 }
 
 // checkPin reports a pinned version that a creation or a rebuild could not install.
-func (r *Resource) checkPin(ctx context.Context, want spec.Cluster, has existing, t plan.Tolerance, ds *diag.Diagnostics) {
-	_, err := r.binary(ctx, want, has)
+func (r *Resource) checkPin(ctx context.Context, want spec.Cluster, current existing, t plan.Tolerance, ds *diag.Diagnostics) {
+	_, err := r.binary(ctx, want, current)
 	switch {
 	case err == nil, want.BinaryVersion == "", errors.Is(err, env.ErrUnknown):
 	case t == plan.TolerateAll:
