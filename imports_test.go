@@ -139,6 +139,7 @@ const (
 	raft      = "github.com/hashicorp/raft/..."
 	terraform = `github.com/hashicorp/terraform-plugin-framework/... github.com/hashicorp/terraform-plugin-go/... github.com/hashicorp/terraform-plugin-log/...
 		internal/provider internal/resources/...`
+	cloudSDKs = "github.com/aws/... github.com/Azure/... cloud.google.com/... google.golang.org/api/... golang.org/x/oauth2/..."
 	libraries = "github.com/... golang.org/... go.etcd.io/... google.golang.org/... cloud.google.com/... filippo.io/..."
 )
 
@@ -153,6 +154,7 @@ func TestLinks(t *testing.T) {
 		{"internal/cluster/plan", "internal/cluster/run", "planning does not act"},
 		{"internal/cluster/platform/gce/model", "cloud.google.com/... google.golang.org/... github.com/googleapis/...", "the planner decides over plain values"},
 		{"internal/cluster/run", "cloud.google.com/... google.golang.org/...", "an apply needs only the platform that it is given"},
+		{"engine/internal/consensus/... engine/internal/features/... hostagent/config hostagent/agent", cloudSDKs, "only code that calls a cloud waits for its SDK to compile"},
 		{"hostagent/pki", raft + " engine/node", "certificates are issued without an engine"},
 		{"hostagent/rotation", libraries + " hostagent/pki", "the provider links it, and it handles no keys"},
 		{"hostagent/agentapi engine/api internal/shared/health internal/shared/textfile", libraries, "clients link the standard library only"},

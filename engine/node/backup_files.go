@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination/drivers"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
@@ -26,7 +27,7 @@ var ErrNoBackup = errors.New("no such backup")
 
 // Backups lists a cluster's archives at a destination, newest first, or all archives if cluster is empty. It needs no node.
 func Backups(ctx context.Context, b options.Backup, cluster, clusterID string) ([]api.BackupFile, error) {
-	store, err := destination.Open(ctx, b)
+	store, err := drivers.Open(ctx, b)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +75,7 @@ func fetchBackup(ctx context.Context, b options.Backup, name, file string, verif
 	if strings.Contains(name, "/") {
 		return nil, fmt.Errorf("%w: %q contains a slash, so it is not a backup name", ErrNoBackup, name)
 	}
-	store, err := destination.Open(ctx, b)
+	store, err := drivers.Open(ctx, b)
 	if err != nil {
 		return nil, err
 	}

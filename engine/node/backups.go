@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination/drivers"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
@@ -24,6 +25,8 @@ func (n *Node) newBackups() *backups.Backups {
 		Usage: n.quota.Usage, Memory: n.cfg.Limits.Memory,
 		Opened:  func() <-chan struct{} { return n.setup.Opened() },
 		Replica: func(name string) (feature.Replica, error) { return n.partition(name) },
+
+		OpenDestination: drivers.Open,
 	})
 }
 

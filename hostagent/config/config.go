@@ -30,7 +30,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
@@ -216,7 +216,7 @@ func (f *File) serversFromJoin(c *Config, advertise string) error {
 	}
 	named, self := 0, false
 	for _, entry := range f.RetryJoin {
-		shown = append(shown, autojoin.Redact(entry))
+		shown = append(shown, joinentry.Redact(entry))
 		name, address, ok := strings.Cut(entry, "=")
 		if ok {
 			named++

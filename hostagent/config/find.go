@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // Finds configures a server whose configuration does not list all servers. It discovers them before it starts.
@@ -34,7 +34,7 @@ func (f *File) finds(c *Config, advertise string) bool {
 		return true
 	}
 	for _, entry := range f.RetryJoin {
-		if autojoin.IsCloud(entry) {
+		if joinentry.IsCloud(entry) {
 			return true
 		}
 		_, address, named := strings.Cut(entry, "=")
@@ -112,17 +112,17 @@ func (c *Config) WithOwnName() *Config {
 // malformed and that has no other could never join, and is refused.
 func (f *File) seeds(c *Config) (valid []string, _ error) {
 	for i, entry := range f.RetryJoin {
-		err := autojoin.Check(entry)
+		err := joinentry.Check(entry)
 		if err != nil {
 			c.Warnings = append(c.Warnings, "ignoring "+joinFault(i, err.Error()))
 			continue
 		}
 		valid = append(valid, entry)
-		for _, warning := range autojoin.Warnings(entry) {
+		for _, warning := range joinentry.Warnings(entry) {
 			c.Warnings = append(c.Warnings, joinFault(i, warning))
 		}
 	}
-	if len(valid) == 0 && slices.ContainsFunc(f.RetryJoin, autojoin.IsCloud) {
+	if len(valid) == 0 && slices.ContainsFunc(f.RetryJoin, joinentry.IsCloud) {
 		return nil, f.checkJoin()
 	}
 	return valid, nil
@@ -132,7 +132,7 @@ func (f *File) seeds(c *Config) (valid []string, _ error) {
 func (f *File) checkJoin() error {
 	var faults []string
 	for i, entry := range f.RetryJoin {
-		if err := autojoin.Check(entry); err != nil {
+		if err := joinentry.Check(entry); err != nil {
 			faults = append(faults, joinFault(i, err.Error()))
 		}
 	}
@@ -154,11 +154,11 @@ var addressTemplate = regexp.MustCompile(`\{\{.*\}\}`)
 
 // shownJoin returns an entry of retry_join as the running configuration shows it. Its template need not be resolved.
 func shownJoin(entry string) string {
-	if autojoin.Check(addressTemplate.ReplaceAllString(entry, "0")) != nil {
+	if joinentry.Check(addressTemplate.ReplaceAllString(entry, "0")) != nil {
 		return "<invalid>"
 	}
-	if autojoin.IsCloud(entry) { // what looks like one template may be two, with a secret between them
-		return autojoin.WithoutSecrets(addressTemplate.ReplaceAllString(entry, "template"))
+	if joinentry.IsCloud(entry) { // what looks like one template may be two, with a secret between them
+		return joinentry.WithoutSecrets(addressTemplate.ReplaceAllString(entry, "template"))
 	}
 	return entry
 }

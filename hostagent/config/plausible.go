@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // nameOrAddress matches the characters of host names, and of addresses with a port or zone.
@@ -31,7 +31,7 @@ func (f *File) checkPlausible() error {
 		}
 	}
 	for _, entry := range f.RetryJoin {
-		if autojoin.Check(entry) != nil {
+		if joinentry.Check(entry) != nil {
 			return f.checkJoin()
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
@@ -24,6 +23,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // taskMetadata is the variable in which ECS gives a container the address of its task's metadata.
@@ -32,31 +33,16 @@ const taskMetadata = "ECS_CONTAINER_METADATA_URI_V4"
 // hopLimit explains why the metadata service can be unreachable on an instance that has it.
 const hopLimit = "From a container, the instance's metadata is reachable only if its hop limit (HttpPutResponseHopLimit) is at least 2"
 
-// regionName is strict because a region becomes part of a host name.
-var regionName = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
-
-// An awsTag selects instances or tasks.
-type awsTag struct{ Key, Value string }
-
-func parseAWS(values map[string]string) (query, error) {
-	value, hasValue := values["tag_value"]
-	tag := awsTag{Key: values["tag_key"], Value: value}
-	if tag.Key == "" || !hasValue {
-		return nil, errors.New("it selects no machine: specify tag_key and tag_value")
+func newAWSQuery(s *joinentry.AWS) query {
+	account := &awsAccount{region: s.Region, endpoint: s.Endpoint, resolve: ec2Endpoint}
+	if s.AccessKeyID != "" && s.SecretAccessKey != "" {
+		account.credentials = credentials.NewStaticCredentialsProvider(s.AccessKeyID, s.SecretAccessKey, s.SessionToken)
 	}
-	account := &awsAccount{region: values["region"], endpoint: values["endpoint"], resolve: ec2Endpoint}
-	if account.region != "" && !regionName.MatchString(account.region) {
-		return nil, errors.New("region is not a name such as us-east-1")
-	}
-	id, secret := values["access_key_id"], values["secret_access_key"]
-	if id != "" && secret != "" {
-		account.credentials = credentials.NewStaticCredentialsProvider(id, secret, values["session_token"])
-	}
-	if values["service"] == "ecs" {
+	if s.ECS {
 		account.resolve = ecsEndpoint
-		return &ecsQuery{account: account, tag: tag, cluster: values["ecs_cluster"], family: values["ecs_family"]}, nil
+		return &ecsQuery{account: account, tag: s.Tag, cluster: s.ECSCluster, family: s.ECSFamily}
 	}
-	return &ec2Query{account: account, tag: tag, kind: addressKind(values["addr_type"])}, nil
+	return &ec2Query{account: account, tag: s.Tag, kind: s.AddressKind}
 }
 
 // An awsAccount sends signed requests to one service. The SDK finds the credentials and the endpoint, and signs. The four
@@ -75,7 +61,7 @@ func (a *awsAccount) prepare(ctx context.Context, client *http.Client) error {
 		if err != nil {
 			return fmt.Errorf("cannot read the region of this machine: %w. Set region. %s", err, hopLimit)
 		}
-		if !regionName.MatchString(region) {
+		if !joinentry.IsAWSRegion(region) {
 			return errors.New("the metadata of this machine names no region. Set region")
 		}
 		a.region = region

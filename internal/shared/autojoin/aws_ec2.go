@@ -8,22 +8,15 @@ import (
 	"encoding/xml"
 	"net/http"
 	"net/url"
-)
 
-// An addressKind is the option addr_type: the address of an instance that nodes connect to.
-type addressKind string
-
-const (
-	privateV4 addressKind = "private_v4"
-	publicV4  addressKind = "public_v4"
-	publicV6  addressKind = "public_v6"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // An ec2Query selects the running EC2 instances with a tag.
 type ec2Query struct {
 	account *awsAccount
-	tag     awsTag
-	kind    addressKind
+	tag     joinentry.Tag
+	kind    joinentry.AddressKind
 }
 
 // ec2Page holds the fields that are used from a response to DescribeInstances.
@@ -38,11 +31,11 @@ type ec2Instance struct {
 	V6        []string `xml:"networkInterfaceSet>item>ipv6AddressesSet>item>ipv6Address"`
 }
 
-func (i ec2Instance) addresses(kind addressKind) []string {
+func (i ec2Instance) addresses(kind joinentry.AddressKind) []string {
 	switch kind {
-	case publicV4:
+	case joinentry.PublicV4:
 		return i.PublicV4
-	case publicV6:
+	case joinentry.PublicV6:
 		return i.V6
 	}
 	return i.PrivateV4

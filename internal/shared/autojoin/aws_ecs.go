@@ -9,12 +9,14 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // An ecsQuery selects the running ECS tasks with a tag. Only tasks with a network interface of their own have an address.
 type ecsQuery struct {
 	account *awsAccount
-	tag     awsTag
+	tag     joinentry.Tag
 	cluster string // empty for all clusters
 	family  string // of task definitions; empty for all
 }
@@ -39,7 +41,7 @@ type ecsResponse struct {
 
 type ecsTask struct {
 	DesiredStatus string
-	Tags          []awsTag
+	Tags          []joinentry.Tag
 	Attachments   []struct {
 		Details []struct{ Name, Value string }
 	}

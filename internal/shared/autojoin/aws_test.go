@@ -218,8 +218,8 @@ func TestAWSEndpoints(t *testing.T) {
 
 func accountOf(t *testing.T, entry string) *awsAccount {
 	t.Helper()
-	cloud, err := parseCloud(entry)
-	switch q := cloud.query.(type) {
+	parsed, err := newQuery(entry)
+	switch q := parsed.(type) {
 	case *ec2Query:
 		return q.account
 	case *ecsQuery:

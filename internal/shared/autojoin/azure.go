@@ -19,6 +19,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/cloud"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // An azureQuery selects network interfaces: those of a subscription that have a tag, or those of a scale set.
@@ -35,26 +37,21 @@ type azureQuery struct {
 	credential azcore.TokenCredential // nil until it is needed; caches its tokens
 }
 
-// parseAzure takes an option that the entry lacks from the variable that Consul reads for it.
-func parseAzure(values map[string]string) (query, error) {
+// newAzureQuery takes an option that the entry lacks from the variable that Consul reads for it.
+func newAzureQuery(s *joinentry.Azure) *azureQuery {
 	q := &azureQuery{
-		tagName:      values["tag_name"],
-		tagValue:     values["tag_value"],
-		group:        values["resource_group"],
-		scaleSet:     values["vm_scale_set"],
-		subscription: cmp.Or(values["subscription_id"], os.Getenv("ARM_SUBSCRIPTION_ID")),
-		tenant:       cmp.Or(values["tenant_id"], os.Getenv("ARM_TENANT_ID")),
-		application:  cmp.Or(values["client_id"], os.Getenv("ARM_CLIENT_ID")),
-		secret:       cmp.Or(values["secret_access_key"], os.Getenv("ARM_CLIENT_SECRET")),
-		identity:     cmp.Or(values["client_id"], os.Getenv("AZURE_CLIENT_ID")),
+		tagName:      s.TagName,
+		tagValue:     s.TagValue,
+		group:        s.ResourceGroup,
+		scaleSet:     s.ScaleSet,
+		subscription: cmp.Or(s.SubscriptionID, os.Getenv("ARM_SUBSCRIPTION_ID")),
+		tenant:       cmp.Or(s.TenantID, os.Getenv("ARM_TENANT_ID")),
+		application:  cmp.Or(s.ClientID, os.Getenv("ARM_CLIENT_ID")),
+		secret:       cmp.Or(s.Secret, os.Getenv("ARM_CLIENT_SECRET")),
+		identity:     cmp.Or(s.ClientID, os.Getenv("AZURE_CLIENT_ID")),
 	}
-	q.endpoint, q.authority = azureCloud(values["endpoint"], os.Getenv("AZURE_AUTHORITY_HOST"))
-	byTag := q.tagName != "" && q.tagValue != "" && q.group == "" && q.scaleSet == ""
-	byScaleSet := q.group != "" && q.scaleSet != "" && q.tagName == "" && q.tagValue == ""
-	if !byTag && !byScaleSet {
-		return nil, errors.New("specify either tag_name and tag_value, or resource_group and vm_scale_set")
-	}
-	return q, nil
+	q.endpoint, q.authority = azureCloud(s.Endpoint, os.Getenv("AZURE_AUTHORITY_HOST"))
+	return q
 }
 
 // azureCloud completes the URLs of the Resource Manager and of the authority. Either one selects a cloud that the SDK knows,

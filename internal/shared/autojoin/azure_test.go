@@ -9,6 +9,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // fakeAzure answers every request of a client in memory, so that none leaves the process. A token is the name of the
@@ -80,12 +82,7 @@ func TestAzureClouds(t *testing.T) {
 		{"https://proxy.example", "https://login.microsoftonline.us/", "https://proxy.example", "login.microsoftonline.us"},
 	} {
 		t.Setenv("AZURE_AUTHORITY_HOST", tc.variable)
-		q, err := parseAzure(map[string]string{
-			"tag_name": "a", "tag_value": "b", "subscription_id": "s", "tenant_id": "t", "client_id": "c", "secret_access_key": "x", "endpoint": tc.option,
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		q := newAzureQuery(&joinentry.Azure{TagName: "a", TagValue: "b", SubscriptionID: "s", TenantID: "t", ClientID: "c", Secret: "x", Endpoint: tc.option})
 		asked := hostRecorder{}
 		if _, err := q.hosts(t.Context(), &http.Client{Transport: asked}); err == nil || !asked[tc.authority] {
 			t.Errorf("%+v: asked %v for a token, and got %v", tc, asked, err)

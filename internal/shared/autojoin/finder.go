@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -52,12 +53,12 @@ func (f *Finder) Addresses(ctx context.Context) ([]string, error) {
 	var errs []error
 	for _, entry := range f.entries {
 		resolve := addressesOf
-		if IsCloud(entry) {
+		if joinentry.IsCloud(entry) {
 			resolve = f.instances
 		}
 		found, err := resolve(ctx, entry, f.port)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", Redact(entry), err))
+			errs = append(errs, fmt.Errorf("%s: %w", joinentry.Redact(entry), err))
 		}
 		all = append(all, found...)
 	}
@@ -72,14 +73,14 @@ func (f *Finder) instances(ctx context.Context, entry, port string) ([]string, e
 		return nil, ctx.Err()
 	}
 	if f.clouds[entry] == nil {
-		cloud, err := parseCloud(entry)
+		q, err := newQuery(entry)
 		if err != nil {
 			return nil, err
 		}
 		f.clouds[entry] = &listing{fetch: func(ctx context.Context) ([]string, error) {
 			ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 			defer cancel()
-			return cloud.query.hosts(ctx, f.client)
+			return q.hosts(ctx, f.client)
 		}}
 	}
 	hosts, err := f.clouds[entry].get(ctx)
@@ -121,7 +122,7 @@ func (l *listing) get(ctx context.Context) ([]string, error) {
 
 // addressesOf resolves an address or a DNS name.
 func addressesOf(ctx context.Context, entry, port string) ([]string, error) {
-	host, own, err := parseAddress(entry)
+	host, own, err := joinentry.ParseAddress(entry)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +132,7 @@ func addressesOf(ctx context.Context, entry, port string) ([]string, error) {
 	}
 	hosts, err := resident.LookupHost(ctx, host)
 	if e, ok := errors.AsType[*net.DNSError](err); ok && strings.Contains(entry, "=") {
-		redacted := *e // see Redact
+		redacted := *e // see joinentry.Redact
 		redacted.Name = "..."
 		err = &redacted
 	}

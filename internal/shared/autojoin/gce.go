@@ -14,72 +14,21 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
-// A gceQuery selects Compute Engine machines, as in "provider=gce label=role:holdfast".
+// A gceQuery lists Compute Engine machines.
 type gceQuery struct {
-	project string // project_name; defaults to this machine's project
-	zones   string // zone_pattern, a regular expression for the whole name; defaults to all zones
-	tag     string // tag_value
-	labels  []gceLabel
-	// endpoint is the base URL of the API. It defaults to Google's.
-	endpoint string
-	// credentials is credentials_file. If it is empty, the Application Default Credentials are used.
-	credentials string
-
+	joinentry.GCE
 	session gceSession // zero until it is needed
-}
-
-type gceLabel struct{ key, value string }
-
-func parseGCE(values map[string]string) (query, error) {
-	q := &gceQuery{
-		project:     values["project_name"],
-		zones:       values["zone_pattern"],
-		tag:         values["tag_value"],
-		endpoint:    strings.TrimSuffix(values["endpoint"], "/"),
-		credentials: values["credentials_file"],
-	}
-	labels, err := parseLabels(values)
-	if err != nil {
-		return nil, err
-	}
-	q.labels = labels
-	if q.tag == "" && len(q.labels) == 0 {
-		return nil, errors.New("it would match every machine in the project: specify label_key and label_value, or a tag_value")
-	}
-	return q, nil
-}
-
-// labelKey matches the keys that Compute Engine allows. A filter cannot quote a key.
-var labelKey = regexp.MustCompile(`^[\p{L}\p{N}_-]+$`)
-
-// parseLabels accepts Consul's label_key and label_value, and label=KEY:VALUE. A machine must have all of them.
-func parseLabels(values map[string]string) (labels []gceLabel, _ error) {
-	if values["label"] != "" {
-		key, value, _ := strings.Cut(values["label"], ":")
-		if !labelKey.MatchString(key) || value == "" {
-			return nil, errors.New("label is not KEY:VALUE")
-		}
-		labels = append(labels, gceLabel{key, value})
-	}
-	key, value := values["label_key"], values["label_value"]
-	switch {
-	case key == "" && value == "":
-		return labels, nil
-	case key == "" || value == "":
-		return nil, errors.New("specify both label_key and label_value")
-	case !labelKey.MatchString(key):
-		return nil, errors.New("label_key may contain only letters, digits, underscores and hyphens")
-	}
-	return append(labels, gceLabel{key, value}), nil
 }
 
 // filter returns the query as a filter expression of the API.
 func (q *gceQuery) filter() string {
 	terms := []string{`(status = "RUNNING")`}
-	for _, l := range q.labels {
-		terms = append(terms, fmt.Sprintf("(labels.%s = %q)", l.key, l.value))
+	for _, l := range q.Labels {
+		terms = append(terms, fmt.Sprintf("(labels.%s = %q)", l.Key, l.Value))
 	}
 	return strings.Join(terms, " ")
 }
@@ -164,8 +113,8 @@ func (list *instances) unreachable() (zones []string) {
 // filtered by label, but cannot filter by tag.
 func (q *gceQuery) choose(list *instances) (hosts []string, err error) {
 	zones := regexp.MustCompile("")
-	if q.zones != "" {
-		if zones, err = regexp.Compile("^(?:" + q.zones + ")$"); err != nil {
+	if q.ZonePattern != "" {
+		if zones, err = regexp.Compile("^(?:" + q.ZonePattern + ")$"); err != nil {
 			return nil, err
 		}
 	}
@@ -174,7 +123,7 @@ func (q *gceQuery) choose(list *instances) (hosts []string, err error) {
 			continue
 		}
 		for _, i := range in.Instances {
-			if i.Status == "RUNNING" && len(i.NetworkInterfaces) > 0 && (q.tag == "" || slices.Contains(i.Tags.Items, q.tag)) {
+			if i.Status == "RUNNING" && len(i.NetworkInterfaces) > 0 && (q.NetworkTag == "" || slices.Contains(i.Tags.Items, q.NetworkTag)) {
 				hosts = append(hosts, i.NetworkInterfaces[0].NetworkIP)
 			}
 		}

@@ -53,7 +53,7 @@ func (q *gceQuery) authenticate(ctx context.Context) error {
 func (q *gceQuery) newSession(ctx context.Context) (gceSession, error) {
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: requestTimeout})
 	found, token, err := q.login(ctx)
-	if err != nil && q.credentials != "" {
+	if err != nil && q.CredentialsFile != "" {
 		return gceSession{}, fmt.Errorf("credentials_file: %w", err)
 	}
 	if err != nil {
@@ -63,12 +63,12 @@ func (q *gceQuery) newSession(ctx context.Context) (gceSession, error) {
 	if err != nil {
 		return gceSession{}, fmt.Errorf("cannot read the project of this machine: %w. Set project_name", err)
 	}
-	return gceSession{token: token, project: project, endpoint: cmp.Or(q.endpoint, "https://compute."+found.Domain+"/compute/v1")}, nil
+	return gceSession{token: token, project: project, endpoint: cmp.Or(q.Endpoint, "https://compute."+found.Domain+"/compute/v1")}, nil
 }
 
 func (q *gceQuery) login(ctx context.Context) (found googleauth.Credentials, _ *oauth2.Token, err error) {
-	if q.credentials != "" {
-		found, err = googleauth.FromFile(ctx, q.credentials, readScope)
+	if q.CredentialsFile != "" {
+		found, err = googleauth.FromFile(ctx, q.CredentialsFile, readScope)
 	} else {
 		found, err = googleauth.Default(ctx, readScope)
 	}
@@ -82,9 +82,9 @@ func (q *gceQuery) login(ctx context.Context) (found googleauth.Credentials, _ *
 // findProject prefers the machine's project to that of the default credentials, as Consul does.
 func (q *gceQuery) findProject(ctx context.Context, found googleauth.Credentials, ofMachine func(context.Context) (string, error)) (string, error) {
 	switch {
-	case q.project != "":
-		return q.project, nil
-	case q.credentials != "" && found.Project != "":
+	case q.Project != "":
+		return q.Project, nil
+	case q.CredentialsFile != "" && found.Project != "":
 		return found.Project, nil
 	}
 	timeout := requestTimeout
@@ -102,7 +102,7 @@ func (q *gceQuery) findProject(ctx context.Context, found googleauth.Credentials
 
 // principal describes whose token the query sends.
 func (q *gceQuery) principal() string {
-	if q.credentials == "" && os.Getenv(googleauth.FileVariable) != "" {
+	if q.CredentialsFile == "" && os.Getenv(googleauth.FileVariable) != "" {
 		return "The account in " + googleauth.FileVariable
 	}
 	return "The service account"

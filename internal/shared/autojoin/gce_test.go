@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/googleauth"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 )
 
 // fakeGoogle is the metadata server, the token endpoint and the API. The label's value selects the response.
@@ -97,7 +98,7 @@ func TestComputeEngine(t *testing.T) {
 
 func TestTokenIsReused(t *testing.T) {
 	g := newFakeGoogle(t)
-	q := gceQuery{labels: []gceLabel{{"role", "holdfast"}}, endpoint: g.url + "/compute/v1"}
+	q := gceQuery{GCE: joinentry.GCE{Labels: []joinentry.Tag{{Key: "role", Value: "holdfast"}}, Endpoint: g.url + "/compute/v1"}}
 	for range 3 {
 		if _, err := q.hosts(t.Context(), http.DefaultClient); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package destination stores archives in directories and buckets.
+// Package destination defines the stores of archives, and implements them for directories. Package drivers adds the
+// buckets, so that code which only saves a file links no cloud SDK.
 //
 // A file appears under its name only after it was written completely, so List never shows an interrupted write. Every
 // file is read back, and removed if it fails verification.
@@ -12,10 +13,10 @@ package destination
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // Store holds files under names without a slash. Its errors include the destination's own messages. It is safe for
@@ -41,21 +42,8 @@ type File struct {
 	Size int64
 }
 
-// Open returns the store that b describes, using the machine's current credentials.
-func Open(ctx context.Context, b options.Backup) (Store, error) {
-	d, refused := options.ParseDestination(b.Destination)
-	if refused != nil {
-		return nil, refused
-	}
-	switch d.Kind {
-	case options.S3:
-		return openS3(ctx, d, b.CredentialsFile)
-	case options.GS:
-		return openGS(ctx, d, b.CredentialsFile)
-	default:
-		return directory(d.Path), nil
-	}
-}
+// ErrUnverified is returned by Store.Write for a file that exists although it was not checked.
+var ErrUnverified = errors.New("was uploaded and is kept, but could not be read back")
 
 // SaveArchive atomically replaces a file with the archive that fill writes, after verify has read it back from the disk.
 func SaveArchive(ctx context.Context, name string, verify func(io.Reader) (*backup.Meta, error), fill func(io.Writer) error) (m *backup.Meta, err error) {

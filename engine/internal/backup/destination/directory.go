@@ -25,11 +25,11 @@ const partial = ".partial-"
 
 var partialName = regexp.MustCompile(regexp.QuoteMeta(partial) + `[0-9]+$`)
 
-// directory is a Store in an existing directory, usually a network mount.
-type directory string
+// Directory is a Store in an existing directory, usually a network mount.
+type Directory string
 
 // List implements Store.
-func (d directory) List(context.Context) ([]File, error) {
+func (d Directory) List(context.Context) ([]File, error) {
 	entries, err := os.ReadDir(string(d))
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (d directory) List(context.Context) ([]File, error) {
 }
 
 // Write implements Store.
-func (d directory) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
+func (d Directory) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
 	removeAbandoned(string(d), func(name string) bool {
 		return strings.Contains(name, backup.Suffix+partial) || strings.Contains(name, backup.Suffix+backup.EncryptedSuffix+partial)
 	})
@@ -60,7 +60,7 @@ func (d directory) Write(ctx context.Context, name string, fill func(io.Writer) 
 }
 
 // Read implements Store.
-func (d directory) Read(ctx context.Context, name string, take func(io.Reader) error) error {
+func (d Directory) Read(ctx context.Context, name string, take func(io.Reader) error) error {
 	f, err := os.Open(filepath.Join(string(d), name))
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (d directory) Read(ctx context.Context, name string, take func(io.Reader) e
 }
 
 // Remove implements Store.
-func (d directory) Remove(_ context.Context, name string) error {
+func (d Directory) Remove(_ context.Context, name string) error {
 	path := filepath.Join(string(d), name)
 	return reclaim.After(func() error {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -81,7 +81,7 @@ func (d directory) Remove(_ context.Context, name string) error {
 }
 
 // Close implements Store.
-func (d directory) Close() error { return nil }
+func (d Directory) Close() error { return nil }
 
 // WriteFile atomically replaces the named file after fill has written the contents, they have been synced, and check
 // has read them back. If the process is killed, it leaves a temporary file that the next call removes.

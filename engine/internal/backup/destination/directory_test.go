@@ -13,12 +13,13 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination/destinationtest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination/drivers"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 func open(t *testing.T, b options.Backup) destination.Store {
 	t.Helper()
-	s, err := destination.Open(t.Context(), b)
+	s, err := drivers.Open(t.Context(), b)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,8 @@ type Options struct {
 	// or contract.ErrNoPartition.
 	Partitions []string
 	Replica    func(partition string) (feature.Replica, error)
+	// OpenDestination opens the directory or bucket that holds the archives.
+	OpenDestination func(context.Context, options.Backup) (destination.Store, error)
 	// Prefix returns the prefix of the names of scheduled backups.
 	Prefix func() string
 	// Opened returns a channel that is closed once the cluster's setup is complete. Scheduled backups wait for it, because
@@ -81,8 +83,12 @@ func (bs *Backups) Schedule(b options.Backup) {
 		return
 	}
 	a := agent.New(agent.Config{
-		Options: b, Open: func(ctx context.Context) (destination.Store, error) { return destination.Open(ctx, b) }, Prefix: bs.opts.Prefix, Leads: bs.leads, Save: bs.saveTo,
-		Logger: bs.opts.Logger.Named("backup"),
+		Options: b,
+		Open:    func(ctx context.Context) (destination.Store, error) { return bs.opts.OpenDestination(ctx, b) },
+		Prefix:  bs.opts.Prefix,
+		Leads:   bs.leads,
+		Save:    bs.saveTo,
+		Logger:  bs.opts.Logger.Named("backup"),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{}) // closed when the agent has exited

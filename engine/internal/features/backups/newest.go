@@ -30,7 +30,7 @@ func (bs *Backups) ReadNewest(ctx context.Context, req api.BackupRestore, read f
 	if refused != nil {
 		return done, fmt.Errorf("%w: %s. %s", contract.ErrRefused, refused.Why, refused.Next)
 	}
-	store, err := destination.Open(ctx, options.Backup{Destination: src.Destination, CredentialsFile: bs.credentialsFor(src.Kind)})
+	store, err := bs.opts.OpenDestination(ctx, options.Backup{Destination: src.Destination, CredentialsFile: bs.credentialsFor(src.Kind)})
 	if err != nil {
 		return done, err
 	}

@@ -21,14 +21,14 @@ import (
 // refusals, or has none.
 func TestEveryRefusalPassesAnExchange(t *testing.T) {
 	want := []string{
-		"internal/backup/destination/retry.go",        // reads the status of another server
-		"internal/endpoint/agenthttp/service.go",      // 429 is a warning about health
-		"internal/endpoint/operatorhttp/autopilot.go", // the same
-		"internal/peer/relay/relay.go",                // runs in an exchange, and copies what a server has recorded
-		"internal/peer/relay/upgrade.go",              // repeats what a server has recorded
-		"internal/server/clientnode/catalog.go",       // reads the status of a server
-		"internal/server/fastpath/conn.go",            // calls Conn.Rejected
-		"internal/service/servicedef/check.go",        // reads the status of a checked service
+		"internal/backup/destination/drivers/retry.go", // reads the status of another server
+		"internal/endpoint/agenthttp/service.go",       // 429 is a warning about health
+		"internal/endpoint/operatorhttp/autopilot.go",  // the same
+		"internal/peer/relay/relay.go",                 // runs in an exchange, and copies what a server has recorded
+		"internal/peer/relay/upgrade.go",               // repeats what a server has recorded
+		"internal/server/clientnode/catalog.go",        // reads the status of a server
+		"internal/server/fastpath/conn.go",             // calls Conn.Rejected
+		"internal/service/servicedef/check.go",         // reads the status of a checked service
 	}
 	refusing := []string{"StatusRequestTimeout", "StatusRequestEntityTooLarge", "StatusTooManyRequests", "StatusRequestHeaderFieldsTooLarge", "Respond", "429"}
 	exempt := []string{"api/", "internal/limits/admission/", "internal/limits/budget/", "internal/consensus/"} // raft has a Respond too

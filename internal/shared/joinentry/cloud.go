@@ -1,20 +1,28 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package autojoin
+package joinentry
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 )
 
-// A query lists the machines that a cloud entry selects. It is not safe for concurrent use.
-type query interface {
-	// hosts returns the addresses of the machines, without ports. It may return a partial list with an error.
-	hosts(ctx context.Context, client *http.Client) ([]string, error)
+// A Selector describes the machines that a cloud entry selects. Exactly one field is set.
+type Selector struct {
+	AWS   *AWS
+	Azure *Azure
+	GCE   *GCE
+}
+
+// A Tag is a key with a value on a machine. Compute Engine calls it a label.
+type Tag struct{ Key, Value string }
+
+// ParseSelector parses an entry for which IsCloud is true. Its errors are those of Check.
+func ParseSelector(entry string) (Selector, error) {
+	cloud, err := parseCloud(entry)
+	return cloud.selector, err
 }
 
 // A provider is a cloud whose machines can be listed. Its options are those of Consul's cloud auto-join.
@@ -22,7 +30,7 @@ type provider struct {
 	// public and secret are the keys of its options. The value of a secret option is never shown.
 	public, secret []string
 	// parse makes no request. Its errors contain no value: see Check.
-	parse func(values map[string]string) (query, error)
+	parse func(values map[string]string) (Selector, error)
 }
 
 var providers = map[string]provider{
@@ -47,7 +55,7 @@ type cloudEntry struct {
 	name     string
 	provider provider
 	options  []option
-	query    query
+	selector Selector
 }
 
 func parseCloud(entry string) (cloudEntry, error) {
@@ -74,7 +82,7 @@ func parseCloud(entry string) (cloudEntry, error) {
 		}
 	}
 	parsed, err := chosen.parse(values)
-	return cloudEntry{name: name, provider: chosen, options: options, query: parsed}, err
+	return cloudEntry{name: name, provider: chosen, options: options, selector: parsed}, err
 }
 
 func (e cloudEntry) isPublic(o option) bool {
@@ -116,6 +124,6 @@ func (e cloudEntry) warnings() []string {
 
 // choices has the values of the options that select among a few. As in Consul, any other value means the first.
 var choices = map[string][]string{
-	"addr_type": {string(privateV4), string(publicV4), string(publicV6)},
+	"addr_type": {string(PrivateV4), string(PublicV4), string(PublicV6)},
 	"service":   {"ec2", "ecs"},
 }

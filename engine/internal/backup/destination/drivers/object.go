@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package destination
+package drivers
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 )
 
 // cleanupTimeout is the timeout for removing a failed upload.
@@ -22,9 +24,9 @@ func errNoCredentials(kind string, err error) error {
 	return fmt.Errorf("this machine has no credentials for %s://, and backup.credentials_file is not set: %w", kind, err)
 }
 
-// writeObject implements Store.Write for a store in which an object becomes visible only when put returns. put must
+// writeObject implements destination.Store.Write for a store in which an object becomes visible only when put returns. put must
 // read until EOF or an error.
-func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer) error, check func(io.Reader) error, put func(context.Context, io.Reader) error) error {
+func writeObject(ctx context.Context, s destination.Store, name string, fill func(io.Writer) error, check func(io.Reader) error, put func(context.Context, io.Reader) error) error {
 	r, w := io.Pipe()
 	filled := make(chan error, 1) // buffered, so that the send never blocks
 	go func() {
@@ -52,7 +54,7 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 		return nil
 	}
 	if download.r == nil || download.failed || ctx.Err() != nil { // the download failed, which does not show that the object is corrupt
-		return fmt.Errorf("%s %w: %w", name, ErrUnverified, err)
+		return fmt.Errorf("%s %w: %w", name, destination.ErrUnverified, err)
 	}
 	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
@@ -66,9 +68,6 @@ var (
 	errUploadAborted = errors.New("the destination accepts no more data")
 	errIncomplete    = errors.New("the file is incomplete")
 )
-
-// ErrUnverified is returned by Store.Write for a file that exists although it was not checked.
-var ErrUnverified = errors.New("was uploaded and is kept, but could not be read back")
 
 // watchedReader records whether reading has failed.
 type watchedReader struct {

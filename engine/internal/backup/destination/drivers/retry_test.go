@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package destination
+package drivers
 
 import (
 	"bytes"
@@ -26,6 +26,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -118,13 +119,13 @@ func (b *fakeBucket) serve(w http.ResponseWriter, r *http.Request, body []byte) 
 }
 
 // onBuckets runs a test on virtual time for both kinds of bucket.
-func onBuckets(t *testing.T, name string, faults map[string][]int, test func(*testing.T, *fakeBucket, Store)) {
+func onBuckets(t *testing.T, name string, faults map[string][]int, test func(*testing.T, *fakeBucket, destination.Store)) {
 	t.Helper()
-	for kind, open := range map[string]func(*http.Client) Store{
-		"gs": func(c *http.Client) Store {
+	for kind, open := range map[string]func(*http.Client) destination.Store{
+		"gs": func(c *http.Client) destination.Store {
 			return &gsBucket{endpoint: "https://bucket.invalid", bucket: "b", http: c, plain: c}
 		},
-		"s3": func(c *http.Client) Store {
+		"s3": func(c *http.Client) destination.Store {
 			return newS3(aws.Config{HTTPClient: c, Credentials: aws.AnonymousCredentials{}}, options.Destination{Bucket: "b", Endpoint: "https://bucket.invalid"})
 		},
 	} {
@@ -140,7 +141,7 @@ func onBuckets(t *testing.T, name string, faults map[string][]int, test func(*te
 
 // writeBack writes a file and compares what is read back. If end is not nil, the writer returns it after the file's
 // contents.
-func writeBack(t *testing.T, s Store, file []byte, end error) error {
+func writeBack(t *testing.T, s destination.Store, file []byte, end error) error {
 	return s.Write(t.Context(), "a.snap", func(w io.Writer) error {
 		_, err := w.Write(file)
 		return errors.Join(err, end)
@@ -156,7 +157,7 @@ func writeBack(t *testing.T, s Store, file []byte, end error) error {
 func TestTransientFailuresAreRetried(t *testing.T) {
 	for _, fault := range []int{408, 429, 500, 503, reset} {
 		twice := []int{fault, fault}
-		onBuckets(t, strconv.Itoa(fault), map[string][]int{"POST": twice, "PUT": twice, "GET": {fault, 0, fault}, "DELETE": twice}, func(t *testing.T, b *fakeBucket, s Store) {
+		onBuckets(t, strconv.Itoa(fault), map[string][]int{"POST": twice, "PUT": twice, "GET": {fault, 0, fault}, "DELETE": twice}, func(t *testing.T, b *fakeBucket, s destination.Store) {
 			_, err := s.List(t.Context())
 			if err := errors.Join(err, writeBack(t, s, []byte("archive"), nil)); err != nil {
 				t.Fatal(err)
@@ -191,7 +192,7 @@ func TestWriteObject(t *testing.T) {
 		if tc.file == nil {
 			tc.file = []byte("archive")
 		}
-		onBuckets(t, name, map[string][]int{tc.method: tc.faults}, func(t *testing.T, b *fakeBucket, s Store) {
+		onBuckets(t, name, map[string][]int{tc.method: tc.faults}, func(t *testing.T, b *fakeBucket, s destination.Store) {
 			err := writeBack(t, s, tc.file, tc.end)
 			if (err != nil) != tc.fail || (b.object != nil) != tc.kept || tc.requests > 0 && b.requests[tc.method] != tc.requests {
 				t.Errorf("the object has %d bytes after the requests %v: %v", len(b.object), b.requests, err)

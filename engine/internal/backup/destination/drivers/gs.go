@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package destination
+package drivers
 
 import (
 	"bytes"
@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/oauth2"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/googleauth"
 )
@@ -31,7 +32,7 @@ const (
 	maxResponseBytes = 4 << 20
 )
 
-// gsBucket is a Store in Google Cloud Storage, where an object becomes visible only when it is complete.
+// gsBucket is a destination.Store in Google Cloud Storage, where an object becomes visible only when it is complete.
 //
 // It calls the JSON API directly. Only four calls are needed, and Google's client library would double the size of the
 // binary.
@@ -41,7 +42,7 @@ type gsBucket struct {
 	plain                    *http.Client // the client that http wraps
 }
 
-func openGS(ctx context.Context, d options.Destination, credentialsFile string) (Store, error) {
+func openGS(ctx context.Context, d options.Destination, credentialsFile string) (destination.Store, error) {
 	plain := &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, plain)
 	found, err := gsCredentials(ctx, credentialsFile)
@@ -66,8 +67,8 @@ func gsCredentials(ctx context.Context, file string) (googleauth.Credentials, er
 	return found, nil
 }
 
-// List implements Store.
-func (g *gsBucket) List(ctx context.Context) (files []File, _ error) {
+// List implements destination.Store.
+func (g *gsBucket) List(ctx context.Context) (files []destination.File, _ error) {
 	q := url.Values{"prefix": {g.prefix}, "delimiter": {"/"}, "fields": {"items(name,size),nextPageToken"}}
 	for {
 		var page struct {
@@ -95,7 +96,7 @@ func (g *gsBucket) List(ctx context.Context) (files []File, _ error) {
 			return nil, err
 		}
 		for _, o := range page.Items {
-			files = append(files, File{strings.TrimPrefix(o.Name, g.prefix), o.Size})
+			files = append(files, destination.File{Name: strings.TrimPrefix(o.Name, g.prefix), Size: o.Size})
 		}
 		if page.Next == "" {
 			return files, nil
@@ -104,7 +105,7 @@ func (g *gsBucket) List(ctx context.Context) (files []File, _ error) {
 	}
 }
 
-// Write implements Store.
+// Write implements destination.Store.
 func (g *gsBucket) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
 	return writeObject(ctx, g, name, fill, check, func(ctx context.Context, body io.Reader) error {
 		u := upload{bucket: g}
@@ -112,7 +113,7 @@ func (g *gsBucket) Write(ctx context.Context, name string, fill func(io.Writer) 
 	})
 }
 
-// Read implements Store.
+// Read implements destination.Store.
 func (g *gsBucket) Read(ctx context.Context, name string, take func(io.Reader) error) error {
 	return readObject(ctx, func(offset int64) (body io.ReadCloser, _ error) {
 		header := http.Header{}
@@ -134,7 +135,7 @@ func (g *gsBucket) Read(ctx context.Context, name string, take func(io.Reader) e
 	}, take)
 }
 
-// Remove implements Store.
+// Remove implements destination.Store.
 func (g *gsBucket) Remove(ctx context.Context, name string) error {
 	err := withRetries(ctx, func() error {
 		resp, err := g.do(ctx, http.MethodDelete, g.url("/storage/v1", name, nil), nil, nil)
@@ -149,7 +150,7 @@ func (g *gsBucket) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// Close implements Store.
+// Close implements destination.Store.
 func (g *gsBucket) Close() error {
 	g.plain.CloseIdleConnections()
 	return nil

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package destination
+package drivers
 
 import (
 	"cmp"
@@ -23,6 +23,7 @@ import (
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -33,14 +34,14 @@ const (
 	concurrentParts = 2
 )
 
-// s3Bucket is a Store in Amazon S3 or a compatible server, where an object becomes visible only when it is complete.
+// s3Bucket is a destination.Store in Amazon S3 or a compatible server, where an object becomes visible only when it is complete.
 type s3Bucket struct {
 	bucket, prefix string
 	client         *s3.Client
 	uploads        *transfermanager.Client
 }
 
-func openS3(ctx context.Context, d options.Destination, credentialsFile string) (Store, error) {
+func openS3(ctx context.Context, d options.Destination, credentialsFile string) (destination.Store, error) {
 	var load []func(*config.LoadOptions) error
 	if credentialsFile != "" {
 		own, err := config.LoadSharedConfigProfile(ctx, "default", func(o *config.LoadSharedConfigOptions) {
@@ -108,8 +109,8 @@ func newS3(cfg aws.Config, d options.Destination) *s3Bucket {
 	return s
 }
 
-// List implements Store.
-func (s *s3Bucket) List(ctx context.Context) (files []File, _ error) {
+// List implements destination.Store.
+func (s *s3Bucket) List(ctx context.Context) (files []destination.File, _ error) {
 	pages := s3.NewListObjectsV2Paginator(s.client, &s3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.prefix, Delimiter: aws.String("/")})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
@@ -117,13 +118,13 @@ func (s *s3Bucket) List(ctx context.Context) (files []File, _ error) {
 			return nil, s.convertError(err)
 		}
 		for _, o := range page.Contents {
-			files = append(files, File{strings.TrimPrefix(aws.ToString(o.Key), s.prefix), aws.ToInt64(o.Size)})
+			files = append(files, destination.File{Name: strings.TrimPrefix(aws.ToString(o.Key), s.prefix), Size: aws.ToInt64(o.Size)})
 		}
 	}
 	return files, nil
 }
 
-// Write implements Store.
+// Write implements destination.Store.
 func (s *s3Bucket) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
 	return writeObject(ctx, s, name, fill, check, func(ctx context.Context, body io.Reader) error {
 		_, err := s.uploads.UploadObject(ctx, &transfermanager.UploadObjectInput{Bucket: &s.bucket, Key: aws.String(s.prefix + name), Body: body})
@@ -131,7 +132,7 @@ func (s *s3Bucket) Write(ctx context.Context, name string, fill func(io.Writer) 
 	})
 }
 
-// Read implements Store.
+// Read implements destination.Store.
 func (s *s3Bucket) Read(ctx context.Context, name string, take func(io.Reader) error) error {
 	return readObject(ctx, func(offset int64) (io.ReadCloser, error) {
 		in := &s3.GetObjectInput{Bucket: &s.bucket, Key: aws.String(s.prefix + name)}
@@ -152,13 +153,13 @@ func (s *s3Bucket) Read(ctx context.Context, name string, take func(io.Reader) e
 	}, take)
 }
 
-// Remove implements Store.
+// Remove implements destination.Store.
 func (s *s3Bucket) Remove(ctx context.Context, name string) error {
 	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: aws.String(s.prefix + name)})
 	return s.convertError(err)
 }
 
-// Close implements Store. Idle connections time out automatically.
+// Close implements destination.Store. Idle connections time out automatically.
 func (s *s3Bucket) Close() error { return nil }
 
 // convertError reduces an API error to the server's code and message, without the request details that the SDK prepends.

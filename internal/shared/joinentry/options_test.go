@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package autojoin
+package joinentry
 
 import (
 	"strconv"
@@ -22,7 +22,7 @@ func TestOptions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := cloud.query.(*ec2Query).tag, (awsTag{"a", value}); got != want {
+		if got, want := cloud.selector.AWS.Tag, (Tag{"a", value}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		shown := WithoutSecrets(entry) + Redact(entry) + strings.Join(Warnings(entry), "")

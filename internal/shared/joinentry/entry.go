@@ -1,7 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package autojoin
+// Package joinentry parses, validates and redacts the entries of retry_join. It makes no request and links no cloud SDK.
+// Package autojoin resolves the entries to addresses.
+package joinentry
 
 import (
 	"errors"
@@ -36,13 +38,13 @@ func Check(entry string) (err error) {
 	if IsCloud(entry) {
 		_, err = parseCloud(entry)
 	} else {
-		_, _, err = parseAddress(entry)
+		_, _, err = ParseAddress(entry)
 	}
 	return err
 }
 
-// parseAddress parses [name=]host[:port]. port is empty if the entry has none.
-func parseAddress(entry string) (host, port string, _ error) {
+// ParseAddress parses [name=]host[:port]. port is empty if the entry has none.
+func ParseAddress(entry string) (host, port string, _ error) {
 	name, address, named := strings.Cut(entry, "=")
 	if !named {
 		name, address = "", entry
