@@ -250,6 +250,17 @@ func TestConfigs(t *testing.T) {
 	}
 }
 
+func TestReloadsRetainTheRunningConfiguration(t *testing.T) {
+	started := machineSpec()
+	r := configsRecord{}.retaining("unknown").with("started", started)
+	for i := range 2 * configsKept {
+		r = r.retaining("started").with(strings.Repeat("h", i+1), machineSpec())
+	}
+	if r.spec("started") != started || len(r.Configs) != configsKept {
+		t.Errorf("%+v", r)
+	}
+}
+
 // In systemd mode, pending restarts are derived from the configuration hash that the engine last reported.
 func TestRestartRequired(t *testing.T) {
 	a := newAgent(Options{Systemd: true, Logger: hclog.NewNullLogger()})

@@ -135,6 +135,16 @@ func (r configsRecord) with(hash string, spec *agentapi.Spec) configsRecord {
 	return next
 }
 
+// retaining returns a copy of the record in which the running engine's configuration is the newest. Some changes that an
+// engine reloads also change the hash, and a series of them would otherwise evict that configuration.
+func (r configsRecord) retaining(running string) configsRecord {
+	spec := r.spec(running)
+	if spec == nil {
+		return r
+	}
+	return r.with(running, spec)
+}
+
 // spec returns the spec for a hash, or nil if the hash is unknown.
 func (r configsRecord) spec(hash string) *agentapi.Spec {
 	for _, c := range r.Configs {

@@ -273,7 +273,7 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 		return err
 	}
 	a.mu.Lock()
-	configs := a.mu.configs
+	configs := a.mu.configs.retaining(a.mu.ran.hash)
 	file.ConvertLog = a.mu.convert
 	a.mu.Unlock()
 	if a.opts.Systemd { // record the configuration before an engine can run with it

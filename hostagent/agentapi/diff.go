@@ -67,7 +67,10 @@ func RestartRequired(running, inForce *Spec) []Change {
 // are not passed to the engine, or are irrelevant to a running engine, which has already drained all previous side
 // directories.
 func needsRestart(attr string) bool {
-	if attr == "wal_failover.prev_path" || attr == "dns_token_version" || slices.Contains(balancerRolloutOptions, attr) {
+	if option, ok := optionLifecycles.Find(attr); ok {
+		return !option.Reloadable()
+	}
+	if attr == "wal_failover.prev_path" {
 		return false
 	}
 	if strings.HasPrefix(attr, "stores.") || strings.HasPrefix(attr, "side_disk.") {
@@ -75,10 +78,7 @@ func needsRestart(attr string) bool {
 		return !strings.Contains(attr, ".disk.")
 	}
 	group, _, _ := strings.Cut(attr, ".")
-	return !slices.Contains([]string{
-		"version", "log", "log_sinks", "server", "tls", "provision", "backup", "clients", "leader_placement", "node_meta", "observer_keys",
-		"check_update_interval", "log_json", "log_file", "log_rotate_bytes", "log_rotate_duration", "log_rotate_max_files",
-	}, group)
+	return !slices.Contains([]string{"version", "log", "server", "tls", "provision", "backup", "clients"}, group)
 }
 
 // reloaded reports whether a running engine can reload a change to the server list. It can reload membership, voting

@@ -9,7 +9,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 )
+
+var optionLifecycles = lifecycle.Of[Options]()
 
 // eachOption calls visit for every field of the struct v, including the fields of nested structs. The parameter at is
 // the attribute path of v.

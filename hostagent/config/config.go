@@ -28,7 +28,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
@@ -121,14 +120,14 @@ func (c *Config) ServerAddress() string {
 	return "" // unreachable for a server: Validate requires it to be in the list
 }
 
-// Hash identifies the configuration. It excludes settings that an engine reloads and those that matter only at startup,
-// so the hash changes only if a restart is needed.
+// Hash identifies the configuration that an engine was started with. It excludes settings that matter only at startup, and
+// most of those that an engine reloads. It includes the list of servers and the options that earlier releases could not
+// reload, so only agentapi.Compare determines whether a restart is needed.
 func (c *Config) Hash() string {
 	s := *c.Spec
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil
-	s.WALFailover.PrevPaths, s.LeaderPlacement = nil, options.LeaderPlacement{}
-	s.CheckUpdateInterval = ""
-	s.LogJSON, s.LogFile, s.LogRotateBytes, s.LogRotateDuration, s.LogRotateMaxFiles = nil, "", 0, "", 0
+	s.WALFailover.PrevPaths = nil
+	s.Options = optionLifecycles.OnlyHashed(s.Options)
 	// An engine gets these from its agent. They are not encoded, but would keep an empty Access from being omitted.
 	access := c.Access
 	access.PersistTokens = false

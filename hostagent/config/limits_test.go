@@ -43,7 +43,7 @@ func TestLimits(t *testing.T) {
 			}
 			hash := c.Hash()
 			if c.Limits = (agentapi.Limits{}); c.Hash() == hash {
-				t.Error("changing the limits requires no restart")
+				t.Error("the limits are not part of the hash")
 			}
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -36,6 +37,8 @@ var (
 		})
 	})
 	fileKeys = fieldKeys(reflect.TypeFor[File](), "")
+
+	optionLifecycles = lifecycle.Of[agentapi.Options]()
 )
 
 // fieldKeys returns the keys of a type's fields, nested under the given key.

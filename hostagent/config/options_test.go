@@ -56,8 +56,12 @@ func TestPlainOptions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if changed.GossipKeyVersion != "2" || changed.LoadBalancer.DrainTime != "4s" || changed.Hash() == c.Hash() {
+	if changed.GossipKeyVersion != "2" || changed.LoadBalancer.DrainTime != "4s" || changed.Hash() != c.Hash() {
 		t.Errorf("after a second file: %+v, with hash %s, which was %s", changed.Options, changed.Hash(), c.Hash())
+	}
+	rekeyed, err := load(string(text), `gossip_key_version = "3"`)
+	if err != nil || rekeyed.Hash() == c.Hash() {
+		t.Errorf("an option without the tag reload does not change the hash (%v)", err)
 	}
 	if _, err := load(string(text), `load_balancer { drain_time = "soon" }`); refusedKey(err) != "load_balancer.drain_time" {
 		t.Errorf("an invalid value: got %v, want an error that names its key", err)

@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -98,9 +97,6 @@ func reloaded(old, next *api.RunningConfig, staticList bool) *api.RunningConfig 
 		}
 	}
 	for _, c := range agentapi.Compare(old.Values, next.Values, old.Values["node"]) {
-		if strings.HasPrefix(c.Attribute, "limits.request_limits.") {
-			continue // a reload applies them, but they are part of Hash, so that a host agent restarts the engine
-		}
 		if c.Restart && (!staticList || c.Attribute != "retry_join" && c.Attribute != "bootstrap_expect") {
 			keep(r.Values, old.Values, c.Attribute)
 			keep(r.Sources, old.Sources, c.Attribute)

@@ -85,9 +85,10 @@ An existing log keeps its backend, regardless of raft_logstore.backend. With -co
 convert_log = true, the engine converts it before serving, which takes about a second. Restart one
 server at a time this way, and wait until it has caught up.
 
-SIGHUP and PUT /v1/agent/reload reload services, checks, watches, node_meta, agent tokens, logging,
-backup, leader_placement, check_update_interval, limits.request_limits and certificates; other
-changes are logged and require a restart.
+SIGHUP and PUT /v1/agent/reload reload services, checks, watches, agent tokens, logging, backup,
+certificates and the following keys. Other changes are logged and require a restart.
+
+` + reloadableHelp() + `
 
 SIGINT and SIGTERM stop the engine. By default, a server remains a member and a client node leaves
 the cluster. leave_on_terminate changes that for SIGTERM, and skip_leave_on_interrupt for SIGINT. A

@@ -149,6 +149,26 @@ func optionKeys(t reflect.Type) (keys []string) {
 	return keys
 }
 
+// reloadableHelp lists the options that a reload applies.
+func reloadableHelp() string {
+	return wrapKeys(strings.Join(reloadableKeys(reflect.TypeFor[agentapi.Options](), ""), ", "))
+}
+
+// reloadableKeys returns the paths of the keys and whole blocks that the engine reloads.
+func reloadableKeys(t reflect.Type, prefix string) (keys []string) {
+	for f := range t.Fields() {
+		key := prefix + f.Tag.Get("tfsdk")
+		switch {
+		case f.Tag.Get("on") == "agent":
+		case f.Tag.Get("reload") != "":
+			keys = append(keys, key)
+		case f.Type.Kind() == reflect.Struct:
+			keys = append(keys, reloadableKeys(f.Type, key+".")...)
+		}
+	}
+	return keys
+}
+
 // wrapKeys indents a list of keys, and breaks it after commas to fit the width of the help.
 func wrapKeys(list string) string {
 	const width = 100

@@ -61,6 +61,14 @@ func TestHelpListsOptions(t *testing.T) {
 	check(reflect.TypeFor[agentapi.Options]())
 }
 
+func TestHelpListsReloadableOptions(t *testing.T) {
+	for key, want := range map[string]bool{"node_meta": true, "limits.request_limits": true, "limits.memory": false, "observer_keys": false} {
+		if listed := regexp.MustCompile(`\b` + key + `\b`).MatchString(reloadableHelp()); listed != want {
+			t.Errorf("%s: listed = %t, want %t", key, listed, want)
+		}
+	}
+}
+
 // TestHelpListsFileKeys covers the keys that are not options, which the help lists by hand. It fails if autopilot is
 // removed from the help.
 func TestHelpListsFileKeys(t *testing.T) {

@@ -139,12 +139,10 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 		log.Warn("reload: switching between server and client mode requires a restart")
 	}
 	c.Log, c.LogConfigFile, c.ServerRules, c.Backup = next.Log, next.LogConfigFile, next.ServerRules, next.Backup
-	c.LeaderPlacement = next.LeaderPlacement
 	if c.Client != nil && next.Client != nil {
 		c.Client.Stay = next.Client.Stay
 	}
 	n.SetRates(limitsOf(next.EffectiveLimits(), 0))
-	c.Limits.RequestLimits = next.Limits.RequestLimits
 	if c.Running != nil {
 		c.Running = c.RunningAfterReload(next)
 	}

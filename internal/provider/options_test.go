@@ -58,6 +58,26 @@ func TestAccOptions(t *testing.T) {
 		}
 		return err
 	}
+	const rates = `limits = { request_limits = { mode = "enforcing", client_read_rate = 2 } }`
+	reloadedRates := func(enforced bool) resource.TestCheckFunc {
+		return func(state *terraform.State) error {
+			for name, value := range state.RootModule().Resources[address].Primary.Attributes {
+				if strings.HasPrefix(name, "planned_operations.") && strings.Contains(value, "restart") {
+					return fmt.Errorf("the plan has the operation %q", value)
+				}
+			}
+			if pid := s.status("b").Engine.PID; pid != firstPID {
+				return fmt.Errorf("the engine was restarted: pid %d, then %d", firstPID, pid)
+			}
+			s.eventually(30*time.Second, func() error {
+				if got := s.limitsReads("b"); got != enforced {
+					return fmt.Errorf("reads are limited = %t, want %t", got, enforced)
+				}
+				return nil
+			})
+			return nil
+		}
+	}
 
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: s.providers(),
@@ -98,6 +118,12 @@ func TestAccOptions(t *testing.T) {
 				return nil
 			},
 			PreConfig: func() { firstPID = s.status("b").Engine.PID },
+		}, { // This step fails without the tag reload of request_limits.
+			Config: strings.Replace(cfg("east", "example", "1", "1"), "enable_debug", rates+"\n  enable_debug", 1),
+			Check:  reloadedRates(true),
+		}, {
+			Config: cfg("east", "example", "1", "1"),
+			Check:  reloadedRates(false),
 		}, {
 			Config:      cfg("north", "example", "1", "1"),
 			ExpectError: regexp.MustCompile(`(?s)datacenter: "east" → "north".*restore_from`),
@@ -182,6 +208,16 @@ func (s *site) get(node, path string) string {
 		s.t.Fatal(err)
 	}
 	return string(body)
+}
+
+// limitsReads reports whether a node refuses part of a burst of reads because of its request_limits.
+func (s *site) limitsReads(node string) bool {
+	for range 20 {
+		if strings.Contains(s.get(node, "/v1/kv/k"), "limits.request_limits") {
+			return true
+		}
+	}
+	return false
 }
 
 // resolves checks that node b resolves a name to the three servers.

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -44,6 +45,8 @@ type NodeBaseline struct {
 	// Version and Binary identify the agent's binary.
 	Version string `json:"version,omitempty"`
 	Binary  string `json:"binary,omitempty"`
+	// Revision is that of the agent, or 0 if it was not reported or recorded.
+	Revision build.Revision `json:"revision,omitempty"`
 	// Backend is the backend of the logs on disk.
 	Backend  string   `json:"backend,omitempty"`
 	StoreIDs []string `json:"store_ids,omitempty"`
@@ -122,6 +125,7 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 	st := n.Status
 	is := NodeBaseline{Responds: true, Running: EngineHasProcess(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
 		Backend: BackendOnDisk(st), NoSpec: st.Spec == nil, RestartRequired: st.Engine.RestartRequired}
+	is.Revision = build.Revision(st.Agent.Revision)
 	is.Hung = st.Engine.State == observe.EngineUnresponsive
 	is.RotatingCA = st.PKI != nil && !st.PKI.External && len(st.PKI.CAs) > 1
 	for _, s := range st.Stores {

@@ -32,7 +32,12 @@ func (s Restart) Operation() Operation {
 // restart returns the restart that a running engine needs after the given changes to its spec and, if upgrade is set,
 // after its agent gets a new binary.
 func (n NodeBaseline) restart(want spec.Cluster, name string, changes []agentapi.Change, upgrade bool) Restart {
-	required := compose(n.RestartRequired, slices.DeleteFunc(slices.Clone(changes), func(c agentapi.Change) bool { return !c.Restart }))
+	agent := n.Revision
+	if upgrade {
+		// The next agent decides, and it may be older. The engine restarts anyway, so the plan approves any agent's reasons.
+		agent = unknownRevision
+	}
+	required := compose(n.RestartRequired, restartingChanges(agent, changes))
 	r := Restart{Node: name, Why: Changes(required), Reasons: attributes(required)}
 	add := func(reason, why string) {
 		if !slices.Contains(r.Reasons, reason) {

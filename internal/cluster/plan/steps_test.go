@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // converged returns the observation of a cluster that matches d, and runs the binary with the sum "old".
@@ -47,12 +48,17 @@ func TestFor(t *testing.T) {
 	const (
 		reconnect = "reconnect to its agent or start it, and restart the engine if it is out of date or hung"
 		raise     = "allow new formats in the partition default, if all engines support them (cannot be undone)"
+		rate      = "limits.request_limits.read_rate: (nothing) → 5"
 		noCache   = "raft_logstore.disable_log_cache: false → true"
 	)
 	withoutCache := func(d *spec.Cluster) {
 		clustertest.SetNode(d, "a", func(n *spec.Node) { n.LogStore.DisableLogCache = true })
 	}
 	onlyA := func(d *spec.Cluster) { delete(d.Nodes, "b"); delete(d.Nodes, "c") }
+	withRate := func(d *spec.Cluster) { d.Options.Limits.RequestLimits.ReadRate = 5 }
+	revision := func(r build.Revision) func(*agentapi.Status) {
+		return func(st *agentapi.Status) { st.Agent.Revision = int(r) }
+	}
 	for name, tc := range map[string]struct {
 		ssh      bool
 		both     func(*spec.Cluster) // changes the old and the new configuration
@@ -115,6 +121,39 @@ func TestFor(t *testing.T) {
 			change: func(d *spec.Cluster) { d.Log.Level = "warn" },
 			seen:   func(o Observation) { o.change("a", func(st *agentapi.Status) { st.Spec.Log.Level = "debug" }) },
 			want:   []string{"node a: spec: log.level: debug → warn"},
+		},
+		"only older agents restart for a rate": { // fails if restartingChanges ignores the revision
+			change: withRate,
+			seen: func(o Observation) {
+				o.change("a", revision(build.RevisionRates))
+				o.change("b", revision(build.RevisionTokens))
+			},
+			want: []string{"node a: spec: " + rate, "node b: spec: " + rate, "node c: spec: " + rate,
+				"node b: restart engine (" + rate + ")", "node c: restart engine (" + rate + ")"},
+		},
+		"a rate for an engine that is older than its agent": {
+			both:   onlyA,
+			change: withRate,
+			seen: func(o Observation) {
+				o.change("a", revision(build.RevisionRates))
+				o.change("a", func(st *agentapi.Status) {
+					st.Engine.RestartRequired = []agentapi.Change{{Attribute: reasonBinary, From: "0.3.0", To: "1.0.0", Restart: true}}
+				})
+			},
+			want: []string{"node a: spec: " + rate, "node a: restart engine (binary: 0.3.0 → 1.0.0)"},
+		},
+		"a rate and a binary that may be older": {
+			both:     onlyA,
+			change:   withRate,
+			seen:     func(o Observation) { o.change("a", revision(build.RevisionRates)) },
+			baseline: func(b *Baseline) { b.Binary = "new" },
+			want: []string{"node a: program: 1.0.0 → another build (sha256 new)", "node a: spec: " + rate,
+				"node a: restart engine (" + rate + "; its new binary)", raise},
+		},
+		"an option that every agent reloads": {
+			both:   onlyA,
+			change: func(d *spec.Cluster) { d.Options.NodeMeta = map[string]string{"rack": "1"} },
+			want:   []string{"node a: spec: node_meta.rack: (nothing) → 1"},
 		},
 		"another binary": {
 			both:     onlyA,

@@ -162,7 +162,7 @@ func (u Update) worstCase(path string) string {
 		return "may change its vote"
 	case is("nodes.*.instance_id", "nodes.*.address"):
 		return "may set the node up on a new machine, or restart its engine"
-	case is("settings", "dns_token_version", "timeouts", "deletion_protection"), annotates(path):
+	case is("settings", "timeouts", "deletion_protection"), annotates(path), neverRestarts(path):
 		return "restarts nothing"
 	case is("reboot_trigger", "nodes.*.reboot_trigger"):
 		return "may reboot " + whose + " machine"

@@ -137,15 +137,6 @@ func lackedBy(binary build.Support, want spec.Cluster) (lacks []string) {
 		return slices.ContainsFunc(slices.Collect(maps.Values(want.Nodes)), has)
 	}
 	hasClients := len(clients(want)) > 0
-	options := agentapi.Diff(new(agentapi.Spec).WithDefaults(), (&agentapi.Spec{Options: want.Options}).WithDefaults())
-	var attributes, outputs []string
-	for _, c := range options {
-		attributes = append(attributes, c.Attribute)
-		isOutput := func(prefix string) bool { return strings.HasPrefix(c.Attribute, prefix) }
-		if slices.ContainsFunc([]string{"log_json", "log_file", "log_rotate_", "telemetry.stats"}, isOutput) {
-			outputs = append(outputs, c.Attribute)
-		}
-	}
 	for _, need := range []struct {
 		used  bool
 		since build.Revision
@@ -163,18 +154,16 @@ func lackedBy(binary build.Support, want spec.Cluster) (lacks []string) {
 		{want.Backup != nil && want.Backup.Recipients != "", build.RevisionLineage, "encrypted backups"},
 		{want.Ports.DNS != 0, build.RevisionLineage, "ports.dns"},
 		{anyNode(func(n spec.Node) bool { return n.Locality != "" }), build.RevisionLineage, "locality"},
-		{len(want.Options.ObserverKeys) > 0, build.RevisionObservers, "observer_keys"},
-		{anyNode(func(n spec.Node) bool { // added in the same release as observer_keys
+		{anyNode(func(n spec.Node) bool {
 			return slices.ContainsFunc(n.Stores, platform.Device.UsesCloudFields) || n.SideDisk.UsesCloudFields()
 		}), build.RevisionObservers, "link, ebs_volume_id, azure_lun or allow_ephemeral of a disk"},
-		{want.Options.DNSTokenVersion != "", build.RevisionTokens, "dns_token"},
-		{slices.Contains(attributes, "check_update_interval"), build.RevisionTokens, "check_update_interval"},
-		{len(outputs) > 0, build.RevisionTokens, strings.Join(outputs, ", ")},
-		{len(attributes) > 0, build.RevisionLineage, strings.Join(attributes, ", ")},
 	} {
 		if need.used && binary.Revision < need.since {
 			lacks = append(lacks, "it does not support "+need.what)
 		}
+	}
+	if options := unsupportedOptions(binary.Revision, want.Options); len(options) > 0 {
+		lacks = append(lacks, "it does not support "+strings.Join(options, ", "))
 	}
 	return lacks
 }

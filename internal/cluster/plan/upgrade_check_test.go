@@ -86,3 +86,23 @@ func TestCheckBinary(t *testing.T) {
 		}
 	}
 }
+
+func TestOptionsRequireTheirRevision(t *testing.T) {
+	for name, tc := range map[string]struct {
+		options agentapi.Options
+		since   build.Revision
+	}{
+		"a default":               {agentapi.Options{CheckUpdateInterval: "5m"}, build.RevisionFirst},
+		"a list":                  {agentapi.Options{LogSinks: []agentapi.LogSink{{Name: "a", Type: "file"}}}, build.RevisionLineage},
+		"a map":                   {agentapi.Options{HTTPConfig: agentapi.HTTPConfig{ResponseHeaders: map[string]string{"A": "b"}}}, build.RevisionObservers},
+		"a key":                   {agentapi.Options{TLSMinVersion: "TLSv1_2"}, build.RevisionObservers},
+		"a key in an older block": {agentapi.Options{Telemetry: agentapi.Telemetry{StatsdAddress: "h:1"}}, build.RevisionTokens},
+	} {
+		for revision := build.RevisionFirst; revision <= build.Own().Revision; revision++ {
+			refusal := CheckConfiguration(build.Support{Revision: revision}, spec.Cluster{Options: tc.options})
+			if (refusal != nil) != (revision < tc.since) {
+				t.Errorf("%s with revision %d: got %v", name, revision, refusal)
+			}
+		}
+	}
+}

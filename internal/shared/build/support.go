@@ -21,7 +21,8 @@ type Support struct {
 }
 
 // A Revision counts the changes that an older binary mishandles at any level: new fields of the node spec, and new
-// protocols between agents or servers. Add one with each such change, and require it in plan.CheckBinary.
+// protocols between agents or servers. It also counts the changes of an agent that a plan must predict. Add one with the
+// first such change after a release. An engine option names it in its tags; plan.CheckBinary requires it for the rest.
 type Revision int
 
 // The revisions.
@@ -30,7 +31,10 @@ const (
 	RevisionClients   Revision = 2 // 0.1.1: client nodes, backups, local SSDs
 	RevisionLineage   Revision = 3 // 0.2.0: lineages, quarantines, engine options, client nodes without the CA key
 	RevisionObservers Revision = 4 // 0.3.0: observer_keys
-	RevisionTokens    Revision = 5 // dns_token, check_update_interval, log_file, log_json, StatsD
+	RevisionTokens    Revision = 5 // 0.4.0: dns_token, check_update_interval, log_file, log_json, StatsD
+	RevisionRates     Revision = 6 // agents reload limits.request_limits
+
+	currentRevision = RevisionRates
 )
 
 const declarationPrefix = "holdfast-supports:"
@@ -38,10 +42,13 @@ const declarationPrefix = "holdfast-supports:"
 // declaration is found in the file of every binary that links Own. That works for any architecture, and does not depend
 // on linker flags. It is a variable because the compiler may turn a short constant into instructions. Later versions may
 // add fields before the semicolon.
-var declaration = declarationPrefix + " level=" + latestLevel + " revision=5;"
+var declaration = declarationPrefix + " level=" + levelDigits + " revision=" + revisionDigits + ";"
 
-// latestLevel has the two digits of the latest level. It must be a constant, so that the file contains the declaration.
-const latestLevel = string(rune('0'+formatlevel.Latest/10)) + string(rune('0'+formatlevel.Latest%10))
+// The two digits of the latest level and revision. They must be constants, so that the file contains the declaration.
+const (
+	levelDigits    = string(rune('0'+formatlevel.Latest/10)) + string(rune('0'+formatlevel.Latest%10))
+	revisionDigits = string(rune('0'+currentRevision/10)) + string(rune('0'+currentRevision%10))
+)
 
 // Own returns what this program supports.
 func Own() Support {

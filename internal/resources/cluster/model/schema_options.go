@@ -56,6 +56,9 @@ var quotedRE = regexp.MustCompile(`'([^']+)'`)
 
 func describeOption(tag reflect.StructTag) string {
 	text := tag.Get("doc")
+	if tag.Get("reload") != "" {
+		text += " Changes take effect without a restart."
+	}
 	if choices := strings.Fields(tag.Get("oneof")); len(choices) > 0 {
 		text += " One of '" + strings.Join(choices, "', '") + "'."
 	}
