@@ -48,3 +48,9 @@ func neverRestarts(attribute string) bool {
 	option, ok := optionLifecycles.Find(attribute)
 	return ok && !option.RestartsOn(unknownRevision)
 }
+
+// reloadedOnlyAfter reports whether an attribute is an option that only agents newer than the given revision reload.
+func reloadedOnlyAfter(agent build.Revision, attribute string) bool {
+	option, ok := optionLifecycles.Find(attribute)
+	return ok && option.Reloadable() && option.RestartsOn(agent)
+}

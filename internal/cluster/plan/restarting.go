@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -26,6 +27,21 @@ func (s Restart) Operation() Operation {
 	if s.Convert != "" {
 		o.Kind, o.Text = KindConvert, fmt.Sprintf("convert its log from %s to %s (a restart of the engine)", s.Log, s.Convert)
 	}
+	return o
+}
+
+// plannedFor is Operation for a restart without a conversion, under an agent of the given revision. The restart is
+// conditional if only the agent's age requires it. Its engine may already be able to reload the options, and then does so
+// when any other change causes a reload.
+func (s Restart) plannedFor(agent build.Revision) Operation {
+	o := s.Operation()
+	for _, reason := range s.Reasons {
+		if !reloadedOnlyAfter(agent, reason) {
+			return o
+		}
+	}
+	o.Conditional = true
+	o.Text = "restart the engine if its older version does not reload the change (" + strings.Join(s.Why, "; ") + ")"
 	return o
 }
 

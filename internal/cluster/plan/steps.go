@@ -104,7 +104,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		start.Reasons = restart.Reasons // the engine's supervisor may start it first, with the old spec
 		add(start)
 	case restart.Convert == "" && len(restart.Reasons) > 0:
-		add(restart.Operation())
+		add(restart.plannedFor(n.Revision))
 	}
 	if restart.Convert != "" {
 		add(restart.Operation())

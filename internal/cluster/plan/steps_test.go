@@ -49,6 +49,7 @@ func TestFor(t *testing.T) {
 		reconnect = "reconnect to its agent or start it, and restart the engine if it is out of date or hung"
 		raise     = "allow new formats in the partition default, if all engines support them (cannot be undone)"
 		rate      = "limits.request_limits.read_rate: (nothing) → 5"
+		ifOlder   = "restart the engine if its older version does not reload the change (" + rate + ")"
 		noCache   = "raft_logstore.disable_log_cache: false → true"
 	)
 	withoutCache := func(d *spec.Cluster) {
@@ -129,7 +130,7 @@ func TestFor(t *testing.T) {
 				o.change("b", revision(build.RevisionTokens))
 			},
 			want: []string{"node a: spec: " + rate, "node b: spec: " + rate, "node c: spec: " + rate,
-				"node b: restart engine (" + rate + ")", "node c: restart engine (" + rate + ")"},
+				"node b: " + ifOlder, "node c: " + ifOlder},
 		},
 		"a rate for an engine that is older than its agent": {
 			both:   onlyA,
