@@ -1,3 +1,6 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
 // Package sample decides how much of a sweep runs. A sweep is a test with more cases than fit into a night.
 //
 // HOLDFAST_SWEEP selects the extent, and HOLDFAST_SAMPLE seeds the sample. The seed is the UTC date by default, so

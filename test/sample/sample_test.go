@@ -1,3 +1,6 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
 package sample
 
 import (
