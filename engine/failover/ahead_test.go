@@ -59,7 +59,10 @@ func TestAhead(t *testing.T) {
 		m.stall.Hang(onData, vfstest.Before)
 		m.ahead(2, "b")
 		begin = time.Now()
-		if err := m.log.AwaitDurable(2, nil); err != nil {
+		// Without a limit, a log that never uses the side disk would wait forever.
+		limited, cancel := context.WithTimeout(t.Context(), 2*bound)
+		defer cancel()
+		if err := m.log.AwaitDurable(2, limited.Done()); err != nil {
 			t.Error(err)
 		}
 		if took := time.Since(begin); took < minHedge || took > bound {
