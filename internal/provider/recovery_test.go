@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 )
 
 const (
@@ -289,7 +290,8 @@ func TestAccKilledRecovery(t *testing.T) {
 	d := newDisaster(t, threeNodes, nil)
 	old := d.awaitBackups(3)
 	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups))
-	for _, step := range []string{"node a: create", "spec: initial", "wait for a leader", "restore the keys", "restored acc-", "open the cluster"} {
+	steps := []string{"node a: create", "spec: initial", "wait for a leader", "restore the keys", "restored acc-", "open the cluster"}
+	for _, step := range sample.Draw(sample.Read(t), 2, steps) {
 		t.Logf("killed at %q", step)
 		d.ok(destroy(d.site.dir))
 		d.killAt(step, true, "apply", "-auto-approve")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
@@ -99,15 +100,20 @@ func TestAccKilledSteps(t *testing.T) {
 	tf, stop := newChanging(t)
 	tf.killed = true
 	killed := map[string]bool{}
+	sweep := sample.Read(t)
 	for _, change := range []struct{ nodes, body string }{
 		{threeNodes, onBoltDB},
 		{fiveNodes, `settings = { "storage.max_sync_duration" = "30s" }`},
 		{threeNodes, "raft_logstore = { disable_log_cache = true }"},
 	} {
 		tf.configureNodes(change.nodes, change.body)
+		drawn := sample.Draw(sweep, 2, tf.planned())
+		isDue := func(step string) bool {
+			return !killed[step] && (sweep.Extent != sample.Sample || slices.Contains(drawn, step))
+		}
 		for {
 			steps := tf.planned()
-			i := slices.IndexFunc(steps, func(step string) bool { return !killed[step] })
+			i := slices.IndexFunc(steps, isDue)
 			if i < 0 {
 				break
 			}

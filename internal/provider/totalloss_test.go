@@ -7,15 +7,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"unicode"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 )
 
 // TestAccTotalLoss deletes the processes and disks of a protected cluster. Without restore_from an apply fails. With it,
-// an apply that is killed and run again restores the cluster under its ID. The nightly form kills it at each step.
+// an apply that is killed and run again restores the cluster under its ID. `make testkilled` kills it at each step.
 //
 //holdfast:suite testkilled-local
 func TestAccTotalLoss(t *testing.T) {
@@ -73,7 +75,8 @@ func TestAccTotalLoss(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for line := range strings.Lines(string(progress)) {
+		lines := slices.Collect(strings.Lines(string(progress)))
+		for _, line := range sample.Draw(sample.Read(t), 3, lines) {
 			_, step, _ := strings.Cut(strings.TrimSpace(line), "acc: ")
 			step = step[:strings.IndexFunc(step+"0", unicode.IsDigit)] // numbers differ between runs
 			lose()

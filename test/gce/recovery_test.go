@@ -15,6 +15,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -177,10 +178,16 @@ func TestKilledRecovery(t *testing.T) {
 	d.strike(t)
 	d.set(t, d.backup+d.restore)
 	c.tf.Apply(t)
-	steps := strings.Count(c.tf.Progress(), "\n")
+	var steps []int
+	for i := range strings.Count(c.tf.Progress(), "\n") {
+		steps = append(steps, i+1)
+	}
 	t.Logf("the steps:\n%s", c.tf.Progress())
 	d.recovered(t)
-	for step := 1; step <= steps && !t.Failed(); step++ {
+	for _, step := range sample.Draw(sample.Read(t), 3, steps) {
+		if t.Failed() {
+			break
+		}
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			d.strike(t)
 			apply := c.tf.Start(t, "apply", "-auto-approve", "-input=false")
