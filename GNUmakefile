@@ -83,7 +83,7 @@ deps-containers:
 # This is one recipe, because two runs of apt-get exclude each other.
 .PHONY: deps-all
 deps-all:
-	@for set in '' browser tests containers; do scripts/deps.sh $$set; done
+	@for set in '' browser tests containers race; do scripts/deps.sh $$set; done
 
 .PHONY: deps-vm
 deps-vm:

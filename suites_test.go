@@ -4,8 +4,11 @@
 package main
 
 import (
+	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,6 +17,7 @@ var (
 	// suiteDirective also matches a misspelled directive, so that it is reported.
 	suiteDirective = regexp.MustCompile(`(?m)^\s*// ?holdfast:su.*`)
 	beforeTest     = regexp.MustCompile(`^(\n//.*)*\nfunc (Test|Benchmark)`)
+	acceptanceTest = regexp.MustCompile(`^TestAcc[A-Z]`)
 	suiteCall      = regexp.MustCompile(`\$\(call suite,([a-z-]+),\./([\w/]+)\)`)
 	selection      = regexp.MustCompile(` -(?:test\.)?(?:run|skip|bench)[ =](\S+)|\b(?:Test|Benchmark)[A-Z(]\S*`)
 )
@@ -59,4 +63,84 @@ func TestSuites(t *testing.T) {
 			t.Errorf("no test in %s declares %q, which a make target selects", s.dir, s.directive)
 		}
 	}
+}
+
+// TestNoTestRunsTwice reads the commands of the release tier's suites, which include all targets of the nightly tier.
+func TestNoTestRunsTwice(t *testing.T) {
+	dryRun := exec.CommandContext(t.Context(), "make", "-n", "nightly", "TIER=release")
+	dryRun.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME")} // without the variables of a calling make
+	dryRun.Stderr = t.Output()
+	out, err := dryRun.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(strings.ReplaceAll(string(out), "\\\n", " "), "\n")
+	// The first command lists the targets. A dry run prints the commands of a repeated target only once.
+	targets := strings.Fields(lines[0])
+	for i, name := range targets {
+		if slices.Contains(targets[:i], name) {
+			t.Errorf("the suites list %s twice", name)
+		}
+	}
+	commands := testCommands(lines)
+	if len(commands) == 0 {
+		t.Fatalf("no command runs tests:\n%s", out)
+	}
+	walk(t, "_test.go", func(path, text string) {
+		for _, m := range testFunc.FindAllStringSubmatch(text, -1) {
+			var runBy []string
+			for _, c := range commands {
+				if c.selects(filepath.Dir(path), m[1]) {
+					runBy = append(runBy, c.line)
+				}
+			}
+			if len(runBy) > 1 {
+				t.Errorf("%s: %s runs in each of:\n%s", path, m[1], strings.Join(runBy, "\n"))
+			}
+		}
+	})
+}
+
+// A testCommand is a call of go test in a recipe.
+type testCommand struct {
+	line     string
+	packages string // patterns, as for matchesAny
+	run      *regexp.Regexp
+	skip     *regexp.Regexp
+}
+
+// testCommands omits the commands that use the race detector, only compile, or test another module.
+func testCommands(lines []string) []testCommand {
+	omitted := regexp.MustCompile(` -race | -c |\bcd `)
+	var all []testCommand
+	for _, line := range lines {
+		_, args, isTest := strings.Cut(line, "go test ")
+		if !isTest || omitted.MatchString(line) {
+			continue
+		}
+		c := testCommand{line: line, run: flagPattern(args, "-run", "."), skip: flagPattern(args, "-skip", "^$")}
+		for arg := range strings.FieldsSeq(args) {
+			if strings.HasPrefix(arg, "./") {
+				c.packages += " " + filepath.Clean(arg)
+			}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// flagPattern returns the part of a flag's pattern that selects top-level tests.
+func flagPattern(args, flag, fallback string) *regexp.Regexp {
+	m := regexp.MustCompile(flag + ` '([^'/]+)`).FindStringSubmatch(args)
+	if m == nil {
+		return regexp.MustCompile(fallback)
+	}
+	return regexp.MustCompile(m[1])
+}
+
+func (c testCommand) selects(dir, test string) bool {
+	if acceptanceTest.MatchString(test) && !strings.Contains(c.line, "TF_ACC=1") {
+		return false // it skips itself
+	}
+	return matchesAny(c.packages, dir) && c.run.MatchString(test) && !c.skip.MatchString(test)
 }

@@ -1,4 +1,4 @@
-# The test suites, one target each: docs/reference/testing.md. tiers.mk decides when each runs.
+# The targets that run tests: docs/reference/testing.md. tiers.mk groups them into suites, and decides when each runs.
 
 # Tests run without go vet, which the linter includes. Their output goes through REPORT, which prints
 # results and failures, and adds skipped tests to SKIPPED.
@@ -17,6 +17,13 @@ JOBS    ?= $(shell echo $$((2 * $(CPUS))))
 # $(call suite,NAME,DIR) is the pattern for the tests in DIR that declare "//holdfast:suite NAME". A suite without tests
 # is an error, because an empty pattern would select all of them.
 suite = $(or $(shell scripts/suite.sh $(1) $(2)),$(error No test in $(2) declares //holdfast:suite $(1)))
+
+# $(call except,PACKAGES,OTHERS) is a shell command that lists the packages without the others.
+except = $(GO) list $(1) | grep -vxF "$$($(GO) list $(2))"
+
+# A sweep runs in full unless HOLDFAST_SWEEP is "sample". The seed is fixed here, so that it survives midnight.
+SAMPLED := $(filter sample,$(HOLDFAST_SWEEP))
+SAMPLE  := $(or $(HOLDFAST_SAMPLE),$(shell date -u +%Y%m%d))
 
 # These commands print the path of a program: the one on PATH, or the pinned version, which they install if necessary.
 TOOL                 := scripts/tool.sh $(BIN)/tools
@@ -38,15 +45,23 @@ skipped:
 	@echo "Skipped tests, by reason ($(SKIPPED) has their names):"
 	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
 
-# These packages have exhaustive tests, whose long form runs only in the nightly tier.
-GCE    := ./internal/cluster/platform/gce
-SWEEPS := ./test/cluster ./engine/failover ./engine/kv ./engine/logstore ./engine/internal/... $(GCE) ./internal/provider
-.PHONY: testsweeps testsweeps-short
+GCE := ./internal/cluster/platform/gce
+SIM := ./test/sim
+# These packages have exhaustive tests.
+SEARCHES := ./engine/failover ./engine/kv ./engine/logstore ./engine/internal/... $(GCE) ./internal/provider
+# The long form of these packages does not run before the nightly tier.
+SWEEPS   := ./test/cluster $(SIM) $(SEARCHES) ./test/startup ./test/outage
+
+.PHONY: testsweeps testsweeps-short testsearches testclusters testsim
 testsweeps-short: $(BIN)/testreport
-	@$(UNIT) -short $(SWEEPS) | $(REPORT)
-testsweeps: $(BIN)/testreport ## the long form of the tests of clusters, the state machine and the log store, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
-	@$(UNIT) $(SWEEPS) | $(REPORT)
-	@$(UNIT) ./test/cluster -run '$(call suite,long-stall,./test/cluster)' -stall 1h | $(REPORT)
+	@packages=$$($(call except,$(SWEEPS),$(ELSEWHERE))); $(UNIT) -short $$packages | $(REPORT)
+testsweeps: testsearches testclusters ## the same as make testsearches testclusters
+testsearches: $(BIN)/testreport ## the long form of the engine's unit tests, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
+	@$(UNIT) $(SEARCHES) | $(REPORT)
+testclusters: $(BIN)/testreport ## the long form of the cluster tests, with a stall of all data disks for one hour of virtual time
+	@$(UNIT) -timeout 40m ./test/cluster -stall 1h | $(REPORT)
+testsim: $(BIN)/testreport ## every schedule of the simulator (HOLDFAST_SWEEP=sample: those of tonight)
+	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) GOGC=400 $(UNIT) -count=1 -timeout $(if $(SAMPLED),1h,4h) $(SIM) | $(REPORT)
 
 .PHONY: testbaddisk testbaddisk-processes
 testbaddisk: $(BIN)/testreport ## every disk fault in every place and situation, judged by four rules; CELLS=truncated/journal selects cells
@@ -54,17 +69,19 @@ testbaddisk: $(BIN)/testreport ## every disk fault in every place and situation,
 testbaddisk-processes: deps $(BIN)/testreport ## as root: one random cell for each fault, or CELLS, with real processes and file systems
 	@HOLDFAST_SWEEP=$(if $(CELLS),all,sample) HOLDFAST_FAULT_LOGS=$(BIN) $(TEST) -count=1 -timeout 90m ./test/fault -run '$(call suite,testbaddisk-processes,./test/fault)/$(CELLS)' | $(REPORT)
 
-.PHONY: teststartup
+.PHONY: teststartup testoutage
 # The cases mostly wait for timers, so more of them run at a time than there are processors.
 teststartup: $(BIN)/testreport ## three servers and a client node start in every order, with kept, new and swapped addresses and host names
-	@HOLDFAST_SWEEP=all $(UNIT) -count=1 -parallel 6 ./test/startup -run '$(call suite,teststartup,./test/startup)' | $(REPORT)
+	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) $(UNIT) -count=1 -parallel 6 ./test/startup | $(REPORT)
+testoutage: build deps $(BIN)/testreport ## the benchmark of outages at a small size, and commands and lookups on a stalled boot disk
+	@$(UNIT) -count=1 ./test/outage | $(REPORT)
 
 .PHONY: check
 check: ## quick check: the short engine and agent tests that need neither root nor Terraform
 	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...
 
 # The slowest packages start first, so that none of them runs alone at the end.
-SLOWEST := ./internal/cluster/platform/local ./internal/cli ./hostagent/agent ./internal/cluster/platform/ssh
+SLOWEST := ./test/cluster $(SIM) ./internal/cluster/platform/local ./internal/cli ./hostagent/agent ./internal/cluster/platform/ssh
 # This one compares all block devices of the machine with what lsblk reports, so it runs when no others come and go.
 ALONE   := ./hostagent/blockdev
 UNIT     = $(TEST) $(ISOLATED) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
@@ -72,7 +89,7 @@ UNIT     = $(TEST) $(ISOLATED) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 
 .PHONY: unit unit-modules
 # ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
 unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases and scripts, no browser, few real disks)
-	@$(UNIT) -p $(JOBS) $$($(GO) list $(SLOWEST) ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(ALONE) $(ELSEWHERE))") | $(REPORT)
+	@packages=$$($(call except,$(SLOWEST) ./...,./test/gcefake/containers $(ALONE) $(ELSEWHERE))); $(UNIT) -p $(JOBS) $$packages | $(REPORT)
 	@$(UNIT) $(ALONE) | $(REPORT)
 
 unit-modules: $(BIN)/testreport ## the same for the benchmarks, the bucket tests and the image builder, which are separate modules
@@ -116,18 +133,25 @@ testkilled-local: build deps terraform $(BIN)/testreport
 testkilled-gce: build deps deps-containers terraform $(BIN)/testreport
 	@$(KILLED) -run '$(call suite,testkilled-gce,./test/gce)' ./test/gce | $(REPORT)
 
-# The race detector runs the short form of every package: these also for pull requests, and all others only nightly.
+# The race detector runs the short form of every package, in three targets that share none.
+RACE_CORE  := ./engine/failover/... ./engine/kv/... ./engine/internal/consensus/...
 RACE_QUICK := ./engine/internal/... ./engine/node/... ./engine/console/... ./engine/verify/... ./hostagent/drill/... \
   ./hostagent/supervise/... ./test/gcefake/metadata/...
-RACE        = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
+# A sample selects packages here, and must not start the sweeps inside them.
+RACE        = HOLDFAST_SWEEP= CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
 
-.PHONY: race race-long
-race: deps-race $(BIN)/testreport ## the tests of the engine's internals and of other quick, concurrent packages under the race detector
-	@$(RACE) $(RACE_QUICK) | $(REPORT)
+.PHONY: race race-core race-quick race-long
+race: race-core race-quick ## the same as make race-core race-quick
+
+race-core: deps-race $(BIN)/testreport ## the failover log, the state machine and consensus under the race detector
+	@$(RACE) $(RACE_CORE) | $(REPORT)
+
+race-quick: deps-race $(BIN)/testreport ## the rest of the engine's internals, and other quick, concurrent packages, under the race detector
+	@packages=$$($(call except,$(RACE_QUICK),$(RACE_CORE)) | scripts/sample.sh); $(RACE) $$packages | $(REPORT)
 
 # test/cluster alone needs more than 20 minutes of CPU time under the race detector.
 race-long: deps-race $(BIN)/testreport ## the tests of all other packages under the race detector
-	@$(RACE) -timeout 90m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(RACE_QUICK) $(ALONE))") | $(REPORT)
+	@packages=$$($(call except,./...,$(RACE_CORE) $(RACE_QUICK) $(ALONE)) | scripts/sample.sh); $(RACE) -timeout 90m $$packages | $(REPORT)
 	@$(RACE) $(ALONE) | $(REPORT)
 
 .PHONY: script
@@ -164,8 +188,8 @@ ACC_LONG  = $(call suite,testacc-long,./internal/provider)
 testacc: build deps deps-tests terraform $(BIN)/testreport ## acceptance tests with a real terraform
 	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 
-testacc-main: ACC_SKIP = $(ACC_SHORT)|$(ACC_LONG)
-testacc-main: testacc ## the acceptance tests except those of testacc-short and testacc-long
+testacc-main: ACC_SKIP = $(ACC_SHORT)|$(ACC_LONG)|$(call suite,testkilled-local,./internal/provider)
+testacc-main: testacc ## the acceptance tests except those of testacc-short, testacc-long and testkilled
 
 testacc-long: build deps terraform $(BIN)/testreport ## the acceptance tests of variations, and of applies that fail or are interrupted
 	@HOLDFAST_LONG=1 $(ACC) -parallel $(JOBS) -run '$(ACC_LONG)' ./internal/provider | $(REPORT)
@@ -234,11 +258,21 @@ else
 	  scripts/separately.sh $(CPUS) 25m ./test/gce '$(or $(GCE_TESTS),.)' $(REPORT)
 endif
 
+.PHONY: testrun-gce
+testrun-gce: ## as root: make run-gce, plan-gce and stop-gce, the first steps of the guide for Compute Engine
+ifeq ($(shell id -u),0)
+	@trap '$(MAKE) stop-gce' EXIT; $(MAKE) -j1 run-gce plan-gce
+else
+	@echo "make run-gce is not tested, because it needs root." >&2
+endif
+
 .PHONY: testedits testedits-terraform
+# The appended digit keeps the seeds of consecutive days apart.
+FIRST_EDIT := $(if $(SAMPLED),$(SAMPLE)0,1)
 testedits: $(BIN)/testreport ## random sequences of changes by Terraform, with faults, on a model (SHAPE=gce, ssh or foreign; SEED=1 SEEDS=50)
-	@$(UNIT) -count=1 -timeout 90m ./test/internal/edits/model -run '$(call suite,testedits,./test/internal/edits/model)/$(SHAPE)' -seed $(or $(SEED),1) -seeds $(or $(SEEDS),50) | $(REPORT)
+	@$(UNIT) -count=1 -timeout 90m ./test/internal/edits/model -run '$(call suite,testedits,./test/internal/edits/model)/$(SHAPE)' -seed $(or $(SEED),$(FIRST_EDIT)) -seeds $(or $(SEEDS),$(if $(SAMPLED),5,50)) | $(REPORT)
 testedits-terraform: build deps deps-containers terraform $(BIN)/testreport ## as root: one such sequence with Terraform and containers (SEED and SHAPE follow from the date by default)
-	@HOLDFAST_TEST_EDITS=$(or $(SEED),$$(date +%Y%m%d)) HOLDFAST_TEST_EDITS_SHAPE=$(SHAPE) $(ACC) ./test/gce -run '$(call suite,testedits-terraform,./test/gce)' | $(REPORT)
+	@HOLDFAST_TEST_EDITS=$(or $(SEED),$(SAMPLE)) HOLDFAST_TEST_EDITS_SHAPE=$(SHAPE) $(ACC) ./test/gce -run '$(call suite,testedits-terraform,./test/gce)' | $(REPORT)
 
 .PHONY: testgce-project sweep-gce
 GCE_PROJECT_TEST = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -vet=off -count=1 -v -timeout 3h ./test/gce
@@ -265,13 +299,13 @@ capture: ## as root: record this machine's block devices as a test case; review 
 
 .PHONY: testvm
 testvm: build deps-vm terraform ## as root: test dedicated hosts, as Debian QEMU guests with systemd (VM_ARGS="-run Cluster/reboot")
-	HOLDFAST_TEST_VM=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 60m -v $(VM_ARGS) ./test/vm/
+	HOLDFAST_TEST_VM=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 120m -v $(VM_ARGS) ./test/vm/
 ifeq ($(VM_ARGS),)
 	@$(MAKE) testvm-gce
 endif
 
 .PHONY: testvm-short
-testvm-short: build deps-vm ## as root: the part of testvm that runs every night, one machine at a time
+testvm-short: build deps-vm ## as root: the tests of testvm that need one machine at a time
 	HOLDFAST_TEST_VM=1 $(GO) test -count=1 -timeout 60m -v -short -run '$(call suite,testvm-short,./test/vm)' ./test/vm/
 
 .PHONY: testvm-gce

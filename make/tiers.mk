@@ -2,39 +2,61 @@
 #
 #   short    before every commit; needs no root
 #   full     before a merge; needs root to run everything
-#   nightly  every night and before a release; takes hours
+#   nightly  every night; sweeps draw a sample
+#   release  before a release; sweeps run in full
 TIER ?= $(if $(filter test-all,$(MAKECMDGOALS)),full,short)
-$(if $(filter short full nightly,$(TIER)),,$(error TIER=$(TIER) is not a tier: use short, full or nightly))
+$(if $(filter short full nightly release,$(TIER)),,$(error TIER=$(TIER) is not a tier: use short, full, nightly or release))
 FULL := $(filter-out short,$(TIER))
 
-# The suites that each tier adds. The full tier runs its suites in their short form.
-FULL_SUITES    := testgce testclients testsweeps-short platforms
-# .github/workflows/nightly.yml runs each of these as a job.
-NIGHTLY_SUITES := testsweeps race race-long testacc-main testacc-long testgce testconsul testdocs testmodule testpackage testupgrade \
-  testkilled-local testkilled-gce testvault testdiscovery soak monitoring lint-modules lint-peers fuzz fault \
-  testbaddisk testbaddisk-processes teststartup testedits testedits-terraform testvm-short testimage testwine
+# The full tier adds these targets, in their short form.
+FULL_SUITES := testgce race-core testclients testsweeps-short platforms
 
-# The short tier leaves out the cluster scenarios and the tools in test/, and the packages whose tests need the emulator,
-# an SSH server or many host agents.
-TEST_TOOLS := $(addsuffix ...,$(filter-out $(patsubst %,./test/%/,bench clients docs figures),$(wildcard ./test/*/)))
+# The nightly and release tiers add six suites, which are named for what they need. A new target joins one of them.
+# .github/workflows/nightly.yml runs each as a job.
+NIGHTLY_SUITES := suite-plain suite-simulator suite-processes suite-machines suite-programs suite-release-files
+
+suite-plain         := testsearches testedits fuzz race-quick race-long unit-modules
+suite-simulator     := testsim testclusters soak
+suite-processes     := testacc-main testacc-long testkilled-local teststartup testoutage testbaddisk-processes fault
+suite-machines      := testrun-gce testgce testkilled-gce testedits-terraform
+suite-programs      := testconsul testdocs monitoring
+suite-release-files := testupgrade testimage
+
+ifeq ($(TIER),release)
+suite-plain         += lint-modules lint-peers mutations
+suite-processes     += testdiscovery
+suite-machines      += testvm
+suite-programs      += testmodule testvault testwine
+suite-release-files += testpackage
+NIGHTLY_ENV := HOLDFAST_SWEEP=all
+else
+# The soak and the random faults have no list of cases to draw from, so their sample is a shorter run.
+NIGHTLY_ENV := HOLDFAST_SWEEP=sample SCALE=$${SCALE:-0.05} $(if $(FAULT_SEED)$(FAULT_VIRTUAL),,FAULT_TIME=$${FAULT_TIME:-4m})
+endif
+
+# The short tier leaves out most of test/, and the packages whose tests need the emulator, an SSH server or many host agents.
+# bench and clients are separate modules.
+TEST_DIRS  := $(filter-out ./test/bench/ ./test/clients/ ./test/internal/,$(wildcard ./test/*/ ./test/internal/*/))
+SHORT_DIRS := ./test/cluster/ $(SIM)/ ./test/docs/ ./test/figures/ ./test/sample/ ./test/internal/mutations/
+TEST_TOOLS := $(addsuffix ...,$(filter-out $(SHORT_DIRS),$(TEST_DIRS)))
 FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost ./internal/cluster/platform/local ./hostagent/agent
 
 # The short tier runs the short form of the unit tests. The full tier runs their long form, except in packages that one
 # of its suites covers. make lint tests docs/reference. The short tier starts no machine or container that could keep a
 # mount in use, so its packages share one namespace, and Go can skip those that a change does not affect.
-UNIT_ARGS = $(if $(FULL),ELSEWHERE='./docs/reference ./test/gce $(SWEEPS)',SHORT=1 ISOLATED= ELSEWHERE='./docs/reference $(FULL_ONLY)')
+UNIT_ARGS = $(if $(FULL),ELSEWHERE='./docs/reference ./test/gce $(SWEEPS) $(RACE_CORE)',SHORT=1 ISOLATED= ELSEWHERE='./docs/reference $(FULL_ONLY)')
 SUBMAKE   = --no-print-directory -o build -o deps -o terraform
 
-.PHONY: test test-all nightly nightly-suites
-test: ### run the tests (TIER=short, full or nightly; short needs no root)
+.PHONY: test test-all nightly nightly-suites $(NIGHTLY_SUITES) mutations
+test: ### run the tests (TIER=short, full, nightly or release; short needs no root)
 	@$(MAKE) --no-print-directory -j2 $(if $(FULL),deps-all,deps) build terraform $(BIN)/testreport
 	@: > $(SKIPPED)
 	@$(if $(FULL),,$(UNSHARE)) $(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
-	@$(MAKE) $(SUBMAKE) -j2 $(if $(FULL),unit-modules compat) testacc-short
+	@$(MAKE) $(SUBMAKE) -j2 $(if $(FULL),compat) testacc-short
 ifneq ($(FULL),)
-	@$(MAKE) $(SUBMAKE) -o deps-tests -o deps-containers -j2 $(FULL_SUITES) SHORT=1
+	@$(MAKE) $(SUBMAKE) -o deps-tests -o deps-containers -o deps-race -j2 $(FULL_SUITES) SHORT=1 ELSEWHERE='$(RACE_CORE)'
 endif
-ifeq ($(TIER),nightly)
+ifneq ($(filter nightly release,$(TIER)),)
 	@$(MAKE) --no-print-directory nightly
 endif
 	@$(MAKE) $(SUBMAKE) skipped
@@ -43,8 +65,18 @@ endif
 test-all: test ## the same as make test TIER=full
 	@:
 
-nightly: ## only the suites that the nightly tier adds; continues after a failure, and skips what has passed on this commit (SUITES="fault fuzz")
-	@MAKE="$(MAKE)" scripts/nightly.sh $(BIN)/nightly $(or $(SUITES),$(NIGHTLY_SUITES))
+nightly: ## only the suites that the nightly tier adds, or with TIER=release that tier; continues after a failure (SUITES="suite-machines fuzz")
+	@$(NIGHTLY_ENV) HOLDFAST_SAMPLE=$(SAMPLE) MAKE="$(MAKE)" scripts/nightly.sh $(BIN)/nightly \
+	  $(foreach name,$(or $(SUITES),$(NIGHTLY_SUITES)),$(if $(filter $(name),$(NIGHTLY_SUITES)),$($(name)),$(name)))
+
+$(NIGHTLY_SUITES):
+	@$(MAKE) --no-print-directory nightly SUITES=$@
 
 nightly-suites: ## list the suites of make nightly
 	@printf '%s\n' $(NIGHTLY_SUITES)
+
+mutations: ## remove one safety mechanism at a time, and print the tier and the test that catch it (MUTATIONS="lineage log-sync"; REACH=3)
+	@$(UNSHARE) $(GO) run ./test/internal/mutations -go $(GO) -logs $(BIN)/mutations -reach $(or $(REACH),0) \
+	  -short "$$($(call except,./...,$(FULL_ONLY)))" \
+	  -full "$$($(call except,./...,$(SWEEPS)))" \
+	  -nightly "$$($(GO) list $(SWEEPS))" $(MUTATIONS)

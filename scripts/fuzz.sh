@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs every fuzz target of every module for the given time, and continues after a failure.
+# Runs every fuzz target of every module for the given time, and continues after a failure. sample.sh selects
+# the packages.
 # Usage: fuzz.sh DURATION [DIRECTORY...]
 #
 # go test -fuzz would instrument, and so recompile, the standard library and all dependencies, and link once per target.
@@ -18,7 +19,7 @@ only_deadline() {
   [ "$(grep -v -e '^fuzz: elapsed: ' -e '^--- FAIL: ' "$1")" = $'    context deadline exceeded\nFAIL' ]
 }
 
-packages=$(grep -rl --include='*_test.go' --exclude-dir=bin '^func Fuzz' "${@:-.}" | xargs -n1 dirname | sort -u)
+packages=$(grep -rl --include='*_test.go' --exclude-dir=bin '^func Fuzz' "${@:-.}" | xargs -n1 dirname | LC_ALL=C sort -u | "$(dirname "$0")/sample.sh")
 failed=()
 for package in $packages; do
   "$go" -C "$package" test -c -vet=off -ldflags '-s -w' -o "$work/fuzz.test" \

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Runs make targets one after another, and skips those that have already passed on this commit.
-# Usage: nightly.sh DIRECTORY TARGET...
+# Runs make targets one after another, and skips those that have already passed on this commit with this sample.
+# It never retries a failure.
+# Usage: HOLDFAST_SWEEP=EXTENT HOLDFAST_SAMPLE=SEED nightly.sh DIRECTORY TARGET...
 set -uo pipefail
 
 dir=$1
@@ -13,7 +14,7 @@ case ${flags%% *} in
 esac
 # Results are kept only for a commit, so uncommitted changes always run everything.
 if commit=$(git rev-parse --short HEAD 2>/dev/null) && [ -z "$(git status --porcelain)" ]; then
-  dir=$dir/$commit
+  dir=$dir/$commit-$HOLDFAST_SWEEP-$HOLDFAST_SAMPLE
 else
   dir=$dir/uncommitted
   rm -rf "$dir"
@@ -25,6 +26,8 @@ mkdir -p "$dir" || exit
 run=("${MAKE:-make}" --no-print-directory)
 if unshare --mount true 2>/dev/null; then run=(unshare --mount "${run[@]}"); fi
 
+sample="HOLDFAST_SWEEP=$HOLDFAST_SWEEP HOLDFAST_SAMPLE=$HOLDFAST_SAMPLE"
+echo "=== $sample"
 failed=() summary=()
 for target in "$@"; do
   if [ -e "$dir/$target.passed" ]; then
@@ -42,8 +45,8 @@ for target in "$@"; do
   fi
 done
 
-printf '%s\n' "" "${summary[@]}"
+printf '%s\n' "" "${summary[@]}" "Total: $SECONDS s, with $sample"
 if [ ${#failed[@]} -gt 0 ]; then
-  echo "Failed: ${failed[*]}. Run make nightly again to repeat only these." >&2
+  echo "Failed: ${failed[*]}. Run the same command with HOLDFAST_SAMPLE=$HOLDFAST_SAMPLE to repeat only these." >&2
   exit 1
 fi

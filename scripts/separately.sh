@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Runs each test of a package in its own process, several at a time. The tests of test/gce need this to run
-# concurrently: their machines have the same addresses, and each process has one network namespace.
+# concurrently: their machines have the same addresses, and each process has one network namespace. sample.sh selects
+# among the tests that match the pattern.
 # Usage: separately.sh PROCESSES TIMEOUT PACKAGE PATTERN REPORT-COMMAND...
 set -euo pipefail
 processes=$1 timeout=$2 package=$3 pattern=$4
 shift 4
 go=${GO:-go}
+scripts=$(realpath "$(dirname "$0")")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -24,5 +26,5 @@ run() {
 }
 export -f run
 export go package timeout work
-tests=$("$work/test" -test.list "$pattern" | grep '^Test')
+tests=$("$work/test" -test.list "$pattern" | grep '^Test' | "$scripts/sample.sh")
 xargs -P "$processes" -I{} bash -c 'run "$@"' bash {} "$@" <<<"$tests"

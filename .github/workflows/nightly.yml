@@ -4,6 +4,15 @@ on:
   schedule:
     - cron: "23 2 * * *"
   workflow_dispatch:
+    inputs:
+      tier:
+        description: The release tier runs every sweep in full, and adds the slowest targets
+        type: choice
+        options: [nightly, release]
+        default: nightly
+      sample:
+        description: The seed of the sample; by default the date, such as 20270101
+        type: string
 
 permissions:
   contents: read
@@ -15,6 +24,7 @@ jobs:
     timeout-minutes: 5
     outputs:
       suites: ${{ steps.list.outputs.suites }}
+      date: ${{ steps.list.outputs.date }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -24,8 +34,9 @@ jobs:
         run: |
           suites=$(make -s nightly-suites | jq -cnR '[inputs]')
           echo "suites=$suites" >>"$GITHUB_OUTPUT"
+          echo "date=$(date -u +%Y%m%d)" >>"$GITHUB_OUTPUT"
 
-  # Each suite is a job, so "Re-run failed jobs" repeats only the suites that failed.
+  # Each suite is a job, so "Re-run failed jobs" repeats only the suites that failed, with the same sample.
   suite:
     name: make ${{ matrix.suite }}
     needs: list
@@ -34,16 +45,18 @@ jobs:
       matrix:
         suite: ${{ fromJSON(needs.list.outputs.suites) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: ${{ inputs.tier == 'release' && 360 || 120 }}
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # upgrade tests build the released commits
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" make nightly SUITES="$SUITE"
+      - run: sudo env "PATH=$PATH" make nightly SUITES="$SUITE" TIER="$TIER" HOLDFAST_SAMPLE="$SAMPLE"
         env:
           SUITE: ${{ matrix.suite }}
+          TIER: ${{ inputs.tier || 'nightly' }}
+          SAMPLE: ${{ inputs.sample || needs.list.outputs.date }}
       - name: Make the logs readable
         if: failure()
         run: sudo chown -R "$USER" .
@@ -54,6 +67,7 @@ jobs:
           name: failure-${{ matrix.suite }}-${{ github.run_attempt }}
           path: |
             bin/*.log
+            bin/mutations/
             bin/nightly/
             **/testdata/fuzz/
 

@@ -62,7 +62,7 @@ jobs:
       - run: sudo env "PATH=$PATH" make testacc-main
 
   race:
-    name: make race, as root
+    name: make race-quick, as root
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -70,7 +70,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" make race
+      - run: sudo env "PATH=$PATH" make race-quick
 
   root:
     name: .ci/run, as root

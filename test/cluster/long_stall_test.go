@@ -44,8 +44,6 @@ func (c *Cluster) writeFor(name string, long time.Duration) {
 
 // All data disks stall for much longer than storage.max_sync_duration. No server exits and no write is late. A follower
 // that was cut off catches up from the leader's journal. Afterwards the logs fail back under load and release the space.
-//
-//holdfast:suite long-stall
 func TestAllDataDisksStall(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

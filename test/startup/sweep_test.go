@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 )
 
 // A change is what happens to the addresses or the host names of all nodes while they are stopped.
@@ -93,8 +94,8 @@ func allCases(random *rand.Rand) (all []startCase) {
 	return all
 }
 
-// sample returns the first cases with swapped addresses and with new ones. They differ in TLS, ACLs and the way to join.
-func sample(all []startCase) []startCase {
+// twoCases returns the first cases with swapped addresses and with new ones. They differ in TLS, ACLs and the way to join.
+func twoCases(all []startCase) []startCase {
 	a := all[slices.IndexFunc(all, func(c startCase) bool { return c.addresses == swapped && c.hosts == renewed && c.manual })]
 	b := all[slices.IndexFunc(all, func(c startCase) bool {
 		return c.addresses == renewed && c.hosts == swapped && !c.manual && c.tls != a.tls && c.deny != a.deny
@@ -103,18 +104,17 @@ func sample(all []startCase) []startCase {
 }
 
 // TestSweep starts three servers and a client node, and restarts them with other addresses and host names. It runs two
-// cases, or all with HOLDFAST_SWEEP=all.
-//
-//holdfast:suite teststartup
+// cases, unless HOLDFAST_SWEEP requests more.
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	needHostNames(t)
 	cases := allCases(rand.New(rand.NewPCG(1, 1)))
-	if os.Getenv("HOLDFAST_SWEEP") != "all" {
-		cases = sample(cases)
+	sweep := sample.Read(t)
+	if sweep.Extent == sample.Default {
+		cases = twoCases(cases)
 	}
 	certs := issueCertificates(t)
-	for _, c := range cases {
+	for _, c := range sample.Draw(sweep, 12, cases) {
 		t.Run(c.name(), func(t *testing.T) {
 			t.Parallel()
 			c.run(t, certs)
