@@ -61,11 +61,16 @@ testsearches: $(BIN)/testreport ## the long form of the engine's unit tests, and
 testclusters: $(BIN)/testreport ## the long form of the cluster tests, with a stall of all data disks for one hour of virtual time
 	@$(UNIT) -timeout 40m ./test/cluster -stall 1h | $(REPORT)
 testsim: $(BIN)/testreport ## every schedule of the simulator (HOLDFAST_SWEEP=sample: those of tonight)
-	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) GOGC=400 $(UNIT) -count=1 -timeout $(if $(SAMPLED),1h,4h) $(SIM) | $(REPORT)
+	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) $(UNIT) -count=1 -timeout $(if $(SAMPLED),1h,4h) -skip '$(call suite,fault,./test/sim)|$(call suite,fault-replay,./test/sim)' $(SIM) | $(REPORT)
+
+.PHONY: sim
+sim: ## run the simulator with the schedule in a file, and print its journal (SCHEDULE=FILE; COUNT=5)
+	@$(if $(SCHEDULE),,$(error Set SCHEDULE to a file, such as test/sim/testdata/wrong-clocks.txt))
+	@HOLDFAST_FAULT_TRACE=$${HOLDFAST_FAULT_TRACE:-1} $(GO) test -vet=off -v -failfast -count=$(or $(COUNT),1) -run '$(call suite,sim,./test/sim)' $(SIM) -schedule "$$(realpath -- "$$SCHEDULE")"
 
 .PHONY: testbaddisk testbaddisk-processes
 testbaddisk: $(BIN)/testreport ## every disk fault in every place and situation, judged by four rules; CELLS=truncated/journal selects cells
-	@HOLDFAST_SWEEP=all GOGC=400 $(UNIT) -count=1 -timeout 90m ./test/cluster -run '$(call suite,testbaddisk,./test/cluster)/$(CELLS)' | $(REPORT)
+	@HOLDFAST_SWEEP=all $(UNIT) -count=1 -timeout 3h $(SIM) -run '$(call suite,testbaddisk,./test/sim)/$(CELLS)' | $(REPORT)
 testbaddisk-processes: deps $(BIN)/testreport ## as root: one random cell for each fault, or CELLS, with real processes and file systems
 	@HOLDFAST_SWEEP=$(if $(CELLS),all,sample) HOLDFAST_FAULT_LOGS=$(BIN) $(TEST) -count=1 -timeout 90m ./test/fault -run '$(call suite,testbaddisk-processes,./test/fault)/$(CELLS)' | $(REPORT)
 
@@ -174,11 +179,18 @@ fault: export HOLDFAST_RELEASED_BINARY = $(FAULT_RELEASE)
 # A seed fixes the faults and the clients but not the order of goroutines, so a history is repeated five times.
 fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, network partitions, kills and power failures, for FAULT_TIME=10m or FAULT_VIRTUAL=24h; FAULT_SEED=N repeats a history
 ifeq ($(FAULT_TIME)$(FAULT_VIRTUAL),)
-	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '$(call suite,fault-replay,./test/fault)' ./test/fault
+	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '$(call suite,fault-replay,./test/sim)' $(SIM)
 else
 	@mkdir -p $(BIN)
-	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_VIRTUAL=$(FAULT_VIRTUAL) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -count=1 -timeout 0 -v -run '$(call suite,fault,./test/fault)' ./test/fault
+	@$(MAKE) --no-print-directory -k -j2 fault-simulated fault-processes
 endif
+
+.PHONY: fault-simulated fault-processes
+FAULT = HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_VIRTUAL=$(FAULT_VIRTUAL) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -vet=off -count=1 -timeout 0 -v
+fault-simulated:
+	$(FAULT) -run '$(call suite,fault,./test/sim)' $(SIM)
+fault-processes:
+	$(FAULT) -run '$(call suite,fault,./test/fault)' ./test/fault
 
 .PHONY: testacc testacc-short testacc-main testacc-long
 ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 25m -count=1
