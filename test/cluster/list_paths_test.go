@@ -44,6 +44,10 @@ func newListModel(seed uint64) *listModel {
 	for range 6 {
 		m.rules[m.name(1, 3)] = m.pick("read", "deny", "deny")
 	}
+	// Rules with long prefixes put readable keys in denied folders, and the reverse.
+	for range 20 {
+		m.rules[m.pick(m.keys...)] = m.pick("read", "deny")
+	}
 	return m
 }
 
