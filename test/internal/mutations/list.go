@@ -162,7 +162,7 @@ var mutations = []mutation{
 		guarantee: "Remote access requires TLS",
 		removes:   "the filter that hides unreadable keys in a list",
 		file:      "engine/internal/endpoint/authz/keys.go",
-		from:      `!v.id.May(acl.Key, e.Key, acl.Read)`,
-		to:        `false`,
+		from:      `v.filter.Listing(separator)`,
+		to:        `keylist.Listing{Prefix: v.prefix, Separator: separator}`,
 	},
 }
