@@ -101,10 +101,15 @@ func (ops Operations) restartNotices(want spec.Cluster) []problem.Error {
 	if p := upgradeNotice(want, ops.Of(KindUpgrade)); p != nil {
 		return []problem.Error{*p} // the upgrade notice also describes the restarts
 	}
-	if names := ops.Of(KindRestart).Nodes(); len(names) > 0 {
-		return []problem.Error{{What: "This change restarts engines",
-			Why:  strings.Join(names, ", ") + ": one at a time, the leader last, each only while the others serve",
-			Next: "Clients see an election when the leader restarts; no acknowledged write is lost."}}
+	restarts := ops.Of(KindRestart)
+	if len(restarts) == 0 {
+		return nil
 	}
-	return nil
+	what := "This change may restart engines"
+	if slices.ContainsFunc(restarts, func(o Operation) bool { return !o.Conditional }) {
+		what = "This change restarts engines"
+	}
+	return []problem.Error{{What: what,
+		Why:  strings.Join(restarts.Nodes(), ", ") + ": one at a time, the leader last, each only while the others serve",
+		Next: "Clients see an election when the leader restarts; no acknowledged write is lost."}}
 }

@@ -280,3 +280,16 @@ func stored(t *testing.T, b Baseline) (loaded Baseline) {
 	}
 	return loaded
 }
+
+func TestWarningForConditionalRestarts(t *testing.T) {
+	conditional := Operation{Kind: KindRestart, Node: "a", Conditional: true}
+	certain := Operation{Kind: KindRestart, Node: "b"}
+	for want, ops := range map[string]Operations{
+		"This change may restart engines": {conditional},
+		"This change restarts engines":    {conditional, certain},
+	} {
+		if got := ops.Warnings(spec.Cluster{}); len(got) != 1 || got[0].What != want {
+			t.Errorf("%v: got %v, want %q", ops, got, want)
+		}
+	}
+}
