@@ -45,7 +45,8 @@ func TestOnlyTheHarnessStartsEngines(t *testing.T) {
 	})
 }
 
-// directFileCall matches the functions of package os that read or change files. Those that only look at names are allowed.
+// directFileCall matches the functions of package os that change files, or read them whole. A new directory meets the disk
+// when its parent is synced.
 var directFileCall = regexp.MustCompile(`\bos\.(Create|CreateTemp|OpenFile|ReadFile|WriteFile|Truncate|Rename|Link|Remove|RemoveAll)\b`)
 
 // TestEngineUsesVFS fails if the engine reaches a file in a way that no simulated disk fault can affect.

@@ -64,7 +64,7 @@ func (s *machine) config(p *process) node.Config {
 	cfg.Locality = fmt.Sprint("zone=", s.index%minServers)
 	cfg.LeaderPlacement.PreferredLocality = c.Preferred
 	cfg.RaftLogStore.Backend = c.Backend
-	cfg.RaftLogStore.WAL.SegmentSizeMB = 1 // so that logs rotate often
+	cfg.RaftLogStore.WAL.SegmentSizeMB = 1 // the minimum, so that logs rotate
 	if c.Verify {
 		cfg.RaftLogStore.Verification = options.Verification{Enabled: true, Interval: "10s"}
 	}

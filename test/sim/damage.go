@@ -19,7 +19,7 @@ const scrubInterval = 15 * time.Second
 
 // awaitRepair has the server read all its files, so that no damage is left for the next phase.
 func (w *world) awaitRepair(s *machine) {
-	w.set(kv.SettingScrubInterval, scrubInterval.String(), without(w.members(), s))
+	w.set(kv.SettingScrubInterval, scrubInterval.String(), append(without(w.members(), s), s))
 	s.restoreFiles()
 	time.Sleep(2 * scrubInterval)
 	w.stopAndWait(s, (*machine).terminate)()
@@ -67,6 +67,9 @@ func (s *machine) damage(e schedule.Event) {
 		done, err := e.Damage(s.dirs())
 		s.w.Note("%s: DAMAGE to %v", s.name, done)
 		s.mu.damaged = append(s.mu.damaged, done...)
+		for _, d := range s.disks.Set {
+			d.ForgetDeleted()
+		}
 		return err
 	})
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/simdisk"
 )
 
 // TestForLong runs histories until they add up to HOLDFAST_FAULT_VIRTUAL of virtual time, or else for HOLDFAST_FAULT_TIME.
@@ -77,13 +78,13 @@ func (r *runner) nextSeed() (seed uint64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.next++
-	covered := max(r.sum.Time, time.Duration(len(r.failed))*loadTime) // a history that panics reports no time
+	covered := max(r.sum.Time, time.Duration(len(r.failed))*5*time.Minute) // a history that panics reports no time
 	return r.next - 1, time.Now().Before(r.end) || covered < r.virtual
 }
 
 func (r *runner) run() {
 	for seed, ok := r.nextSeed(); ok; seed, ok = r.nextSeed() {
-		sum, err := child(r.t.TempDir(), seed)
+		sum, err := child(simdisk.TempDir(r.t), seed)
 		r.mu.Lock()
 		r.sum.Merge(&sum)
 		if err != nil {

@@ -34,7 +34,7 @@ type machine struct {
 	abandoned  atomic.Bool             // a recovery has excluded it, so it must exit
 	rejected   atomic.Bool             // it has exited for one of these reasons
 	recoveries atomic.Int64            // how many recoveries its log descends from
-	lastExit   atomic.Pointer[error]   // nil unless the last process has exited by itself
+	lastExit   atomic.Pointer[error]   // the error of its last exit, until it runs or is stopped
 	original   atomic.Pointer[machine] // the machine of which this one is a copy
 	clockError atomic.Int64            // in nanoseconds, by which its time of day is ahead
 	// onSnapshot is called once, after a snapshot is stored and before raft truncates the log or restores from it.
@@ -76,7 +76,7 @@ func newMachine(w *world, i int, name string) *machine {
 	s.mu.changed = make(chan struct{})
 	s.mu.now = s.newProcess()
 	for _, dir := range []string{s.dataDir(), s.sideDir()} {
-		s.disks.Set = append(s.disks.Set, simdisk.New(dir, simdisk.Options{WriteTime: writeTime, Volatile: true}))
+		s.disks.Set = append(s.disks.Set, simdisk.New(dir, simdisk.Options{WriteTime: writeTime, SyncTime: writeTime / 2, Turn: i, Volatile: true}))
 	}
 	s.check(s.formatLocked())
 	return s

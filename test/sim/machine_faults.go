@@ -82,6 +82,7 @@ func down(servers []*machine, kill func(*machine)) func() {
 }
 
 func (s *machine) awaitStopped() {
+	defer s.lastExit.Store(nil)
 	if !poll(convergeTime, s.stopped) {
 		s.w.Fail("%s has not stopped after %v", s.name, convergeTime)
 	}

@@ -6,6 +6,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -236,7 +237,7 @@ func shutDown(n program) error {
 // what they write is undone.
 func (s *machine) shutDownDead(n program) {
 	if err := shutDown(n); errors.Is(err, context.DeadlineExceeded) {
-		s.w.Note("%s: the dead engine was left behind: %v", s.name, err) // not a finding: a real process would be gone
+		s.check(fmt.Errorf("its dead engine does not end, and could change the files of the next: %w", err))
 	}
 }
 

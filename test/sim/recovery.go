@@ -18,6 +18,10 @@ import (
 
 // abandon turns off servers, which stay down until they return or are replaced.
 func (w *world) abandon(e schedule.Event) {
+	if survivors, _ := w.divide(); len(without(survivors, w.machines(e.On)...)) == 0 {
+		w.Fail("%v: no server would survive", e)
+		return
+	}
 	w.recovered = w.load.Load().Recovering()
 	for _, s := range w.machines(e.On) {
 		s.abandoned.Store(true)
@@ -87,6 +91,7 @@ func (w *world) returnLost(writes int) {
 		}
 		return nil
 	})
+	w.awaitWrites(survivors)
 	down(lost, (*machine).crash)
 }
 

@@ -19,8 +19,6 @@ import (
 )
 
 const (
-	// loadTime is the time over which the full load spreads its rare operations.
-	loadTime = 5 * time.Minute
 	// thinkTime is the mean pause between the requests of a busy client.
 	thinkTime = 400 * time.Millisecond
 )
@@ -55,7 +53,7 @@ func Run(t *testing.T, s schedule.Schedule) (r Result) {
 // exercise runs the events under load, and applies every guarantee during and after them.
 func (w *world) exercise(events []schedule.Event) {
 	load := workload.Start(workload.Config{
-		Seed: w.config.Seed, Light: !w.config.FullLoad, Began: w.Began, Duration: loadTime, Think: thinkTime,
+		Seed: w.config.Seed, Light: !w.config.FullLoad, Began: w.Began, Duration: max(schedule.Length(events), time.Minute), Think: thinkTime,
 		Nodes: w.endpoints, Partitions: w.config.Partitions(), Token: w.token(), Note: w.Note, Fail: w.Fail, Count: w.Count,
 		Slack: 6 * (w.config.Heartbeat() - time.Second), // blocking queries detect a lost leader after six heartbeat timeouts
 	})
@@ -72,7 +70,7 @@ func (w *world) exercise(events []schedule.Event) {
 	load.Verify()
 	w.judgeReplicas()
 	w.judgeBackups()
-	if load.Interrupted() {
+	if load.Restores() {
 		rules.ForgetWrites()
 	}
 	rules.Conclude()

@@ -5,7 +5,7 @@ package baddisk
 
 import "time"
 
-// This file has every exception to the four rules. docs/design/guarantees.md states each with its reason. Rule 1 has none.
+// This file has the exceptions to the four rules for one bad disk. docs/design/guarantees.md states each with its reason.
 
 // OutageLimit is the time of rule 2.
 const OutageLimit = 3 * time.Second

@@ -77,7 +77,9 @@ type Judge struct {
 		situation
 		status       *status              // the latest
 		seen         map[string]bool      // the findings that the journal has
-		faulty       map[string]bool      // the disks that have or had a fault
+		faulty       map[string]bool      // the disks that had a fault, and whether status may still name them
+		damaged      map[string]bool      // the disks whose damage may be found at any later time
+		excused      time.Time            // when the time of rule 2 last did not run
 		unnamed      []*duty              // the faults that status has yet to name
 		acknowledged []write              // by the cluster
 		waiting      map[string]time.Time // by partition: when the first write after the last acknowledgement was sent
@@ -89,6 +91,7 @@ func New(journal *Journal, cluster Cluster, config schedule.Cluster, limits Limi
 	j := &Judge{Journal: journal, cluster: cluster, config: config, limits: limits}
 	j.mu.seen = map[string]bool{}
 	j.mu.faulty = map[string]bool{}
+	j.mu.damaged = map[string]bool{}
 	j.mu.waiting = map[string]time.Time{}
 	return j
 }
@@ -127,6 +130,8 @@ func (j *Judge) Begin(e schedule.Event) (end func()) {
 		j.cluster.Begin(e)
 		j.judgeRecovery()
 		return nil
+	case schedule.Recover:
+		defer j.ForgetWrites()
 	}
 	forget := j.observe(e)
 	lift := j.cluster.Begin(e)
@@ -173,6 +178,7 @@ func (j *Judge) judgeRecovery() {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.mu.status = now
+		j.acquitLocked()
 		j.mu.situation = newSituation(j.config, len(now.servers))
 		return nil
 	})
@@ -207,7 +213,9 @@ func (j *Judge) Conclude() {
 // sortServersLocked separates the servers whose disks never had a fault from the others.
 func (j *Judge) sortServersLocked() (sound, suspect []string) {
 	for _, s := range j.mu.status.servers {
-		if j.mu.faulty[s.Dirs[baddisk.Data]] || j.mu.faulty[s.Dirs[baddisk.Side]] {
+		_, data := j.mu.faulty[s.Dirs[baddisk.Data]]
+		_, side := j.mu.faulty[s.Dirs[baddisk.Side]]
+		if data || side {
 			suspect = append(suspect, s.Name)
 		} else {
 			sound = append(sound, s.Name)

@@ -33,10 +33,25 @@ func dirOf(servers []Server, name string, disk baddisk.Disk) string {
 }
 
 func (j *Judge) noteFaultyLocked(e schedule.Event, servers []Server) {
-	for _, name := range e.On {
-		for _, disk := range disksOf(e) {
-			j.mu.faulty[dirOf(servers, name, disk)] = true
+	for _, s := range servers {
+		if !slices.Contains(e.On, s.Name) && e.Verb != schedule.KeepMajority { // the cluster chooses that verb's victims
+			continue
 		}
+		for _, disk := range disksOf(e) {
+			j.mu.faulty[s.Dirs[disk]] = true
+			if e.Verb == schedule.Damage {
+				j.mu.damaged[s.Dirs[disk]] = true
+			}
+		}
+	}
+}
+
+// acquitLocked counts the disks of a healthy cluster as sound again, unless a notice still recalls their fault.
+func (j *Judge) acquitLocked() {
+	now := j.mu.status
+	for disk := range j.mu.faulty {
+		recalled := slices.ContainsFunc(now.verdict.Findings, func(f health.Finding) bool { return now.blamed(f) == disk })
+		j.mu.faulty[disk] = recalled || j.mu.damaged[disk]
 	}
 }
 
@@ -110,7 +125,8 @@ func (j *Judge) judgeFindingLocked(f health.Finding, blamed string) {
 	if blamed == "" {
 		return
 	}
-	if !j.mu.faulty[blamed] && (!j.limits.Noisy || !f.Transient) {
+	tooSmall := j.config.TinyJournal && (j.config.TwoStores || j.mu.status.isSide(blamed)) // like a side disk that is nearly full
+	if !j.mu.faulty[blamed] && !tooSmall && (!j.limits.Noisy || !f.Transient) {
 		j.Fail("rule 3: the healthy disk %s was named: %v", blamed, f)
 	}
 	aboutStall := f.Kind == health.FailedOver || f.Kind == health.DiskHung || f.Kind == health.SideUnhealthy

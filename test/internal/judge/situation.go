@@ -23,6 +23,7 @@ type situation struct {
 	stopped    map[string]bool
 	startedAt  time.Time // when a server last started while the others could have no leader
 	restarted  bool      // the victim has been stopped, and a start needs both of its disks
+	damages    int       // the number of damaged files
 	stalled    bool      // its data disk has had a stall
 }
 
@@ -37,12 +38,12 @@ func (s *situation) covers(e *schedule.Event) bool {
 	switch e.Verb {
 	case schedule.Start, schedule.Snapshot, schedule.RestoreFiles, schedule.AwaitWrite, schedule.StepClock:
 		return true
-	case schedule.Stop:
-		return s.victim == "" && !slices.ContainsFunc(e.On, isClient)
+	case schedule.Stop: // after a timed one, the next event may meet a server that is still starting
+		return e.For == 0 && s.victim == "" && !slices.ContainsFunc(e.On, isClient)
 	case schedule.PowerCut:
-		return len(e.On) == s.servers && !slices.ContainsFunc(e.On, isClient)
+		return e.For == 0 && len(e.On) == s.servers && !slices.ContainsFunc(e.On, isClient)
 	case schedule.Damage:
-		return len(e.On) == 1 && e.File != ""
+		return len(e.On) == 1 && e.File != "" && s.damages < 2
 	case schedule.Disk:
 		listed := e.Calls != baddisk.Reads && e.Period == 0 && e.Errors == 0 && cmp.Or(e.Flush, baddisk.SlowFlush) == baddisk.SlowFlush
 		inFailover := s.victim == e.On[0] && len(s.faults) == 1 && s.failingOver()
@@ -63,6 +64,7 @@ func (s *situation) begin(e *schedule.Event) {
 	case schedule.Start:
 		s.start(e.On)
 	case schedule.Damage:
+		s.damages++
 		s.victim = cmp.Or(s.victim, e.On[0])
 	case schedule.Disk:
 		s.victim = cmp.Or(s.victim, e.On[0])

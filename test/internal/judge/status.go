@@ -29,6 +29,10 @@ func readStatus(c Cluster) *status {
 	return s
 }
 
+func (s *status) isSide(disk string) bool {
+	return slices.ContainsFunc(s.servers, func(server Server) bool { return server.Dirs[baddisk.Side] == disk })
+}
+
 // tolerance is how many servers of a healthy cluster may fail.
 func (s *status) tolerance() int { return (len(s.servers) - 1) / 2 }
 

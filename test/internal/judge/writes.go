@@ -73,14 +73,24 @@ func (j *Judge) watchWrites(ctx context.Context) {
 	defer writers.Wait()
 	Every(writeInterval, ctx.Done(), func() {
 		for _, partition := range j.config.Partitions() {
-			if !j.judgeOutage(partition) {
-				continue
+			if j.judgeOutage(partition) {
+				writers.Go(func() { j.probe(ctx, partition) })
 			}
-			writers.Go(func() {
-				_ = j.put(ctx, j.nextServer(), partition, time.Now().Format(time.StampMicro)) // a failure prolongs the outage
-			})
 		}
 	})
+}
+
+// probe sends one write. Rule 2 also applies to a write that hangs while later ones succeed.
+func (j *Judge) probe(ctx context.Context, partition string) {
+	server, sent := j.nextServer(), time.Now()
+	err := j.put(ctx, server, partition, sent.Format(time.StampMicro))
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	sound, _ := j.sortServersLocked()
+	took := min(time.Since(sent), time.Since(j.mu.excused))
+	if took > j.limits.Outage && slices.Contains(sound, server) && !j.mu.stopped[server] && !j.Failed() {
+		j.Fail("rule 2: a write to %s through %s took %v, and returned %v", partition, server, took, err)
+	}
 }
 
 // judgeOutage applies rule 2, and reports whether another write is due.
@@ -89,7 +99,10 @@ func (j *Judge) judgeOutage(partition string) (due bool) {
 	defer j.mu.Unlock()
 	since, waiting := j.mu.waiting[partition]
 	switch {
-	case !waiting || j.mu.excusesOutage():
+	case j.mu.excusesOutage():
+		j.mu.excused = time.Now()
+		j.mu.waiting[partition] = time.Now()
+	case !waiting:
 		j.mu.waiting[partition] = time.Now()
 	case time.Since(since) >= j.limits.Outage && !j.Failed():
 		j.Fail("rule 2: no write to %s has succeeded for %v; the status is %v", partition, time.Since(since), j.mu.status)

@@ -32,6 +32,21 @@ func Follow(stage Stage, events []Event) {
 	f.heal()
 }
 
+// Length returns the least time that Follow takes.
+func Length(events []Event) (length time.Duration) {
+	var now time.Duration
+	for _, e := range events {
+		switch e.Verb {
+		case Wait:
+			now += e.Time
+		case Heal, Settle:
+			now = length
+		}
+		length = max(length, now+e.After+e.For)
+	}
+	return length
+}
+
 type follower struct {
 	stage Stage
 	timed sync.WaitGroup // deferred events, and the ends of timed faults
@@ -79,6 +94,10 @@ func (f *follower) begin(e Event) {
 	}
 	e.On = f.resolve(e.On, e.Partition)
 	e.To = f.resolve(e.To, e.Partition)
+	if len(e.To) == 1 && slices.Equal(e.On, e.To) { // one of them was given as Leader, so the link to the next server is meant
+		servers := f.resolve(Names{Servers}, "")
+		e.To = Names{servers[(slices.Index(servers, e.To[0])+1)%len(servers)]}
+	}
 	f.stage.Note("> %v", e)
 	lift := f.stage.Begin(e)
 	if lift == nil {

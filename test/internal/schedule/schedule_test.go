@@ -58,6 +58,9 @@ func TestFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &diary{began: time.Now()}
 		Follow(d, s.Events)
+		if took := time.Since(d.began); took != Length(s.Events) {
+			t.Errorf("it took %v of virtual time, but its length is %v", took, Length(s.Events))
+		}
 		want := []string{"0s +disk[c]", "1s +kill[a]", "2s -disk[c]", "2s +pause[a b c]", "6s -kill[a]", "6s -pause[a b c]", "6s +settle[]"}
 		if diff := cmp.Diff(want, d.lines); diff != "" {
 			t.Error(diff)

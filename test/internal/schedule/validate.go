@@ -39,6 +39,10 @@ func (s *scope) check(e Event) error {
 		s.names = append(s.names, e.On...)
 	case e.Verb == Copy && s.cluster.Side:
 		return errors.New("copy needs a cluster without side, because a store records the path of its side disk")
+	case e.Percent < 0 || e.Percent > 100:
+		return errors.New("a percentage is between 0 and 100")
+	case e.Calls == baddisk.Reads && e.Fault != baddisk.Stall && e.Fault != baddisk.Pauses:
+		return errors.New("reads can only stall or pause: use damage with fault=read-error")
 	case e.Label != "" && (e.After != 0 || e.For != 0):
 		return errors.New("a fault with a label cannot also have after or for")
 	case e.Label != "":

@@ -29,9 +29,11 @@ func newCache() cache { return cache{files: map[inode]*unflushed{}} }
 // An inode identifies a file across renames.
 type inode uint64
 
-func inodeOf(info fs.FileInfo) inode {
+func inodeOf(info fs.FileInfo) inode { return inode(statOf(info).Ino) }
+
+func statOf(info fs.FileInfo) *syscall.Stat_t {
 	stat, _ := info.Sys().(*syscall.Stat_t) // as on every Unix
-	return inode(stat.Ino)
+	return stat
 }
 
 // sectors has the durable content of sectors by their offset. A nil value stands for zeros.
@@ -113,7 +115,7 @@ func (c *cache) read(path string, info fs.FileInfo) *file {
 
 func (c *cache) recordContent(call iohook.Call) {
 	info, err := call.File.Stat()
-	if err != nil { // the file is closed, so the call will fail
+	if err != nil || statOf(info).Nlink == 0 { // the file is closed, or has no name
 		return
 	}
 	u := c.files[inodeOf(info)]
@@ -184,4 +186,13 @@ func (d *Disk) dropCache(dir string) (err error) {
 		err = errors.Join(err, os.WriteFile(path, content, 0o600))
 	})
 	return err
+}
+
+// ForgetDeleted must follow a deletion that the disk has not seen, because a new file may get the same inode.
+func (d *Disk) ForgetDeleted() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	exists := map[inode]bool{}
+	walk(d.dir, func(_ string, info fs.FileInfo) { exists[inodeOf(info)] = true })
+	maps.DeleteFunc(d.mu.cache.files, func(n inode, _ *unflushed) bool { return !exists[n] })
 }

@@ -54,7 +54,8 @@ func (f *file) after(loss Loss) *file {
 		u.dropped.restore(content, at)
 	}
 	for _, at := range slices.Sorted(maps.Keys(u.dirty)) {
-		if loss(1) == 0 {
+		untruncated := length > int64(len(f.content)) && at+sectorSize > int64(len(f.content))
+		if untruncated || loss(1) == 0 {
 			u.dirty.restore(content, at)
 		}
 	}
@@ -192,7 +193,7 @@ func TempDir(tb testing.TB) string {
 	const needed = 1 << 30 // a container has 64 MiB by default
 	var stat syscall.Statfs_t
 	err := syscall.Statfs("/dev/shm", &stat)
-	if err != nil || stat.Bavail*uint64(stat.Bsize) < needed {
+	if err != nil || within(os.TempDir(), "/dev/shm") || stat.Bavail*uint64(stat.Bsize) < needed {
 		return tb.TempDir()
 	}
 	dir, err := os.MkdirTemp("/dev/shm", "holdfast-sim-") //nolint:usetesting // TempDir cannot choose the file system

@@ -23,6 +23,10 @@ type Options struct {
 	// WriteTime is what each write to a log takes on the healthy disk. In virtual time, a client that writes in a loop would
 	// otherwise keep the clock from advancing.
 	WriteTime time.Duration
+	// SyncTime is what any other flush takes, so that a power cut can fall between a write and its flush.
+	SyncTime time.Duration
+	// Turn shifts the periods of an alternating fault by this many half periods, so that disks are slow in turns.
+	Turn int
 	// Volatile gives the disk a write cache, which a power cut empties.
 	Volatile bool
 }
@@ -75,7 +79,7 @@ type fault struct {
 func (d *Disk) Impair(how baddisk.Impairment) (end func() (felt bool)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	f := &fault{Impairment: how, began: time.Now()}
+	f := &fault{Impairment: how, began: time.Now().Add(-how.Period * time.Duration(d.opts.Turn) / 2)}
 	if how.Fault == baddisk.IgnoredFlushes {
 		f.flushed = d.survivorsLocked(LoseAll)
 	}
@@ -115,6 +119,7 @@ func (d *Disk) before(call iohook.Call) error {
 	case call.Op == iohook.Read:
 		d.pass(baddisk.Reads)
 	case call.Op == iohook.Sync:
+		time.Sleep(d.opts.SyncTime)
 		d.flush()
 		d.pass(baddisk.Writes)
 		defer d.pass(baddisk.Syncs)

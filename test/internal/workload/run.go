@@ -121,10 +121,8 @@ func (r *Run) Recovering() (done func()) {
 	return r.startAll
 }
 
-// Interrupted reports whether a restore or a recovery may have discarded acknowledged writes. Call it before Close.
-func (r *Run) Interrupted() bool {
-	return slices.ContainsFunc(r.epochs(), func(e *epoch) bool { return e.ctx.Err() != nil })
-}
+// Restores reports whether the clients may restore a snapshot, which discards the writes of others too.
+func (r *Run) Restores() bool { return r.restores && !r.cfg.Light }
 
 // Stop stops the clients and waits for their requests.
 func (r *Run) Stop() {
