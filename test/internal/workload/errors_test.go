@@ -12,7 +12,7 @@ import (
 )
 
 func TestAllowedErrorsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/http-api.md")
+	page, err := os.ReadFile("../../../docs/reference/http-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
