@@ -102,7 +102,7 @@ func (w *world) run(use func()) {
 			s.supervise(end)
 		})
 	}
-	defer down(w.all, (*machine).crash)
+	defer func() { down(w.all, (*machine).crash) }() // for good
 	w.setUp()
 	if !w.Failed() {
 		use()

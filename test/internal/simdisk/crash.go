@@ -183,7 +183,7 @@ func (d *Disk) Bypass(change func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.uninstall()
-	defer iohook.Install(d.dir, d.before)
+	defer func() { d.uninstall = iohook.Install(d.dir, d.before) }()
 	d.mu.cache = newCache()
 	return change()
 }

@@ -89,7 +89,7 @@ func (r *randomScript) drawCluster(seed uint64) schedule.Cluster {
 		TLS:            r.oneIn(4),
 		ACLs:           r.oneIn(2),
 		Backups:        r.oneIn(3),
-		Hop:            chance.Pick[time.Duration](rnd, 0, 0, 1, 5, 20, 60) * time.Millisecond,
+		Hop:            time.Duration(chance.Pick(rnd, 0, 0, 1, 5, 20, 60)) * time.Millisecond,
 		Scrub:          chance.Pick(rnd, 0, 15*time.Second),
 		QuickAutopilot: true,
 		DemoteAfter:    chance.Pick(rnd, 0, 4*time.Second),
