@@ -227,8 +227,11 @@ func (s *machine) stop(p *process, n program, leave bool) {
 	}
 }
 
+// shutdownLimit leaves a process that is killed after stopTime as long again to end its goroutines.
+const shutdownLimit = 2 * stopTime
+
 func shutDown(n program) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*stopTime)
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownLimit)
 	defer cancel()
 	return n.Shutdown(ctx)
 }
@@ -236,7 +239,9 @@ func shutDown(n program) error {
 // shutDownDead ends the goroutines of a dead process, which cannot be killed like a real one. They have no network, and
 // what they write is undone.
 func (s *machine) shutDownDead(n program) {
-	if err := shutDown(n); errors.Is(err, context.DeadlineExceeded) {
+	began := time.Now()
+	err := shutDown(n) // it may repeat the error of an earlier shutdown
+	if err != nil && time.Since(began) >= shutdownLimit {
 		s.check(fmt.Errorf("its dead engine does not end, and could change the files of the next: %w", err))
 	}
 }
