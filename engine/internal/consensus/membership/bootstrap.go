@@ -73,6 +73,9 @@ func (m *Manager) stateOfLog() (quorum.State, error) {
 // was replaced or set aside.
 func (m *Manager) recordLoss() {
 	log := m.r.Log()
+	if log.Existed && log.Identity.ServerID != "" { // it was joining, and stopped before it received an entry
+		return
+	}
 	_, err := os.Stat(filepath.Join(log.Dir, lineage.FileName))
 	named := slices.ContainsFunc(damage.ListEvidence(log.StorePath), func(dir string) bool { return !damage.Evidence(dir).OnSide() })
 	if err != nil || named { // repeated starts must not add up to damage.MaxEvidence

@@ -35,6 +35,8 @@ type Log struct {
 
 	// Converted reports that this start moved the log to another backend.
 	Converted bool
+	// Existed reports that the log's files were there before this start, even if it has no entries.
+	Existed bool
 
 	set         *Set
 	store       *openStore
@@ -59,6 +61,7 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	if err := (vfs.OS{}).MkdirAll(l.Dir); err != nil {
 		return nil, err
 	}
+	_, l.Existed, _ = logstore.Detect(l.Dir) // Open reports an error
 	budget := l.planStart()
 	segmentMB := min(cmp.Or(cfg.LogStore.WAL.SegmentSizeMB, logstore.DefaultWALSegmentSizeMB), int(budget.Segment>>20))
 	opts := logstore.Options{
