@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,6 +95,8 @@ func (a *autopilot) handleHello(h hello) (why, replaced string) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// A server that restarts while it joins takes another ID. The request of its earlier process would displace it.
+	maps.DeleteFunc(a.mu.requests, func(_ string, r joinRequest) bool { return r.server.Node == h.Node && r.server.Address == h.Address })
 	a.mu.requests[h.ID] = joinRequest{quorum.Server{ID: h.ID, Node: h.Node, Address: h.Address, Voter: h.Voter, Leaves: h.Leaves}, time.Now()}
 	return a.mu.why[h.ID], ""
 }
