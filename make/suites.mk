@@ -54,12 +54,12 @@ SWEEPS   := ./test/cluster $(SIM) $(SEARCHES) ./test/startup ./test/outage
 
 .PHONY: testsweeps testsweeps-short testsearches testclusters testsim
 testsweeps-short: $(BIN)/testreport
-	@packages=$$($(call except,$(SWEEPS),$(ELSEWHERE))); $(UNIT) -short $$packages | $(REPORT)
+	@packages=$$($(call except,$(SWEEPS),$(ELSEWHERE))); $(LAZY_GC) $(UNIT) -short $$packages | $(REPORT)
 testsweeps: testsearches testclusters ## the same as make testsearches testclusters
 testsearches: $(BIN)/testreport ## the long form of the engine's unit tests, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
-	@$(UNIT) $(SEARCHES) | $(REPORT)
+	@$(LAZY_GC) $(UNIT) $(SEARCHES) | $(REPORT)
 testclusters: $(BIN)/testreport ## the long form of the cluster tests, with a stall of all data disks for one hour of virtual time
-	@$(UNIT) -timeout 40m ./test/cluster -stall 1h | $(REPORT)
+	@$(LAZY_GC) $(UNIT) -timeout 40m ./test/cluster -stall 1h | $(REPORT)
 testsim: $(BIN)/testreport ## every schedule of the simulator (HOLDFAST_SWEEP=sample: those of tonight)
 	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) $(UNIT) -count=1 -timeout $(if $(SAMPLED),1h,4h) -skip '$(call suite,fault,./test/sim)|$(call suite,fault-replay,./test/sim)' $(SIM) | $(REPORT)
 
@@ -90,11 +90,13 @@ SLOWEST := ./test/cluster $(SIM) ./internal/cluster/platform/local ./internal/cl
 # This one compares all block devices of the machine with what lsblk reports, so it runs when no others come and go.
 ALONE   := ./hostagent/blockdev
 UNIT     = $(TEST) $(ISOLATED) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
+# Tests have small heaps and allocate quickly. Suites with real engines omit this, so that those set their own pace.
+LAZY_GC := GOGC=400
 
 .PHONY: unit unit-modules
 # ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
 unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases and scripts, no browser, few real disks)
-	@packages=$$($(call except,$(SLOWEST) ./...,./test/gcefake/containers $(ALONE) $(ELSEWHERE))); $(UNIT) -p $(JOBS) $$packages | $(REPORT)
+	@packages=$$($(call except,$(SLOWEST) ./...,./test/gcefake/containers $(ALONE) $(ELSEWHERE))); $(if $(SHORT),$(LAZY_GC)) $(UNIT) -p $(JOBS) $$packages | $(REPORT)
 	@$(UNIT) $(ALONE) | $(REPORT)
 
 unit-modules: $(BIN)/testreport ## the same for the benchmarks, the bucket tests and the image builder, which are separate modules

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/simdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -98,7 +99,7 @@ func newStopped(tb testing.TB, opts Options) *Cluster {
 	if opts.ID == "" {
 		opts.ID = "5f1d3c52-0000-4000-8000-000000000001"
 	}
-	c := &Cluster{tb: tb, dir: cmp.Or(opts.Dir, tb.TempDir()), id: opts.ID, net: newNetwork(tb), opts: opts, nodes: make(map[string]*member)}
+	c := &Cluster{tb: tb, dir: cmp.Or(opts.Dir, storeDir(tb)), id: opts.ID, net: newNetwork(tb), opts: opts, nodes: make(map[string]*member)}
 	ports := c.net.freePorts(tb, opts.Servers) // reserved, so that a restarted node can reuse its port
 	for i, port := range ports {
 		name, addr := string(rune('a'+i)), net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
@@ -402,4 +403,12 @@ func Eventually(tb testing.TB, what string, check func() error) {
 	if err := wait.Retry(5*time.Millisecond, waitTimeout, check); err != nil {
 		tb.Fatalf("waited %v for %s: %v", waitTimeout, what, err)
 	}
+}
+
+// storeDir returns a temporary directory for stores. In virtual time, a real flush would cost CPU time and show nothing.
+func storeDir(tb testing.TB) string {
+	if virtual.Active(tb) {
+		return simdisk.TempDir(tb)
+	}
+	return tb.TempDir()
 }

@@ -99,7 +99,7 @@ func TestConversionAfterAStall(t *testing.T) {
 		c.Data("a").Freeze()
 		c.Put("a", "meanwhile", "2")
 		// Copy the disks to capture the state that a crash would leave at this point.
-		killed := t.TempDir()
+		killed := storeDir(t)
 		for _, dir := range []string{"a1", "a-side"} {
 			if err := os.CopyFS(filepath.Join(killed, dir), os.DirFS(filepath.Join(c.dir, dir))); err != nil {
 				t.Fatal(err)

@@ -37,7 +37,7 @@ func TestPowerCutBehindSnapshot(t *testing.T) {
 		caughtUp("before")
 		c.Stop(behind)
 		dir := filepath.Join(c.Config(behind).Stores[0].Path, "raft", "default")
-		old := filepath.Join(t.TempDir(), "old")
+		old := filepath.Join(storeDir(t), "old")
 		if err := os.CopyFS(old, os.DirFS(dir)); err != nil {
 			t.Fatal(err)
 		}
