@@ -15,8 +15,8 @@ CPUS    := $(shell getconf _NPROCESSORS_ONLN)
 JOBS    ?= $(shell echo $$((2 * $(CPUS))))
 
 # $(call suite,NAME,DIR) is the pattern for the tests in DIR that declare "//holdfast:suite NAME". A suite without tests
-# is an error, because an empty pattern would select all of them.
-suite = $(or $(shell scripts/suite.sh $(1) $(2)),$(error No test in $(2) declares //holdfast:suite $(1)))
+# is an error, because an empty pattern would select all of them. With a third argument N, a sample has every Nth test.
+suite = $(or $(shell scripts/suite.sh $(1) $(2) $(3)),$(error No test in $(2) declares //holdfast:suite $(1)))
 
 # $(call except,PACKAGES,OTHERS) is a shell command that lists the packages without the others.
 except = $(GO) list $(1) | grep -vxF "$$($(GO) list $(2))"
@@ -124,7 +124,7 @@ compat: build terraform ## check that released interfaces and data formats are s
 
 .PHONY: testupgrade
 testupgrade: build deps $(addprefix $(BIN)/released/,$(RELEASES)) ## a cluster of each release is upgraded under writes; needs a clone that has the releases
-	for r in $(RELEASES); do \
+	releases=$$(printf '%s\n' $(RELEASES) | scripts/sample.sh 3); for r in $$releases; do \
 	  HOLDFAST_TEST_COMPAT=1 HOLDFAST_RELEASED_BINARY=$(BIN)/released/$$r $(GO) test -count=1 -v -run '$(call suite,testupgrade,./test/released)' ./test/released -release $$r; done
 
 # The holdfast binary of a commit.
@@ -206,7 +206,7 @@ testacc-main: ACC_SKIP = $(ACC_SHORT)|$(ACC_LONG)|$(call suite,testkilled-local,
 testacc-main: testacc ## the acceptance tests except those of testacc-short, testacc-long and testkilled
 
 testacc-long: build deps terraform $(BIN)/testreport ## the acceptance tests of variations, and of applies that fail or are interrupted
-	@HOLDFAST_LONG=1 $(ACC) -parallel $(JOBS) -run '$(ACC_LONG)' ./internal/provider | $(REPORT)
+	@HOLDFAST_LONG=1 $(ACC) -parallel $(JOBS) -run '$(call suite,testacc-long,./internal/provider,3)' ./internal/provider | $(REPORT)
 
 testacc-short: build terraform $(BIN)/testreport ## one acceptance test: create, use, update and destroy a cluster
 	@$(ACC) -run '$(ACC_SHORT)' ./internal/provider | $(REPORT)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the lines of its input that a sweep runs: all of them, or every seventh if HOLDFAST_SWEEP is "sample". Seven
 # consecutive values of HOLDFAST_SAMPLE cover every line. Tests read the same variables through test/sample.
-# Usage: COMMAND | sample.sh
+# Usage: COMMAND | sample.sh [STEP], where STEP replaces seven.
 set -euo pipefail
 case ${HOLDFAST_SWEEP:-all} in
   all) exec cat ;;
@@ -19,9 +19,9 @@ fi
 echo "to repeat: HOLDFAST_SWEEP=sample HOLDFAST_SAMPLE=$seed" >&2
 
 mapfile -t lines
-step=7
+step=${1:-7}
 # A short list, such as a selection by the user, is not reduced further.
-if [ ${#lines[@]} -lt $step ]; then step=1; fi
+if [ ${#lines[@]} -lt "$step" ]; then step=1; fi
 for ((i = 10#$seed % step; i < ${#lines[@]}; i += step)); do
   echo "${lines[i]}"
 done
