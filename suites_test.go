@@ -18,7 +18,7 @@ var (
 	suiteDirective = regexp.MustCompile(`(?m)^\s*// ?holdfast:su.*`)
 	beforeTest     = regexp.MustCompile(`^(\n//.*)*\nfunc (Test|Benchmark)`)
 	acceptanceTest = regexp.MustCompile(`^TestAcc[A-Z]`)
-	suiteCall      = regexp.MustCompile(`\$\(call suite,([a-z-]+),\./([\w/]+)\)`)
+	suiteCall      = regexp.MustCompile(`\$\(call suite,([a-z-]+),\./([\w/]+)(?:,\d+)?\)`)
 	selection      = regexp.MustCompile(` -(?:test\.)?(?:run|skip|bench)[ =](\S+)|\b(?:Test|Benchmark)[A-Z(]\S*`)
 )
 
@@ -75,8 +75,9 @@ func TestNoTestRunsTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.ReplaceAll(string(out), "\\\n", " "), "\n")
-	// The first command lists the targets. A dry run prints the commands of a repeated target only once.
-	targets := strings.Fields(lines[0])
+	// The script's arguments list the targets. A dry run prints the commands of a repeated target only once.
+	script := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "scripts/nightly.sh") })
+	targets := strings.Fields(lines[script])
 	for i, name := range targets {
 		if slices.Contains(targets[:i], name) {
 			t.Errorf("the suites list %s twice", name)

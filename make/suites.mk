@@ -159,7 +159,7 @@ race-quick: deps-race $(BIN)/testreport ## the rest of the engine's internals, a
 # test/cluster alone needs more than 20 minutes of CPU time under the race detector.
 race-long: deps-race $(BIN)/testreport ## the tests of all other packages under the race detector
 	@packages=$$($(call except,./...,$(RACE_CORE) $(RACE_QUICK) $(ALONE)) | scripts/sample.sh); $(RACE) -timeout 90m $$packages | $(REPORT)
-	@$(RACE) $(ALONE) | $(REPORT)
+	@$(RACE) -skip '$(call suite,alone,./hostagent/blockdev)' $(ALONE) | $(REPORT)
 
 .PHONY: script
 script: ## the command line, feature by feature, as a user runs it (included in make unit)

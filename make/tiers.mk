@@ -22,6 +22,10 @@ suite-machines      := testrun-gce testgce testkilled-gce testedits-terraform
 suite-programs      := testconsul testdocs monitoring
 suite-release-files := testupgrade testimage
 
+NIGHTLY_TARGETS = $(foreach name,$(or $(SUITES),$(NIGHTLY_SUITES)),$(if $(filter $(name),$(NIGHTLY_SUITES)),$($(name)),$(name)))
+# These targets mostly compute, and the others mostly wait for processes, so the two groups run side by side.
+COMPUTING := $(suite-plain) $(suite-simulator)
+
 ifeq ($(TIER),release)
 suite-plain         += lint-modules lint-peers mutations
 suite-processes     += testdiscovery
@@ -66,9 +70,9 @@ endif
 test-all: test ## the same as make test TIER=full
 	@:
 
-nightly: ## only the suites that the nightly tier adds, or with TIER=release that tier; continues after a failure (SUITES="suite-machines fuzz")
+nightly: deps-race $(BIN)/testreport ## only the suites that the nightly tier adds, or with TIER=release that tier; continues after a failure (SUITES="suite-machines fuzz")
 	@$(NIGHTLY_ENV) HOLDFAST_SAMPLE=$(SAMPLE) MAKE="$(MAKE)" scripts/nightly.sh $(BIN)/nightly \
-	  $(foreach name,$(or $(SUITES),$(NIGHTLY_SUITES)),$(if $(filter $(name),$(NIGHTLY_SUITES)),$($(name)),$(name)))
+	  $(filter $(COMPUTING),$(NIGHTLY_TARGETS)) -- $(filter-out $(COMPUTING),$(NIGHTLY_TARGETS))
 
 $(NIGHTLY_SUITES):
 	@$(MAKE) --no-print-directory nightly SUITES=$@

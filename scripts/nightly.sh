@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Runs make targets one after another, and skips those that have already passed on this commit with this sample.
-# It never retries a failure.
-# Usage: HOLDFAST_SWEEP=EXTENT HOLDFAST_SAMPLE=SEED nightly.sh DIRECTORY TARGET...
+# Runs two lists of make targets side by side, each in its order. It skips those that have already passed on this commit
+# with this sample, and never retries a failure.
+# Usage: HOLDFAST_SWEEP=EXTENT HOLDFAST_SAMPLE=SEED nightly.sh DIRECTORY [TARGET...] -- [TARGET...]
 set -uo pipefail
 
 dir=$1
@@ -28,21 +28,41 @@ if unshare --mount true 2>/dev/null; then run=(unshare --mount "${run[@]}"); fi
 
 sample="HOLDFAST_SWEEP=$HOLDFAST_SWEEP HOLDFAST_SAMPLE=$HOLDFAST_SAMPLE"
 echo "=== $sample"
+
+# run_in_turn TARGET... writes one line for each target to TARGET.result.
+run_in_turn() {
+  local target start result
+  for target in "$@"; do
+    if [ -e "$dir/$target.passed" ]; then
+      echo "passed earlier, in $(cat "$dir/$target.passed")" >"$dir/$target.result"
+      continue
+    fi
+    echo "=== make $target"
+    start=$SECONDS
+    if "${run[@]}" "$target" </dev/null 2>&1 | tee "$dir/$target.log"; then
+      echo "$((SECONDS - start)) s" >"$dir/$target.passed"
+      result="passed in $((SECONDS - start)) s"
+    else
+      result="FAILED after $((SECONDS - start)) s; see $dir/$target.log"
+    fi
+    echo "$result" >"$dir/$target.result"
+    echo "=== $target: $result"
+  done
+}
+
+first=()
+while [ "$1" != -- ]; do
+  first+=("$1")
+  shift
+done
+shift
+# A pipeline runs both lists concurrently. Unlike a background job, it does not ignore an interrupt.
+{ run_in_turn "${first[@]}" >&3 3>&- | run_in_turn "$@" 3>&-; } 3>&1
+
 failed=() summary=()
-for target in "$@"; do
-  if [ -e "$dir/$target.passed" ]; then
-    summary+=("$target: passed earlier, in $(cat "$dir/$target.passed")")
-    continue
-  fi
-  echo "=== make $target ($((${#summary[@]} + 1)) of $#)"
-  start=$SECONDS
-  if "${run[@]}" "$target" 2>&1 | tee "$dir/$target.log"; then
-    echo "$((SECONDS - start)) s" >"$dir/$target.passed"
-    summary+=("$target: passed in $((SECONDS - start)) s")
-  else
-    failed+=("$target")
-    summary+=("$target: FAILED after $((SECONDS - start)) s; see $dir/$target.log")
-  fi
+for target in "${first[@]}" "$@"; do
+  summary+=("$target: $(cat "$dir/$target.result")")
+  if [ ! -e "$dir/$target.passed" ]; then failed+=("$target"); fi
 done
 
 printf '%s\n' "" "${summary[@]}" "Total: $SECONDS s, with $sample"
