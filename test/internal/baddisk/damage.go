@@ -66,6 +66,9 @@ func apply(path string, content []byte, harms ...Harm) (d Damage, err error) {
 func (f File) Damage(rnd *rand.Rand, dir string, fault Fault, marker string) (Damages, error) {
 	f.Marker = marker
 	path, content, err := f.find(dir)
+	if f.Disposable && errors.Is(err, fs.ErrNotExist) { // such a file need not survive a power cut
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -102,7 +102,7 @@ func (f File) find(dir string) (path string, content []byte, err error) {
 			return path, content, err
 		}
 	}
-	return "", nil, fmt.Errorf("%s has no file %s that contains %q", dir, f.glob, f.Marker)
+	return "", nil, fmt.Errorf("%s has no file %s that contains %q: %w", dir, f.glob, f.Marker, os.ErrNotExist)
 }
 
 // harms places a fault at every occurrence of the marker, because bbolt keeps outdated copies of its pages.
