@@ -126,12 +126,21 @@ func (j *Judge) judgeFindingLocked(f health.Finding, blamed string) {
 		return
 	}
 	tooSmall := j.config.TinyJournal && (j.config.TwoStores || j.mu.status.isSide(blamed)) // like a side disk that is nearly full
-	if !j.mu.faulty[blamed] && !tooSmall && (!j.limits.Noisy || !f.Transient) {
+	fillsUp := f.Kind == health.SideFull && j.bridgesLocked(f.Node, blamed)
+	if !j.mu.faulty[blamed] && !tooSmall && !fillsUp && (!j.limits.Noisy || !f.Transient) {
 		j.Fail("rule 3: the healthy disk %s was named: %v", blamed, f)
 	}
 	aboutStall := f.Kind == health.FailedOver || f.Kind == health.DiskHung || f.Kind == health.SideUnhealthy
 	j.mu.unnamed = slices.DeleteFunc(j.mu.unnamed, func(d *duty) bool {
 		return d.disk == blamed && (!aboutStall || !j.stallHidesLocked(d))
+	})
+}
+
+// bridgesLocked reports whether a disk may have the journal for a faulty disk of the same server.
+func (j *Judge) bridgesLocked(server, disk string) bool {
+	return slices.ContainsFunc(baddisk.Disks, func(d baddisk.Disk) bool {
+		other := dirOf(j.mu.status.servers, server, d)
+		return other != disk && j.mu.faulty[other]
 	})
 }
 
