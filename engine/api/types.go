@@ -266,7 +266,7 @@ type Failover struct {
 	// PrimaryError is the primary's latest error. It is cleared when the primary recovers.
 	PrimaryError string `json:"primary_error,omitempty"`
 	// Outlasting means that the data disk has stalled or failed for longer than storage.max_sync_duration, and that the
-	// engine keeps serving from its side disk because the other servers have no healthy quorum.
+	// engine keeps serving from its side disk, as storage.max_sync_exit allows.
 	Outlasting bool `json:"outlasting,omitempty"`
 	// KeepsUp means that the log is on its side disk only because of slow calls: the data disk has nearly all entries, and its
 	// current call has neither failed nor taken 1 s.

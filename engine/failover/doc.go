@@ -34,7 +34,7 @@
 //   - A chain is a run of journaled operations without a gap. Recovery cannot use what follows a gap.
 //   - The budget is how many bytes may be queued before the journal counts as full.
 //   - MaxSync, by default 40 s, is how long the primary may stall before the log gives up. After that time, the caller's
-//     function Outlast can keep it running on the side disk, as a server does while its cluster needs it.
+//     function Outlast can keep it running on the side disk.
 //   - A side disk is armed while failover.json names it. Only then may it be written, and Open then requires it.
 //
 // # Parts

@@ -25,6 +25,8 @@ type Status struct {
 
 	// Outlasting means that the primary is beyond MaxSync, and that Config.Outlast keeps the log running.
 	Outlasting bool
+	// PrimaryCorrupt means that a corrupt file prevents all further writes to the primary.
+	PrimaryCorrupt bool
 	// AwaitsSnapshot means that the primary has responded, but the backlog exceeds Config.Room.
 	AwaitsSnapshot bool
 	// SharedLatency is the latency of both disks if the primary works again, and the log postpones its failback because both
@@ -89,6 +91,7 @@ func (l *Log) Status() Status {
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 		PrimaryFull: errors.Is(l.mu.primaryErr, syscall.ENOSPC) || errors.Is(l.mu.primaryErr, syscall.EDQUOT),
 	}
+	s.PrimaryCorrupt = l.corruptLocked()
 	if l.mu.hedge.concurrent() {
 		s.Hedge = 0
 	}

@@ -78,7 +78,9 @@ func (s Settings) Lenient() []Setting {
 }
 
 // strict reports whether the default of a setting is its strict value in this cluster.
-func (s Settings) strict(row *Setting) bool { return row.Strict != "" && s.Founded >= row.Level }
+func (s Settings) strict(row *Setting) bool {
+	return row.Strict != "" && s.Founded >= max(row.Level, row.StrictLevel)
+}
 
 func (c *Command) validateSettings() error {
 	if len(c.Settings) == 0 {
@@ -124,7 +126,7 @@ func (s Settings) change(changes map[string]*string, index, level uint64) (Setti
 			delete(next.Set, name)
 			continue
 		}
-		if _, err := ParseSetting(name, *v); err != nil {
+		if _, err := parseSetting(name, *v, level); err != nil {
 			return Settings{}, err
 		}
 		next.Set[name] = *v
@@ -147,6 +149,11 @@ func settingExists(name string, level uint64) bool {
 // ParseSetting validates a value against the table and, for a duration setting, returns the duration. The error
 // describes the valid values. It wraps ErrUnknownSetting if the name is unknown.
 func ParseSetting(name, value string) (time.Duration, error) {
+	return parseSetting(name, value, LatestLevel())
+}
+
+// parseSetting accepts and lists only the choices of a level, because its result becomes replicated state.
+func parseSetting(name, value string, level uint64) (time.Duration, error) {
 	if family, subject := settings.FamilyOf(name); family != nil {
 		if err := family.Check(subject, value); err != nil {
 			return 0, fmt.Errorf("setting %+.200q: %w", name, err)
@@ -158,8 +165,8 @@ func ParseSetting(name, value string) (time.Duration, error) {
 		return 0, unknownSetting(name, LatestLevel())
 	}
 	if s.Kind == KindChoice {
-		if !slices.Contains(s.Choices, value) {
-			return 0, fmt.Errorf("setting %q: %q is neither %q nor %q", name, value, s.Choices[0], s.Choices[1])
+		if choices := s.ChoicesAt(level); !slices.Contains(choices, value) {
+			return 0, fmt.Errorf(`setting %q: %q is neither "%s"`, name, value, strings.Join(choices, `" nor "`))
 		}
 		return 0, nil
 	}
@@ -246,8 +253,9 @@ const (
 
 // Values of SettingMaxSyncExit.
 const (
-	ExitIfQuorum = settings.ExitIfQuorum
-	ExitAlways   = settings.ExitAlways
+	ExitIfBlocked = settings.ExitIfBlocked
+	ExitIfQuorum  = settings.ExitIfQuorum
+	ExitAlways    = settings.ExitAlways
 )
 
 // Values of SettingSecretStorage.

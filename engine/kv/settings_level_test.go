@@ -7,6 +7,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // TestSettingNeedsLevel checks that a setting is unknown below its level. The error text is replicated state, so it
@@ -20,5 +22,25 @@ func TestSettingNeedsLevel(t *testing.T) {
 	}
 	if s, err := (Settings{}).change(change, 1, 4); err != nil || s.Set[SettingHedge] != value {
 		t.Errorf("at level 4: %+v, %v", s, err)
+	}
+}
+
+// Below level 15, the new value gets the refusal of release 0.4.0, byte for byte.
+func TestExitIfBlockedNeedsLevel15(t *testing.T) {
+	change := Command{Op: OpSettings, Settings: map[string]*string{SettingMaxSyncExit: new(ExitIfBlocked)}}
+	_, err := Settings{}.change(change.Settings, 1, formatlevel.V14)
+	if want := `setting "storage.max_sync_exit": "if-blocked" is neither "always" nor "if-quorum"`; err == nil || err.Error() != want {
+		t.Errorf("at level 14: %v", err)
+	}
+	for founded, want := range map[uint64]string{formatlevel.V14: ExitIfQuorum, formatlevel.V15: ExitIfBlocked} {
+		m := New()
+		apply(t, m, Command{Op: OpLevel, Index: founded}, Command{Op: OpLevel, Index: formatlevel.V15})
+		if got := throughSnapshot(t, m).Settings().Value(SettingMaxSyncExit); got != want {
+			t.Errorf("a cluster that was founded at level %d has the default %s", founded, got)
+		}
+		apply(t, m, change)
+		if got := m.Settings().Set[SettingMaxSyncExit]; got != ExitIfBlocked {
+			t.Errorf("a cluster that was founded at level %d has stored %q", founded, got)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -19,16 +20,32 @@ func (n *Node) storeOptions() stores.Options {
 	return stores.Options{
 		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, Stores: cfg.Stores, Failover: cfg.Failover, LogStore: cfg.RaftLogStore,
 		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.diskFailed, Logger: n.log,
-		Dispensable: n.dispensable,
+		Outlast: n.outlasts,
 	}
 }
 
-// dispensable surveys the other voters, and reports whether they keep a healthy quorum without this server. A node that
-// is still starting serves no clients.
-func (n *Node) dispensable(ctx context.Context) bool {
-	if !n.up.Load() {
+// outlasts applies storage.max_sync_exit. It reports whether the server keeps running on a working side disk.
+func (n *Node) outlasts(ctx context.Context) bool {
+	if !n.up.Load() { // it serves no clients yet
+		return false
+	}
+	rule := n.activeSettings(n.partitions[0].Replica).Value(kv.SettingMaxSyncExit)
+	switch {
+	case rule == kv.ExitAlways:
+		return false
+	case rule == kv.ExitIfBlocked && !n.hasCorruptLog():
 		return true
 	}
+	return !n.dispensable(ctx)
+}
+
+// hasCorruptLog reports whether a log cannot return to its data disk until a restart has repaired it.
+func (n *Node) hasCorruptLog() bool {
+	return slices.ContainsFunc(n.partitions, func(p *partition) bool { return p.Log().Status().PrimaryCorrupt })
+}
+
+// dispensable surveys the other voters, and reports whether they keep a healthy quorum without this server.
+func (n *Node) dispensable(ctx context.Context) bool {
 	self, voters := n.Stores(), map[string][]string{}
 	var others []string
 	for _, p := range n.partitions {

@@ -18,8 +18,7 @@ groups:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log of store {{ $labels.store }} has been on its side disk for over a minute"
           description: >-
             A log has been on its side disk for over a minute, and its data disk does not keep up. No write is lost. Check the data disk. The log
-            returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached. After
-            storage.max_sync_duration, the engine exits if the other servers have a healthy quorum.
+            returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogonsecondary
 
       - alert: HoldfastPrimaryHung
@@ -51,8 +50,7 @@ groups:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value | humanizeDuration }} of the last five minutes on the side disk of store {{ $labels.store }}"
           description: >-
             A log failed over in the last five minutes. No write was lost. Occasional stalls are normal for network disks. Check the data disk. The
-            log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached. After
-            storage.max_sync_duration, the engine exits if the other servers have a healthy quorum.
+            log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsecondaryinuse
 
       - alert: HoldfastFailoverFlapping

@@ -175,6 +175,7 @@ func TestPeersRememberWhyAServerLeft(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: gossiping})
 		c.set(kv.SettingMaxSyncDuration, "4s")
+		c.set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
 		client := c.clientOn(c.net.base, "web", "c")
 		c.Data("a").Freeze()
 		c.writeFor("c", 8*time.Second)

@@ -110,7 +110,7 @@ func TestAllDataDisksStall(t *testing.T) {
 	})
 }
 
-// A stalled server exits only while the others have a healthy quorum, which it keeps checking.
+// With if-quorum, a stalled server exits only while the others have a healthy quorum, which it keeps checking.
 func TestExitAtMaxSync(t *testing.T) {
 	t.Parallel()
 	const maxSync = 2 * time.Second
@@ -154,6 +154,7 @@ func TestExitAtMaxSync(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{Side: true})
 				c.set(kv.SettingMaxSyncDuration, maxSync.String())
+				c.set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
 				story(c, func(exited ...string) {
 					t.Helper()
 					c.writeFor("c", 3*maxSync)

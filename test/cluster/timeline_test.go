@@ -91,6 +91,7 @@ func incidents() map[string]incident {
 		"a short stall": stallOf(15 * time.Second),
 		"a stall that ends in an exit, and a new disk": {begin: func(c *Cluster) ([]string, func()) {
 			c.set(kv.SettingMaxSyncDuration, "5s")
+			c.set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
 			c.Data("a").Freeze()
 			c.writeFor("c", 8*time.Second)
 			stall := c.awaitEvent(c.Node("c"), "&token=root", `"kind":"stall","node":"a"`, `"interrupted":true`)

@@ -32,8 +32,8 @@
 //     such as the store's identity, once an exit has named them;
 //   - an engine exits only after a disk fault other than slowness, with an error that names a damaged file, after a
 //     removal, or after a recovery that excluded it, and in the last case it must (judge_exit.go);
-//   - a server on its side disk exits after storage.max_sync_duration if all others are healthy, and not if they have no
-//     healthy quorum.
+//   - a server on its side disk does not exit. With exit-if-quorum, it exits after storage.max_sync_duration if all others
+//     are healthy, and not if they have no healthy quorum.
 //
 // When all faults are over (judge_converge.go):
 //

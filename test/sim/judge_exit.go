@@ -26,12 +26,15 @@ var diskErrors = []error{failover.ErrHung, syscall.EIO, syscall.ENOSPC, syscall.
 // judgeExit judges why an engine exited without being asked to.
 func (w *world) judgeExit(s *machine, err error) {
 	since := time.Now().Add(-noticeTime)
+	bridged := s.stalledSince(since) && s.healthySince(since)
 	switch {
 	case s.original.Load() != nil && errors.Is(err, node.ErrCopy):
 		w.Count("exits of copies")
 	case s.explains(err):
 		w.Count("exits that name a damaged file")
-	case s.stalledSince(since) && s.healthySince(since) && !w.mayHaveQuorum(s, since):
+	case bridged && !w.config.ExitIfQuorum && !s.removed.Load() && !s.abandoned.Load():
+		w.Fail("the engine of %s exited although its side disk works: %v", s.name, err)
+	case bridged && w.config.ExitIfQuorum && !w.mayHaveQuorum(s, since):
 		w.Fail("the engine of %s exited although its side disk works and the others have no healthy quorum: %v", s.name, err)
 	case s.mayExit() && slices.ContainsFunc(diskErrors, func(cause error) bool { return errors.Is(err, cause) }):
 		w.Count("exits after a disk fault")
@@ -53,8 +56,12 @@ func (w *world) mayHaveQuorum(s *machine, t time.Time) bool {
 	return 2*len(able) > len(voters)
 }
 
-// judgeStalls requires a server to exit when its data disk outlasts storage.max_sync_duration while all others are healthy.
+// judgeStalls requires a server to exit when its data disk outlasts storage.max_sync_duration while all others are healthy,
+// if the cluster has that rule.
 func (w *world) judgeStalls() {
+	if !w.config.ExitIfQuorum {
+		return
+	}
 	since, members := time.Now().Add(-maxSyncDuration-noticeTime), w.members()
 	for _, s := range members {
 		if !s.stalledSince(since) || !s.healthySince(since) || w.Failed() {

@@ -66,6 +66,9 @@ func (w *world) setUp() {
 		set("consistency.hash_interval", "15s")
 	}
 	set(kv.SettingScrubInterval, w.scrubSetting())
+	if w.config.ExitIfQuorum {
+		set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
+	}
 	if w.config.AlwaysHedge {
 		set(kv.SettingHedge, "0s")
 	}

@@ -35,8 +35,8 @@ func (s *site) testTransientStalls(t *testing.T) {
 	s.tf.AwaitEmptyPlan(t)
 }
 
-// testLongStall100 runs long-stall.sh on a follower. The node must go down after max_sync_duration and recover
-// automatically, while the cluster keeps serving.
+// testLongStall100 runs long-stall.sh on a follower, with CockroachDB's rule. The node must go down after
+// max_sync_duration and recover automatically, while the cluster keeps serving.
 //
 // The engine is restarted first, so that it opens an existing log. The test fails if logstore.Open does not drop the
 // previous engine's cached pages, because the stall then does not delay writes to the existing segments.
@@ -44,9 +44,16 @@ func (s *site) testLongStall100(t *testing.T) {
 	n := s.follower(t)
 	sh(t, n.Machine, "sudo systemctl restart "+engineName)
 	s.awaitHealthy(t)
+	setExit := func(rule *string) {
+		if err := s.leader(t).api.SetSettings(t.Context(), map[string]*string{"storage.max_sync_exit": rule}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setExit(new("always"))
 	l := drive(t, s, "long/")
 	before := n.property(t, engineName, "NRestarts")
 	stalls, samples := n.stalls(t, walkthrough.Long, l)
+	setExit(nil)
 	if len(stalls) != 1 {
 		t.Fatalf("%d stalls: %v", len(stalls), stalls)
 	}

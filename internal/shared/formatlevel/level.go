@@ -45,6 +45,8 @@ const (
 	// V14 adds the history of keys: OpHistory, OpPurge and OpRestoreKeys, the time of a log entry, the author of a command, and
 	// their settings.
 	V14
+	// V15 adds the value ExitIfBlocked of SettingMaxSyncExit.
+	V15
 
 	next
 )

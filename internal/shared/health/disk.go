@@ -95,7 +95,7 @@ func describeFailover(f *Finding, s *api.Store, now time.Time) {
 	}
 	if log.Outlasting {
 		f.Transient = false
-		f.Detail += "; the engine keeps serving because the other servers have no healthy quorum"
+		f.Detail += "; the server keeps its vote"
 	}
 	for _, side := range log.Sides {
 		f.Detail += timeLeft(side)

@@ -18,10 +18,9 @@ const (
 		"If a majority is permanently lost, see `holdfast operator recover`."
 	RemedyNotServing = "If this lasts, check the other findings about it and the leader, and then the network link between them."
 
-	RemedyDisk       = "Check " + dataDiskName + "."
-	RemedyDiskHung   = RemedyDisk + " Do not restart the engine, which cannot start without it. The engine exits if the disk accepts no write for storage.max_sync_duration."
-	RemedyFailedOver = RemedyDisk + " The log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached. " +
-		"After storage.max_sync_duration, the engine exits if the other servers have a healthy quorum."
+	RemedyDisk         = "Check " + dataDiskName + "."
+	RemedyDiskHung     = RemedyDisk + " Do not restart the engine, which cannot start without it. The engine exits if the disk accepts no write for storage.max_sync_duration."
+	RemedyFailedOver   = RemedyDisk + " The log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached."
 	RemedyLostWithDisk = "An engine exits if its disk accepts no write for storage.max_sync_duration. Check that disk and the engine's log."
 	RemedyDiskFilling  = "Delete keys, or stop the clients that add most. Once the disk is full, new data is refused."
 	RemedyDiskFull     = "Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is one."

@@ -6,6 +6,7 @@
 package settings
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -22,7 +23,7 @@ const (
 	Hedge = "storage.wal_failover.hedge"
 	// MaxSyncDuration is how long one sync may take before the engine considers the disk failed and exits.
 	MaxSyncDuration = "storage.max_sync_duration"
-	// MaxSyncExit is when an engine exits after MaxSyncDuration: ExitIfQuorum or ExitAlways.
+	// MaxSyncExit is when an engine exits after MaxSyncDuration: ExitIfBlocked, ExitIfQuorum or ExitAlways.
 	MaxSyncExit = "storage.max_sync_exit"
 	// AutoRepair is whether a server repairs corrupt files without an operator.
 	AutoRepair = "storage.auto_repair"
@@ -64,7 +65,9 @@ const (
 
 // Values of MaxSyncExit.
 const (
-	// ExitIfQuorum keeps a server running on its side disk unless the other servers have a healthy quorum.
+	// ExitIfBlocked keeps a server running for as long as its side disk accepts its log.
+	ExitIfBlocked = "if-blocked"
+	// ExitIfQuorum keeps it running on its side disk unless the other servers have a healthy quorum.
 	ExitIfQuorum = "if-quorum"
 	// ExitAlways makes it exit whatever the state of the other servers.
 	ExitAlways = "always"
@@ -112,6 +115,13 @@ type Setting struct {
 	// the clients of an existing cluster. Risk describes what happens in such a cluster without it, and is empty if the status
 	// should not warn of that.
 	Strict, Risk string
+	// StrictLevel is the level that added Strict to the Choices of an older setting. It replaces Level for that value.
+	StrictLevel uint64
+}
+
+// ChoicesAt returns the Choices that a partition accepts at a level.
+func (s *Setting) ChoicesAt(level uint64) []string {
+	return slices.DeleteFunc(slices.Clone(s.Choices), func(choice string) bool { return choice == s.Strict && level < s.StrictLevel })
 }
 
 // ValidCount reports whether a value is valid for a setting of KindCount.
@@ -121,7 +131,7 @@ func (s *Setting) ValidCount(value string) bool {
 }
 
 // All is sorted by name, and must not be modified. Replicas validate changes against it, so a value that an earlier
-// version accepted must stay valid, and a new name may be set only once every server knows it.
+// version accepted must stay valid, and a new name or value may be set only once every server knows it.
 var All = []Setting{
 	{
 		Name:    ACLDefault,
@@ -299,10 +309,13 @@ var All = []Setting{
 	{
 		Name:    MaxSyncExit,
 		Kind:    KindChoice,
-		Choices: []string{ExitAlways, ExitIfQuorum},
+		Choices: []string{ExitAlways, ExitIfQuorum, ExitIfBlocked},
 		Default: func(bool) string { return ExitIfQuorum },
-		Help:    "whether a server that writes to its side disk exits after `storage.max_sync_duration` always, or only if the others have a healthy quorum",
+		Help:    "when a server that writes to its side disk exits after `storage.max_sync_duration`: always, if the others have a healthy quorum, or only if the side disk blocks too",
 		Level:   formatlevel.V8,
+
+		Strict:      ExitIfBlocked,
+		StrictLevel: formatlevel.V15,
 	},
 	{
 		Name:    ScrubInterval,

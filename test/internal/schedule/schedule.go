@@ -55,12 +55,13 @@ type Cluster struct {
 	Clients int   `key:"clients"` // client nodes, which imply Gossip
 	Order   Names `key:"order"`   // these nodes start one after another, after all others
 
-	Backend     string `key:"backend"`
-	TwoStores   bool   `key:"two-stores"`   // a second partition, whose store is on the side disk
-	Side        bool   `key:"side"`         // logs fail over to the other disk
-	TinyJournal bool   `key:"tiny-journal"` // a large value does not fit into the journal
-	AlwaysHedge bool   `key:"always-hedge"`
-	Verify      bool   `key:"verify"` // log verification
+	Backend      string `key:"backend"`
+	TwoStores    bool   `key:"two-stores"`   // a second partition, whose store is on the side disk
+	Side         bool   `key:"side"`         // logs fail over to the other disk
+	TinyJournal  bool   `key:"tiny-journal"` // a large value does not fit into the journal
+	AlwaysHedge  bool   `key:"always-hedge"`
+	ExitIfQuorum bool   `key:"exit-if-quorum"` // storage.max_sync_exit, as in an upgraded cluster
+	Verify       bool   `key:"verify"`         // log verification
 
 	Locate  bool `key:"locate"` // servers search for one that has moved
 	Gossip  bool `key:"gossip"`

@@ -14,10 +14,9 @@ import (
 
 // limits are the time limits of a log's operations. They derive from the cluster's settings, which change at run time.
 type limits struct {
-	threshold  time.Duration // storage.wal_failover.unhealthy_op_threshold
-	maxSync    time.Duration // storage.max_sync_duration
-	hedge      time.Duration // storage.wal_failover.hedge, in package failover's encoding
-	exitAlways bool          // storage.max_sync_exit
+	threshold time.Duration // storage.wal_failover.unhealthy_op_threshold
+	maxSync   time.Duration // storage.max_sync_duration
+	hedge     time.Duration // storage.wal_failover.hedge, in package failover's encoding
 
 	hashInterval time.Duration // consistency.hash_interval
 }
@@ -49,7 +48,6 @@ func limitsOf(set map[string]string, defaults map[string]string) limits {
 	}
 	l := limits{threshold: value(kv.SettingUnhealthyOpThreshold), maxSync: value(kv.SettingMaxSyncDuration), hedge: value(kv.SettingHedge)}
 	l.hashInterval = value(kv.SettingHashInterval)
-	l.exitAlways = set[kv.SettingMaxSyncExit] == kv.ExitAlways
 	switch l.hedge {
 	case kv.Auto:
 		l.hedge = failover.HedgeAuto

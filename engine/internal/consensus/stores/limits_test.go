@@ -24,18 +24,18 @@ func TestLimitsOf(t *testing.T) {
 		want          limits
 		off           bool
 	}{
-		"nobody set anything":  {nil, with(options.SideDisk, 0), limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAuto, false, time.Minute}, false},
-		"without failover":     {nil, with(options.Disabled, 0), limits{100 * time.Millisecond, 20 * time.Second, failover.HedgeAuto, false, time.Minute}, false},
-		"from the environment": {nil, with(options.SideDisk, time.Minute), limits{100 * time.Millisecond, time.Minute, failover.HedgeAuto, false, time.Minute}, false},
+		"nobody set anything":  {nil, with(options.SideDisk, 0), limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAuto, time.Minute}, false},
+		"without failover":     {nil, with(options.Disabled, 0), limits{100 * time.Millisecond, 20 * time.Second, failover.HedgeAuto, time.Minute}, false},
+		"from the environment": {nil, with(options.SideDisk, time.Minute), limits{100 * time.Millisecond, time.Minute, failover.HedgeAuto, time.Minute}, false},
 		"a setting goes before the environment": {map[string]string{kv.SettingMaxSyncDuration: "30s"}, with(options.SideDisk, time.Minute),
-			limits{100 * time.Millisecond, 30 * time.Second, failover.HedgeAuto, false, time.Minute}, false},
+			limits{100 * time.Millisecond, 30 * time.Second, failover.HedgeAuto, time.Minute}, false},
 		"both disks at once": {map[string]string{kv.SettingHedge: "0s"}, with(options.SideDisk, 0),
-			limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAtOnce, false, time.Minute}, false},
+			limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAtOnce, time.Minute}, false},
 		"a hedge of one's own": {map[string]string{kv.SettingHedge: "3ms"}, with(options.SideDisk, 0),
-			limits{100 * time.Millisecond, 40 * time.Second, 3 * time.Millisecond, false, time.Minute}, false},
-		"turned off": {map[string]string{kv.SettingUnhealthyOpThreshold: "41s"}, with(options.SideDisk, 0), limits{41 * time.Second, 40 * time.Second, failover.HedgeAuto, false, time.Minute}, true},
+			limits{100 * time.Millisecond, 40 * time.Second, 3 * time.Millisecond, time.Minute}, false},
+		"turned off": {map[string]string{kv.SettingUnhealthyOpThreshold: "41s"}, with(options.SideDisk, 0), limits{41 * time.Second, 40 * time.Second, failover.HedgeAuto, time.Minute}, true},
 		"a cache of another version": {map[string]string{kv.SettingMaxSyncDuration: "never", "storage.unknown": "1"}, with(options.SideDisk, 0),
-			limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAuto, false, time.Minute}, false},
+			limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAuto, time.Minute}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := limitsOf(tc.set, tc.defaults)

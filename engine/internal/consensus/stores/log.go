@@ -91,7 +91,7 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 		JournalFileSize: cfg.Failover.JournalFileSize, JournalBudget: cfg.Failover.JournalBudget,
 		MemoryBudget: memoryBudget, Metrics: l.stats, Progress: clock.Progress,
 		Room:    func() int64 { return l.Budget().Backlog },
-		Outlast: func(ctx context.Context) bool { return !set.limits.Load().exitAlways && !cfg.Dispensable(ctx) },
+		Outlast: cfg.Outlast,
 		Fatal: func(err error) {
 			cfg.Fatal(fmt.Errorf("the disk of the store %s (%s): %w", st.cfg.Path, st.describeDevice(), err))
 		},

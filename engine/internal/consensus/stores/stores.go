@@ -218,10 +218,9 @@ type Options struct {
 	Disks          Disks
 	// Fatal is called when a disk has hung for too long. The node must exit.
 	Fatal func(error)
-	// Dispensable reports whether the other servers are known to keep a healthy quorum without this one. Until then, a log
-	// continues on its side disk beyond storage.max_sync_duration. It may block until ctx is done.
-	Dispensable func(ctx context.Context) bool
-	Logger      hclog.Logger
+	// Outlast reports whether a log continues on its side disk beyond storage.max_sync_duration. It may block until ctx is done.
+	Outlast func(ctx context.Context) bool
+	Logger  hclog.Logger
 }
 
 // Disks opens the files of a node's logs. Implementations are safe for concurrent use.

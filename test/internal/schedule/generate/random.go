@@ -97,6 +97,7 @@ func (r *randomScript) drawCluster(seed uint64) schedule.Cluster {
 		FullLoad:       true,
 		Seed:           seed,
 	}
+	c.ExitIfQuorum = c.Side && seed%3 == 0
 	c.AlwaysHedge = c.Side && r.oneIn(3)
 	c.TinyJournal = c.Side && r.oneIn(5)
 	if !r.oneIn(3) { // otherwise the defaults apply, and servers restart without a snapshot
