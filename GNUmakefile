@@ -118,7 +118,7 @@ stop: build terraform ### destroy the cluster of make run and remove its files
 	@$(TERRAFORM) -chdir=$(EXAMPLE) destroy -refresh=false -auto-approve -input=false $(NOCOLOR) $(TFVARS)
 
 .PHONY: drill
-drill: build ## as root: stall the leader's data disk for 5 s under load, in the cluster of make run (DRILL_ARGS=…, DIRECTORY=)
+drill: build ## as root: stall the leader's data disk for 5 s under load, in the cluster of make run (DRILL_ARGS="-node all", DIRECTORY=)
 	@$(BIN)/holdfast drill stall -directory $(PLACE) $(DRILL_ARGS)
 
 # ---- a cluster on an emulated Compute Engine -----------------------------------

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -239,6 +240,44 @@ func (c *Cluster) Choose(node, disk string) (Node, []Disk, error) {
 	return n, disks, nil
 }
 
+// allServers is the value of -node, and the role, with which every server is stalled.
+const allServers = "all"
+
+// chooseAny is Choose, but also accepts allServers unless a server has that name. The node then stands for all of them.
+func (c *Cluster) chooseAny(node, disk string) (Node, []Disk, error) {
+	if node != allServers || slices.Contains(c.names(), node) {
+		return c.Choose(node, disk)
+	}
+	var all []Disk
+	var modes []string
+	for _, n := range c.Nodes {
+		_, disks, err := c.Choose(n.Name, disk)
+		if err != nil {
+			return Node{}, nil, err
+		}
+		all = append(all, disks...)
+		modes = append(modes, n.Mode)
+	}
+	slices.Sort(modes)
+	return Node{Name: allServers, Mode: strings.Join(slices.Compact(modes), ", "), state: allServers}, all, nil
+}
+
+// owner returns the node that has a disk.
+func (c *Cluster) owner(d Disk) Node {
+	return c.Nodes[slices.IndexFunc(c.Nodes, func(n Node) bool { return slices.Contains(n.Disks, d) })]
+}
+
+// role returns Result.Role.
+func (n Node) role() string {
+	switch n.state {
+	case "Leader":
+		return "leader"
+	case allServers:
+		return allServers
+	}
+	return "follower"
+}
+
 func (c *Cluster) node(want string) (Node, error) {
 	leader := -1
 	for i, n := range c.Nodes {
@@ -251,7 +290,7 @@ func (c *Cluster) node(want string) (Node, error) {
 	}
 	switch {
 	case want != "leader" && want != "follower":
-		return Node{}, &agentapi.Error{What: "-node " + want, Why: fmt.Sprintf("cluster %s has no such server; it has %v", c.Name, c.names()), Next: "Specify one of them, leader or follower."}
+		return Node{}, &agentapi.Error{What: "-node " + want, Why: fmt.Sprintf("cluster %s has no such server; it has %v", c.Name, c.names()), Next: "Specify one of them, leader, follower or all."}
 	case leader < 0:
 		return Node{}, &agentapi.Error{What: "-node " + want, Why: "cluster " + c.Name + " currently has no leader", Next: "See `holdfast status`, and run the drill when it has a leader."}
 	case want == "leader":

@@ -41,13 +41,15 @@ func TestChoose(t *testing.T) {
 		{c, "leader", "data", "leader: data1"}, // a node's name takes precedence
 		{c, "follower", "data", "a: data1"},
 		{single, "leader", "data", "a: data1"},
+		{c, "all", "data", "all: data1 data1 data1"},
+		{c, "all", "both", "node leader has no disk side"},
 		{c, "z", "data", "it has [a b leader]"},
 		{c, "a", "data2", "node a has no disk data2; it has [data1 side]"},
 		{single, "leader", "both", "has no disk side"},
 		{single, "follower", "data", "only one server"},
 		{none, "leader", "data", "currently has no leader"},
 	} {
-		n, disks, err := tc.c.Choose(tc.node, tc.disk)
+		n, disks, err := tc.c.chooseAny(tc.node, tc.disk)
 		got := n.Name + ":"
 		for _, d := range disks {
 			got += " " + d.Name

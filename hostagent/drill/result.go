@@ -13,8 +13,8 @@ import (
 type Result struct {
 	Cluster   string    `json:"cluster"`
 	Directory string    `json:"directory"`
-	Node      string    `json:"node"` // the node whose disk hung
-	Role      string    `json:"role"` // its role at the start: leader | follower
+	Node      string    `json:"node"` // the node whose disk hung, or all
+	Role      string    `json:"role"` // its role at the start: leader | follower | all
 	Disks     []Disk    `json:"disks"`
 	Failover  string    `json:"failover"` // the node's mode
 	StartedAt time.Time `json:"started_at"`

@@ -33,7 +33,7 @@ import (
 // Options configures a drill.
 type Options struct {
 	Directory string // of the local cluster
-	Node      string // a name, leader or follower
+	Node      string // a name, leader, follower or all
 	Disk      string // data, data1 …, side or both
 	Duration  time.Duration
 	Warmup    time.Duration
@@ -97,7 +97,7 @@ func Run(ctx context.Context, o Options, p Progress) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, disks, err := c.Choose(o.Node, o.Disk)
+	n, disks, err := c.chooseAny(o.Node, o.Disk)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func Run(ctx context.Context, o Options, p Progress) (*Result, error) {
 		}
 	}()
 	for _, d := range disks {
-		dir, err := openDisk(c, n, d)
+		dir, err := openDisk(c, c.owner(d), d)
 		if err != nil {
 			return nil, err
 		}
@@ -124,11 +124,8 @@ func Run(ctx context.Context, o Options, p Progress) (*Result, error) {
 	}
 	p.Begin(c, n, disks, o)
 	r := &Result{
-		Cluster: c.Name, Directory: c.Directory, Node: n.Name, Role: "follower", Disks: disks, Failover: n.Mode,
+		Cluster: c.Name, Directory: c.Directory, Node: n.Name, Role: n.role(), Disks: disks, Failover: n.Mode,
 		StartedAt: time.Now(), Load: Load{Clients: o.Clients, Rate: o.Rate, ValueSize: valueSize},
-	}
-	if n.state == "Leader" {
-		r.Role = "leader"
 	}
 	err = s.run(ctx, thawer, dirs, p, r)
 	// Always thaw first.

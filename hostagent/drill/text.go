@@ -104,11 +104,7 @@ func (t *Text) Note(text string) { fmt.Fprintf(t.W, "        … %s\n", text) }
 
 // Summary prints the outcome of a drill.
 func (t *Text) Summary(r *Result) error {
-	var names []string
-	for _, d := range r.Disks {
-		names = append(names, fmt.Sprintf("%s of %s (%s)", d.Name, r.Node, d.Device))
-	}
-	fmt.Fprintf(t.W, "\nDisk %s, the %s, stalled for %s and is thawed.\n\n", strings.Join(names, " and "), r.Role, Short(r.Hung))
+	fmt.Fprintf(t.W, "\n%s\n\n", r.headline())
 	tw := tabwriter.NewWriter(t.W, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(tw, "WRITES\tACKNOWLEDGED\tERRORS\tP50\tP99\tP99.9\tWORST\t")
 	for _, row := range []struct {
@@ -146,6 +142,18 @@ func (t *Text) Summary(r *Result) error {
 	}
 	_, err := fmt.Fprintln(t.W, verdict)
 	return err
+}
+
+// headline says which disks have stalled, and for how long.
+func (r *Result) headline() string {
+	if r.Role == allServers {
+		return fmt.Sprintf("The disks of all servers stalled for %s and are thawed.", Short(r.Hung))
+	}
+	var names []string
+	for _, d := range r.Disks {
+		names = append(names, fmt.Sprintf("%s of %s (%s)", d.Name, r.Node, d.Device))
+	}
+	return fmt.Sprintf("Disk %s, the %s, stalled for %s and is thawed.", strings.Join(names, " and "), r.Role, Short(r.Hung))
 }
 
 // latencies formats the last four columns of a summary line.

@@ -39,8 +39,8 @@ var localDirectories = []string{".holdfast", "examples/local/.holdfast"}
 var drillStallCommand = command.Command{
 	Synopsis: "Stall a disk of a local cluster under load",
 	Usage:    "[options]",
-	Help: `Freezes the file system of one disk of one node while clients write at a constant rate. Every
-second, it shows writes, errors, the median and maximum latency, the age of the oldest pending
+	Help: `Freezes the file system of a disk, on one server or on all, while clients write at a constant rate.
+Every second, it shows writes, errors, the median and maximum latency, the age of the oldest pending
 write, and whether each node's log writes to the data disk (primary) or the side disk (secondary).
 Finally, it reads every acknowledged key from every server.
 
@@ -49,6 +49,7 @@ device that is backed by one of the cluster's images, mounted in its directory a
 alone. Requires root.
 
   $ holdfast drill stall                                 the leader's data disk, 5 s
+  $ holdfast drill stall -node all                       every data disk; only failover helps
   $ holdfast drill stall -node follower -duration 30s
   $ holdfast drill stall -disk both -rate 1000 -clients 64
   $ holdfast drill stall -directory /srv/orders -json > drill.json
@@ -58,7 +59,7 @@ lacks an acknowledged key; latency does not affect it.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o drill.Options
 		flags.StringVar(&o.Directory, "directory", "", "`directory` of the local cluster. HOLDFAST_DIRECTORY, or the first of\n.holdfast and examples/local/.holdfast that exists")
-		flags.StringVar(&o.Node, "node", "leader", "`node` whose disk to stall: a name, leader or follower")
+		flags.StringVar(&o.Node, "node", "leader", "`node` whose disk to stall: a name, leader, follower or all")
 		flags.StringVar(&o.Disk, "disk", "data", "`disk` to stall: data (or data2 … with several stores), side, or both")
 		flags.DurationVar(&o.Duration, "duration", 5*time.Second, fmt.Sprintf("`duration` of the stall, at most %v", stall.Most))
 		flags.IntVar(&o.Clients, "clients", 16, "`number` of clients, each with one write in flight")
