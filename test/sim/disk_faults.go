@@ -38,9 +38,17 @@ func (s *machine) impair(e schedule.Event) (end func()) {
 	}))
 }
 
+// diskSize returns the size that the cluster gives a disk, or 0 for no limit.
+func (s *machine) diskSize(d baddisk.Disk) int64 {
+	if sizes := s.w.config.DiskGiB; d == baddisk.Data && s.index < len(sizes) {
+		return int64(sizes[s.index]) << 30
+	}
+	return 0
+}
+
 func (s *machine) resize(which []baddisk.Disk, bytes int64) (end func()) {
 	return schedule.Both(s.addCondition(baddisk.Disables), schedule.OnEach(which, func(d baddisk.Disk) func() {
 		s.disk(d).Resize(bytes)
-		return func() { s.disk(d).Resize(0) }
+		return func() { s.disk(d).Resize(s.diskSize(d)) }
 	}))
 }

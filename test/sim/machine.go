@@ -78,6 +78,7 @@ func newMachine(w *world, i int, name string) *machine {
 	for _, dir := range []string{s.dataDir(), s.sideDir()} {
 		s.disks.Set = append(s.disks.Set, simdisk.New(dir, simdisk.Options{WriteTime: writeTime, SyncTime: writeTime / 2, Turn: i, Volatile: true}))
 	}
+	s.disk(baddisk.Data).Resize(s.diskSize(baddisk.Data))
 	s.check(s.formatLocked())
 	return s
 }

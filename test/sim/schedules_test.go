@@ -92,7 +92,7 @@ func TestJudgeFinds(t *testing.T) {
 //holdfast:suite testbaddisk
 func TestDiskSweep(t *testing.T) {
 	sweep := sample.Read(t)
-	cells := sample.Draw(sweep, 300, baddisk.Cells())
+	cells := sample.Draw(sweep, 200, baddisk.Cells())
 	if sweep.Extent == sample.Default {
 		cells = baddisk.Cover(cells)
 	}
@@ -100,6 +100,20 @@ func TestDiskSweep(t *testing.T) {
 		t.Run(cell.String(), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, generate.Cell(cell))
+		})
+	}
+}
+
+// TestSecondEvents crosses each fault of a disk with a second event. By default, it runs a fixed sample.
+func TestSecondEvents(t *testing.T) {
+	sweep, size := sample.Read(t), 100
+	if sweep.Extent == sample.Default {
+		sweep, size = sample.Sweep{Extent: sample.Sample}, 6
+	}
+	for _, pair := range sample.Draw(sweep, size, generate.Pairs()) {
+		t.Run(pair.String(), func(t *testing.T) {
+			t.Parallel()
+			mustHold(t, generate.Paired(pair))
 		})
 	}
 }

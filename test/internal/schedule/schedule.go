@@ -56,6 +56,7 @@ type Cluster struct {
 	Order   Names `key:"order"`   // these nodes start one after another, after all others
 
 	Backend      string `key:"backend"`
+	DiskGiB      []int  `key:"disk-gib"`     // the size of each server's data disk
 	TwoStores    bool   `key:"two-stores"`   // a second partition, whose store is on the side disk
 	Side         bool   `key:"side"`         // logs fail over to the other disk
 	TinyJournal  bool   `key:"tiny-journal"` // a large value does not fit into the journal

@@ -17,6 +17,9 @@ func TestSchedulesReadBack(t *testing.T) {
 	for _, cell := range baddisk.Cells() {
 		all = append(all, Cell(cell))
 	}
+	for _, pair := range Pairs() {
+		all = append(all, Paired(pair))
+	}
 	for seed := range uint64(300) {
 		s := Random(seed, 4, "")
 		if !reflect.DeepEqual(s, Random(seed, 4, "")) {

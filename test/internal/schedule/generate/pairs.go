@@ -1,0 +1,130 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package generate
+
+import (
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
+)
+
+// A Moment is when the second event occurs, relative to the start of the disk's fault.
+type Moment string
+
+// The moments.
+const (
+	Before    Moment = "before"
+	During    Moment = "during"
+	LongAfter Moment = "long-after" // beyond storage.max_sync_duration
+)
+
+// A Pair is a fault of one disk, and a second event.
+type Pair struct {
+	Fault   baddisk.Fault
+	Disk    baddisk.Disk
+	Second  Second
+	Moment  Moment
+	Servers int
+}
+
+// String returns FAULT/DISK/EVENT/MOMENT/SERVERS, so that -run can select by each part.
+func (p Pair) String() string {
+	return fmt.Sprintf("%s/%s-disk/%s/%s/%d", p.Fault, p.Disk, p.Second, p.Moment, p.Servers)
+}
+
+// Pairs returns every combination. A damaged log needs three servers, because fewer may need an operator to repair it.
+func Pairs() (all []Pair) {
+	for _, second := range slices.Sorted(maps.Keys(seconds)) {
+		for _, servers := range seconds[second].servers {
+			for _, moment := range []Moment{Before, During, LongAfter} {
+				for _, fault := range baddisk.DiskFaults {
+					all = append(all, Pair{fault, baddisk.Data, second, moment, servers})
+					all = append(all, Pair{fault, baddisk.Side, second, moment, servers})
+				}
+				if servers < minServers {
+					continue
+				}
+				for _, fault := range baddisk.FileFaults {
+					all = append(all, Pair{fault, baddisk.Data, second, moment, servers})
+				}
+			}
+		}
+	}
+	return all
+}
+
+type pairScript struct {
+	script
+	Pair
+	// Without the peers, or without the witnesses, a majority needs the victim.
+	peers, witnesses names
+	seed             uint64
+}
+
+// Paired returns the schedule of a pair. Its name decides the leader, the backend and which server has which size of disk.
+func Paired(p Pair) schedule.Schedule {
+	s := &pairScript{Pair: p, seed: uint64(crc32.ChecksumIEEE([]byte(p.String())))}
+	s.castServers()
+	second := seconds[p.Second]
+	if second.prepare != nil {
+		second.prepare(s)
+	}
+	if p.Fault == baddisk.Stall {
+		s.wait(baddisk.ArmTime) // the judge then requires the victim's vote
+	}
+	if p.Moment == Before {
+		second.begin(s)
+		s.wait(time.Second)
+	}
+	s.beginFault()
+	switch p.Moment {
+	case During:
+		s.wait(time.Second)
+		second.begin(s)
+	case LongAfter:
+		s.wait(beyondMaxSync)
+		second.begin(s)
+	}
+	s.wait(beyondOutage)
+	s.add(event{Verb: schedule.AwaitWrite, Time: beyondMaxSync}) // longer than the judge allows a majority to take
+	return s.Schedule
+}
+
+func (s *pairScript) castServers() {
+	rnd := rand.New(rand.NewPCG(s.seed, 0))
+	s.Cluster = schedule.Cluster{
+		Servers:        s.Servers,
+		Backend:        chance.Pick(rnd, baddisk.WAL, baddisk.BoltDB),
+		DiskGiB:        chance.Shuffled(rnd, []int{1, 2, 4, 8, 16}),
+		Side:           true,
+		Locate:         true,
+		TrailingLogs:   2,
+		QuickAutopilot: true,
+	}
+	if s.Fault.Damages() {
+		s.Cluster.Scrub = cellScrub
+	}
+	s.peers = names{peer, "other-peer"}[:s.Servers/2]
+	s.witnesses = names{witness, "other-witness"}[:(s.Servers-1)/2]
+	s.do(schedule.Cast, chance.Shuffled(rnd, s.everyone())...)
+}
+
+func (s *pairScript) everyone() names { return slices.Concat(s.peers, names{victim}, s.witnesses) }
+
+func (s *pairScript) beginFault() {
+	if !s.Fault.Damages() {
+		s.add(diskFault(victim, s.Fault, s.Disk))
+		return
+	}
+	e := event{Verb: schedule.Damage, On: names{victim}, File: baddisk.LogOf(s.Cluster.Backend).Name, Seed: s.seed}
+	e.Fault = s.Fault
+	s.add(e)
+}
