@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,8 +94,6 @@ func (a *autopilot) handleHello(h hello) (why, replaced string) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	// A server that restarts while it joins takes another ID. The request of its earlier process would displace it.
-	maps.DeleteFunc(a.mu.requests, func(_ string, r joinRequest) bool { return r.server.Node == h.Node && r.server.Address == h.Address })
 	a.mu.requests[h.ID] = joinRequest{quorum.Server{ID: h.ID, Node: h.Node, Address: h.Address, Voter: h.Voter, Leaves: h.Leaves}, time.Now()}
 	return a.mu.why[h.ID], ""
 }
@@ -169,7 +166,7 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	}
 	change, why := quorum.Next(view, rules)
 	if change.Kind != quorum.None {
-		if err := a.apply(change, view.Requests); err != nil {
+		if err := a.apply(change); err != nil {
 			if change.Kind == quorum.Demote { // not urgent
 				a.noDemoteUntil = now.Add(time.Minute)
 			}
@@ -273,25 +270,43 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// apply changes the raft configuration, and returns when the change is committed.
-func (a *autopilot) apply(c quorum.Change, asking []quorum.Server) error {
-	m := a.m
-	ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
+// verifyVersions returns an error if a server runs a version without server IDs, which would try to reach a node's
+// original store.
+func (a *autopilot) verifyVersions() error {
+	ctx, cancel := context.WithTimeout(a.m.ctx, peernet.HandshakeTimeout)
 	defer cancel()
-	for _, g := range m.greetAll(ctx) {
-		// A version without server IDs would try to reach the node's original store.
+	for _, g := range a.m.greetAll(ctx) {
 		if errors.Is(g.err, peernet.ErrRejected) {
 			return fmt.Errorf("server %s does not support the join protocol: upgrade it first (%w)", g.server.Name, g.err)
 		}
 	}
-	if c.Kind != quorum.Demote { // a demotion has no request
-		i := slices.IndexFunc(asking, func(s quorum.Server) bool { return s.Node == c.Server.Node })
-		w, err := m.greet(ctx, asking[i].Node, asking[i].Address)
-		if err != nil {
-			return fmt.Errorf("server %s requested to join, but is unreachable: %w", asking[i].ID, err)
-		}
-		if w.ID != asking[i].ID {
-			return fmt.Errorf("%s is the address of server %s, but %s requested to join with it", asking[i].Address, w.ID, asking[i].ID)
+	return nil
+}
+
+// verifyRequest returns an error unless the sender of a request still runs. A server that restarts while it joins takes
+// another ID, and the request of its earlier process must not displace it.
+func (a *autopilot) verifyRequest(s quorum.Server) error {
+	ctx, cancel := context.WithTimeout(a.m.ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	w, err := a.m.greet(ctx, s.Node, s.Address)
+	if err != nil {
+		return fmt.Errorf("server %s requested to join, but is unreachable: %w", s.ID, err)
+	}
+	if w.ID != s.ID {
+		return fmt.Errorf("%s is the address of server %s, but %s requested to join with it", s.Address, w.ID, s.ID)
+	}
+	return nil
+}
+
+// apply changes the raft configuration, and returns when the change is committed.
+func (a *autopilot) apply(c quorum.Change) error {
+	m := a.m
+	if err := a.verifyVersions(); err != nil {
+		return err
+	}
+	if c.Kind != quorum.Demote { // a server can undo its demotion
+		if err := a.verifyRequest(c.Request); err != nil {
+			return err
 		}
 	}
 	id, addr := raft.ServerID(c.Server.ID), raft.ServerAddress(c.Server.Address)

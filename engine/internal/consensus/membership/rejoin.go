@@ -191,7 +191,7 @@ func (a *autopilot) grantRejoin(leads *replica.LeaderInfo, id string) (err error
 		return fmt.Errorf("server %s is the leader: two machines have this name", id)
 	}
 	if change.Kind != quorum.None {
-		err = a.apply(change, nil)
+		err = a.apply(change)
 	} else { // an earlier demotion may not be committed yet
 		err = m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().Barrier(changeTimeout) })
 	}

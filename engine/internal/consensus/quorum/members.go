@@ -69,6 +69,9 @@ const (
 type Change struct {
 	Kind   Kind
 	Server Server
+	// Request is the request that caused the change, if any. It may have outlived its process, so the caller must verify
+	// that this server responds at this address before it adds, promotes or removes one.
+	Request Server
 }
 
 // Next returns the next configuration change, if one is due. why maps the ID of each waiting server to the reason.
@@ -89,6 +92,7 @@ func Next(v *Membership, r Rules) (c Change, why map[string]string) {
 	for _, s := range v.Requests {
 		c, reason := v.place(s, r)
 		if c.Kind != None {
+			c.Request = s
 			return c, why
 		}
 		if reason != "" {
@@ -134,7 +138,7 @@ func (v *Membership) place(s Server, r Rules) (Change, string) {
 		if reason := v.whyNotReplace(old, s, r); reason != "" {
 			return Change{}, reason
 		}
-		return Change{Remove, old}, ""
+		return Change{Kind: Remove, Server: old}, ""
 	}
 	s.Voter = false
 	var vacated []string
@@ -144,7 +148,7 @@ func (v *Membership) place(s Server, r Rules) (Change, string) {
 		}
 	}
 	s.Address = DistinctAddress(s.Address, vacated)
-	return Change{Add, s}, ""
+	return Change{Kind: Add, Server: s}, ""
 }
 
 // DistinctAddress returns a spelling of host:port that is not among taken, with zeros before the port if necessary. Raft
@@ -217,7 +221,7 @@ func (v *Membership) promote(is, wanted Server, r Rules) (Change, string) {
 	if !v.majority(next, r) {
 		return Change{}, "with it as a voter the responding servers would not form a quorum: bring another server back first"
 	}
-	return Change{Vote, is}, ""
+	return Change{Kind: Vote, Server: is}, ""
 }
 
 func (v *Membership) voters() (n int) {
@@ -237,7 +241,7 @@ func (v *Membership) resign(is Server, r Rules) (Change, string) {
 	if !v.majority(next, r) {
 		return Change{}, "without its vote the responding servers would not form a quorum: bring another server back first"
 	}
-	return Change{Demote, is}, ""
+	return Change{Kind: Demote, Server: is}, ""
 }
 
 // majority reports whether the responding, caught-up servers are a majority of the voters in servers.

@@ -32,12 +32,12 @@ func TestNext(t *testing.T) {
 		want    Change
 		why     string
 	}{
-		{name: "the lost server is removed first", servers: three, health: map[string]Health{"b": dead}, asks: voter("b.1"), want: Change{Remove, voter("b")}},
+		{name: "the lost server is removed first", servers: three, health: map[string]Health{"b": dead}, asks: voter("b.1"), want: Change{Kind: Remove, Server: voter("b")}},
 		{name: "no removal of a server that responded recently", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second}}, asks: elsewhere,
 			why: "responded 12s ago"},
-		{name: "a server at another address waits for a minute", servers: three, health: map[string]Health{"b": dead}, asks: elsewhere, want: Change{Remove, voter("b")}},
+		{name: "a server at another address waits for a minute", servers: three, health: map[string]Health{"b": dead}, asks: elsewhere, want: Change{Kind: Remove, Server: voter("b")}},
 		{name: "a server at the same address does not", servers: three, health: map[string]Health{"b": {Silent: 2 * time.Second}}, asks: voter("b.1"),
-			want: Change{Remove, voter("b")}},
+			want: Change{Kind: Remove, Server: voter("b")}},
 		{name: "unless the previous one had moved", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second, Address: elsewhere.Address}}, asks: voter("b.1"),
 			why: "responded 12s ago"},
 		{name: "or only the recorded address matches", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second, Address: elsewhere.Address}}, asks: elsewhere,
@@ -47,23 +47,26 @@ func TestNext(t *testing.T) {
 			why: "not form a quorum"},
 		{name: "no removal while another server lags", servers: three, health: map[string]Health{"b": dead, "c": {Behind: 1000}}, asks: voter("b.1"),
 			why: "not form a quorum"},
-		{name: "the new server is added as a non-voter", servers: []Server{voter("a"), voter("c")}, asks: voter("b.1"), want: Change{Add, nonvoter("b.1")}},
+		{name: "the new server is added as a non-voter", servers: []Server{voter("a"), voter("c")}, asks: voter("b.1"), want: Change{Kind: Add, Server: nonvoter("b.1")}},
 		{name: "also at an address that another server has left", servers: []Server{voter("a"), voter("c")}, health: map[string]Health{"c": {Address: "b:8300"}},
-			asks: Server{ID: "b.1", Node: "b", Address: "c:8300", Voter: true}, want: Change{Add, Server{ID: "b.1", Node: "b", Address: "c:08300"}}},
+			asks: Server{ID: "b.1", Node: "b", Address: "c:8300", Voter: true}, want: Change{Kind: Add, Server: Server{ID: "b.1", Node: "b", Address: "c:08300"}}},
 		{name: "it catches up", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {Behind: 700}}, asks: voter("b.1"),
 			why: "lags by 700 entries"},
 		{name: "it votes", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {CaughtUpFor: 10 * time.Second}}, asks: voter("b.1"),
-			want: Change{Vote, voter("b.1")}},
+			want: Change{Kind: Vote, Server: voter("b.1")}},
 		{name: "nothing is left to do", servers: []Server{voter("a"), voter("c"), voter("b.1")}, asks: voter("b.1")},
 		{name: "a non-voting server never votes", servers: []Server{voter("a"), nonvoter("b")}, health: map[string]Health{"b": {CaughtUpFor: time.Hour}}, asks: nonvoter("b")},
-		{name: "a voter requests its demotion", servers: three, asks: nonvoter("b"), want: Change{Demote, nonvoter("b")}},
+		{name: "a voter requests its demotion", servers: three, asks: nonvoter("b"), want: Change{Kind: Demote, Server: nonvoter("b")}},
 		{name: "no demotion of a voter that the quorum needs", servers: three, health: map[string]Health{"c": {Silent: time.Hour}}, asks: nonvoter("b"), why: "not form a quorum"},
 		{name: "a non-voter loses its disk again", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, asks: voter("b.2"),
-			want: Change{Remove, nonvoter("b.1")}},
+			want: Change{Kind: Remove, Server: nonvoter("b.1")}},
 		{name: "a second machine with the leader's name", servers: three, asks: voter("a.1"), why: "two machines"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got, why := Next(&Membership{Self: "a", Servers: tc.servers, Health: tc.health, Requests: []Server{tc.asks}}, testRules)
+			if tc.want.Kind != None {
+				tc.want.Request = tc.asks
+			}
 			if d := cmp.Diff(tc.want, got); d != "" {
 				t.Error(d)
 			}
@@ -85,11 +88,11 @@ func TestDemote(t *testing.T) {
 		want    Change
 	}{
 		{name: "all respond", servers: five},
-		{name: "one is gone", servers: five, health: map[string]Health{"e": gone}, want: Change{Demote, nonvoter("e")}},
-		{name: "two are gone, and one for longer", servers: five, health: map[string]Health{"d": longer, "e": gone}, want: Change{Demote, nonvoter("d")}},
+		{name: "one is gone", servers: five, health: map[string]Health{"e": gone}, want: Change{Kind: Demote, Server: nonvoter("e")}},
+		{name: "two are gone, and one for longer", servers: five, health: map[string]Health{"d": longer, "e": gone}, want: Change{Kind: Demote, Server: nonvoter("d")}},
 		{name: "not for long yet", servers: five, health: map[string]Health{"e": brief}},
 		{name: "three would not be left", servers: five[:3], health: map[string]Health{"c": longer}},
-		{name: "three are left", servers: five[:4], health: map[string]Health{"d": gone}, want: Change{Demote, nonvoter("d")}},
+		{name: "three are left", servers: five[:4], health: map[string]Health{"d": gone}, want: Change{Kind: Demote, Server: nonvoter("d")}},
 		{name: "one without a vote has none to lose", servers: []Server{voter("a"), voter("b"), voter("c"), voter("d"), nonvoter("e")}, health: map[string]Health{"e": longer}},
 		{name: "the responding voters would not be a majority", servers: five[:4], health: map[string]Health{"b": brief, "c": brief, "d": gone}},
 	} {
@@ -189,5 +192,14 @@ func TestUnheardServerIsNoMajority(t *testing.T) {
 		if got, _ := Next(v, Rules{}); got.Kind != want {
 			t.Errorf("c unheard %t: change %v, want %v", unheard, got.Kind, want)
 		}
+	}
+}
+
+// A server that restarts while it joins has two requests. The one that would remove it is that of its earlier process.
+func TestChangeNamesItsRequest(t *testing.T) {
+	current, earlier := voter("b.1"), voter("b.2")
+	v := &Membership{Self: "a", Servers: []Server{voter("a"), nonvoter("b.1")}, Requests: []Server{current, earlier}}
+	if got, _ := Next(v, testRules); got.Request != earlier {
+		t.Errorf("got %+v", got)
 	}
 }

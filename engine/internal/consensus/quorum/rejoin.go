@@ -38,7 +38,7 @@ func MayRejoin(v *Membership, id string, voters []string, r Rules) (c Change, wh
 		return Change{}, ""
 	}
 	damaged.Voter = false
-	return Change{Demote, damaged}, ""
+	return Change{Kind: Demote, Server: damaged}, ""
 }
 
 // regainsVote reports whether a node has no vote, and has asked for one or was heard from recently.
