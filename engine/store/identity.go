@@ -278,14 +278,15 @@ func MarkSetupComplete(dir string) error {
 	return write(dir, id)
 }
 
-// SetServerID durably records the server ID of a store that is not its node's first server. The caller must hold the
-// store's lock.
+// SetServerID durably records the server ID of a store that is not its node's first server. That server has had no log
+// until MarkBootstrapped is called again. The caller must hold the store's lock.
 func SetServerID(dir, server string) error {
 	id, err := Read(dir)
 	if err != nil {
 		return err
 	}
 	id.ServerID = server
+	id.Bootstrapped = nil
 	return write(dir, id)
 }
 

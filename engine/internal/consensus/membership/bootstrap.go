@@ -73,7 +73,7 @@ func (m *Manager) stateOfLog() (quorum.State, error) {
 // was replaced or set aside.
 func (m *Manager) recordLoss() {
 	log := m.r.Log()
-	if log.Existed && log.Identity.ServerID != "" { // it was joining, and stopped before it received an entry
+	if log.WasJoining() {
 		return
 	}
 	_, err := os.Stat(filepath.Join(log.Dir, lineage.FileName))
@@ -239,7 +239,7 @@ func (m *Manager) joinAs() (string, error) {
 		return "", err
 	}
 	id := m.node + "." + hex.EncodeToString(suffix[:])
-	if err := store.SetServerID(m.r.Log().StorePath, id); err != nil {
+	if err := m.r.Log().JoinAs(id); err != nil {
 		return "", err
 	}
 	m.setState(quorum.Lost)

@@ -140,6 +140,8 @@ func (m *Manager) Start() error {
 		if err := store.MarkBootstrapped(log.StorePath, log.Partition); err != nil {
 			return err
 		}
+	default:
+		log.ResumeJoin()
 	}
 	return m.run(id)
 }

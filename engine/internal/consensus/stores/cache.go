@@ -87,10 +87,13 @@ func (c *settingsCache) run() {
 	}
 }
 
-// recordLevels touches a disk only when the level of its store has risen.
+// recordLevels touches a disk only when the level of its store has risen, or its server has joined.
 func (c *settingsCache) recordLevels() {
 	for i, s := range c.stores {
 		level := c.level(i)
+		if level > 0 {
+			c.recordJoin(i)
+		}
 		if level <= max(s.id.Level, c.recorded[i]) {
 			continue
 		}

@@ -115,6 +115,8 @@ type openStore struct {
 	lock  *store.Lock
 	mount mountinfo.Mount // as it was at the start
 	size  atomic.Pointer[space.Size]
+
+	joining atomic.Bool // its identity does not record yet that its new server has a log
 }
 
 // openStoreDir verifies that the directory belongs to this node, and locks it.
