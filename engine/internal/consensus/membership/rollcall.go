@@ -12,24 +12,33 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
+const (
+	// restartGrace is how many heartbeat timeouts a server waits for absent voters, up to maxRestartGrace. Machines do not
+	// boot more slowly because raft's timeouts are longer.
+	restartGrace    = 5
+	maxRestartGrace = 5 * time.Second
+	// electionGrace is how many heartbeat timeouts the server with the longest log has to win an election.
+	electionGrace = 10
+)
+
 // A rollCall decides when a server that has started with a log may take part in elections. It does no I/O.
 //
 // No file can prove that the log still has its last acknowledged entries. A lost write looks like a torn one, and a disk that
 // ignores flushes returns to an earlier state, which may even be that of a clean stop. So every start is treated alike:
 //
 //  1. The server abstains until a majority has responded. What they remember of it then counts as if it were in its log.
-//  2. For one grace period, it also abstains until every voter has reported the end of its log.
-//  3. For two more, it supports only a log that is as long as the longest one reported. That log's server may spend the
-//     first of them in its own step 2.
+//  2. For restartGrace, it also abstains until every voter has reported the end of its log.
+//  3. For electionGrace, it supports only a log that is as long as the longest one reported. That log's server may spend
+//     half of that time in its own step 2.
 //
 // The periods are limited, because any majority must be able to elect a leader. Steps 2 and 3 are skipped as soon as the
 // server has caught up with a leader, or has the response of one that has committed an entry and holds its lease. Every
 // committed entry is then on a majority that acknowledged it to that leader, which remembers this server's part.
 type rollCall struct {
-	self    string
-	grace   time.Duration
-	started time.Time
-	opened  time.Time // when step 2 ended; zero until then
+	self      string
+	heartbeat time.Duration
+	started   time.Time
+	opened    time.Time // when step 2 ended; zero until then
 
 	// What a server has reported remains true if it stops responding.
 	responded []string
@@ -54,9 +63,9 @@ type floorDecision struct {
 	absent []string // the voters that it has stopped waiting for
 }
 
-func newRollCall(self string, now time.Time, grace time.Duration) *rollCall {
+func newRollCall(self string, now time.Time, heartbeat time.Duration) *rollCall {
 	return &rollCall{
-		self: self, grace: grace, started: now, responded: []string{self},
+		self: self, heartbeat: heartbeat, started: now, responded: []string{self},
 		logs: map[string]logReport{}, overheard: map[string]lineage.Position{},
 	}
 }
@@ -109,12 +118,12 @@ func (c *rollCall) decide(now time.Time, own logReport, caughtUp bool) floorDeci
 		return reported || node == c.self
 	})
 	if c.opened.IsZero() {
-		if len(absent) > 0 && now.Sub(c.started) < c.grace {
+		if len(absent) > 0 && now.Sub(c.started) < min(restartGrace*c.heartbeat, maxRestartGrace) {
 			return floorDecision{}
 		}
 		c.opened = now
 	}
-	if own.last.Before(longest.last) && c.acked.Before(longest.last) && now.Sub(c.opened) < 2*c.grace {
+	if own.last.Before(longest.last) && c.acked.Before(longest.last) && now.Sub(c.opened) < electionGrace*c.heartbeat {
 		return floorDecision{open: true, floor: longest.last, absent: absent}
 	}
 	return floorDecision{open: true, floor: c.acked, final: true, absent: absent}

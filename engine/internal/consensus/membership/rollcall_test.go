@@ -4,6 +4,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -35,6 +36,7 @@ func TestRollCall(t *testing.T) {
 		responses []greeting
 		overheard uint64 // the end of c's log, from its own hello
 		caughtUp  bool
+		heartbeat time.Duration
 		want      string // the floor after 0, 4, 5, 14 and 15 s, until it is final
 	}{
 		"alone":                 {want: "- - - - -"},
@@ -46,13 +48,15 @@ func TestRollCall(t *testing.T) {
 		"absent and longer":     {responses: []greeting{has("b", 20, remembers)}, want: "- - 20 20 15"},
 		"a new voter is absent": {responses: []greeting{has("b", 10), has("c", 20, grew)}, want: "- - 20 20 0"},
 		"one is only overheard": {responses: []greeting{has("b", 10)}, overheard: 20, want: "- - 20 20 0"},
+		"slow raft, absent":     {responses: []greeting{has("b", 10)}, heartbeat: 5 * time.Second, want: "- - 0"},
+		"slow raft, longer":     {responses: []greeting{has("b", 20)}, heartbeat: 5 * time.Second, want: "- - 20 20 20"},
 		"caught up":             {responses: []greeting{has("b", 20)}, caughtUp: true, want: "0"},
 		"a leader":              {responses: []greeting{has("b", 20, leads, leased, remembers)}, want: "15"},
 		"a leader, no lease":    {responses: []greeting{has("b", 20, leads)}, want: "- - 20 20 0"},
 		"a leader, no commit":   {responses: []greeting{has("b", 20, leased)}, want: "- - 20 20 0"},
 	} {
 		start := time.Now()
-		call := newRollCall("a", start, 5*time.Second)
+		call := newRollCall("a", start, cmp.Or(tc.heartbeat, time.Second))
 		for _, g := range tc.responses {
 			call.record(g)
 		}

@@ -16,9 +16,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// restartGrace is the length of each grace period after a start, in heartbeat timeouts.
-const restartGrace = 5
-
 // restoreVoteFloor asks the other servers about their logs and what they remember of this one, and restricts this server's
 // part in elections accordingly (rollcall.go). It returns when the floor is final.
 func (m *Manager) restoreVoteFloor(ctx context.Context) {
@@ -27,7 +24,7 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	call := newRollCall(m.node, time.Now(), restartGrace*m.opts.Timing.HeartbeatTimeout)
+	call := newRollCall(m.node, time.Now(), m.opts.Timing.HeartbeatTimeout)
 	greetings := make(chan greeting) // from keepGreeting; never closed
 	greeted := map[string]bool{}
 	tick := time.NewTicker(minRetry)
