@@ -72,10 +72,11 @@ func lacksCluster(c *config.Config) bool {
 	return errors.Is(err, store.ErrNoIdentity)
 }
 
-// identifyDiscovered is identify for a server that does not list all other servers. If its store has a cluster, it ignores
-// bootstrap_expect, and takes the saved addresses of the others as hints.
+// identifyDiscovered is identify for a server that does not list all other servers. If its store has a cluster, it
+// bootstraps no other, and takes the saved addresses of the others as hints.
 func identifyDiscovered(c *config.Config, cfg *node.Config, log hclog.Logger) (pending bool, err error) {
 	cfg.FindServers, cfg.Gossip.Lookup = true, lookup(c.Finds.Join, c.Ports.Server, log)
+	cfg.BootstrapExpect = c.Finds.Expect
 	path := c.Stores[0].Path
 	id, err := readIdentity(c, path)
 	switch {

@@ -45,7 +45,7 @@ func (s *machine) config(p *process) node.Config {
 		AdvertiseAddress: s.address(), Network: p.port, ListenHTTP: p.port.Listen, TimeOfDay: s.timeOfDay,
 		Logger: &logger{Logger: hclog.NewNullLogger(), process: p},
 	}
-	if c.Gossip || c.Clients > 0 {
+	if c.Gossip || c.Clients > 0 || len(c.Expect) > 0 {
 		cfg.Gossip = &node.Gossip{}
 	}
 	if s.isClient() {
@@ -58,6 +58,10 @@ func (s *machine) config(p *process) node.Config {
 	}
 	cfg.Servers = s.mu.list
 	cfg.LocateServers = c.Locate
+	cfg.FindServers = len(c.Expect) > 0
+	if id.index < len(c.Expect) {
+		cfg.BootstrapExpect = c.Expect[id.index]
+	}
 	cfg.Disks = s.disks
 	cfg.Timing = s.timing()
 	cfg.Failover = s.failover()

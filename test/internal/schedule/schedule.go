@@ -77,6 +77,7 @@ type Cluster struct {
 	TrailingLogs      uint64        `key:"trailing-logs"`
 	QuickAutopilot    bool          `key:"quick-autopilot"` // servers are replaced and promoted within seconds
 	DemoteAfter       time.Duration `key:"demote-after"`
+	Expect            []int         `key:"expect"`    // bootstrap_expect of each server; they then maintain their lists by gossip
 	Preferred         string        `key:"preferred"` // the locality of leaders: zone=0 has a and d, and zone=1 has b and e
 
 	FullLoad bool   `key:"full-load"` // clients use every feature, and not only single keys

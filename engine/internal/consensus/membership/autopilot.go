@@ -4,6 +4,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ type autopilot struct {
 	term          uint64               // in which this server leads
 	termStart     time.Time            // the start of that term
 	healthySince  map[string]time.Time // by server ID
-	noDemoteUntil time.Time            // no demotion before this time, because the last one failed
+	noDemoteUntil time.Time            // no demotion before this time, because a server's version prevented the last
 	granted       grant
 }
 
@@ -167,7 +168,7 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	change, why := quorum.Next(view, rules)
 	if change.Kind != quorum.None {
 		if err := a.apply(change); err != nil {
-			if change.Kind == quorum.Demote { // not urgent
+			if change.Kind == quorum.Demote && errors.Is(err, peernet.ErrRejected) { // until an upgrade
 				a.noDemoteUntil = now.Add(time.Minute)
 			}
 			a.m.log.Warn("could not change the raft configuration", "change", describe(change), "error", err)
@@ -227,7 +228,25 @@ func (a *autopilot) currentRules() quorum.Rules {
 	if d, err := time.ParseDuration(set[kv.SettingStabilizationTime]); err == nil {
 		rules.Settle = max(d, time.Nanosecond) // even with 0s, a server must have caught up
 	}
+	if a.m.opts.Discovers {
+		rules.Expect = max(a.m.opts.Expect, expectedVoters(a.m.health.state.Load().Servers))
+		rules.DeadAfter = max(contract.FailAfter, rules.Answering)
+	}
 	return rules
+}
+
+// expectedVoters returns the highest bootstrap_expect of the servers. The leader may have none of its own. Dead servers count
+// only if no live one has a number, because their configuration may be outdated.
+func expectedVoters(servers []contract.Member) int {
+	ofLive, ofAll := 0, 0
+	for i := range servers {
+		s := &servers[i]
+		ofAll = max(ofAll, s.Expect)
+		if s.Alive {
+			ofLive = max(ofLive, s.Expect)
+		}
+	}
+	return cmp.Or(ofLive, ofAll, quorum.LeastVoters)
 }
 
 // view returns what the leader knows about the servers. The caller holds a.changing.

@@ -29,3 +29,21 @@ func TestOlderLevelCannotJoin(t *testing.T) {
 		}
 	}
 }
+
+func TestExpectedVoters(t *testing.T) {
+	live := func(expect int) contract.Member { return contract.Member{Expect: expect, Alive: true} }
+	dead := contract.Member{Expect: 7}
+	for name, tc := range map[string]struct {
+		servers []contract.Member
+		want    int
+	}{
+		"no server has a number":     {[]contract.Member{live(0)}, 3},
+		"the numbers differ":         {[]contract.Member{live(0), live(5), live(3)}, 5},
+		"only a dead server has one": {[]contract.Member{live(0), dead}, 7},
+		"the number was lowered":     {[]contract.Member{live(5), dead}, 5},
+	} {
+		if got := expectedVoters(tc.servers); got != tc.want {
+			t.Errorf("%s: got %d, want %d", name, got, tc.want)
+		}
+	}
+}

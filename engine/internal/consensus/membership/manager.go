@@ -36,6 +36,10 @@ type Options struct {
 	// so that a majority may bootstrap it.
 	Joins, New bool
 	Timing     contract.Timing
+	// Discovers means that the configuration does not name the servers, so that any may replace another. Expect is this
+	// server's bootstrap_expect, or 0.
+	Discovers bool
+	Expect    int
 	// NodeID, Version and Locality are reported to the leader.
 	NodeID, Version, Locality string
 	// ACLPolicy returns the default policy in a state, or the empty string if ACLs are disabled.

@@ -51,6 +51,11 @@ type Rules struct {
 	Answering    time.Duration // a server that responded within this time counts as alive
 	Near         uint64        // how many entries a server may lack and still count as caught up
 	Settle       time.Duration // how long a server must be caught up before it is promoted
+
+	// Expect is the configured number of voters of a cluster whose servers are interchangeable. It is 0 if the configuration
+	// lists the servers by name: each of them is then meant to vote, so none replaces another.
+	Expect    int
+	DeadAfter time.Duration // how long a voter in excess of Expect must be unresponsive before it is demoted
 }
 
 // A Kind is what a change does to the configuration.
@@ -86,11 +91,20 @@ type Change struct {
 // survive one more failure. It stays in the configuration, keeps its state, and requests its vote when it returns. The
 // leader never removes a server without a request.
 //
+// Among interchangeable servers, Expect voters must remain too. A voter beyond that number has been replaced, because a
+// server gets its vote only when it is stable. It is demoted after DeadAfter, or before the next promotion if that comes
+// first: dead voters would otherwise accumulate until they are half of all.
+//
 // Invariant: after a change, a majority of the new configuration's voters is responding.
 func Next(v *Membership, r Rules) (c Change, why map[string]string) {
 	why = map[string]string{}
 	for _, s := range v.Requests {
 		c, reason := v.place(s, r)
+		if c.Kind == Vote && r.Expect > 0 {
+			if first := v.demote(r, r.Answering); first.Kind != None {
+				return first, why
+			}
+		}
 		if c.Kind != None {
 			c.Request = s
 			return c, why
@@ -99,15 +113,19 @@ func Next(v *Membership, r Rules) (c Change, why map[string]string) {
 			why[s.ID] = reason
 		}
 	}
-	return v.demote(r), why
+	wait := r.DemoteAfter
+	if r.Expect > 0 {
+		wait = min(wait, r.DeadAfter)
+	}
+	return v.demote(r, wait), why
 }
 
 // LeastVoters is the minimum number of voters after an automatic demotion or a leave. Two voters cannot tolerate any
 // failure.
 const LeastVoters = 3
 
-// demote returns the demotion of the voter that has been unresponsive the longest, if it is due.
-func (v *Membership) demote(r Rules) Change {
+// demote returns the demotion of the voter that has been unresponsive the longest, if that is longer than wait.
+func (v *Membership) demote(r Rules, wait time.Duration) Change {
 	voters := 0
 	var silent Server
 	for _, s := range v.Servers {
@@ -119,7 +137,7 @@ func (v *Membership) demote(r Rules) Change {
 			silent = s
 		}
 	}
-	if r.DemoteAfter == 0 || voters <= LeastVoters || v.Health[silent.ID].Silent < r.DemoteAfter {
+	if r.DemoteAfter == 0 || voters <= max(LeastVoters, r.Expect) || v.Health[silent.ID].Silent <= wait {
 		return Change{}
 	}
 	c, _ := v.resign(silent, r)
@@ -141,13 +159,11 @@ func (v *Membership) place(s Server, r Rules) (Change, string) {
 		return Change{Kind: Remove, Server: old}, ""
 	}
 	s.Voter = false
-	var vacated []string
+	var taken []string // by servers that have moved or died, since this one responds there
 	for _, o := range v.Servers {
-		if now := v.Health[o.ID].Address; now != "" && now != s.Address {
-			vacated = append(vacated, o.Address)
-		}
+		taken = append(taken, o.Address)
 	}
-	s.Address = DistinctAddress(s.Address, vacated)
+	s.Address = DistinctAddress(s.Address, taken)
 	return Change{Kind: Add, Server: s}, ""
 }
 

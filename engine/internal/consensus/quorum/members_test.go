@@ -50,6 +50,8 @@ func TestNext(t *testing.T) {
 		{name: "the new server is added as a non-voter", servers: []Server{voter("a"), voter("c")}, asks: voter("b.1"), want: Change{Kind: Add, Server: nonvoter("b.1")}},
 		{name: "also at an address that another server has left", servers: []Server{voter("a"), voter("c")}, health: map[string]Health{"c": {Address: "b:8300"}},
 			asks: Server{ID: "b.1", Node: "b", Address: "c:8300", Voter: true}, want: Change{Kind: Add, Server: Server{ID: "b.1", Node: "b", Address: "c:08300"}}},
+		{name: "or at that of a dead server of another node", servers: three, health: map[string]Health{"c": dead},
+			asks: Server{ID: "d.1", Node: "d", Address: "c:8300", Voter: true}, want: Change{Kind: Add, Server: Server{ID: "d.1", Node: "d", Address: "c:08300"}}},
 		{name: "it catches up", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {Behind: 700}}, asks: voter("b.1"),
 			why: "lags by 700 entries"},
 		{name: "it votes", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {CaughtUpFor: 10 * time.Second}}, asks: voter("b.1"),
