@@ -65,7 +65,7 @@ const (
 	// twinInterval is the pause between two rounds while another server has this one's name.
 	twinInterval = time.Second
 	// bootstrapVoteTime is how long a server keeps its promise to bootstrap with a set of servers while one of them does
-	// not respond.
+	// not respond, or announces another set.
 	bootstrapVoteTime = 30 * time.Second
 	// maxAddresses limits the number of addresses that are contacted.
 	maxAddresses = 256
@@ -96,13 +96,13 @@ type Gatherer struct {
 }
 
 // NewGatherer makes mux respond to other servers that are looking for a cluster. expect is the number of servers that
-// bootstrap one, or 0 to only join.
+// bootstrap one, or 0 to only join a cluster or the bootstrap of another server.
 func NewGatherer(mux *peernet.Mux, cfg Options, expect int) *Gatherer {
 	nonce := make([]byte, 8)
 	_, _ = rand.Read(nonce) // it never fails
 	g := &Gatherer{cfg: &cfg, mux: mux}
 	g.mu.self = announcement{
-		Founder: quorum.Founder{Name: cfg.Node, Address: cfg.AdvertiseAddress, Word: hex.EncodeToString(nonce), Expect: expect},
+		Founder: quorum.Founder{Name: cfg.Node, Address: cfg.AdvertiseAddress, Word: hex.EncodeToString(nonce), Expect: expect, Assists: true},
 		Cluster: cfg.Cluster, NodeID: cfg.NodeID, Version: cfg.Version,
 	}
 	g.mu.callers = map[string]time.Time{}
@@ -183,7 +183,7 @@ func (g *Gatherer) report(why string) {
 func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string) (Founding, error) {
 	tick := time.NewTicker(gatherInterval)
 	defer tick.Stop()
-	complete := time.Now() // when all servers of the set last responded
+	complete := time.Now() // when all servers of the set last responded with it
 	for {
 		responses, foreign := g.round(ctx, join(ctx))
 		if i := slices.IndexFunc(responses, func(a announcement) bool { return a.ClusterID != "" }); i >= 0 {
@@ -200,40 +200,32 @@ func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string)
 		}
 		var others []quorum.Founder
 		for _, a := range responses {
-			if a.Expect != 0 { // otherwise it only joins, and must not hold up the founders
-				others = append(others, a.Founder)
-			}
+			others = append(others, a.Founder)
 		}
 		self := g.announce()
-		if self.Expect == 0 {
-			g.report("none of the contacted servers belongs to a cluster; set bootstrap_expect to bootstrap one")
-		} else {
-			set, step, why := quorum.Gather(self.Founder, others)
-			if missing(set, others, self.Name) == 0 {
-				complete = time.Now()
-			}
-			g.mu.Lock()
-			g.mu.self.Set = set
-			switch {
-			case step == quorum.Promise:
-				g.mu.self.Promised = true
-				for _, f := range others { // one that bootstraps first stops calling
-					g.mu.kept[f.Address] = true
-				}
-			case self.Promised && time.Since(complete) > bootstrapVoteTime:
-				g.mu.self.Promised, g.mu.self.Set = false, nil
-			}
-			g.mu.Unlock()
-			if step == quorum.Bootstrap {
-				return g.bootstrap(set, append(others, self.Founder)), nil
-			}
-			if step == quorum.Promise {
-				continue // the others may have promised already
-			}
-			if why != "" {
-				g.report(strings.Join(append([]string{why}, foreign...), "; "))
-			}
+		set, step, why := quorum.Gather(self.Founder, others)
+		if missing(set, others, self.Name) == 0 {
+			complete = time.Now()
 		}
+		g.mu.Lock()
+		g.mu.self.Set = set
+		switch {
+		case step == quorum.Promise:
+			g.mu.self.Promised = true
+			for _, f := range others { // one that bootstraps first stops calling
+				g.mu.kept[f.Address] = true
+			}
+		case self.Promised && time.Since(complete) > bootstrapVoteTime:
+			g.mu.self.Promised, g.mu.self.Set = false, nil
+		}
+		g.mu.Unlock()
+		if step == quorum.Bootstrap {
+			return g.bootstrap(set, append(others, self.Founder)), nil
+		}
+		if step == quorum.Promise {
+			continue // the others may have promised already
+		}
+		g.report(strings.Join(append([]string{why}, foreign...), "; "))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -242,11 +234,11 @@ func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string)
 	}
 }
 
-// missing counts the servers of a set that did not respond.
+// missing counts the servers of a set that did not respond with that set.
 func missing(set []string, others []quorum.Founder, self string) (n int) {
 	for _, key := range set {
 		name, nonce, _ := strings.Cut(key, "/")
-		if name != self && !slices.ContainsFunc(others, func(f quorum.Founder) bool { return f.Name == name && f.Word == nonce }) {
+		if name != self && !slices.ContainsFunc(others, func(f quorum.Founder) bool { return f.Name == name && f.Word == nonce && slices.Equal(f.Set, set) }) {
 			n++
 		}
 	}

@@ -14,6 +14,7 @@
 package quorum
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -80,7 +81,9 @@ type Founder struct {
 	Name, Address string
 	// Word is a nonce that changes each time the server starts.
 	Word   string
-	Expect int // the number of servers that bootstrap the cluster
+	Expect int // the number of servers that bootstrap the cluster, or 0 if it starts no bootstrap
+	// Assists means that a server without Expect takes part in another's bootstrap. Earlier versions do not.
+	Assists bool
 	// Set is the server's proposed set of founders, as "name/word" sorted by name. It is empty while too few are known.
 	Set []string
 	// Promised means that the server will bootstrap with Set and with no other set.
@@ -96,37 +99,85 @@ func (f *Founder) key() string { return f.Name + "/" + f.Word }
 //
 // A server promises only one set, so no two clusters share a founder. If more servers appear than expected, the first
 // ones by name bootstrap and the others join.
+//
+// Servers without Expect fill the places that the others leave. They never announce another's number as their own, so every
+// set has a server that was configured to bootstrap.
 func Gather(self Founder, others []Founder) (set []string, step Step, why string) {
 	all := append(slices.Clone(others), self)
-	slices.SortFunc(all, func(a, b Founder) int { return strings.Compare(a.Name, b.Name) })
-	for i := range all {
-		switch f := &all[i]; {
-		case f.Expect != self.Expect:
-			return self.Set, Wait, fmt.Sprintf("%s at %s expects %s, but this one expects %d: set the same bootstrap_expect on all servers", f.Name, f.Address, plural.Count(f.Expect, "server"), self.Expect)
-		case i > 0 && f.Name == all[i-1].Name:
-			return self.Set, Wait, fmt.Sprintf("two servers are named %s, at %s and %s: give each a unique name", f.Name, all[i-1].Address, f.Address)
+	slices.SortFunc(all, byName)
+	founders, why := chooseFounders(self, all)
+	if self.Promised {
+		if !agree(self.Set, all, self, func(f *Founder) bool { return f.Promised }) {
+			return self.Set, Wait, cmp.Or(why, "the servers are about to bootstrap the cluster: "+strings.Join(self.Set, ", "))
+		}
+		return self.Set, Bootstrap, ""
+	}
+	if why != "" {
+		return nil, Wait, why
+	}
+	for i := range founders {
+		set = append(set, founders[i].key())
+	}
+	if !slices.Contains(set, self.key()) {
+		return nil, Wait, "this server joins after others have bootstrapped the cluster: " + names(founders)
+	}
+	if !agree(set, all, self, func(f *Founder) bool { return true }) {
+		return set, Wait, "the servers are discovering each other"
+	}
+	return set, Promise, ""
+}
+
+func byName(a, b Founder) int { return strings.Compare(a.Name, b.Name) }
+
+// chooseFounders returns the servers that should bootstrap, or the reason to wait. all and the result are sorted by name.
+func chooseFounders(self Founder, all []Founder) (founders []Founder, why string) {
+	founders = slices.DeleteFunc(slices.Clone(all), func(f Founder) bool { return f.Expect <= 0 })
+	if len(founders) == 0 {
+		return nil, "none of the contacted servers belongs to a cluster; set bootstrap_expect to bootstrap one"
+	}
+	first := founders[0]
+	if self.Expect > 0 {
+		first = self
+	}
+	for _, f := range founders {
+		if f.Expect != first.Expect {
+			return nil, fmt.Sprintf("%s at %s expects %s, but %s expects %d: set the same bootstrap_expect on all servers",
+				f.Name, f.Address, plural.Count(f.Expect, "server"), first.Name, first.Expect)
 		}
 	}
-	if !self.Promised {
-		if len(all) < self.Expect {
-			return nil, Wait, fmt.Sprintf("%d of %d servers discovered: %s", len(all), self.Expect, names(all))
+	for _, f := range all {
+		if f.Expect == 0 && f.Assists && len(founders) < first.Expect {
+			founders = append(founders, f)
 		}
-		set = nil
-		for i := range all[:self.Expect] {
-			set = append(set, all[i].key())
-		}
-		if !slices.Contains(set, self.key()) {
-			return nil, Wait, "this server joins after others have bootstrapped the cluster: " + names(all[:self.Expect])
-		}
-		if !agree(set, all, self, func(f *Founder) bool { return true }) {
-			return set, Wait, "the servers are discovering each other"
-		}
-		return set, Promise, ""
 	}
-	if !agree(self.Set, all, self, func(f *Founder) bool { return f.Promised }) {
-		return self.Set, Wait, "the servers are about to bootstrap the cluster: " + strings.Join(self.Set, ", ")
+	slices.SortFunc(founders, byName)
+	for i := 1; i < len(founders); i++ {
+		if a, b := &founders[i-1], &founders[i]; a.Name == b.Name {
+			return nil, fmt.Sprintf("two servers are named %s, at %s and %s: give each a unique name", a.Name, a.Address, b.Address)
+		}
 	}
-	return self.Set, Bootstrap, ""
+	if len(founders) < first.Expect {
+		return nil, fmt.Sprintf("%d of %d servers discovered: %s", len(founders), first.Expect, names(founders))
+	}
+	if promised := promisedFounders(all); promised != nil {
+		return promised, ""
+	}
+	return founders[:first.Expect], ""
+}
+
+// promisedFounders returns a set that a server has promised, if all its members respond. That server cannot change its set,
+// so one that is discovered later must not make the others choose another.
+func promisedFounders(all []Founder) []Founder {
+	for _, f := range all {
+		if !f.Promised {
+			continue
+		}
+		members := slices.DeleteFunc(slices.Clone(all), func(o Founder) bool { return !slices.Contains(f.Set, o.key()) })
+		if len(members) == len(f.Set) {
+			return members
+		}
+	}
+	return nil
 }
 
 // agree reports whether every other member of set announces the same set and satisfies the predicate.

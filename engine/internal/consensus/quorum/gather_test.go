@@ -12,7 +12,7 @@ import (
 )
 
 func founder(name string, expect int, set ...string) Founder {
-	return Founder{Name: name, Address: name + ":8300", Word: "1", Expect: expect, Set: set}
+	return Founder{Name: name, Address: name + ":8300", Word: "1", Expect: expect, Assists: true, Set: set}
 }
 
 func TestGather(t *testing.T) {
@@ -33,6 +33,14 @@ func TestGather(t *testing.T) {
 		{"all have promised", promised(founder("a", 3, abc...)), []Founder{promised(founder("b", 3, abc...)), promised(founder("c", 3, abc...))}, Bootstrap, ""},
 		{"one more than expected", founder("d", 3), []Founder{founder("a", 3), founder("b", 3), founder("c", 3)}, Wait, "this server joins"},
 		{"different bootstrap_expect", founder("a", 3), []Founder{founder("b", 5)}, Wait, "the same bootstrap_expect"},
+		{"servers that only join count", founder("c", 3), []Founder{founder("a", 0, abc...), founder("b", 0, abc...)}, Promise, ""},
+		{"and take part", founder("a", 0), []Founder{founder("b", 0, abc...), founder("c", 3, abc...)}, Promise, ""},
+		{"unless their version cannot", founder("a", 2), []Founder{{Name: "b"}}, Wait, "1 of 2 servers discovered: a"},
+		{"or they are not needed", founder("a", 0), []Founder{founder("b", 1)}, Wait, "this server joins"},
+		{"they start no bootstrap", founder("a", 0, abc...), []Founder{founder("b", 0, abc...), founder("c", 0, abc...)}, Wait, "set bootstrap_expect"},
+		{"they choose no number", founder("a", 0), []Founder{founder("b", 2), founder("c", 3)}, Wait, "the same bootstrap_expect"},
+		{"they need unique names", founder("a", 2), []Founder{founder("a", 0)}, Wait, "two servers are named a"},
+		{"a late server displaces none", founder("a", 0, abc...), []Founder{promised(founder("b", 3, abc...)), founder("c", 0, abc...), founder("d", 3)}, Promise, ""},
 		{"one name twice", founder("a", 3), []Founder{founder("a", 3)}, Wait, "two servers are named a"},
 	} {
 		if _, step, why := Gather(tc.self, tc.others); step != tc.step || !strings.Contains(why, tc.why) {
@@ -42,16 +50,22 @@ func TestGather(t *testing.T) {
 }
 
 // No server belongs to two clusters, in any order of starts, responses and restarts. The test fails if Gather does not
-// wait for all promises.
+// wait for all promises. Each cluster also needs a server with Expect of its own.
 func TestClustersShareNoFounder(t *testing.T) {
 	founded := 0
 	for seed := range uint64(4000) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
 		n, expect := 1+rnd.IntN(5), 1+rnd.IntN(4)
 		all := make([]Founder, n)
+		expecting := 0
 		for i := range all {
-			all[i] = founder(string(rune('a'+i)), expect)
+			all[i] = founder(string(rune('a'+i)), 0)
+			if seed%2 == 0 || rnd.IntN(3) == 0 {
+				all[i].Expect = expect
+				expecting++
+			}
 		}
+		clusters := map[string]bool{}
 		of := map[string]string{} // the cluster that each server bootstrapped, by name
 		var trace []string
 		for range 80 {
@@ -79,6 +93,10 @@ func TestClustersShareNoFounder(t *testing.T) {
 			case Bootstrap:
 				founded++
 				cluster := strings.Join(set, ",")
+				clusters[cluster] = true
+				if len(set) != expect || len(clusters) > expecting {
+					t.Fatalf("seed %d: %d servers expect %d, and the clusters are %v\n%s", seed, expecting, expect, clusters, strings.Join(trace, "\n"))
+				}
 				for _, key := range set {
 					name, _, _ := strings.Cut(key, "/")
 					if other, ok := of[name]; ok && other != cluster {
