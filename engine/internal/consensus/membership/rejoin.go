@@ -7,14 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
@@ -200,48 +198,4 @@ func (a *autopilot) grantRejoin(leads *replica.LeaderInfo, id string) (err error
 		delete(a.healthySince, id) // a server that still runs must not regain its vote before it stops
 	}
 	return err
-}
-
-// rejoinReports are the requests of other servers that are still waiting. Such a server may serve no status of its own.
-type rejoinReports struct {
-	mu struct {
-		sync.Mutex
-		byNode map[string]rejoinReport
-	}
-}
-
-type rejoinReport struct {
-	cause string
-	at    time.Time
-}
-
-// observe records a hello and the response to it.
-func (r *rejoinReports) observe(h *hello, w *helloResponse) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if h.Rejoin == nil || w.Decision != nil && w.Decision.Granted {
-		delete(r.mu.byNode, h.Node)
-		return
-	}
-	if r.mu.byNode == nil {
-		r.mu.byNode = map[string]rejoinReport{}
-	}
-	r.mu.byNode[h.Node] = rejoinReport{h.Rejoin.Cause, time.Now()}
-}
-
-// CorruptServers returns a problem for each other server that is waiting for permission to rejoin.
-func (m *Manager) CorruptServers() (found []api.Problem) {
-	r := &m.rejoins
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, node := range slices.Sorted(maps.Keys(r.mu.byNode)) {
-		if report := r.mu.byNode[node]; time.Since(report.at) < reportLifetime {
-			found = append(found, api.Problem{
-				What: fmt.Sprintf("node %s has a corrupt file in partition %s", node, m.r.Name()), Why: report.cause,
-				Next: "Keep its store, and start all servers. It repairs itself from their copies, if " +
-					kv.SettingAutoRepair + " is true. Its log says what it is waiting for",
-			})
-		}
-	}
-	return found
 }
