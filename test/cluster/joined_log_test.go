@@ -43,7 +43,7 @@ func TestEmptiedLogOfJoinedServer(t *testing.T) {
 		}
 		n := c.Start(name)
 		Eventually(t, "status to name the disk", func() error {
-			if !namesFile(n, "corruption_kept", path) {
+			if !namesFile(n, "corrupt_files_kept", path) {
 				return errors.New("it reports no loss")
 			}
 			return nil
