@@ -31,6 +31,8 @@ type Condition struct {
 	Blocked bool `json:"blocked,omitempty"`
 	// Full means that the server would refuse new data as the leader. It is also set if a stall takes precedence in State.
 	Full bool `json:"full,omitempty"`
+	// SnapshotError is the error with which the data disk has recently rejected a raft snapshot.
+	SnapshotError string `json:"snapshot_error,omitempty"`
 }
 
 // A Departure is another server that reported a faulty store, and has not responded since. An engine that exits because of

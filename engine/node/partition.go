@@ -175,7 +175,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	r.Use(p.catalog.Hooks())
 	p.history = history.New(r, history.Options{
 		Partition: log.Partition, Partitions: len(cfg.Stores), Default: cmp.Or(o.Default, r), Changed: &n.settingsChanged, Usage: n.quota.Usage, Spare: r.DiskSpare,
-		TimeOfDay: cfg.TimeOfDay,
+		Capacity: r.DiskCapacity, TimeOfDay: cfg.TimeOfDay,
 	})
 	r.Use(p.history.Hooks())
 	if isDefault {

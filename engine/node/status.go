@@ -71,7 +71,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 			add(health.Diverged, &difference)
 		}
 		add(health.Other, p.Log().Problem(), p.members.Problem())
-		add(health.DiskFull, p.DiskFull())
+		add(health.DiskFull, cmp.Or(p.DiskFull(), p.MajorityFull()))
 		found = append(found, p.integrity.Problems()...)
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}

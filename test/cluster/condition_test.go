@@ -6,6 +6,7 @@ package cluster
 import (
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -100,12 +101,22 @@ func TestTransfersAvoidABadFollower(t *testing.T) {
 func TestFullLeadersCostNoWrite(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c, fill := newFillable(t, 3)
+		c, fill := newFillable(t, 5)
 		for i := range 2 {
 			leader := c.Leader("default")
 			fill(leader)
 			c.Put(leader, fmt.Sprint("new", i), "v")
 		}
+		for _, name := range c.others(c.Leader("default")) {
+			fill(name)
+		}
+		Eventually(t, "the leader to report its followers", func() error {
+			problems := c.Node(c.Leader("default")).Stores().Problems
+			if !strings.Contains(fmt.Sprint(problems), "voters without space") {
+				return fmt.Errorf("%+v", problems)
+			}
+			return nil
+		})
 		c.keepsLeader(func() {
 			fill(c.Leader("default"))
 			if _, err := c.Node("a").Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "last"}); err == nil {

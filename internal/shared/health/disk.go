@@ -20,6 +20,7 @@ func Disks(r *api.NodeStores, now time.Time) (all []Finding) {
 	for i := range r.Stores {
 		s := &r.Stores[i]
 		all = append(all, dataDisk(s, now)...)
+		all = append(all, failedSnapshot(s)...)
 		all = append(all, sideDisks(s)...)
 	}
 	return all
@@ -56,8 +57,21 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 	return []Finding{f}
 }
 
-// describeHang completes the finding for a disk that blocks its log. Only a write that hangs makes the engine exit, so a read has
-// another remedy.
+// failedSnapshot reports a data disk that rejects snapshots, unless the findings about its log or its free space explain that.
+func failedSnapshot(s *api.Store) []Finding {
+	c := ConditionOf(s)
+	explained := s.Failover.PrimaryError != "" || (c.Full && c.State == api.StoreShortOfSpace)
+	if c.SnapshotError == "" || explained {
+		return nil
+	}
+	return []Finding{{
+		Kind: DiskFailed, Severity: Critical, Summary: fmt.Sprintf("the data disk of %s rejects snapshots", s.Path),
+		Detail: c.SnapshotError, Remedy: onDisk(RemedyDisk, s),
+	}}
+}
+
+// describeHang completes the finding for a hang that no side disk bridges. Only a write of the log makes the engine exit, so a
+// read or a snapshot has another remedy.
 func describeHang(f *Finding, s *api.Store) {
 	f.Kind = DiskHung
 	f.Summary = fmt.Sprintf("the data disk of %s hangs and blocks its log", s.Path)
@@ -65,6 +79,10 @@ func describeHang(f *Finding, s *api.Store) {
 	if write := wholeSeconds(s.Failover.HungNS); write > 0 {
 		f.Detail = fmt.Sprintf("it has not responded for %v", write)
 		f.Remedy = onDisk(RemedyDiskHung, s)
+	}
+	if c := ConditionOf(s); c.Reason == snapshotHangs {
+		f.Summary = fmt.Sprintf("the data disk of %s hangs", s.Path)
+		f.Detail = fmt.Sprintf("a snapshot has been waiting for %v", wholeSeconds(c.WaitNS))
 	}
 }
 

@@ -19,6 +19,9 @@ const (
 	SlowCall = 400 * time.Millisecond
 	// stallTime is how long a disk may stall merely because the machine is busy.
 	stallTime = 5 * time.Second
+
+	// snapshotHangs is the reason for a stall that the log has not met.
+	snapshotHangs = "its data disk hangs on a snapshot"
 )
 
 // StoreFacts are the measurements of a store. The zero value describes one that works.
@@ -41,7 +44,32 @@ type StoreFacts struct {
 	Full bool
 	// DamagedFile is the path of a file that cannot be read or decoded.
 	DamagedFile string
+	// Snapshots are the measurements of raft's snapshots, which are always on the data disk.
+	Snapshots SnapshotFacts
 }
+
+// SnapshotFacts describe the I/O of the snapshots that a server takes, receives, sends, loads or scrubs.
+type SnapshotFacts struct {
+	// Call is how long the oldest operation in progress has taken.
+	Call time.Duration
+	// WriteError is the error of a recent write that no snapshot has followed. NoSpace means that it is a lack of space.
+	WriteError string
+	NoSpace    bool
+	// Awaited means that the server can store no entries until it has installed its leader's snapshot.
+	Awaited bool
+}
+
+// hang returns Call if the disk hangs, and otherwise 0. An operation writes megabytes or flushes several times, so it may take
+// longer than one of the log.
+func (f SnapshotFacts) hang() time.Duration {
+	if f.Call < stallTime {
+		return 0
+	}
+	return f.Call
+}
+
+// blocked reports whether the disk keeps the server from installing the snapshot that it needs.
+func (f SnapshotFacts) blocked() bool { return f.Awaited && f.hang() > 0 }
 
 // JudgeStore returns the verdict on a store. It is the only definition of a bad disk: leadership, readiness, repairs,
 // restores, applies, the exit rule, the status and the alerts all act on its result.
@@ -50,9 +78,10 @@ func JudgeStore(f StoreFacts) api.Condition {
 	if state == api.StoreWorking {
 		return api.Condition{State: state}
 	}
-	c := api.Condition{State: state, Disk: f.Path, Reason: reason, Blocked: f.blocked(), Full: f.Full}
+	c := api.Condition{State: state, Disk: f.Path, Reason: reason, Full: f.Full, SnapshotError: f.Snapshots.WriteError}
+	c.Blocked = f.blocked() || f.Snapshots.blocked()
 	if state == api.StoreStalled {
-		c.WaitNS = max(f.Wait, f.Call).Nanoseconds()
+		c.WaitNS = max(f.Wait, f.Call, f.Snapshots.hang()).Nanoseconds()
 	}
 	if state == api.StoreDamaged && f.damageIsOnSide() {
 		c.Disk = f.SidePath
@@ -79,12 +108,18 @@ func (f StoreFacts) state() (state api.StoreState, reason string) {
 		return api.StoreStalled, "its disks are stalled"
 	case f.Call >= api.Hanging:
 		return api.StoreStalled, "its data disk hangs"
+	case f.Snapshots.hang() > 0:
+		return api.StoreStalled, snapshotHangs
+	case f.Snapshots.WriteError != "" && !f.Snapshots.NoSpace:
+		return api.StoreStalled, "its data disk rejects snapshots: " + f.Snapshots.WriteError
 	case f.AwaitsSnapshot && f.Full:
 		return api.StoreShortOfSpace, "its data disk has no space for the backlog of the log"
 	case f.OnSide && !f.KeepsUp:
 		return api.StoreStalled, "its data disk has not caught up with the log"
 	case f.Full:
 		return api.StoreShortOfSpace, "its data disk is nearly full"
+	case f.Snapshots.NoSpace:
+		return api.StoreShortOfSpace, "its data disk has no space for a snapshot"
 	case f.DamagedFile != "":
 		return api.StoreDamaged, fmt.Sprintf("its file %s is damaged", f.DamagedFile)
 	case f.OnSide:
@@ -132,7 +167,7 @@ func LastingStall(s *api.Store) bool {
 // CatchingUp reports whether a store is stalled only by its backlog, so that waiting resolves the stall.
 func CatchingUp(s *api.Store) bool {
 	c := ConditionOf(s)
-	responds := s.Failover.PrimaryError == "" && !c.Blocked && !hangs(c)
+	responds := s.Failover.PrimaryError == "" && c.SnapshotError == "" && !c.Blocked && !hangs(c)
 	return c.State == api.StoreStalled && responds
 }
 

@@ -89,3 +89,27 @@ func TestLackOfSpaceExplainsAStall(t *testing.T) {
 		}
 	}
 }
+
+func TestVerdictSeesSnapshots(t *testing.T) {
+	for name, tc := range map[string]struct {
+		facts   SnapshotFacts
+		state   api.StoreState
+		blocked bool
+		finding Kind
+	}{
+		"a long flush":           {SnapshotFacts{Call: 2 * time.Second, Awaited: true}, api.StoreWorking, false, ""},
+		"a hang":                 {SnapshotFacts{Call: stallTime}, api.StoreStalled, false, DiskHung},
+		"a hang of the leader's": {SnapshotFacts{Call: stallTime, Awaited: true}, api.StoreStalled, true, DiskHung},
+		"an error":               {SnapshotFacts{WriteError: "input/output error"}, api.StoreStalled, false, DiskFailed},
+		"no inodes":              {SnapshotFacts{WriteError: "no space", NoSpace: true}, api.StoreShortOfSpace, false, DiskFailed},
+	} {
+		s := api.Store{Path: "/data", Condition: JudgeStore(StoreFacts{Path: "/data", Snapshots: tc.facts})}
+		var found Kind
+		for _, f := range Disks(&api.NodeStores{Stores: []api.Store{s}}, time.Now()) {
+			found += f.Kind
+		}
+		if c := s.Condition; c.State != tc.state || c.Blocked != tc.blocked || found != tc.finding || CatchingUp(&s) {
+			t.Errorf("%s: %+v with the finding %q", name, c, found)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -49,7 +50,15 @@ type Report struct {
 	// Fitness grades Unfit, and Store is the verdict on the server's store. Versions before 0.4.0 send neither.
 	Fitness Fitness       `json:"fitness,omitempty"`
 	Store   api.Condition `json:"store,omitzero"`
+	// Space is nil for versions before 0.5.0.
+	Space *space.Report `json:"space,omitempty"`
 }
+
+// fullInOlderVersion is the Unfit of a server of version 0.3.0 that would refuse new data.
+const fullInOlderVersion = "its disk is full"
+
+// DiskFull reports whether a server of any version has said that it has no space for new data.
+func (r *Report) DiskFull() bool { return r.Store.Full || r.Unfit == fullInOlderVersion }
 
 // A Voter is a server as the leader sees it.
 type Voter struct {

@@ -4,6 +4,7 @@
 package placement
 
 import (
+	"encoding/json"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -165,6 +166,20 @@ func TestBestAvailable(t *testing.T) {
 		tc.c(&followers[1])
 		if v := decide(tc.symptom, followers); v.To != tc.to {
 			t.Errorf("%s: got %+v, want successor %q", name, v, tc.to)
+		}
+	}
+}
+
+func TestFullDisksOfEveryVersion(t *testing.T) {
+	for message, want := range map[string]bool{
+		`{}`:                           false,
+		`{"unfit":"it is not ready"}`:  false,
+		`{"unfit":"its disk is full"}`: true,
+		`{"store":{"state":"stalled","full":true}}`: true,
+	} {
+		var r Report
+		if err := json.Unmarshal([]byte(message), &r); err != nil || r.DiskFull() != want {
+			t.Errorf("%s: full is %v, want %v; %v", message, r.DiskFull(), want, err)
 		}
 	}
 }

@@ -5,12 +5,13 @@
 //
 // Guard corrects raft where its memory and its log disagree, and intercepts corrupt entries. Checkpoints
 // verifies the log against the leader's. Snapshots verifies the files of snapshots. Compactor limits the log in bytes,
-// writes and restores snapshots, and refuses new data before the disk is full.
+// writes and restores snapshots, admits those that fit, and reports when the disk has no space for new data.
 package raftlog
 
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -34,7 +34,7 @@ const (
 	// checkInterval is how often the size of the log and the free space are checked.
 	checkInterval = 250 * time.Millisecond
 	// fullSnapshotInterval is the minimum time between snapshots on a full disk, where every deletion triggers one,
-	// and between snapshots of an unchanged state.
+	// and between snapshots of an unchanged state or after a failure.
 	fullSnapshotInterval = 10 * time.Second
 )
 
@@ -42,6 +42,10 @@ const (
 type Disk interface {
 	// Plan adds the disk's state to what the compactor knows, and returns the resulting budget. It may block.
 	Plan(*space.Usage) space.Budget
+	// Budget returns the latest budget, from memory.
+	Budget() space.Budget
+	// QuerySize returns the current size. It may block.
+	QuerySize() space.Size
 }
 
 // logSizes tracks the size of the log by index.
@@ -49,6 +53,7 @@ type logSizes struct {
 	sync.Mutex
 	total, snapshot int64  // bytes since the start, and how many of them are in the newest snapshot
 	state           int64  // bytes of that snapshot
+	keeps, retained int64  // bytes of the log that the next snapshot leaves, and that the newest has left
 	marks           []mark // one per markEvery, oldest first
 }
 
@@ -82,6 +87,7 @@ func (a *logSizes) saved(total, size int64) {
 	a.Lock()
 	defer a.Unlock()
 	a.snapshot, a.state = total, size
+	a.retained = a.keeps
 }
 
 // restored records that a snapshot has replaced the state, and that the log starts after it.
@@ -89,6 +95,7 @@ func (a *logSizes) restored(size int64) {
 	a.Lock()
 	defer a.Unlock()
 	a.snapshot, a.state, a.marks = a.total, size, nil
+	a.retained = 0
 }
 
 // trailing returns how many entries up to last hold about keep bytes. It is at least 1, because an empty log looks like a
@@ -105,42 +112,54 @@ func (a *logSizes) trailing(last uint64, keep int64) uint64 {
 	return last - a.marks[0].index
 }
 
+// keep records that the next snapshot leaves that many entries up to last.
+func (a *logSizes) keep(last, entries uint64) {
+	a.Lock()
+	defer a.Unlock()
+	a.keeps = 0
+	if i := slices.IndexFunc(a.marks, func(m mark) bool { return m.index+entries >= last }); i >= 0 {
+		a.keeps = a.total - a.marks[i].total
+	}
+}
+
 // A Compactor limits the size of a partition's log.
 type Compactor struct {
-	dir     string
-	disk    Disk
-	data    func() int64
-	logger  hclog.Logger
-	log     logSizes
-	full    atomic.Pointer[api.Problem] // why new data is refused, or nil
-	spare   atomic.Int64                // space.Budget.Spare
-	busy    atomic.Bool                 // a snapshot is in progress
-	written atomic.Int64                // the bytes of the snapshot that is being persisted
-	purge   atomic.Bool                 // Purge is in progress
-	next    time.Time                   // the earliest next snapshot on a full disk
+	dir    string
+	disk   Disk
+	files  *Snapshots
+	data   func() int64
+	logger hclog.Logger
+	log    logSizes
+	full   atomic.Pointer[api.Problem] // why new data is refused, or nil
+	spare  atomic.Int64                // space.Budget.Spare
+	busy   atomic.Bool                 // a snapshot is in progress
+	purge  atomic.Bool                 // Purge is in progress
+	next   time.Time                   // the earliest next snapshot on a full disk
+
+	incoming  atomic.Int64 // space.Usage.Incoming
+	refused   atomic.Int64 // space.Usage.Refused
+	savedData atomic.Int64 // the result of data at the newest snapshot
 }
 
 // NewCompactor returns the compactor of the log in dir. data returns the size of the state in memory.
-func NewCompactor(dir string, disk Disk, data func() int64, logger hclog.Logger) *Compactor {
-	return &Compactor{dir: dir, disk: disk, data: data, logger: logger}
+func NewCompactor(dir string, disk Disk, files *Snapshots, data func() int64, logger hclog.Logger) *Compactor {
+	return &Compactor{dir: dir, disk: disk, files: files, data: data, logger: logger}
 }
 
 // Applied counts an entry that the state machine applies.
-func (c *Compactor) Applied(e *raft.Log) { c.log.add(e.Index, len(e.Data)) }
+func (c *Compactor) Applied(e *raft.Log) {
+	c.log.add(e.Index, len(e.Data))
+	c.incoming.Store(0) // a server that receives entries needs no snapshot
+}
+
+// LogBytes returns the size of all entries that were applied since the start.
+func (c *Compactor) LogBytes() int64 { return c.log.bytes() }
 
 // Full returns why the disk accepts no new data, or nil.
 func (c *Compactor) Full() *api.Problem { return c.full.Load() }
 
 // Spare returns space.Budget.Spare as of the last check, or 0 before the first.
 func (c *Compactor) Spare() int64 { return c.spare.Load() }
-
-// Refuses returns why a command is refused, or the empty string. Commands that add no data are always accepted.
-func (c *Compactor) Refuses(m *kv.StateMachine, cmd []byte) string {
-	if full := c.full.Load(); full != nil && m.AddsData(cmd) {
-		return full.String()
-	}
-	return ""
-}
 
 // Reload changes raft's configuration, which has other writers too.
 type Reload func(change func(*raft.ReloadableConfig)) error
@@ -161,15 +180,28 @@ func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, count
 	for {
 		select {
 		case now := <-tick.C:
-			if c.check(r, reload, counts, now) {
+			if budget, due := c.check(r, reload, counts, now); due {
 				snapshot.Go(func() {
 					defer c.busy.Store(false)
-					_ = await(r.Snapshot()) // raft logs the result, and the next check retries
+					c.compact(r, budget, await)
 				})
 			}
 		case <-stop:
 			return
 		}
+	}
+}
+
+// compact frees the space for the next snapshot, and takes it if it is due. The next check retries what fails.
+func (c *Compactor) compact(r *raft.Raft, budget space.Budget, await func(raft.Future) error) {
+	c.files.tidy()
+	if budget.DropOlder {
+		if err := c.files.dropOlder(); err != nil {
+			c.logger.Warn("keeping the older snapshot, because the newest could not be verified", "error", err)
+		}
+	}
+	if budget.SnapshotDue {
+		_ = await(r.Snapshot()) // raft logs the result
 	}
 }
 
@@ -192,14 +224,27 @@ func (c *Compactor) retain(entries uint64) func(*raft.ReloadableConfig) {
 	}
 }
 
-// check adjusts the length of the log, and reports whether the caller must take a snapshot.
-func (c *Compactor) check(rf *raft.Raft, reload Reload, counts Counts, now time.Time) bool {
-	was := c.full.Load()
-	u := space.Usage{Data: c.data(), Written: c.written.Load(), WasFull: was != nil}
+// usage returns what the compactor knows about the contents of the disk.
+func (c *Compactor) usage() space.Usage {
+	u := space.Usage{
+		Data: c.data(), Written: c.files.written(), Incoming: c.incoming.Load(), Refused: c.refused.Load(),
+		WasFull: c.full.Load() != nil, Failed: c.SnapshotFacts().WriteError != "",
+	}
+	if _, older, ok := c.files.newestTwo(); ok {
+		u.Older = older.meta.Size
+	}
 	c.log.Lock()
+	defer c.log.Unlock()
+	u.Retained = c.log.retained
 	u.Snapshot = c.log.state
 	u.Since = c.log.total - c.log.snapshot
-	c.log.Unlock()
+	return u
+}
+
+// check adjusts the length of the log, and reports whether the caller must call compact.
+func (c *Compactor) check(rf *raft.Raft, reload Reload, counts Counts, now time.Time) (_ space.Budget, due bool) {
+	was := c.full.Load()
+	u := c.usage()
 	budget := c.disk.Plan(&u)
 	c.spare.Store(budget.Spare)
 	switch {
@@ -216,7 +261,10 @@ func (c *Compactor) check(rf *raft.Raft, reload Reload, counts Counts, now time.
 		c.logger.Info("the disk has free space again: accepting new data", "free_mb", u.Free>>20)
 	}
 	rc := rf.ReloadableConfig()
-	if keep := min(counts.Trailing, c.log.trailing(rf.LastIndex(), budget.Keep)); keep != rc.TrailingLogs {
+	last := rf.LastIndex()
+	keep := min(counts.Trailing, c.log.trailing(last, budget.Keep))
+	c.log.keep(last, keep)
+	if keep != rc.TrailingLogs {
 		if err := reload(c.retain(keep)); err != nil {
 			c.logger.Error("could not set the number of trailing log entries", "entries", keep, "error", err)
 		}
@@ -227,12 +275,13 @@ func (c *Compactor) check(rf *raft.Raft, reload Reload, counts Counts, now time.
 			c.logger.Error("could not set the number of log entries between snapshots", "entries", threshold, "error", err)
 		}
 	}
-	tooSoon := (budget.Full || u.Since == 0) && now.Before(c.next)
-	if !budget.SnapshotDue || tooSoon || !c.busy.CompareAndSwap(false, true) {
-		return false
+	tooSoon := (budget.Full || u.Since == 0 || u.Failed || u.Refused > 0) && now.Before(c.next)
+	due = budget.SnapshotDue || budget.DropOlder
+	if !due || tooSoon || !c.busy.CompareAndSwap(false, true) {
+		return budget, false
 	}
 	c.next = now.Add(fullSnapshotInterval)
-	return true
+	return budget, true
 }
 
 // Metrics records a log store's metrics under a prefix.

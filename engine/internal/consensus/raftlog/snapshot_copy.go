@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Intact returns the snapshots that are not known to be corrupt, the newest first. It reads memory only.
@@ -41,7 +40,7 @@ func (s *Snapshots) Export(id string, w io.Writer) error {
 	if meta == nil {
 		return fmt.Errorf("snapshot %q: %w", id, fs.ErrNotExist)
 	}
-	state, err := openState(vfs.OS{}.Open, s.path(id), meta)
+	state, err := openState(s.openFile, s.path(id), meta)
 	if err == nil {
 		_, err = io.CopyBuffer(w, state, make([]byte, readStep))
 		err = errors.Join(err, state.Close())

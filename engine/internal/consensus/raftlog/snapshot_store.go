@@ -14,16 +14,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 const (
@@ -47,10 +44,12 @@ type Snapshots struct {
 	writer    *raft.FileSnapshotStore
 	onCorrupt func(error)
 	log       hclog.Logger
+	activity  activity
 
 	mu struct {
-		sync.Mutex             // never held during I/O
-		all        []*snapshot // newest first
+		sync.Mutex                 // never held during I/O
+		all        []*snapshot     // newest first
+		sinks      []*snapshotSink // of the snapshots that are being written
 	}
 }
 
@@ -83,12 +82,10 @@ func OpenSnapshots(dir string, onCorrupt func(error), log hclog.Logger) (*Snapsh
 				return nil, found.corrupt
 			}
 			s.add(found)
-		} else if strings.HasSuffix(e.Name(), incompleteSuffix) {
-			log.Info("removing an incomplete snapshot", "path", s.path(e.Name()))
-			if err := (vfs.OS{}).RemoveAll(s.path(e.Name())); err != nil {
-				return nil, err
-			}
 		}
+	}
+	if err := s.removeIncomplete(); err != nil {
+		return nil, err
 	}
 	s.deleteOld()
 	return s, vfs.OS{}.SyncDir(dir) // raft creates its directory without a sync
@@ -98,7 +95,7 @@ func (s *Snapshots) path(id string) string { return filepath.Join(s.dir, id) }
 
 // load reads a snapshot's metadata, and adds its checksum if that is missing.
 func (s *Snapshots) load(name snapshotName) (*snapshotMeta, error) {
-	meta, checksum, err := readMeta(vfs.OS{}.Open, s.path(name.id), name)
+	meta, checksum, err := readMeta(s.openFile, s.path(name.id), name)
 	if checksum != nil {
 		if err := vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(s.path(name.id), checksumFile), checksum); err != nil { // a full disk must not prevent the start
 			s.log.Warn("could not save the checksum of a snapshot's metadata: the next start retries", "snapshot", name.id, "error", err)
@@ -164,22 +161,70 @@ func (s *Snapshots) deleteOld() {
 			corrupt++
 			continue
 		}
-		s.forget(one.id)
-		if err := s.remove(one.id); err != nil {
-			s.add(&one)
-			s.log.Warn("could not delete an old snapshot", "snapshot", one.id, "error", err)
-		}
+		s.drop(one)
 	}
+}
+
+// drop deletes a snapshot, which stays listed if that fails.
+func (s *Snapshots) drop(one snapshot) {
+	s.forget(one.id)
+	err := s.remove(one.id)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.add(&one)
+		s.log.Warn("could not delete an old snapshot", "snapshot", one.id, "error", err)
+	}
+}
+
+// newestTwo returns the newest snapshot and the one before it, unless one of them is missing or corrupt.
+func (s *Snapshots) newestTwo() (newest, older snapshot, ok bool) {
+	all := s.list()
+	if len(all) < 2 || all[0].corrupt != nil || all[1].corrupt != nil {
+		return snapshot{}, snapshot{}, false
+	}
+	return all[0], all[1], true
+}
+
+// dropOlder deletes the snapshot before the newest, once it has read all of the newest from the disk and found it intact.
+func (s *Snapshots) dropOlder() error {
+	newest, older, ok := s.newestTwo()
+	if !ok {
+		return nil
+	}
+	err := s.verifyOnDisk(newest, unpaced)
+	if s.markCorrupt(newest.id, err) {
+		s.onCorrupt(err)
+	}
+	if err != nil {
+		return err
+	}
+	s.log.Info("deleting the older snapshot, because the next one needs its space", "snapshot", older.id)
+	s.drop(older)
+	return nil
+}
+
+// verifyOnDisk reads the files of a snapshot without the page cache.
+func (s *Snapshots) verifyOnDisk(one snapshot, pace func(bytes int) error) error {
+	open := s.activity.watch(vfs.OSUncached)
+	if _, _, err := readMeta(open, s.path(one.id), one.snapshotName); err != nil {
+		return err
+	}
+	return verifyState(open, s.path(one.id), one.meta, pace)
+}
+
+// openFile is the openFunc that uses the page cache.
+func (s *Snapshots) openFile(path string) (vfs.File, error) {
+	return s.activity.watch(vfs.OS{}.Open)(path)
 }
 
 // remove deletes a snapshot's directory. After an error, it is unchanged.
 func (s *Snapshots) remove(id string) error {
+	defer s.activity.begin()()
 	doomed := s.path(id + incompleteSuffix) // so that a crash leaves no snapshot with missing files
 	if err := (vfs.OS{}).Rename(s.path(id), doomed); err != nil {
 		return err
 	}
 	if err := (vfs.OS{}).RemoveAll(doomed); err != nil {
-		s.log.Warn("could not delete an old snapshot: the next start retries", "snapshot", id, "error", err)
+		s.log.Warn("could not delete an old snapshot: a later one retries", "snapshot", id, "error", err)
 	}
 	return nil
 }
@@ -191,7 +236,7 @@ func (s *Snapshots) Select(logs raft.LogStore) error {
 	var bypassed []snapshot
 	for _, one := range s.list() {
 		if one.corrupt == nil {
-			one.corrupt = verifyState(vfs.OS{}.Open, s.path(one.id), one.meta, unpaced)
+			one.corrupt = verifyState(s.openFile, s.path(one.id), one.meta, unpaced)
 		}
 		if one.corrupt == nil {
 			s.update(one.id, func(one *snapshot) { one.verified = true })
@@ -264,11 +309,11 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	err := one.corrupt
 	if err == nil && !one.verified {
-		err = verifyState(vfs.OS{}.Open, s.path(id), one.meta, unpaced)
+		err = verifyState(s.openFile, s.path(id), one.meta, unpaced)
 	}
 	var state *stateReader
 	if err == nil {
-		state, err = openState(vfs.OS{}.Open, s.path(id), one.meta)
+		state, err = openState(s.openFile, s.path(id), one.meta)
 	}
 	if err != nil {
 		if s.markCorrupt(id, err) {
@@ -295,70 +340,6 @@ func (r *snapshotReader) Close() error {
 	return r.state.Close()
 }
 
-// Create implements raft.SnapshotStore.
-func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	if err := iohook.Before(iohook.Call{Op: iohook.Create, Path: s.dir}); err != nil {
-		return nil, err
-	}
-	if err := damage.CheckStore(filepath.Dir(s.dir)); err != nil { // raft creates all missing directories
-		return nil, err
-	}
-	sink, err := s.writer.Create(version, index, term, c, configurationIndex, trans)
-	if err != nil {
-		return nil, err
-	}
-	file := filepath.Join(s.path(sink.ID()+incompleteSuffix), stateFile)
-	return &snapshotSink{SnapshotSink: sink, store: s, name: snapshotName{sink.ID(), term, index}, file: file}, nil
-}
-
-type snapshotSink struct {
-	raft.SnapshotSink
-	store *Snapshots
-	name  snapshotName
-	file  string // the path of its state while it is written
-	done  bool
-}
-
-// report passes a call of raft's file store to a test's disk, as vfs.OS does for the engine's own calls.
-func (s *snapshotSink) report(op iohook.Op, size int) error {
-	return iohook.Before(iohook.Call{Op: op, Path: s.file, Len: int64(size)})
-}
-
-// Write implements io.Writer.
-func (s *snapshotSink) Write(b []byte) (int, error) {
-	if err := s.report(iohook.Write, len(b)); err != nil {
-		return 0, err
-	}
-	return s.SnapshotSink.Write(b)
-}
-
-// Close makes the snapshot durable, and deletes the oldest one. Raft calls it twice.
-func (s *snapshotSink) Close() error {
-	if s.done {
-		return nil
-	}
-	s.done = true
-	if err := s.report(iohook.Sync, 0); err != nil {
-		return errors.Join(err, s.Cancel())
-	}
-	if err := s.SnapshotSink.Close(); err != nil {
-		return err
-	}
-	meta, err := s.store.load(s.name)
-	if err != nil {
-		return err
-	}
-	s.store.add(&snapshot{snapshotName: s.name, meta: meta})
-	s.store.deleteOld()
-	return nil
-}
-
-// Cancel implements raft.SnapshotSink.
-func (s *snapshotSink) Cancel() error {
-	s.done = true
-	return s.SnapshotSink.Cancel()
-}
-
 // Scrub reads all snapshots from the disk rather than the page cache, and calls pace after each step. It returns the
 // errors of all corrupt ones, joined with the first other error.
 func (s *Snapshots) Scrub(pace func(bytes int) error) (found error) {
@@ -366,10 +347,7 @@ func (s *Snapshots) Scrub(pace func(bytes int) error) (found error) {
 		err := one.corrupt
 		again := errors.Is(err, vfs.ErrUnreadable) && one.meta != nil && !one.bypassed // the disk may have recovered
 		if err == nil || again {
-			_, _, err = readMeta(vfs.OSUncached, s.path(one.id), one.snapshotName)
-		}
-		if err == nil {
-			err = verifyState(vfs.OSUncached, s.path(one.id), one.meta, pace)
+			err = s.verifyOnDisk(one, pace)
 		}
 		if err == nil && again {
 			s.update(one.id, func(one *snapshot) { one.corrupt = nil })

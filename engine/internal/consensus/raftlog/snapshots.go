@@ -4,22 +4,23 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/reclaim"
 )
 
 // Snapshot returns a snapshot of the state machine. Once it is persisted, the log up to here counts as compacted.
 func (c *Compactor) Snapshot(m *kv.StateMachine) raft.FSMSnapshot {
-	return &fsmSnapshot{s: m.Snapshot(), dir: c.dir, log: &c.log, written: &c.written, upTo: c.log.bytes()}
+	c.refused.Store(0)
+	return &fsmSnapshot{s: m.Snapshot(), c: c, upTo: c.log.bytes(), data: c.data()}
 }
 
 // Restore replaces the state machine's state with a snapshot.
@@ -29,32 +30,90 @@ func (c *Compactor) Restore(m *kv.StateMachine, r io.Reader) error {
 		return err
 	}
 	c.log.restored(snapshot.n)
+	c.savedData.Store(c.data())
+	c.incoming.Store(0)
+	c.refused.Store(0)
 	return nil
+}
+
+// Offered implements raftnet.SnapshotSpace. The budget reserves the space from then on, so that evidence gives way and the
+// status reports a disk that is too small.
+func (c *Compactor) Offered(size int64) error {
+	c.incoming.Store(size)
+	return c.checkFit(c.disk.Budget().Size, size)
+}
+
+// shrinkShare is the part of the data, as a divisor, whose deletion is worth a new snapshot for a follower.
+const shrinkShare = 16
+
+// Shrunk implements raftnet.SnapshotSpace.
+func (c *Compactor) Shrunk() bool {
+	saved := c.savedData.Load()
+	return c.data() < saved-saved/shrinkShare
+}
+
+// SnapshotFacts returns the snapshots' part of the facts about the store. It reads memory only.
+func (c *Compactor) SnapshotFacts() health.SnapshotFacts {
+	facts := c.files.activity.facts()
+	facts.Awaited = c.incoming.Load() > 0
+	return facts
+}
+
+// errNoSpace is wrapped by the error for a snapshot that was not written because it would fill the disk.
+var errNoSpace = errors.New("the snapshot does not fit")
+
+func (c *Compactor) checkFit(disk space.Size, size int64) error {
+	if disk.Fits(size) {
+		return nil
+	}
+	return fmt.Errorf("%w next to the log in %s: it has %d KB, and %d KB are free. Delete keys or other files, or enlarge the disk",
+		errNoSpace, c.dir, size>>10, disk.Free>>10)
 }
 
 type fsmSnapshot struct {
-	s       *kv.Snapshot
-	dir     string // of the partition
-	log     *logSizes
-	written *atomic.Int64
-	upTo    int64 // bytes of the log that the snapshot covers
+	s    *kv.Snapshot
+	c    *Compactor
+	upTo int64 // bytes of the log that the snapshot covers
+	data int64 // bytes of its state in memory
 }
 
-// Persist implements raft.FSMSnapshot.
+// Persist implements raft.FSMSnapshot. Raft cancels the sink after an error.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	to := paced(sink, s.dir)
-	defer to.done()
-	defer s.written.Store(0)
-	size, err := s.s.WriteTo(countingWriter{to, s.written})
-	if err != nil {
-		_ = sink.Cancel() // the write's error is returned
-		return fmt.Errorf("writing snapshot %s: %w", sink.ID(), err)
-	}
-	if err := to.Close(); err != nil {
+	if err := s.admit(); err != nil {
 		return err
 	}
-	s.log.saved(s.upTo, size)
+	size, err := s.s.WriteTo(sink)
+	if err != nil {
+		return fmt.Errorf("writing snapshot %s: %w", sink.ID(), err)
+	}
+	var earlier []string // Close deletes the oldest, whose blocks are freed gradually
+	for _, one := range s.c.files.list() {
+		earlier = append(earlier, filepath.Join(s.c.files.path(one.id), stateFile))
+	}
+	if err := reclaim.After(sink.Close, earlier...); err != nil {
+		return err
+	}
+	s.c.log.saved(s.upTo, size)
+	s.c.savedData.Store(s.data)
 	return nil
+}
+
+// admit returns an error unless the snapshot fits. If space is tight, it measures the snapshot by encoding it: an estimate
+// could refuse the very snapshot that frees the disk.
+func (s *fsmSnapshot) admit() error {
+	disk := s.c.disk.QuerySize()
+	if disk.Fits(2 * max(s.c.disk.Budget().Need, s.data)) {
+		return nil
+	}
+	size, err := s.s.WriteTo(io.Discard)
+	if err != nil {
+		return err
+	}
+	err = s.c.checkFit(s.c.disk.QuerySize(), size)
+	if err != nil {
+		s.c.refused.Store(size)
+	}
+	return err
 }
 
 // Release implements raft.FSMSnapshot.
@@ -70,54 +129,4 @@ func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.n += int64(n)
 	return n, err
-}
-
-// countingWriter counts the bytes that are written.
-type countingWriter struct {
-	io.Writer
-	n *atomic.Int64
-}
-
-func (c countingWriter) Write(b []byte) (int, error) {
-	n, err := c.Writer.Write(b)
-	c.n.Add(int64(n))
-	return n, err
-}
-
-// pacedSink flushes a snapshot to the disk while it is written. Raft syncs it only once, at the end.
-type pacedSink struct {
-	raft.SnapshotSink
-	file  *os.File // the file that the sink writes to; nil if unknown
-	pacer *vfs.Pacer
-	older []string // the files of earlier snapshots
-}
-
-// paced wraps a sink of the snapshot store in dir. If the file is not found, the sink works without pacing.
-func paced(sink raft.SnapshotSink, dir string) *pacedSink {
-	s := &pacedSink{SnapshotSink: sink}
-	if dir != "" {
-		s.file, _ = os.Open(filepath.Join(dir, SnapshotDir, sink.ID()+incompleteSuffix, stateFile))
-		s.pacer = vfs.NewPacer(s.file)
-		s.older, _ = filepath.Glob(filepath.Join(dir, SnapshotDir, "*[0-9]", stateFile))
-	}
-	return s
-}
-
-// Write implements io.Writer.
-func (s *pacedSink) Write(b []byte) (int, error) {
-	n, err := s.SnapshotSink.Write(b)
-	if s.file != nil {
-		s.pacer.Wrote(n)
-	}
-	return n, err
-}
-
-// Close makes the snapshot durable. The store then deletes the oldest one, whose blocks are freed gradually.
-func (s *pacedSink) Close() error { return reclaim.After(s.SnapshotSink.Close, s.older...) }
-
-// done closes the file.
-func (s *pacedSink) done() {
-	if s.file != nil {
-		_ = s.file.Close() // nothing was written through it
-	}
 }

@@ -4,6 +4,7 @@
 package raftnet
 
 import (
+	"errors"
 	"io"
 
 	"github.com/hashicorp/raft"
@@ -20,18 +21,43 @@ func (t *Transport) isOutdatedSnapshot(rpc raft.RPC) bool {
 	return ok && t.raft != nil && req.LastLogIndex < t.raft.Applied()
 }
 
-func (t *Transport) rejectSnapshot(rpc raft.RPC) {
+// SnapshotSpace decides about the disk space for snapshots that are transferred. Its methods must not block.
+type SnapshotSpace interface {
+	// Offered returns an error unless this server has space for its leader's snapshot of that many bytes.
+	Offered(size int64) error
+	// Shrunk reports whether a new snapshot would be notably smaller than this server's newest.
+	Shrunk() bool
+}
+
+// checkSpace returns an error if a request would install a snapshot that does not fit. Raft does not pass the size to its store.
+func (t *Transport) checkSpace(rpc raft.RPC) error {
+	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)
+	if !ok || t.space == nil {
+		return nil
+	}
+	if term, _ := t.following(); req.Term < term { // raft rejects it
+		return nil
+	}
+	return t.space.Offered(req.Size)
+}
+
+// rejectSnapshot responds without raft. A leader that receives no reason concludes that its snapshot is outdated.
+func (t *Transport) rejectSnapshot(rpc raft.RPC, reason error) {
 	_, err := io.Copy(io.Discard, rpc.Reader) // the leader reads the response only after it has sent everything
 	term, _ := t.following()
-	rpc.Respond(&raft.InstallSnapshotResponse{Term: term}, err)
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: term}, errors.Join(reason, err))
 }
 
 // InstallSnapshot implements raft.Transport. If the follower rejects the snapshot, it takes a new one for raft's next attempt.
+// It also does so after a failure if data has been deleted, because a smaller snapshot may fit on the follower's disk.
 func (t *Transport) InstallSnapshot(
 	id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	t.pauseIfClosed()
 	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data)
+	if err != nil && t.space != nil && t.space.Shrunk() {
+		return errors.Join(err, t.await(t.raft.Load().Snapshot()))
+	}
 	if err != nil || resp.Success || resp.Term > args.Term || t.raft.Applied() <= args.LastLogIndex {
 		return err
 	}

@@ -97,6 +97,7 @@ type dependencies struct {
 	dial func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error)
 	// hangUp closes the connections that raft has accepted; nil makes it wait for a snapshot without a limit.
 	hangUp func()
+	space  SnapshotSpace // nil: every snapshot fits
 }
 
 // Options configure a Transport.
@@ -110,7 +111,8 @@ type Options struct {
 	Entry func(index uint64, into *raft.Log) error
 	// Log is the log that raft writes to, if it acknowledges entries before they are durable.
 	Log       *AheadLog
-	VoteFloor *VoteFloor // may be nil
+	VoteFloor *VoteFloor    // may be nil
+	Space     SnapshotSpace // may be nil
 	LeaseTime time.Duration
 	// Stalled reports whether every disk of the log hangs. OnLeader is called when a server claims a newer term.
 	// Neither may block.
@@ -136,7 +138,7 @@ func New(o Options) *Transport {
 		lease: newLease(raft.ServerID(o.Self.ID)), leaseTime: o.LeaseTime, stalled: o.Stalled, onLeader: o.OnLeader, floor: o.VoteFloor, ahead: o.Log, dial: o.Dial,
 		following: o.Raft.Following, last: o.Raft.LastPosition, servers: o.Raft.Servers, replicates: o.Raft.replicates,
 		state:   &leaderState{entry: o.Entry, last: o.Raft.lastIndex, commit: o.Raft.commitIndex},
-		address: o.Self.Addr, raft: o.Raft, spawn: o.Spawn, await: o.Await, hangUp: hangUp,
+		address: o.Self.Addr, raft: o.Raft, spawn: o.Spawn, await: o.Await, hangUp: hangUp, space: o.Space,
 	})
 }
 
@@ -168,7 +170,11 @@ func (t *Transport) admit() {
 				rpc.Reader = snapshotReader{rpc.Reader, t.hangUp}
 			}
 			if t.isOutdatedSnapshot(rpc) {
-				t.wg.Go(func() { t.rejectSnapshot(rpc) })
+				t.wg.Go(func() { t.rejectSnapshot(rpc, nil) })
+				continue
+			}
+			if err := t.checkSpace(rpc); err != nil {
+				t.wg.Go(func() { t.rejectSnapshot(rpc, err) })
 				continue
 			}
 			switch req := rpc.Command.(type) {

@@ -21,6 +21,7 @@ func (r *Replica) storeFacts() health.StoreFacts {
 	if guard := r.guard.Load(); guard != nil {
 		facts.Wait = max(facts.Wait, guard.Stalled())
 	}
+	facts.Snapshots = r.compactor.SnapshotFacts()
 	facts.Full = r.DiskFull() != nil
 	if r.opts.DamagedFile != nil {
 		facts.DamagedFile = r.opts.DamagedFile()

@@ -65,7 +65,7 @@ func newTestLeader(t *testing.T) *testLeader {
 	r := New(Options{
 		Node: "a", Address: "a", Log: &stores.Log{Partition: "default"}, Timing: timing, RetryWindow: 100 * time.Millisecond,
 		OnWrite: func(time.Duration) {}, OnFail: func(err error) { t.Error(err) }, Logger: log,
-	}, snaps)
+	}, nil)
 	l.Replica, r.id = r, "a"
 	l.sessions = session.New(r, log)
 	r.Use(l.sessions.Hooks())

@@ -70,7 +70,7 @@ type Replica struct {
 	started time.Time
 
 	machine   *kv.StateMachine
-	snapshots raft.SnapshotStore
+	snapshots *raftlog.Snapshots
 	compactor *raftlog.Compactor
 	floor     raftnet.VoteFloor
 	hooks     hooks
@@ -123,7 +123,7 @@ type Replica struct {
 var _ feature.Replica = (*Replica)(nil)
 
 // New returns a replica that refuses requests until Start. The caller must call Shutdown.
-func New(o Options, snapshots raft.SnapshotStore) *Replica {
+func New(o Options, snapshots *raftlog.Snapshots) *Replica {
 	name := o.Log.Partition
 	if o.Quota == nil {
 		o.Quota = admission.NewQuota(0, o.Logger)
@@ -137,7 +137,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 		stopped: make(chan struct{}), starting: make(chan struct{}, 1), raftStopping: make(chan struct{}), raftStopped: make(chan struct{}),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log, func() int64 { return r.machine.Bytes() + r.machine.LoadBytes() + r.machine.History().Usage().Bytes }, r.log)
+	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log, snapshots, func() int64 { return r.machine.Bytes() + r.machine.LoadBytes() + r.machine.History().Usage().Bytes }, r.log)
 	r.hooks.apply = r.machine.Apply
 	r.claims.init(o.Quota.Add(r.machine, r.askPrefixReport))
 	r.fresh.init(r.leaderLossTimeout())

@@ -71,14 +71,10 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 	r.admit(cmd, to)
 }
 
-// admit proposes a command if the disk and the quotas have room for it.
+// admit proposes a command if the disks and the quotas have room for it.
 func (r *Replica) admit(cmd []byte, to forward.Sink) {
-	if why := r.compactor.Refuses(r.machine, cmd); why != "" {
-		if r.troubles.staysFull.Load() {
-			to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
-		} else { // the watchdog is looking for a successor with free space, which the retry will reach
-			to.Send(&forward.Reply{Outcome: forward.NotLeader})
-		}
+	if reply := r.checkSpace(cmd); reply != nil {
+		to.Send(reply)
 		return
 	}
 	claim, err := r.claims.Check(cmd)

@@ -66,6 +66,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 		Self: self, Raft: &r.running, Stream: raftnet.NewStream(o.Endpoint, self), Dial: o.Endpoint.Dial, Log: ahead, VoteFloor: &r.floor,
 		Entry:     func(index uint64, e *raft.Log) error { return r.guard.Load().LogStore.GetLog(index, e) },
 		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.leaderInfo.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
+		Space: r.compactor,
 	})
 	r.votes = raftnet.NewVotes(o.Log, r.trans)
 	o.Endpoint.Handle(peernet.KindAppend, id, r.acceptAppends)

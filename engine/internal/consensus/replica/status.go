@@ -86,12 +86,6 @@ func (r *Replica) Report() api.Partition {
 	return s
 }
 
-// DiskFull returns why the disk accepts no new data, or nil.
-func (r *Replica) DiskFull() *api.Problem { return r.compactor.Full() }
-
-// DiskSpare returns the bytes that the disk has left for new data. It is negative if the disk is full, and 0 until it is known.
-func (r *Replica) DiskSpare() int64 { return r.compactor.Spare() }
-
 // Meta returns the metadata of a stale read.
 func (r *Replica) Meta() contract.Meta {
 	return contract.Meta{Index: r.machine.Index(), KnownLeader: r.leaderInfo.Load().Addr != "", LastContact: r.lastContact()}

@@ -16,10 +16,11 @@ const stallMemory = 3 * time.Second
 // troubles is what the watchdog has observed about this server as the leader. Only the watchdog writes it. Requests and the
 // status read it without waiting for the watchdog.
 type troubles struct {
-	staysFull     atomic.Bool                // it is short of space, and has found no successor in time
-	stalledAt     atomic.Pointer[time.Time]  // when its disks were last stalled
-	steppedDownAt atomic.Pointer[time.Time]  // when it last stepped down because nothing was committed
-	commitWait    atomic.Pointer[commitWait] // nil unless it leads and has uncommitted entries
+	staysFull     atomic.Bool                   // it is short of space, and has found no successor in time
+	majority      atomic.Pointer[majoritySpace] // nil unless it leads
+	stalledAt     atomic.Pointer[time.Time]     // when its disks were last stalled
+	steppedDownAt atomic.Pointer[time.Time]     // when it last stepped down because nothing was committed
+	commitWait    atomic.Pointer[commitWait]    // nil unless it leads and has uncommitted entries
 }
 
 // recent returns why this server should not lead again yet, or the empty string.

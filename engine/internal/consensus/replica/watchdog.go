@@ -52,6 +52,7 @@ type tenure struct {
 	tried       []raft.ServerID
 	triedAt     time.Time // when the last attempt was over, or will be
 	forcedUntil time.Time // until when the target of a forced transfer may still be elected
+	shortSince  time.Time // since when no majority has had space for new data, or zero
 }
 
 func newWatchdog(r *Replica) *watchdog {
@@ -100,12 +101,14 @@ func (w *watchdog) inspect(now time.Time) (leads bool) {
 	w.r.trackCommit(now)
 	if !leads {
 		w.r.troubles.staysFull.Store(false)
+		w.r.troubles.majority.Store(nil)
 		w.refuse(w.r.errNotLeading())
 		return false
 	}
 	if term := w.r.raft.CurrentTerm(); term != w.term {
 		w.tenure = tenure{term: term, spells: map[placement.Trouble]spell{}, checks: map[raft.ServerID]checked{}}
 	}
+	w.judgeSpace(now)
 	w.expireRequest(now)
 	w.seekSuccessor(now)
 	return true

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 )
 
 const (
@@ -29,6 +30,8 @@ type Checker interface {
 	Check(ctx context.Context, s raft.Server, ifFit bool) (placement.Check, error)
 	// Reported returns the grade that a server last reported, or placement.Fit. It must not block.
 	Reported(id raft.ServerID) placement.Fitness
+	// Space returns what a server has recently reported about its space. It must not block.
+	Space(id raft.ServerID) space.Follower
 }
 
 // UseChecker sets how the watchdog checks other servers. It must be called before Start.

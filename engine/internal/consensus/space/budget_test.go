@@ -70,6 +70,30 @@ func TestBacklog(t *testing.T) {
 	}
 }
 
+func TestSpaceForSnapshots(t *testing.T) {
+	for name, c := range map[string]struct {
+		free            int64
+		usage           Usage
+		full, due, drop bool
+	}{
+		"deleted keys in the older snapshot": {50 * mb, Usage{Snapshot: mb, Older: 100 * mb}, true, true, false},
+		"both snapshots are replaced":        {50 * mb, Usage{Snapshot: mb, Older: mb}, true, false, false},
+		"no byte is left after a deletion":   {0, Usage{Snapshot: 100 * mb, Older: 90 * mb, Since: 1}, true, true, true},
+		"the older one would not be enough":  {0, Usage{Snapshot: 100 * mb, Older: 90 * mb, Since: 1, Data: 100 * mb}, true, true, false},
+		"the measured size counts":           {0, Usage{Snapshot: 100 * mb, Older: 90 * mb, Since: 1, Data: 100 * mb, Refused: 50 * mb}, true, true, true},
+		"evidence gives way first":           {0, Usage{Snapshot: 100 * mb, Older: 90 * mb, Since: 1, Evidence: mb}, true, true, false},
+		"the leader's is too large":          {100 * mb, Usage{Incoming: 200 * mb}, true, false, false},
+		"it fits in place of the older":      {100 * mb, Usage{Incoming: 120 * mb, Snapshot: 50 * mb, Older: 50 * mb}, true, false, true},
+		"it is being received":               {100 * mb, Usage{Incoming: 200 * mb, Written: 180 * mb}, false, false, false},
+		"a failed one is repeated":           {gb, Usage{Failed: true}, false, true, false},
+	} {
+		c.usage.Size = Size{gb, c.free}
+		if b := Plan(c.usage); b.Full != c.full || b.SnapshotDue != c.due || b.DropOlder != c.drop {
+			t.Errorf("%s: %+v, want full %v, due %v, drop %v", name, b, c.full, c.due, c.drop)
+		}
+	}
+}
+
 func TestSideDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		usage    Usage
@@ -112,14 +136,15 @@ func TestPriorities(t *testing.T) {
 		during := Plan(writing)
 		mayNotFit := u.Free+u.Evidence < u.Snapshot+u.Since+minBacklog
 		for rule, holds := range map[string]bool{
-			"evidence costs neither data nor log":     b.Full == without.Full && b.Keep == without.Keep,
-			"a large disk allows any segment size":    u.Total < 16*gb || b.Segment >= gb,
-			"a full disk keeps no evidence":           !b.Full || -b.Evidence >= u.Evidence,
-			"evidence leaves space for a snapshot":    u.Free-b.Evidence >= b.Need,
-			"a backlog leaves space for a snapshot":   b.Backlog == minBacklog || (b.Full && mayNotFit) || u.Free-logOverhead*b.Backlog >= b.Need,
-			"a snapshot in progress keeps its space":  during.Backlog == b.Backlog && during.Full == b.Full,
-			"a backlog leaves space for a segment":    b.Backlog == minBacklog || u.Free-logOverhead*b.Backlog >= nextSegment,
-			"a short side disk gives up its evidence": !b.Side.Short || b.Side.Evidence < 0,
+			"evidence costs neither data nor log":      b.Full == without.Full && b.Keep == without.Keep,
+			"a state within the capacity can be saved": b.Capacity <= 0 || clean.Fits(b.Capacity),
+			"a large disk allows any segment size":     u.Total < 16*gb || b.Segment >= gb,
+			"a full disk keeps no evidence":            !b.Full || -b.Evidence >= u.Evidence,
+			"evidence leaves space for a snapshot":     u.Free-b.Evidence >= b.Need,
+			"a backlog leaves space for a snapshot":    b.Backlog == minBacklog || (b.Full && mayNotFit) || u.Free-logOverhead*b.Backlog >= b.Need,
+			"a snapshot in progress keeps its space":   during.Backlog == b.Backlog && during.Full == b.Full,
+			"a backlog leaves space for a segment":     b.Backlog == minBacklog || u.Free-logOverhead*b.Backlog >= nextSegment,
+			"a short side disk gives up its evidence":  !b.Side.Short || b.Side.Evidence < 0,
 		} {
 			if !holds {
 				t.Fatalf("%s: not for %+v, whose budget is %+v", rule, u, b)

@@ -73,6 +73,15 @@ func (l *Log) Plan(u *space.Usage) space.Budget {
 // Budget returns the latest budget of the data disk, from memory.
 func (l *Log) Budget() space.Budget { return *l.space.budget.Load() }
 
+// SpaceReport returns what the other servers learn about the space for the log, from memory.
+func (l *Log) SpaceReport() space.Report {
+	status := l.Status()
+	if len(status.Sides) == 0 || status.Off != "" {
+		return l.Budget().Report(0, 0)
+	}
+	return l.Budget().Report(status.Budget.Bytes, status.Budget.Used)
+}
+
 // SetEvidence sets how many bytes of evidence the caller deletes from the data disk if the budget demands it.
 func (l *Log) SetEvidence(bytes int64) { l.space.evidence.Store(bytes) }
 

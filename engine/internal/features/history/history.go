@@ -39,6 +39,8 @@ type Options struct {
 	// Usage returns the size of the server's data and its quota, and Spare the bytes that the partition's disk has left for data.
 	Usage func() *api.DataUsage
 	Spare func() int64
+	// Capacity returns the largest state, including its history, with which full disks can recover.
+	Capacity func() int64
 	// TimeOfDay is the clock by which changes expire.
 	TimeOfDay func() time.Time
 }
@@ -149,7 +151,7 @@ func (k *Keeper) plan(t *term, history kv.History, now time.Time) (_ kv.Command,
 	usage := history.Usage()
 	policy := wanted.policy(resources{
 		data: *k.opts.Usage(), keys: k.replica.State().PrefixBytes(""), partitions: int64(k.opts.Partitions),
-		spare: k.opts.Spare(), history: usage.Bytes,
+		spare: k.opts.Spare(), history: usage.Bytes, capacity: k.opts.Capacity() - k.replica.State().Bytes(),
 	})
 	expired := t.expiry.until(usage.Oldest, now, time.Since(t.began), wanted.retention)
 	return kv.SetHistory(policy, now, expired), !expired.IsZero() || !policy.Equal(history.Policy())

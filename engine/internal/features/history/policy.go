@@ -45,6 +45,7 @@ type resources struct {
 	keys       int64 // of this partition
 	history    int64 // of this partition
 	spare      int64 // on its disk; negative if that refuses new data, and 0 if that is not known yet
+	capacity   int64 // the largest history with which a full disk can recover; not positive if none is small enough
 }
 
 const (
@@ -66,6 +67,10 @@ func (c config) policy(r resources) kv.HistoryPolicy {
 	// The history is in the last snapshot and in the next. If the disk is full even without it, its removal would not help.
 	if without := r.spare + 2*r.history; r.spare != 0 && without > 0 {
 		p.MaxBytes = min(p.MaxBytes, max(powerOfTwoBelow(without/4), 1))
+	}
+	// Deleted keys move into the history, which must not keep their deletion from freeing a full disk.
+	if r.spare < 0 && r.capacity > 0 {
+		p.MaxBytes = min(p.MaxBytes, powerOfTwoBelow(r.capacity))
 	}
 	return p
 }

@@ -49,6 +49,7 @@ func TestPolicyLeavesRoomForData(t *testing.T) {
 		"partitions share it":         {resources{partitions: 4, data: quota(0)}, 128 * mb, 480 * mb},
 		"a filling disk":              {resources{partitions: 1, spare: 100 * mb, history: 100 * mb}, 64 * mb, math.MaxInt64},
 		"it has filled the disk":      {resources{partitions: 1, spare: -190 * mb, history: 100 * mb}, 2 * mb, math.MaxInt64},
+		"it holds the deleted keys":   {resources{partitions: 1, spare: -300 * mb, history: 100 * mb, capacity: 20 * mb}, 16 * mb, math.MaxInt64},
 		"the disk is full without it": {resources{partitions: 1, spare: -300 * mb, history: 100 * mb}, 256 * mb, math.MaxInt64},
 	} {
 		if got := (config{enabled: true, maxBytes: 256 * mb}).policy(c.has); got.MaxBytes != c.maxBytes || got.Room != c.room {

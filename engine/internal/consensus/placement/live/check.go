@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
@@ -46,6 +47,22 @@ func (p *Placer) Reported(id raft.ServerID) placement.Fitness {
 	defer p.mu.Unlock()
 	last := p.mu.reports[id]
 	return last.report.Grade()
+}
+
+// Space implements replica.Checker.
+func (p *Placer) Space(id raft.ServerID) space.Follower {
+	p.mu.Lock()
+	last := p.mu.reports[id]
+	p.mu.Unlock()
+	f := space.Follower{Name: peernet.NodeOf(string(id))}
+	if time.Since(last.at) > placement.Window {
+		return f
+	}
+	f.Absent = last.report.Store.Blocked
+	f.Full = last.report.DiskFull()
+	f.Report = last.report.Space
+	f.Sent = p.r.LogBytes() - last.logged
+	return f
 }
 
 // Check implements replica.Checker.

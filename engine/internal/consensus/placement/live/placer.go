@@ -67,7 +67,8 @@ type Placer struct {
 type received struct {
 	report placement.Report
 	at     time.Time
-	lost   bool // a probe has failed since
+	logged int64 // this server's Replica.LogBytes at that time
+	lost   bool  // a probe has failed since
 }
 
 // New returns the placer of a replica that has not started.
@@ -158,7 +159,6 @@ func (p *Placer) fitness() (placement.Fitness, string) {
 func (p *Placer) refresh() {
 	others, _ := p.otherVoters()
 	fitness, unfit := p.fitness()
-	store := p.r.Condition()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -167,7 +167,7 @@ func (p *Placer) refresh() {
 	}
 	p.mu.own = placement.Report{
 		Measurement: p.mu.meter.Measure(now, others), Policy: p.mu.policy, Locality: p.opts.Locality,
-		Uptime: now.Sub(p.started), Unfit: unfit, FitFor: now.Sub(p.mu.unfitAt), Fitness: fitness, Store: store,
+		Uptime: now.Sub(p.started), Unfit: unfit, FitFor: now.Sub(p.mu.unfitAt), Fitness: fitness,
 	}
 	p.metrics.measure(&p.mu.own)
 	p.opts.OnLatency(p.mu.own.Latency)

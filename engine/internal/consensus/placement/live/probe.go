@@ -102,6 +102,7 @@ func (p *Placer) probe(ctx context.Context, to peernet.Peer, checks <-chan *chec
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for repeats := 0; ; {
+		logged := p.r.LogBytes()
 		got, took, err := exchange(conn, request{})
 		if err != nil {
 			return err
@@ -109,7 +110,7 @@ func (p *Placer) probe(ctx context.Context, to peernet.Peer, checks <-chan *chec
 		p.adopt(got.History)
 		p.mu.Lock()
 		p.mu.meter.Add(time.Now(), to.ID, took.network)
-		p.mu.reports[raft.ServerID(to.ID)] = received{report: got.Report, at: time.Now()}
+		p.mu.reports[raft.ServerID(to.ID)] = received{report: got.Report, at: time.Now(), logged: logged}
 		p.mu.Unlock()
 		if repeats = took.repeats(repeats); repeats > 0 {
 			continue
@@ -208,9 +209,14 @@ func (p *Placer) respond(req request) response {
 	if req.TestDisk {
 		disk = p.testDisk(req.IfFit)
 	}
+	store := p.r.Condition() // a disk can fill between two refreshes
+	left := p.r.Log().SpaceReport()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return response{Report: p.mu.own, History: p.historyLocked(), Disk: disk}
+	report := p.mu.own
+	report.Store = store
+	report.Space = &left
+	return response{Report: report, History: p.historyLocked(), Disk: disk}
 }
 
 // closeWith closes a connection when ctx is done or the returned function is called.
