@@ -155,6 +155,9 @@ func (w *world) sameTimelines(ctx context.Context) error {
 
 // sameHashes compares the latest state hashes that the servers report for the i-th partition.
 func (w *world) sameHashes(i int) error {
+	if len(w.members()) == 1 { // a single server computes no hash
+		return nil
+	}
 	var first *api.StateHash
 	for _, s := range w.members() {
 		n := s.running()
