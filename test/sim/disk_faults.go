@@ -23,7 +23,7 @@ func (w *world) impair(e schedule.Event) (end func()) {
 
 func (s *machine) impair(e schedule.Event) (end func()) {
 	effect := baddisk.Kind{Fault: e.Fault, Disks: e.Disks}.Effect()
-	if e.Calls == baddisk.Reads {
+	if e.Calls == baddisk.Reads || e.Calls == baddisk.Snapshots {
 		effect = baddisk.Disables
 	}
 	recovered := s.addCondition(effect)
@@ -51,4 +51,17 @@ func (s *machine) resize(which []baddisk.Disk, bytes int64) (end func()) {
 		s.disk(d).Resize(bytes)
 		return func() { s.disk(d).Resize(s.diskSize(d)) }
 	}))
+}
+
+// occupy leaves some bytes free. The engine sees how many, so it must start no snapshot that needs more.
+func (s *machine) occupy(which []baddisk.Disk, free int64) (end func()) {
+	return schedule.OnEach(which, func(d baddisk.Disk) func() {
+		disk := s.disk(d)
+		before := disk.SnapshotOverflows()
+		return schedule.Both(s.resize([]baddisk.Disk{d}, disk.Used()+free), func() {
+			if n := disk.SnapshotOverflows() - before; n > 0 {
+				s.w.Fail("%s has started %d snapshots that did not fit on its %s disk", s.name, n, d)
+			}
+		})
+	})
 }

@@ -26,6 +26,8 @@
 //     through that node succeeds (judge.Claims);
 //   - there is no election while all disks are equally slow, unless leader placement moves the leader;
 //   - if servers locate each other, a copy of one does not start while it reaches the running original;
+//   - the keys of grow are accepted, those of fill are refused while a majority still has space, and clear succeeds
+//     (disk_space.go). No snapshot exceeds the space that occupy leaves;
 //   - no server votes twice in a term, and no term has two leaders;
 //   - no server is quarantined or has a differing state hash, and only a damaged one reports corruption;
 //   - a damaged server votes again without an operator, except that the schedule restores the files that no other server has,

@@ -28,6 +28,8 @@ func (w *world) Begin(e schedule.Event) (end func()) {
 		return w.impair(e)
 	case schedule.Resize:
 		return schedule.OnEach(on, func(s *machine) func() { return s.resize(e.Disks, int64(e.Bytes)) })
+	case schedule.Occupy:
+		return schedule.OnEach(on, func(s *machine) func() { return s.occupy(e.Disks, int64(e.Bytes)) })
 	case schedule.EraseLog:
 		return schedule.OnEach(on, func(s *machine) func() { return w.erase(s, (*machine).eraseLogs) })
 	case schedule.Wipe:
@@ -69,6 +71,14 @@ func (w *world) act(e schedule.Event, on []*machine) {
 		each((*machine).restoreFiles)
 	case schedule.Scrub:
 		each(w.awaitRepair)
+	case schedule.Grow:
+		w.grow(e.Bytes, e.Time)
+	case schedule.Fill:
+		w.fill()
+	case schedule.Clear:
+		w.clearKeys()
+	case schedule.Purge:
+		w.purgeKeys()
 	case schedule.Snapshot:
 		w.snapshot()
 	case schedule.Transfer:

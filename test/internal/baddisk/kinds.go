@@ -101,6 +101,8 @@ const (
 	Syncs Calls = "syncs"
 	// Reads hang as if nothing were cached.
 	Reads Calls = "reads"
+	// Snapshots are the reads and writes of raft's snapshots. They are the only calls of a server whose log is idle.
+	Snapshots Calls = "snapshots"
 )
 
 // An Impairment is a fault with all that the list leaves open. The tags are its options in a schedule.

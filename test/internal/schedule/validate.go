@@ -52,7 +52,7 @@ func (s *scope) check(e Event) error {
 		oneOf("node", s.names, slices.Concat(e.On, e.To)...),
 		oneOf("partition", append(s.cluster.Partitions(), ""), e.Partition),
 		oneOf("disk", baddisk.Disks, e.Disks...),
-		oneOf("kind of call", []baddisk.Calls{baddisk.Writes, baddisk.Syncs, baddisk.Reads}, e.Calls),
+		oneOf("kind of call", []baddisk.Calls{baddisk.Writes, baddisk.Syncs, baddisk.Reads, baddisk.Snapshots}, e.Calls),
 		oneOf("loss", []Loss{LoseAll, LoseSome, LoseNone}, e.Loss),
 		oneOf("outage", append([]Verb{""}, Outages...), e.By),
 		checkFault(e),

@@ -37,6 +37,7 @@ const (
 const (
 	Disk     Verb = "disk"      // one of baddisk.DiskFaults
 	Resize   Verb = "resize"    // limits the size
+	Occupy   Verb = "occupy"    // other files take all but some bytes of the free space
 	Damage   Verb = "damage"    // damages a file where it has a text, or else up to three files at random
 	EraseLog Verb = "erase-log" // kills a server and erases its logs, if all servers vote
 	Wipe     Verb = "wipe"      // the same for its whole stores
@@ -53,6 +54,10 @@ const (
 // These verbs are the actions of an operator.
 const (
 	Put          Verb = "put"      // writes a text to a new key, and then some bytes of padding
+	Grow         Verb = "grow"     // adds that many bytes of new keys, over some time
+	Fill         Verb = "fill"     // adds new keys until they are refused
+	Clear        Verb = "clear"    // deletes the keys of Grow and Fill
+	Purge        Verb = "purge"    // deletes their history
 	Snapshot     Verb = "snapshot" // the running servers take one, and compact their logs
 	Transfer     Verb = "transfer" // requests that a server become the leader
 	Add          Verb = "add"
@@ -102,6 +107,7 @@ var verbs = map[Verb]syntax{
 
 	Disk:     {"on", "disks fault", "calls flush period errors must-affect" + ofFault},
 	Resize:   {"on", "disks bytes", ofFault},
+	Occupy:   {"on", "disks bytes", ofFault},
 	Damage:   {"on", "", "fault file text seed"},
 	EraseLog: {"on", "", ofFault},
 	Wipe:     {"on", "", ofFault},
@@ -112,6 +118,10 @@ var verbs = map[Verb]syntax{
 	SlowLink:  {"on", "", "time bytes" + ofFault},
 
 	Put:          {"text", "", "bytes"},
+	Grow:         {"bytes", "", "time after"},
+	Fill:         {},
+	Clear:        {},
+	Purge:        {},
 	Snapshot:     {},
 	Transfer:     {"on", "", "partition after"},
 	Add:          {argument: "on"},

@@ -46,6 +46,7 @@ type Disk struct {
 		held       int           // log writes that are blocked
 		logErrors  []error       // for the next log writes
 		size       int64         // 0 for a disk that its files never fill
+		overflows  int           // writes of snapshots that exceeded the size
 		cache      cache
 		detached   image // what the next process will find; nil while attached
 	}
@@ -113,6 +114,9 @@ func (d *Disk) activeLocked() []*fault {
 func (d *Disk) before(call iohook.Call) error {
 	name := strings.TrimPrefix(call.Path, d.dir)
 	inBackend := strings.Contains(name, "/wal") || strings.HasSuffix(name, ".db")
+	if ofSnapshot(call) {
+		d.pass(baddisk.Snapshots)
+	}
 	switch {
 	case inBackend: // log delays these calls
 		d.chargeSegment(call)
@@ -135,6 +139,8 @@ func (d *Disk) before(call iohook.Call) error {
 	return nil
 }
 
+func ofSnapshot(call iohook.Call) bool { return strings.Contains(call.Path+"/", "/snapshots/") }
+
 // accept returns the error of a call that changes the disk, or records its effect on the cache.
 func (d *Disk) accept(call iohook.Call) error {
 	d.mu.Lock()
@@ -153,6 +159,9 @@ func (d *Disk) accept(call iohook.Call) error {
 		return err
 	}
 	if d.mu.size > 0 && baddisk.Growth(call) > d.freeLocked() {
+		if ofSnapshot(call) && call.Op == iohook.Write {
+			d.mu.overflows++
+		}
 		return syscall.ENOSPC
 	}
 	if d.opts.Volatile {
@@ -163,7 +172,7 @@ func (d *Disk) accept(call iohook.Call) error {
 
 func (f *fault) refuse(call iohook.Call) error {
 	exhausted := f.Errors > 0 && f.affected >= f.Errors
-	if exhausted || (f.Calls == baddisk.Syncs && call.Op != iohook.Sync) {
+	if exhausted || (f.Calls == baddisk.Syncs && call.Op != iohook.Sync) || (f.Calls == baddisk.Snapshots && !ofSnapshot(call)) {
 		return nil
 	}
 	err := f.Fault.Refusal(call)
@@ -274,13 +283,24 @@ func (d *Disk) freeLocked() int64 {
 	if d.mu.size == 0 {
 		return ampleBytes * 9 / 10
 	}
-	free := d.mu.size
+	return max(d.mu.size-d.Used(), 0)
+}
+
+// SnapshotOverflows returns how many writes of snapshots have failed because they exceeded the size.
+func (d *Disk) SnapshotOverflows() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.overflows
+}
+
+// Used returns the size of all files.
+func (d *Disk) Used() (bytes int64) {
 	walk(d.dir, func(_ string, info fs.FileInfo) {
 		if !info.IsDir() {
-			free -= info.Size()
+			bytes += info.Size()
 		}
 	})
-	return max(free, 0)
+	return bytes
 }
 
 // walk visits dir and everything under it, except what is removed meanwhile.
