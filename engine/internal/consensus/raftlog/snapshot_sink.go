@@ -25,7 +25,8 @@ type snapshotSink struct {
 	raft.SnapshotSink
 	store       *Snapshots
 	term, index uint64
-	file        *os.File // a second descriptor of the state
+	file        *os.File // the state, for the pacer
+	writable    vfs.File // the state, for discard
 	pacer       *vfs.Pacer
 	written     atomic.Int64
 	done        bool
@@ -49,8 +50,7 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c r
 		if err != nil {
 			return err
 		}
-		sink.file, err = os.OpenFile(filepath.Join(s.path(sink.ID()+incompleteSuffix), stateFile), os.O_WRONLY, 0)
-		if err != nil {
+		if err := sink.openState(); err != nil {
 			return errors.Join(err, sink.SnapshotSink.Cancel())
 		}
 		return nil
@@ -61,6 +61,17 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c r
 	}
 	sink.pacer = vfs.NewPacer(sink.file)
 	return sink, nil
+}
+
+// openState opens the file that raft has created.
+func (s *snapshotSink) openState() (err error) {
+	path := filepath.Join(s.store.path(s.ID()+incompleteSuffix), stateFile)
+	s.file, err = os.Open(path)
+	if err != nil {
+		return err
+	}
+	s.writable, err = vfs.OS{}.OpenReadWrite(path)
+	return err
 }
 
 // report passes a call of raft's file store to a test's disk, as vfs.OS does for the engine's own calls.
@@ -133,10 +144,14 @@ func (s *snapshotSink) discard() error {
 	switch {
 	case err == nil && os.SameFile(own, final): // Close failed after the rename, so raft does not rely on it
 		return s.store.remove(s.ID())
-	case err == nil, errors.Is(err, fs.ErrNotExist):
-		return s.file.Truncate(0)
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
 	}
-	return err
+	state, ok := s.writable.(vfs.Truncater)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	return state.Truncate(0)
 }
 
 // finish releases the sink, and removes what this or an earlier failure has left.
@@ -144,6 +159,9 @@ func (s *snapshotSink) finish() {
 	s.done = true
 	if s.file != nil {
 		_ = s.file.Close() // nothing was written through it
+	}
+	if s.writable != nil {
+		_ = s.writable.Close() // its only change is to a file that is removed
 	}
 	s.store.mu.Lock()
 	s.store.mu.sinks = slices.DeleteFunc(s.store.mu.sinks, func(other *snapshotSink) bool { return other == s })
