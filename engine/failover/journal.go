@@ -35,6 +35,8 @@ const (
 	journalStart   = 4096
 	journalSuffix  = ".jnl"
 
+	journalLockName = "LOCK"
+
 	// DefaultJournalFileSize is the size of one journal file in bytes. It also limits the size of a record.
 	DefaultJournalFileSize = 16 << 20
 	// A journal has initialFiles before its disk is armed. More are created in the background: up to preparedFiles
@@ -204,6 +206,18 @@ func decodeHeader(b []byte) (journalHeader, error) {
 	return h, nil
 }
 
+func readHeader(f vfs.File, path string) (journalHeader, error) {
+	b := make([]byte, journalStart)
+	if err := readExactly(f, b, 0); err != nil {
+		return journalHeader{}, inFile(path, err)
+	}
+	h, err := decodeHeader(b)
+	if err != nil {
+		return h, inFile(path, err)
+	}
+	return h, nil
+}
+
 // openJournalFiles opens the files in dir in numerical order, and removes partially created ones. It checks that all
 // belong to this log and to the same journal, and returns that journal's ID.
 func openJournalFiles(fsys vfs.FS, dir string, id Identity, progress func()) (files []*journalFile, journal string, err error) {
@@ -234,13 +248,9 @@ func openJournalFiles(fsys vfs.FS, dir string, id Identity, progress func()) (fi
 			return fail(err)
 		}
 		files = append(files, &journalFile{num: num, path: path, file: f})
-		header := make([]byte, journalStart)
-		if err := readExactly(f, header, 0); err != nil {
-			return fail(inFile(path, err))
-		}
-		got, err := decodeHeader(header)
+		got, err := readHeader(f, path)
 		if err != nil {
-			return fail(inFile(path, err))
+			return fail(err)
 		}
 		if got.Identity != id {
 			return fail(&foreignError{path: path, got: got.Identity, want: id})

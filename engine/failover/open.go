@@ -264,7 +264,7 @@ func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, armed bool, 
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, nil, sideAdvice(dir, err)
 	}
-	lock, err := fsys.Lock(filepath.Join(dir, "LOCK"))
+	lock, err := fsys.Lock(filepath.Join(dir, journalLockName))
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
 		return nil, nil, fmt.Errorf("%w. Two nodes or stores share a side directory, or a previous process of this node is blocked on its disk: use a separate directory for each, or wait until that process has exited", err)

@@ -42,6 +42,16 @@ func (r *run) extend(rec *record) bool {
 	return true
 }
 
+// continuedBy reports whether the invalid record after the run appears to be its next one, rather than zeros or the remains of an
+// older chain. One field of the header may be damaged.
+func (r *run) continuedBy(header [recordHeader]byte) bool {
+	if r.bytes == 0 {
+		return header != [recordHeader]byte{}
+	}
+	le := binary.LittleEndian
+	return le.Uint32(header[4:]) == r.crc || le.Uint64(header[8:]) == r.epoch && seq(le.Uint64(header[16:])) == r.last+1
+}
+
 func (r *run) noteDurable(rec *record) {
 	if r.durable == nil {
 		r.durable = map[uint64]seq{}

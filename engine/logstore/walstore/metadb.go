@@ -125,8 +125,8 @@ func checkSegments(fsys vfs.FS, dir string, state types.PersistentState, durable
 		return err
 	}
 	for _, name := range names {
-		var base, id uint64
-		if _, err := fmt.Sscanf(name, "%020d-%016x.wal", &base, &id); err != nil || !strings.HasSuffix(name, ".wal") {
+		_, id, ok := parseSegmentName(name)
+		if !ok {
 			continue
 		}
 		// A segment is listed before its file is created, so a crash cannot explain a file that the list has never had.
@@ -140,4 +140,20 @@ func checkSegments(fsys vfs.FS, dir string, state types.PersistentState, durable
 		}
 	}
 	return nil
+}
+
+// parseSegmentName is the inverse of segment.FileName.
+func parseSegmentName(name string) (base, id uint64, ok bool) {
+	_, err := fmt.Sscanf(name, "%020d-%016x.wal", &base, &id)
+	return base, id, err == nil && strings.HasSuffix(name, ".wal")
+}
+
+// checkList is checkSegments for a caller to whom a missing segment is only a range of damaged entries.
+func checkList(fsys vfs.FS, dir string, state types.PersistentState, durable *mark) error {
+	err := checkSegments(fsys, dir, state, durable)
+	file, ok := errors.AsType[*vfs.CorruptError](err)
+	if ok && filepath.Base(file.Path) != MetaFileName {
+		return nil
+	}
+	return err
 }

@@ -6,7 +6,6 @@ package walstore
 import (
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/remains"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -65,9 +65,7 @@ func (s *Salvage) load() (err error) {
 	if err != nil {
 		return err
 	}
-	// Only damage to the list itself matters here. A missing segment is a range of damaged entries.
-	err = checkSegments(s.fs, s.dir, s.state, durable)
-	if file, ok := errors.AsType[*vfs.CorruptError](err); err != nil && (!ok || filepath.Base(file.Path) == MetaFileName) {
+	if err := checkList(s.fs, s.dir, s.state, durable); err != nil {
 		return err
 	}
 	if err := settleRewrite(s.fs, s.dir, s.state); err != nil {
@@ -98,7 +96,7 @@ func (s *Salvage) add(info types.SegmentInfo, durable mark) error {
 	if err != nil {
 		return err
 	}
-	disk := &lossyReader{file: file}
+	disk := &remains.LossyReader{File: file}
 	f := &frames{r: disk, size: size}
 	if !info.SealTime.IsZero() {
 		found, err := f.surveySealed(info)
@@ -118,19 +116,19 @@ func (s *Salvage) add(info types.SegmentInfo, durable mark) error {
 }
 
 // showsEnd reports whether lastIndex is the last entry that was completely written to a tail of full length.
-func (t tailScan) showsEnd(f *frames, disk *lossyReader) bool {
+func (t tailScan) showsEnd(f *frames, disk *remains.LossyReader) bool {
 	switch {
 	case t.foreign:
 		return false
 	case t.indexStart > 0:
 		return true
 	case t.lastIndex < t.next(): // only unused space or a torn write follows the last entry, as at any start
-		return t.rest.start == t.end && !disk.lost(t.end, max(t.dirty, fileHeaderLen)+frameHeaderLen)
+		return t.rest.start == t.end && !disk.Lost(t.end, max(t.dirty, fileHeaderLen)+frameHeaderLen)
 	}
 	// The last batch is damaged, but its frames can still be counted if they lead to the last word that was written.
 	_, counted := t.tornEntries()
 	misframed := slices.ContainsFunc(t.rest.entries, func(e location) bool { return !f.looksLikeEntry(int64(e.offset)) })
-	return counted == t.lastIndex && !misframed && !disk.lost(t.dirty, t.dirty+frameHeaderLen)
+	return counted == t.lastIndex && !misframed && !disk.Lost(t.dirty, t.dirty+frameHeaderLen)
 }
 
 // dropUnconfirmed marks as damaged the batches after a gap that could really be a client's data inside a damaged entry.
@@ -166,35 +164,6 @@ func (t tailScan) framed(f *frames, g gap) bool {
 		return b.end == t.rest.start
 	}
 	return b.end == int64(t.entries[g.next-t.base].offset) || slices.ContainsFunc(t.gaps, func(next gap) bool { return next.offset == b.end })
-}
-
-// A lossyReader returns zeros for the blocks that cannot be read, so that they cost only the batches in them. Unlike
-// badBlocks it has no limit, because no client waits for it and the rest of the file may be the last copy.
-type lossyReader struct {
-	file io.ReaderAt
-	bad  []int64 // offsets of those blocks
-}
-
-func (r *lossyReader) ReadAt(b []byte, off int64) (int, error) {
-	n, err := r.file.ReadAt(b, off)
-	if err == nil || errors.Is(err, io.EOF) {
-		return n, err
-	}
-	for rest := b; len(rest) > 0; {
-		part := rest[:min(int64(len(rest)), blockLen-off%blockLen)]
-		if n, _ := r.file.ReadAt(part, off); n < len(part) {
-			clear(part)
-			r.bad = append(r.bad, off-off%blockLen)
-		}
-		rest = rest[len(part):]
-		off += int64(len(part))
-	}
-	return len(b), nil
-}
-
-// lost reports whether a read of a byte in [from, to) has failed.
-func (r *lossyReader) lost(from, to int64) bool {
-	return slices.ContainsFunc(r.bad, func(block int64) bool { return block < to && from < block+blockLen })
 }
 
 // Bounds implements logstore.Salvage.
