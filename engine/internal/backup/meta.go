@@ -59,6 +59,10 @@ type Meta struct {
 	// Replayed is the number of included log entries that no leader has confirmed, because the node restarted while the
 	// cluster had no leader.
 	Replayed uint64 `json:",omitempty"`
+	// Salvaged means that the archive was built from the files of a stopped server, and Incomplete that they had lost entries,
+	// or may have. Stale and Replayed are set too, for the releases that ignore these fields.
+	Salvaged   bool `json:",omitempty"`
+	Incomplete bool `json:",omitempty"`
 }
 
 // Partition describes one partition's section of an archive.

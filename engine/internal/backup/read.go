@@ -5,6 +5,7 @@ package backup
 
 import (
 	"archive/tar"
+	"bufio"
 	"compress/gzip"
 	"crypto/sha256"
 	"errors"
@@ -19,6 +20,9 @@ import (
 // maxSmallFile bounds meta.json and SHA256SUMS.
 const maxSmallFile = 1 << 20
 
+// raftSnapshotMagic starts the state.bin of a raft snapshot (package kv), which is easily mistaken for an archive.
+const raftSnapshotMagic = "HFKVSNAP"
+
 // A Visitor receives an archive's contents as they are read, before the archive has been verified. If one of its
 // functions returns an error, Read stops and returns that error unwrapped. Either function may be nil.
 type Visitor struct {
@@ -32,7 +36,15 @@ type Visitor struct {
 // Read reads and verifies a whole archive. Except for errors from r and v, its errors wrap ErrForeign, ErrVersion or
 // ErrDamaged.
 func Read(r io.Reader, v Visitor) (*Meta, error) {
-	switch encrypted, whole, err := backupcrypt.Detect(r); {
+	buffered := bufio.NewReader(r)
+	head, err := buffered.Peek(len(raftSnapshotMagic))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("reading the archive: %w", err)
+	}
+	if string(head) == raftSnapshotMagic {
+		return nil, fmt.Errorf("%w, but a raft snapshot from a store: run `holdfast snapshot salvage` on that store, and use the file that it writes", ErrForeign)
+	}
+	switch encrypted, whole, err := backupcrypt.Detect(buffered); {
 	case err != nil:
 		return nil, fmt.Errorf("reading the archive: %w", err)
 	case encrypted:
