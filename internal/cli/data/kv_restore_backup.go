@@ -115,6 +115,9 @@ func (f *backupFlags) read(ctx context.Context, env *command.Env, name string, p
 	}
 	s.point.At = m.Created
 	printable.Fprintf(env.Stderr, "The keys come from %s, a snapshot of the cluster %s.\n", filepath.Base(name), m.Cluster)
+	if m.Salvaged {
+		fmt.Fprintln(env.Stderr, "Warning: it was salvaged from a store, so it may lack acknowledged writes, or have some that were never committed.")
+	}
 	return s, nil
 }
 

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package snapshot implements `holdfast snapshot`: saving, inspecting, verifying and restoring snapshots, and
+// Package snapshot implements `holdfast snapshot`: saving, inspecting, verifying, restoring and salvaging snapshots, and
 // retrieving scheduled backups.
 package snapshot
 
@@ -15,6 +15,7 @@ func Commands() command.Set {
 		"snapshot inspect": snapshotInspectCommand,
 		"snapshot list":    snapshotListCommand,
 		"snapshot restore": snapshotRestoreCommand,
+		"snapshot salvage": snapshotSalvageCommand,
 		"snapshot save":    snapshotSaveCommand,
 		"snapshot verify":  snapshotVerifyCommand,
 	}

@@ -85,6 +85,9 @@ func (o *snapshotRestore) run(ctx context.Context, file string) error {
 	}
 	facts := o.inspect(ctx, c, m)
 	effects := facts.describe()
+	if m.Salvaged {
+		effects = append(effects, "Warning: "+describeSalvage(m))
+	}
 	what := api.Restore{Partition: o.Partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs}
 	losses := o.approval.Survey(ctx, func(ctx context.Context) ([]string, error) {
 		var tokens []string

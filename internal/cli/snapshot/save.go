@@ -109,6 +109,8 @@ func untilInterrupted(ctx context.Context, archive func(context.Context) (*node.
 func ageOf(m *node.ArchiveMeta) string {
 	heard := time.Duration(m.LastContact) * time.Millisecond
 	switch {
+	case m.Salvaged:
+		return describeSalvage(m)
 	case m.Replayed > 0:
 		return fmt.Sprintf("Node %s has had no leader since it started, and replayed %d entries of its log. The "+
 			"last of them may never have been acknowledged, and later writes may be missing.", m.Node, m.Replayed)
