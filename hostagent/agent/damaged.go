@@ -92,7 +92,7 @@ func (a *Agent) replaceDamaged(spec *agentapi.Spec, stores storesRecord) error {
 	case a.sup.State().Process != nil:
 		return refuse("the engine is running", "Stop it, if the store cannot be used.")
 	case !othersVote(spec):
-		return refuse("the cluster has no other voter", "Restore a snapshot into a new cluster.")
+		return refuse("the cluster has no other voter", "Restore a snapshot into a new cluster. `holdfast snapshot salvage` builds one from this store.")
 	}
 	at, err := a.place()
 	if err != nil {

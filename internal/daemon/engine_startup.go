@@ -142,11 +142,12 @@ func cannotStart(err error) error {
 	case errors.Is(err, failover.ErrHung):
 		e.Next = "Check that disk. No data was lost: restart the engine when the disk responds."
 	case errors.Is(err, failover.ErrSideUnknown), errors.Is(err, failover.ErrSideMissing):
-		e.Next = "Follow the instructions in the message: acknowledged writes may exist only on the side disk."
+		e.Next = "Follow the instructions in the message: acknowledged writes may exist only on the side disk. " +
+			"As a last resort, `holdfast snapshot salvage` saves what is intact."
 	case errors.Is(err, node.ErrLogDamaged), errors.Is(err, failover.ErrDamaged), errors.Is(err, store.ErrCorrupt):
 		e.Next = "If the other servers have a leader, they have the data: set replace_store to this store in the cluster's configuration " +
 			"and apply, or run holdfast operator reset-server here. Otherwise keep this store, which may be the last copy, and start them. " +
-			"If there is no other server, restore a snapshot into a new cluster."
+			"If no other server has the data, save what is intact with `holdfast snapshot salvage`, and restore that file or a backup into a new cluster."
 	case errors.Is(err, store.ErrNoIdentity):
 		e.Next = "Mount the disk of the store. If it is lost, apply the cluster again: the store is recreated, and the server joins as a new member."
 	}

@@ -49,7 +49,8 @@ func MayRepair(want spec.Cluster, repairs []string, nodes []Node) *problem.Error
 	}
 	if 2*votersWithout(want, name) <= voters(want) {
 		return refuse(fmt.Sprintf("without %s the other servers are not a majority, and may lack acknowledged writes", name),
-			"Restore a snapshot into a new cluster, or restore the files from a copy of this disk that was taken after the engine had exited.")
+			"Restore a snapshot into a new cluster, or restore the files from a copy of this disk that was taken after the engine had exited. "+
+				"`holdfast snapshot salvage` builds a snapshot from a damaged store.")
 	}
 	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Running && n.problemOf(health.Quarantined) == "" }) {
 		return refuse(fmt.Sprintf("the engine of %s is running, so its store is usable", name), "Remove replace_store.")

@@ -101,7 +101,7 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 	st := m.r.Log()
 	if *m.logState.Load() == quorum.Lost && len(m.others.all()) == 0 {
 		return fmt.Errorf("%w: the store's identity records that it was bootstrapped here. No other server has its entries: "+
-			"restore the log, or keep this store and restore a snapshot into a new cluster",
+			"restore the log, or keep this store and restore a snapshot into a new cluster; `holdfast snapshot salvage` builds one from what is left",
 			ErrLogLost)
 	}
 	for delay := minRetry; ; {

@@ -87,19 +87,21 @@ func autoRepair(settings map[string]string) bool { return settings[kv.SettingAut
 // all the data, so no advice gives up a store without one.
 func nextStep(refusal error, store string) string {
 	reset := "`holdfast operator reset-server -http-addr OTHER_SERVER " + store + "`"
+	salvage := "`holdfast snapshot salvage " + store + " FILE`"
 	const keep = "Keep this store, which may have the last copy of some writes. "
 	switch {
 	case errors.Is(refusal, membership.ErrNoMajority):
 		return keep + "Start all other servers, including damaged ones: they then repair each other. " +
 			"If that does not help, copy every store, and run `holdfast operator recover` on a server that starts; " +
-			"it keeps the writes that the running servers have"
+			"it keeps the writes that the running servers have. " + salvage + " saves what is intact in this store"
 	case errors.Is(refusal, membership.ErrRejoinLater):
 		return "Keep this store, and start any servers that are down: this one then repairs itself"
 	case errors.Is(refusal, membership.ErrRepairDisabled):
 		return "If the other servers have a leader, set it to true, or stop the engine and run " + reset +
 			". Otherwise keep this store, create the file " + filepath.Join(store, allowFile) + ", and start the engine again"
 	case errors.Is(refusal, membership.ErrNoOtherServer):
-		return keep + "Its files are unchanged. Check the disk, and restore a snapshot into a new cluster in another directory"
+		return keep + "Its files are unchanged. Check the disk, save what is intact with " + salvage +
+			", and restore that file or a backup into a new cluster in another directory"
 	case errors.Is(refusal, damage.ErrRecurring):
 		return "To resume repairs, move that directory elsewhere. Replace the disk once the other servers have a leader"
 	case errors.Is(refusal, damage.ErrNoSpace):
