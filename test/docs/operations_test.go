@@ -30,6 +30,7 @@ var procedures = map[string]func(*operator){
 	"Replace a store":                  replaceStore,
 	"A side disk is lost":              replaceSideDisks,
 	"A server has different data":      replaceQuarantinedStore,
+	"Salvage a store":                  salvageStore,
 	"Stop a machine for maintenance":   stopForMaintenance,
 	"Upgrade":                          upgrade,
 	"Pin the version":                  pinVersion,
