@@ -31,6 +31,7 @@ func (l terms) GetLog(index uint64, e *raft.Log) error {
 	return nil
 }
 
+// TestReplay fails if follows always returns true, or superseded false.
 func TestReplay(t *testing.T) {
 	type snapshot = raftlog.StoredSnapshot
 	for name, tc := range map[string]struct {
