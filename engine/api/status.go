@@ -116,6 +116,17 @@ type StateHash struct {
 	Diverged []string `json:"diverged,omitempty"`
 	// Quarantined is true if this server differs from the majority and has stopped serving the partition.
 	Quarantined bool `json:"quarantined,omitempty"`
+	// LostWrites lists the servers among Diverged that have writes which the cluster has lost.
+	LostWrites []LostWrites `json:"lost_writes,omitempty"`
+}
+
+// LostWrites is a range of raft entries that a quarantined server has applied, and that the leader of a term lacked.
+type LostWrites struct {
+	Server     string `json:"server"`
+	FirstIndex uint64 `json:"first_index"`
+	LastIndex  uint64 `json:"last_index"`
+	Leader     string `json:"leader"`
+	Term       uint64 `json:"term"`
 }
 
 // Mismatch reports whether replicas are known to differ. It is false for a nil receiver.

@@ -40,7 +40,8 @@ then becomes a voter.
 It also repairs a server that is quarantined because its data differs from the majority. Stop its engine first.
 
 It is refused while an engine has the store open, or if the others have no leader: in that case, see
-holdfast operator recover. Delete the renamed directory once the server votes again.`,
+holdfast operator recover. Delete the renamed directory once the server votes again. If the status reported
+lost writes, that directory may have their last copy: save them first with holdfast snapshot salvage.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		r := reset{}
 		r.Define(env, flags)

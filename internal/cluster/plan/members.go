@@ -118,7 +118,8 @@ func (n Node) unreliable() bool {
 }
 
 // MayRemove returns why the named node may not be stopped and removed now, or the empty string. It is MayStop, except that
-// the excused nodes, which are leaving or unavailable, need not be healthy as long as the others are a quorum.
+// the excused nodes, which are leaving or unavailable, need not be healthy as long as the others are a quorum. A node that has
+// lost writes is never removed.
 func MayRemove(nodes []Node, name string, excused []string) string {
 	var counted []Node
 	voters, down, serving := 0, 0, false
@@ -129,6 +130,8 @@ func MayRemove(nodes []Node, name string, excused []string) string {
 		switch {
 		case n.Name == name && n.Client:
 			return ""
+		case n.Name == name && n.problemOf(health.LostWrites) != "":
+			return n.problemOf(health.LostWrites) + ". A removal would erase them: save them with `holdfast snapshot salvage`, and replace the store first"
 		case n.Name == name:
 			serving = n.Voter && !n.Down()
 		case n.unreliable() && slices.Contains(excused, n.Name):

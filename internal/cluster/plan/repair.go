@@ -52,7 +52,8 @@ func MayRepair(want spec.Cluster, repairs []string, nodes []Node) *problem.Error
 			"Restore a snapshot into a new cluster, or restore the files from a copy of this disk that was taken after the engine had exited. "+
 				"`holdfast snapshot salvage` builds a snapshot from a damaged store.")
 	}
-	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Running && n.problemOf(health.Quarantined) == "" }) {
+	usable := func(n Node) bool { return n.Running && n.problemOf(health.Quarantined, health.LostWrites) == "" }
+	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && usable(n) }) {
 		return refuse(fmt.Sprintf("the engine of %s is running, so its store is usable", name), "Remove replace_store.")
 	}
 	if why := MayStop(nodes, name); why != "" {

@@ -132,7 +132,7 @@ func trouble(n observe.Node, verdict health.Verdict) error {
 		return fmt.Errorf("node %s: %w", n.Name, n.Err)
 	case n.EngineRunning():
 		for _, f := range verdict.Of(n.Name) {
-			if f.Kind == health.Quarantined {
+			if f.Kind == health.Quarantined || f.Kind == health.LostWrites {
 				return &problem.Cause{What: f.Problem(), Next: f.Remedy}
 			}
 		}

@@ -92,6 +92,7 @@ func integrity(r *api.NodeStores) (all []Finding) {
 		}
 		for _, p := range s.Partitions {
 			switch {
+			case p.Quarantined() && len(p.StateHash.LostWrites) > 0: // see lostWrites
 			case p.Quarantined():
 				all = append(all, Finding{Kind: Quarantined, Severity: Critical, Partition: p.Name,
 					Summary: fmt.Sprintf("the server is quarantined because its data in partition %s differs from the majority", p.Name),

@@ -27,6 +27,7 @@ type Kind string
 
 // The kinds of finding.
 const (
+	LostWrites         Kind = "lost_writes"
 	Quarantined        Kind = "quarantined"
 	PartitionFailed    Kind = "partition_failed"
 	Diverged           Kind = "diverged"
@@ -74,6 +75,8 @@ const (
 	Overridden         Kind = "configuration_overridden"
 	Services           Kind = "services_not_synced"
 	DuplicateName      Kind = "duplicate_name"
+	DuplicateServer    Kind = "duplicate_server"
+	ClockSkew          Kind = "clock_skew"
 	BootDisk           Kind = "boot_disk_hung"
 	NotLocked          Kind = "program_not_locked"
 	Other              Kind = "other"
@@ -106,6 +109,7 @@ type kindInfo struct {
 
 // kinds is ordered by urgency within a severity.
 var kinds = []kindInfo{
+	{LostWrites, down, "A server has writes that the cluster has lost"},
 	{Quarantined, down, "A server is quarantined"},
 	{PartitionFailed, down, "A partition has failed on a server"},
 	{Diverged, 0, "Servers have different data"},
@@ -143,6 +147,8 @@ var kinds = []kindInfo{
 	{Certificate, 0, "A certificate is expiring"},
 	{Unenforced, 0, "A security setting is not enforced"},
 	{Overridden, 0, "A systemd drop-in overrides the configuration"},
+	{DuplicateServer, 0, "Two processes have run as one server"},
+	{ClockSkew, 0, "The clocks of the servers differ"},
 	{DuplicateName, 0, "Two nodes have the same name"},
 	{Services, 0, "Services of a node are not in the catalog, or not saved"},
 	{PreferredLocality, 0, "No voter is in the preferred locality"},
@@ -182,7 +188,7 @@ func (k Kind) Repairable() bool { return k.has(repairable) }
 // Advisory reports whether an engine's problem of this kind is only a notice. One team that fills its prefix, for example, must
 // not make the cluster degraded.
 func (k Kind) Advisory() bool {
-	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked}, k)
+	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer}, k)
 }
 
 // Finding is one problem and its remedy.

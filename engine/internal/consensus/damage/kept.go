@@ -38,7 +38,7 @@ const journalInfix = ".corrupt-"
 var (
 	// replacedRE matches the files of a partition that a rejoin replaces. Others, such as the snapshots of an earlier lineage,
 	// may exist nowhere else.
-	replacedRE = regexp.MustCompile(`^(LOCK|fence|failover\.(json|lock)|raft\.db|` +
+	replacedRE = regexp.MustCompile(`^(LOCK|applied(\.new)?|fence|failover\.(json|lock)|raft\.db|` +
 		`wal/([0-9a-f-]+\.wal|wal-meta\.db|durable-end|spare(\.tmp)?)|` +
 		`snapshots/[0-9-]+(\.tmp)?/(state\.bin|meta\.json|meta\.crc))$`)
 	// journalRE matches the files of a journal.

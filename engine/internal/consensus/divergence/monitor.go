@@ -10,7 +10,7 @@
 //
 // A server has diverged if a majority of all voters share a digest that differs from its own.
 // Unreachable voters and those that run an older version count toward the total, so the servers
-// that remain after a [Quarantine] are always a quorum.
+// that remain after such a [Quarantine] are always a quorum. That is not so after a [Loss].
 package divergence
 
 import (
@@ -51,6 +51,8 @@ type Difference struct {
 	// Diverged is true if the server differs from a majority. Otherwise it differs from
 	// the local server, and it is unknown which of them is right.
 	Diverged bool
+	// Lost is set if the server has entries that the others lack. No tables were compared then.
+	Lost *Loss
 }
 
 func (d Difference) String() string {
@@ -265,11 +267,24 @@ type Quarantine struct {
 	Majority Digest `json:"majority"`
 	// SupportedLevel is the newest format level of the binary that computed Own. 0.2.0 omits it.
 	SupportedLevel uint64 `json:"supported_level,omitempty"`
+	// Lost replaces the digests if the server has applied entries that a leader lacks. Releases before 0.5.0 ignore it.
+	Lost *Loss `json:"lost,omitempty"`
 }
+
+// Loss is a range of a server's log entries, and the leader that lacks them.
+type Loss struct {
+	First  uint64 `json:"first"`
+	Last   uint64 `json:"last"`
+	Leader string `json:"leader"`
+	Term   uint64 `json:"term"`
+}
+
+// Quarantine returns the quarantine of the server that has the entries.
+func (l Loss) Quarantine() *Quarantine { return &Quarantine{Version: quarantineVersion, Lost: &l} }
 
 // Difference describes what differs.
 func (q *Quarantine) Difference() Difference {
-	return Difference{Index: q.Own.Index, Tables: q.Own.Diff(&q.Majority), Diverged: true}
+	return Difference{Index: q.Own.Index, Tables: q.Own.Diff(&q.Majority), Diverged: true, Lost: q.Lost}
 }
 
 // ParseQuarantine decodes the JSON encoding of a Quarantine.

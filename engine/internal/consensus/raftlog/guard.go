@@ -35,7 +35,14 @@ type Guard struct {
 	Inspect func(*raft.Log) // sees every entry that is read; may be nil
 	Running func() bool     // whether raft has started
 	Corrupt func(error)     // receives the error of every read that finds corruption; may be nil
+	Tracker Tracker         // may be nil
 	pending pendingReads
+}
+
+// A Tracker follows the changes of a log, and protects its applied entries. Its methods do not block.
+type Tracker interface {
+	Storing([]*raft.Log)
+	MayDelete() error
 }
 
 // Stalled returns how long the oldest read of an entry that is due to be applied has been waiting.
@@ -49,6 +56,9 @@ func (l *Guard) IsMonotonic() bool {
 
 // StoreLogs implements raft.LogStore.
 func (l *Guard) StoreLogs(entries []*raft.Log) error {
+	if l.Tracker != nil {
+		l.Tracker.Storing(entries)
+	}
 	err := l.LogStore.StoreLogs(entries)
 	if err != nil && l.Leads() && slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }) {
 		l.Refused(fmt.Errorf("the log failed to store a membership change that raft would keep using: %w", err))
@@ -104,6 +114,11 @@ func (l *Guard) contain(index uint64, err error) error {
 
 // DeleteRange implements raft.LogStore.
 func (l *Guard) DeleteRange(first, last uint64) error {
+	if l.Tracker != nil {
+		if err := l.Tracker.MayDelete(); err != nil {
+			return err
+		}
+	}
 	if l.empty() {
 		return nil // the entries exist only in raft's memory
 	}

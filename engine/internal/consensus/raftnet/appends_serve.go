@@ -53,6 +53,9 @@ func (t *Transport) ServeAppends(conn net.Conn) error {
 
 // deliver is like admit, for an append whose goroutine can wait for raft's main loop itself.
 func (t *Transport) deliver(rpc raft.RPC) {
+	if t.refusesLeader(rpc) {
+		return
+	}
 	limitCommit(rpc)
 	if t.newer(rpc) {
 		_ = t.deliverExclusively(t.ctx, rpc) // the caller also watches ctx

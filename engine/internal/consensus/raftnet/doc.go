@@ -10,6 +10,7 @@
 //	backlog.go          The transport sends entries that raft did not pass to it.
 //	announce.go         The transport reports commits to followers.
 //	snapshot.go         A follower rejects a snapshot that is older than its state, and the leader takes a new one.
+//	applied.go          A follower refuses a leader whose log lacks entries that it has applied.
 //	votefloor.go        A server that may have lost its votes or entries does not vote below what its peers remember.
 //	votes.go            A term and its vote are stored together, before raft casts that vote.
 //	campaign.go         A candidate requests votes while it stores its own, and counts none before.

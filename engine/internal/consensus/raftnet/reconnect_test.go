@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/applied"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
@@ -25,6 +26,7 @@ func TestFailedAppendWaitsForFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var deposed atomic.Bool
 		tr := &Transport{ctx: t.Context(), appends: newAppendConns(), dependencies: dependencies{
+			applied:    applied.NewTracker(new(Handle)),
 			lease:      newLease("a"),
 			dial:       func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error) { return nil, net.ErrClosed },
 			replicates: func(raft.ServerID, uint64) bool { return !deposed.Load() },

@@ -54,7 +54,7 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	t.pauseIfClosed()
-	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data)
+	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr), t.applied.StateSnapshot(args), resp, data)
 	if err != nil && t.space != nil && t.space.Shrunk() {
 		return errors.Join(err, t.await(t.raft.Load().Snapshot()))
 	}

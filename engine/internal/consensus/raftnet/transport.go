@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/applied"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/readiness"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -98,6 +99,8 @@ type dependencies struct {
 	// hangUp closes the connections that raft has accepted; nil makes it wait for a snapshot without a limit.
 	hangUp func()
 	space  SnapshotSpace // nil: every snapshot fits
+	// applied knows what this server has applied; nil stands for an empty log.
+	applied *applied.Tracker
 }
 
 // Options configure a Transport.
@@ -111,8 +114,9 @@ type Options struct {
 	Entry func(index uint64, into *raft.Log) error
 	// Log is the log that raft writes to, if it acknowledges entries before they are durable.
 	Log       *AheadLog
-	VoteFloor *VoteFloor    // may be nil
-	Space     SnapshotSpace // may be nil
+	VoteFloor *VoteFloor       // may be nil
+	Space     SnapshotSpace    // may be nil
+	Applied   *applied.Tracker // may be nil
 	LeaseTime time.Duration
 	// Stalled reports whether every disk of the log hangs. OnLeader is called when a server claims a newer term.
 	// Neither may block.
@@ -138,11 +142,14 @@ func New(o Options) *Transport {
 		lease: newLease(raft.ServerID(o.Self.ID)), leaseTime: o.LeaseTime, stalled: o.Stalled, onLeader: o.OnLeader, floor: o.VoteFloor, ahead: o.Log, dial: o.Dial,
 		following: o.Raft.Following, last: o.Raft.LastPosition, servers: o.Raft.Servers, replicates: o.Raft.replicates,
 		state:   &leaderState{entry: o.Entry, last: o.Raft.lastIndex, commit: o.Raft.commitIndex},
-		address: o.Self.Addr, raft: o.Raft, spawn: o.Spawn, await: o.Await, hangUp: hangUp, space: o.Space,
+		address: o.Self.Addr, raft: o.Raft, spawn: o.Spawn, await: o.Await, hangUp: hangUp, space: o.Space, applied: o.Applied,
 	})
 }
 
 func newTransport(t *raft.NetworkTransport, s dependencies) *Transport {
+	if s.applied == nil {
+		s.applied = applied.NewTracker(new(Handle))
+	}
 	tr := &Transport{
 		NetworkTransport: t, dependencies: s, started: time.Now(), appends: newAppendConns(),
 		requests: make(chan raft.RPC), barrier: semaphore.NewWeighted(exclusive),
@@ -166,6 +173,9 @@ func (t *Transport) admit() {
 		select {
 		case rpc := <-in:
 			t.Observe(rpc)
+			if t.refusesLeader(rpc) {
+				continue
+			}
 			if rpc.Reader != nil && t.hangUp != nil {
 				rpc.Reader = snapshotReader{rpc.Reader, t.hangUp}
 			}
@@ -192,6 +202,7 @@ func (t *Transport) admit() {
 				t.wg.Go(func() { t.preVote(rpc, req) })
 			default:
 				limitCommit(rpc)
+				rpc = t.trackInstallation(rpc)
 				if t.newer(rpc) {
 					t.wg.Go(func() { _ = t.deliverExclusively(t.ctx, rpc) })
 					continue
@@ -326,7 +337,10 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	t.pauseIfClosed()
 	args = t.stateLease(args)
 	sent := time.Now()
-	if err := t.sendInParts(id, args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) }); err != nil {
+	send := func(part *raft.AppendEntriesRequest) error {
+		return t.send(id, addr, t.applied.StateAppend(part), resp)
+	}
+	if err := t.sendInParts(id, args, resp, send); err != nil {
 		t.awaitFollower(id, addr, args)
 		return err
 	}

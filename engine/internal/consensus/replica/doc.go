@@ -69,6 +69,7 @@
 //	Transport.WatchLeader  notices a silent leader
 //	Compactor.Run          keeps the log short
 //	Checkpoints.Run        verifies the log
+//	Tracker.Persist        saves what was applied; abandons its writer if the disk hangs
 //
 // These start on demand. They end with their work, which one of Shutdown's steps cuts short:
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/applied"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet"
@@ -73,6 +74,7 @@ type Replica struct {
 	snapshots *raftlog.Snapshots
 	compactor *raftlog.Compactor
 	floor     raftnet.VoteFloor
+	applied   *applied.Tracker
 	hooks     hooks
 	checker   Checker
 
@@ -138,6 +140,7 @@ func New(o Options, snapshots *raftlog.Snapshots) *Replica {
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log, snapshots, func() int64 { return r.machine.Bytes() + r.machine.LoadBytes() + r.machine.History().Usage().Bytes }, r.log)
+	r.applied = applied.NewTracker(&r.running)
 	r.hooks.apply = r.machine.Apply
 	r.claims.init(o.Quota.Add(r.machine, r.askPrefixReport))
 	r.fresh.init(r.leaderLossTimeout())

@@ -60,10 +60,12 @@ func (r *Replica) Start(id string, peers Peers) error {
 			return err
 		}
 	}
+	r.loadApplied()
 	self := peernet.Peer{ID: id, Addr: o.Address}
 	ahead := raftnet.NewAheadLog(o.Log.Log, raft.ServerID(id), r.running.Load)
 	r.trans = raftnet.New(raftnet.Options{
 		Self: self, Raft: &r.running, Stream: raftnet.NewStream(o.Endpoint, self), Dial: o.Endpoint.Dial, Log: ahead, VoteFloor: &r.floor,
+		Applied:   r.applied,
 		Entry:     func(index uint64, e *raft.Log) error { return r.guard.Load().LogStore.GetLog(index, e) },
 		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.leaderInfo.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
 		Space: r.compactor,
@@ -90,6 +92,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 	counts := raftlog.Counts{Trailing: o.Timing.TrailingLogs, Threshold: o.Timing.SnapshotThreshold}
 	r.tasks.start(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, counts, r.Wait) })
 	r.tasks.start(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
+	r.tasks.start(func() { r.applied.Persist(r.raftStopped, r.appliedFile(), r.log) })
 	r.startHooks()
 	return nil
 }
@@ -104,7 +107,7 @@ func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) 
 	guard := &raftlog.Guard{
 		LogStore: entries, Snapshots: r.snapshots, Refused: r.failAndBlock, Applied: r.running.Applied, Inspect: r.inspectAtStart,
 		Leads:   func() bool { return r.Running() && r.raft.State() == raft.Leader },
-		Running: r.Running, Corrupt: r.opts.OnCorrupt,
+		Running: r.Running, Corrupt: r.opts.OnCorrupt, Tracker: r.applied,
 	}
 	r.guard.Store(guard)
 	if r.raft, err = newRaft(raftConfig(&r.opts.Timing, r.id, r.log), &fsm{r}, guard, r.votes, r.snapshots, r.trans); err != nil {

@@ -5,7 +5,9 @@
 // marker to the log, every server hashes its tables at that marker, and the servers exchange the results. Package
 // divergence decides what follows from them.
 //
-// A quarantine writes diverged.json and diverged.snap to the partition's directory.
+// It also quarantines a replica that has applied entries which its leader lacks (lost.go).
+//
+// A quarantine writes diverged.json, diverged.snap and diverged.txt to the partition's directory.
 package statehash
 
 import (
@@ -41,7 +43,7 @@ type ExchangeFunc func(context.Context, raft.Server, *divergence.Report) (*diver
 
 // A Checker connects a divergence.Monitor to the log, the state machine and the other servers.
 //
-// Its goroutines belong to the replica: appendMarkers, hashStates and exchangeReports.
+// Its goroutines belong to the replica: appendMarkers, hashStates, exchangeReports and awaitLoss.
 type Checker struct {
 	r     *replica.Replica
 	cfg   Options
@@ -88,6 +90,7 @@ func (c *Checker) Start(exchange ExchangeFunc) {
 	ctx := c.r.Context()
 	c.r.Spawn(func() { c.appendMarkers(ctx) })
 	c.r.Spawn(func() { c.hashStates(ctx) })
+	c.r.Spawn(func() { c.awaitLoss(ctx) })
 	c.r.Spawn(func() { c.exchangeReports(ctx, exchange) })
 }
 
@@ -137,10 +140,15 @@ func (c *Checker) update(fn func(*divergence.Monitor)) {
 	fn(c.mu.monitor)
 	q := c.mu.monitor.Compare()
 	c.mu.Unlock()
-	if q == nil {
-		return
+	if q != nil {
+		c.impose(q)
 	}
-	if q.SupportedLevel = kv.LatestLevel(); c.quarantined.CompareAndSwap(nil, q) {
+}
+
+// impose quarantines the partition, unless it already is. It does not block.
+func (c *Checker) impose(q *divergence.Quarantine) {
+	q.SupportedLevel = kv.LatestLevel()
+	if c.quarantined.CompareAndSwap(nil, q) {
 		c.r.Quarantine()
 		c.r.Spawn(func() { c.quarantine(q) })
 	}

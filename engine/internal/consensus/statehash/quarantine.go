@@ -33,6 +33,8 @@ const (
 	quarantineFile = "diverged.json"
 	// quarantineArchive holds the state that was in memory, which the log may not reproduce.
 	quarantineArchive = "diverged.snap"
+	// lostList names the writes that a leader lacks. It is for operators, and is never read.
+	lostList = "diverged.txt"
 	// liftedSuffix is appended to a quarantineFile that was written in error. That file is never read.
 	liftedSuffix = ".lifted"
 )
@@ -57,6 +59,12 @@ func (c *Checker) quarantine(q *divergence.Quarantine) {
 		c.log.Error("failed to record the quarantine: after a restart this server would serve until it is compared again", "error", err)
 	}
 	_ = stopped.Error() // always nil
+	if q.Lost != nil {
+		c.listLost(q.Lost)
+		if r.Raft().Applied() < q.Lost.Last { // after a restart, only the log has the writes
+			return
+		}
+	}
 	if err := c.saveState(); err != nil {
 		c.log.Warn("failed to save the diverged state for inspection", "error", err)
 	}

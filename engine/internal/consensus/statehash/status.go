@@ -26,7 +26,10 @@ func (c *Checker) conclusions() (s divergence.Status, changed bool) {
 // status returns nil while there is nothing to report.
 func (c *Checker) status() *api.StateHash {
 	if q := c.quarantined.Load(); q != nil {
-		return &api.StateHash{Index: q.Own.Index, Hash: q.Own.Hash, Tables: maps.Clone(q.Own.Tables), Diverged: []string{c.id}, Quarantined: true}
+		return &api.StateHash{
+			Index: q.Own.Index, Hash: q.Own.Hash, Tables: maps.Clone(q.Own.Tables), Diverged: []string{c.id}, Quarantined: true,
+			LostWrites: lostWrites(c.id, q.Lost),
+		}
 	}
 	s, changed := c.conclusions()
 	if s.Own == nil && len(s.Differs) == 0 {
@@ -37,6 +40,7 @@ func (c *Checker) status() *api.StateHash {
 		out.Index, out.Hash, out.Tables = s.Own.Index, s.Own.Hash, maps.Clone(s.Own.Tables)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Differs)) {
+		out.LostWrites = append(out.LostWrites, lostWrites(id, s.Differs[id].Lost)...)
 		if s.Differs[id].Diverged {
 			out.Diverged = append(out.Diverged, id)
 		} else {
@@ -68,6 +72,10 @@ func (c *Checker) Problems() (found []api.Problem) {
 	}
 	s, _ := c.conclusions()
 	for _, id := range slices.Sorted(maps.Keys(s.Differs)) {
+		if lost := s.Differs[id].Lost; lost != nil {
+			found = append(found, c.lossProblem(id, lost))
+			continue
+		}
 		problem := api.Problem{
 			What: fmt.Sprintf("the data of server %s differs from the majority in partition %s", id, c.r.Name()),
 			Why:  s.Differs[id].String(),
@@ -85,6 +93,9 @@ func (c *Checker) Problems() (found []api.Problem) {
 }
 
 func (c *Checker) ownProblem(q *divergence.Quarantine) api.Problem {
+	if q.Lost != nil {
+		return c.lossProblem(c.id, q.Lost)
+	}
 	return api.Problem{
 		What: fmt.Sprintf("this server stopped serving partition %s because its data differs from the majority", c.r.Name()),
 		Why:  q.Difference().String(),

@@ -1,0 +1,71 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package applied
+
+import (
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
+)
+
+const (
+	// writeInterval is how far the file lags after a kill, and syncInterval how far after a power failure.
+	writeInterval = 100 * time.Millisecond
+	syncInterval  = time.Second
+	// finalWait is how long a stalled data disk delays a shutdown.
+	finalWait = 250 * time.Millisecond
+)
+
+// Persist keeps the file current until stop is closed, and then saves it once more. It writes nothing while no entry is
+// applied. A write that hangs is abandoned; what it may store later is still true.
+func (t *Tracker) Persist(stop <-chan struct{}, file File, log hclog.Logger) {
+	done := make(chan struct{}) // closed by the writer
+	go func() {
+		defer close(done)
+		t.keepSaving(stop, file, log)
+	}()
+	<-stop
+	select {
+	case <-done:
+	case <-time.After(finalWait):
+	}
+}
+
+func (t *Tracker) keepSaving(stop <-chan struct{}, file File, log hclog.Logger) {
+	t.mu.Lock()
+	written, synced := t.mu.applied, t.mu.applied
+	t.mu.Unlock()
+	var nextSync time.Time
+	for final := false; !final; {
+		select {
+		case <-alignedtick.Next(writeInterval):
+		case <-stop:
+			final = true
+		}
+		index := t.raft.Applied()
+		sync := index > synced && (final || !time.Now().Before(nextSync))
+		if index <= written && !sync {
+			continue
+		}
+		err := file.write(t.record(), sync)
+		written = index
+		if sync {
+			nextSync = time.Now().Add(syncInterval)
+		}
+		if err != nil { // the log's own writes report a failing disk
+			log.Debug("failed to save the applied index", "error", err)
+		} else if sync {
+			synced = index
+		}
+	}
+}
+
+func (t *Tracker) record() record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	index, term := t.progressLocked()
+	return record{log: t.mu.log.through(index), term: term}
+}
