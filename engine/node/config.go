@@ -489,7 +489,7 @@ func (c *Config) frontend() frontend.Options {
 		Limits: c.Limits, RetryWindow: c.RetryWindow, LoadBalancer: c.LoadBalancer, Listeners: c.Listeners,
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain, DNS: c.DNS,
 		Restrictions: c.restrictions(), MetricNames: c.metricNames(), MetricsTo: c.metricReceivers(),
-		ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems,
+		ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems, TimeOfDay: c.TimeOfDay,
 		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
 		Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}

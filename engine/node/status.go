@@ -76,6 +76,8 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}
 	add(health.PartialPartition, n.front.Mux().Problems()...)
+	add(health.DuplicateServer, n.front.Mux().Duplicates()...)
+	add(health.ClockSkew, n.front.Mux().ClockProblem())
 	add(health.DataQuota, n.quota.Problem())
 	add(health.PrefixQuota, n.quota.PrefixProblem())
 	add(health.Placement, placement)

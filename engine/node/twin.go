@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
 var (
-	// ErrCopy is returned by Start if a server is running elsewhere on a store with the same ID.
-	ErrCopy = errors.New("one store may be a copy of another")
+	// ErrCopy is returned by Start if a server is running elsewhere on a store with the same ID. Wait returns it if
+	// another server has seen both running.
+	ErrCopy = peernet.ErrCopy
 	// ErrNameInUse is returned by CheckName.
 	ErrNameInUse = errors.New("the name is in use")
 )

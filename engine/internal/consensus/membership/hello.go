@@ -94,6 +94,7 @@ func (m *Manager) ask(ctx context.Context, node, addr string, h hello) (helloRes
 	if err := m.opts.Endpoint.Exchange(ctx, peernet.Peer{ID: node, Addr: addr}, h, &w); err != nil {
 		return helloResponse{}, err
 	}
+	m.opts.Endpoint.SetKnowsLineages(node, w.Lineage != nil)
 	if peernet.NodeOf(w.ID) == node { // only the node's name is authenticated
 		m.opts.Endpoint.Remember(peernet.Peer{ID: w.ID, Addr: addr})
 	}
@@ -167,6 +168,7 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 	if h.Rejoin != nil && peernet.NodeOf(h.ID) != from {
 		return fmt.Errorf("%w: it requests the demotion of server %q", peernet.ErrImpostor, h.ID)
 	}
+	m.opts.Endpoint.SetKnowsLineages(from, h.Lineage != nil)
 	if m.opts.Endpoint.Address(h.ID) != h.Address {
 		m.r.Spawn(func() { // verify the new address
 			ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)

@@ -70,6 +70,25 @@ func (s *ConnSet) Close() bool {
 	return true
 }
 
+// abort closes the sockets of all connections, and refuses new ones. Unlike Close, it never waits for TLS to notify a dead peer.
+func (s *ConnSet) abort() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.closed = true
+	for c := range s.mu.conns {
+		_ = lowest(c.Conn).Close() // its user sees the error, and closes the other layers
+	}
+}
+
+// lowest is Socket for a connection that may lead through a tunnel.
+func lowest(conn net.Conn) net.Conn {
+	conn = Socket(conn)
+	if counted, ok := conn.(*countedConn); ok {
+		return Socket(counted.Conn)
+	}
+	return conn
+}
+
 // Network returns a network whose listeners and connections all belong to the set.
 func (s *ConnSet) Network(n Network) Network { return &trackedNetwork{n, s} }
 

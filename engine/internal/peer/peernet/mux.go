@@ -5,7 +5,9 @@ package peernet
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -59,6 +61,12 @@ type Mux struct {
 	revoker   Revoker  // may be nil
 	node      string
 	log       hclog.Logger
+
+	address, processID string    // of this process
+	processes          processes // of the other servers; its lock precedes mu
+	knowsLineages      sync.Map  // has the names of nodes
+	onCopy             func(error)
+	timeOfDay          func() time.Time
 
 	enrollment atomic.Pointer[Enrollment] // nil unless the node issues certificates
 	only       Kind                       // set by ServeOnly
@@ -116,6 +124,12 @@ type Options struct {
 	Gate *cpugate.Gate
 	// Descriptors is the process's limit of open files, or 0 if it has none.
 	Descriptors int
+	// Address is where other servers reach this one.
+	Address string
+	// OnCopy receives an ErrCopy if another server refuses this process, which must then exit. It may be nil, and must not block.
+	OnCopy func(error)
+	// TimeOfDay is the clock that is compared with those of the other servers; time.Now by default.
+	TimeOfDay func() time.Time
 }
 
 // NewMux returns a Mux that can dial. It accepts connections after Listen and Serve.
@@ -123,6 +137,10 @@ func NewMux(o Options) *Mux {
 	m := &Mux{
 		network: o.Network, node: o.Node, security: o.Security, revoker: o.Revoker, log: o.Logger.Named("server"),
 		handshakes: newHandshakePool(&o), gossip: newGossipPool(&o), gate: o.Gate, ledger: o.Ledger,
+		address: o.Address, processID: rand.Text(), onCopy: o.OnCopy, timeOfDay: o.TimeOfDay,
+	}
+	if m.timeOfDay == nil {
+		m.timeOfDay = time.Now
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.mu.clusterID = o.ClusterID
@@ -329,16 +347,19 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 	if errors.Is(err, errPaused) { // the pause began during the handshake
 		return nil, "", io.EOF
 	}
-	response := []byte{0, 0, 0}
-	if err != nil {
-		text := err.Error()
-		response[0] = 1
-		binary.LittleEndian.PutUint16(response[1:], uint16(len(text)))
-		response = append(response, text...)
-		response = append(response, byte(m.refusalOf(&p)))
+	if err == nil {
+		err = m.screenCaller(&p)
 	}
-	if _, werr := conn.Write(response); err == nil && werr != nil {
-		err = werr
+	switch own := m.ownProcess(Route{p.kind, p.partition}); {
+	case err != nil:
+		text := err.Error()
+		response := binary.LittleEndian.AppendUint16([]byte{1}, uint16(len(text)))
+		response = append(response, text...)
+		_, _ = conn.Write(append(response, byte(m.refusalOf(&p, err)))) // the refusal is returned
+	case p.process != nil && own != nil:
+		fn, err = m.identifyCaller(conn, &p, own, fn)
+	default:
+		_, err = conn.Write([]byte{0, 0, 0})
 	}
 	if err != nil {
 		return nil, "", err
@@ -416,11 +437,13 @@ func (m *Mux) foreignLocked(p *preamble) bool {
 }
 
 // refusalOf classifies the refusal of a preamble.
-func (m *Mux) refusalOf(p *preamble) refusal {
+func (m *Mux) refusalOf(p *preamble, cause error) refusal {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, discovers := m.mu.routes[Route{Kind: KindDiscovery}]
 	switch {
+	case errors.Is(cause, errReplacedProcess):
+		return ofReplacedProcess
 	case p.from == "": // the preamble was not understood
 		return byExpectedNode
 	case m.mu.clusterID == "" && discovers:
@@ -471,45 +494,67 @@ func (m *Mux) dial(ctx context.Context, connect connectFunc, to Peer, r Route) (
 		_ = conn.Close() // nothing was sent
 		return nil, err
 	}
-	if err := abortOnCancel(ctx, conn, func() error { return m.introduce(conn, to, r, allowed.id) }); err != nil {
+	introduced := conn
+	err = abortOnCancel(ctx, conn, func() error {
+		tracked, err := m.introduce(conn, to, r, allowed.id)
+		introduced = cmp.Or(tracked, conn)
+		return err
+	})
+	if err != nil {
 		if !errors.Is(err, ErrRejected) && !errors.Is(err, ErrOtherNode) { // in TLS 1.3, a refused client certificate fails the first read
 			m.handshakeFailed()
 		}
-		_ = conn.Close() // the handshake's error is returned
+		_ = introduced.Close() // the handshake's error is returned
 		return nil, fmt.Errorf("connecting to %s: %w", to.Addr, err)
 	}
-	return allowed.track(conn)
+	return allowed.track(introduced)
 }
 
-func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) error {
+// introduce performs the caller's part of the handshake, and returns the connection to use.
+func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) (net.Conn, error) {
 	p := preamble{kind: r.Kind, clusterID: m.ClusterID(), partition: r.Partition, from: m.node, to: to.ID, lineage: id}
+	node, began := NodeOf(to.ID), m.processes.now()
+	if _, knows := m.knowsLineages.Load(node); knows || !id.IsZero() {
+		p.process = m.ownProcess(r)
+	}
 	b, err := p.encode()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := conn.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := conn.Write(b); err != nil {
-		return err
+		return nil, err
 	}
 	var response [3]byte
 	if _, err := io.ReadFull(conn, response[:]); err != nil {
-		return err
+		return nil, err
 	}
 	switch n := binary.LittleEndian.Uint16(response[1:]); {
 	case response[0] == 0 && n == 0:
+	case response[0] == processFollows && n == 0 && p.process != nil:
+		conn, err = m.identifyAcceptor(conn, node, r.Partition, began)
+		if err != nil {
+			return nil, err
+		}
 	case response[0] == 1:
 		text, rest := make([]byte, n), bufio.NewReader(conn)
 		if _, err := io.ReadFull(rest, text); err != nil {
-			return err
+			return nil, err
 		}
 		class, _ := rest.ReadByte() // earlier releases close the connection instead
-		return fmt.Errorf("%w: %s", refusal(class).err(), text)
+		if refusal(class) == ofReplacedProcess && p.process != nil {
+			return nil, m.yield(node)
+		}
+		if p.process != nil {
+			m.knowsLineages.Delete(node) // it may have been downgraded
+		}
+		return nil, fmt.Errorf("%w: %s", refusal(class).err(), text)
 	default:
-		return fmt.Errorf("%w: it responded with %x", errHandshake, response)
+		return nil, fmt.Errorf("%w: it responded with %x", errHandshake, response)
 	}
-	return conn.SetDeadline(time.Time{})
+	return conn, conn.SetDeadline(time.Time{})
 }
 
 // Close stops accepting, aborts handshakes and waits for them. It closes tunnels and the connections of paths. Connections

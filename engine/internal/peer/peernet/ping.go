@@ -19,13 +19,16 @@ import (
 //	askReport   one byte: a report
 //	askLarge    largeFollows and largeBytes of padding. The caller then sends as much padding, and receives one byte
 //	askSized+n  the same with n KiB of padding, for n from 1 to 8
+//	askClock    a report, and the time of day in Unix milliseconds: 8 bytes, little-endian
 //	any other   the same byte
 //
-// Version 0.2.0 echoes every byte, from which the caller learns that it supports no request. 0.3.0 echoes askSized.
+// Version 0.2.0 echoes every byte, from which the caller learns that it supports no request. 0.3.0 echoes askSized,
+// and 0.4.0 echoes askClock.
 const (
 	askReport    = 1
 	askLarge     = 2
 	largeFollows = 3
+	askClock     = 4
 	askSized     = 0x10
 	// largeBytes fills a jumbo frame, so that the largest packet that either end sends has to pass.
 	largeBytes = 9 << 10
@@ -61,6 +64,11 @@ func (m *Mux) servePing(conn net.Conn, from string) {
 		switch size := paddingOf(b[0]); {
 		case b[0] == askReport:
 			b[0] = byte(m.reportTo(from))
+		case b[0] == askClock:
+			if _, err := conn.Write(m.clockReport(from)); err != nil {
+				return
+			}
+			continue
 		case size > 0:
 			large := make([]byte, 1+size)
 			large[0] = largeFollows
@@ -146,6 +154,8 @@ type pong struct {
 	at     time.Time
 	trip   time.Duration
 	report report
+	// ahead is the least by which this server's clock is ahead of the other's, or behind if negative. It is nil if unknown.
+	ahead *time.Duration
 }
 
 // recent reports whether the server still responds to pings.
@@ -155,12 +165,21 @@ func (p *pong) recent() bool { return p != nil && time.Since(p.at) < suspectAfte
 func (p *path) echo(conn net.Conn) {
 	defer func() { _ = conn.Close() }() // it has failed
 	defer p.pong.Store(nil)
+	request := byte(askClock)
 	for pause := time.Duration(0); retry.Sleep(p.ctx, pause) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; pause = pingInterval {
 		sent := time.Now()
-		b, err := exchange(conn, []byte{askReport})
+		b, err := exchange(conn, []byte{request})
+		if err == nil && b == askClock { // an earlier release
+			request, sent = askReport, time.Now()
+			b, err = exchange(conn, []byte{request})
+		}
+		var ahead *time.Duration
+		if err == nil && request == askClock {
+			ahead, err = p.mux.compareClock(conn, sent)
+		}
 		if err != nil {
 			return
 		}
-		p.pong.Store(&pong{at: time.Now(), trip: time.Since(sent), report: report(b)})
+		p.pong.Store(&pong{at: time.Now(), trip: time.Since(sent), report: report(b), ahead: ahead})
 	}
 }

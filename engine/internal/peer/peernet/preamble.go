@@ -33,6 +33,7 @@ import (
 //
 // In version 2 the caller's lineage.ID follows, as JSON, and length includes it. Version 1 means the zero ID, so servers
 // that know only version 1 connect to clusters that they bootstrapped and that were never recovered, and to no others.
+// The JSON may also have the caller's process, which extends the handshake (process_handshake.go).
 const (
 	preambleMagic   = "HFRP"
 	preambleVersion = 1
@@ -47,6 +48,7 @@ const (
 	byExpectedNode         refusal = 0
 	byOtherNode            refusal = 1
 	byServerWithoutCluster refusal = 2
+	ofReplacedProcess      refusal = 3 // by the expected node; only for a caller that has stated its process
 )
 
 func (r refusal) err() error {
@@ -102,6 +104,13 @@ type preamble struct {
 	kind                           Kind
 	clusterID, partition, from, to string
 	lineage                        lineage.ID
+	process                        *process // may be nil
+}
+
+// preambleTail is the JSON in a preamble of version 2.
+type preambleTail struct {
+	lineage.ID
+	Process *process `json:"process,omitempty"`
 }
 
 func (p *preamble) encode() ([]byte, error) {
@@ -113,8 +122,8 @@ func (p *preamble) encode() ([]byte, error) {
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}
-	if !p.lineage.IsZero() {
-		id, err := json.Marshal(p.lineage)
+	if !p.lineage.IsZero() || p.process != nil {
+		id, err := json.Marshal(preambleTail{p.lineage, p.process})
 		if err != nil {
 			return nil, err
 		}
@@ -149,9 +158,14 @@ func readPreamble(r io.Reader) (preamble, error) {
 		*s, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	}
 	if head[len(preambleMagic)] == lineageVersion {
-		if err := json.Unmarshal(b, &p.lineage); err != nil {
+		var tail preambleTail
+		if err := json.Unmarshal(b, &tail); err != nil {
 			return preamble{}, fmt.Errorf("%w: the lineage in a preamble of version 2: %w", errHandshake, err)
 		}
+		if tail.Process != nil && !tail.Process.validFor(p.from) {
+			return preamble{}, fmt.Errorf("%w: the preamble states no process of node %q", errHandshake, p.from)
+		}
+		p.lineage, p.process = tail.ID, tail.Process
 	} else if len(b) != 0 {
 		return preamble{}, fmt.Errorf("%w: the preamble is too long", errHandshake)
 	}

@@ -47,6 +47,8 @@ type Options struct {
 	Node, NodeID, ClusterID, Version, Datacenter string
 	// Servers may connect to the server port for raft and forwarding.
 	Servers []contract.Server
+	// TimeOfDay is the clock that servers compare; time.Now by default.
+	TimeOfDay func() time.Time
 
 	ServerAddress, AdvertiseAddress string
 	HTTPAddress, HTTPSAddress       string
@@ -134,6 +136,7 @@ func New(o Options) *Frontend {
 	f.mux = peernet.NewMux(peernet.Options{
 		Node: o.Node, ClusterID: o.ClusterID, Servers: o.Servers, Network: f.sockets.Network(o.Network), Security: o.Security, Revoker: f.refuseRevoked, Logger: o.Logger,
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(),
+		Address: o.AdvertiseAddress, OnCopy: f.Fail, TimeOfDay: o.TimeOfDay,
 	})
 	metrics := func() http.Handler { return telemetry.Process().PrometheusWith(o.MetricNames) }
 	f.support = diagnostics.New(diagnostics.Config{Node: o.Node, Log: o.Logger, Metrics: metrics, Mux: f.mux})
