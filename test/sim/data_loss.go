@@ -59,6 +59,7 @@ func (w *world) mayEraseLog(s *machine) error {
 func (s *machine) eraseLogs() {
 	s.crash()
 	s.beforeStart(s.removeLogs)
+	s.w.noteErasure(s)
 	s.w.load.Load().Wiped(s.name)
 	s.w.state.Lock()
 	defer s.w.state.Unlock()

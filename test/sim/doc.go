@@ -28,7 +28,9 @@
 //   - if servers locate each other, a copy of one does not start while it reaches the running original;
 //   - the keys of grow are accepted, those of fill are refused while a majority still has space, and clear succeeds
 //     (disk_space.go). No snapshot exceeds the space that occupy leaves;
-//   - no server votes twice in a term, and no term has two leaders;
+//   - a copy and its original do not both keep running while another server reaches both, the cluster is not healthy while
+//     its replicas differ, and the status reports exactly the clocks that differ (judge_status.go);
+//   - no server votes twice in a term, and no term has two leaders, unless a server has returned to an earlier state;
 //   - no server is quarantined or has a differing state hash, and only a damaged one reports corruption;
 //   - a damaged server votes again without an operator, except that the schedule restores the files that no other server has,
 //     such as the store's identity, once an exit has named them;
@@ -36,6 +38,10 @@
 //     removal, or after a recovery that excluded it, and in the last case it must (judge_exit.go);
 //   - a server on its side disk does not exit. With exit-if-quorum, it exits after storage.max_sync_duration if all others
 //     are healthy, and not if they have no healthy quorum.
+//
+// Ignored flushes and copies can break an assumption. The simulator derives that from the events and the elections
+// (judge_loss.go). It then suspends the clients, excuses the writes since the fault, requires the status to report the loss if a
+// server knows of it, and replaces the quarantined stores when the cluster settles (operator_loss.go).
 //
 // When all faults are over (judge_converge.go):
 //

@@ -54,6 +54,10 @@ func (s *machine) lastEntry(partition string) []uint64 {
 	if r == nil {
 		return nil
 	}
+	return lastEntryOf(r)
+}
+
+func lastEntryOf(r *raft.Raft) []uint64 {
 	stats := r.Stats()
 	stat := func(name string) uint64 {
 		n, _ := strconv.ParseUint(stats[name], 10, 64) // raft has formatted it

@@ -87,7 +87,7 @@ func (w *world) sameMembers(servers []*machine) error {
 	return nil
 }
 
-// judgeAlarms requires that no server reports a corrupt log or a diverged state.
+// judgeAlarms requires that no server reports a corrupt log or, unless writes may have been lost, a diverged state.
 func (w *world) judgeAlarms() {
 	for _, s := range w.members() {
 		n := s.running()
@@ -96,7 +96,7 @@ func (w *world) judgeAlarms() {
 		}
 		status := n.Stores()
 		for _, p := range status.Partitions() {
-			if h := p.StateHash; h != nil && (h.Quarantined || len(h.Differing)+len(h.Diverged) > 0) {
+			if h := p.StateHash; h != nil && (h.Quarantined || len(h.Differing)+len(h.Diverged) > 0) && !w.mayHaveLostWrites() {
 				w.Fail("%s reports that replicas of %s differ: %+v", s.name, p.Name, *h)
 			}
 		}
@@ -156,6 +156,9 @@ func (w *world) sameTimelines(ctx context.Context) error {
 // sameHashes compares the latest state hashes that the servers report for the i-th partition.
 func (w *world) sameHashes(i int) error {
 	if len(w.members()) == 1 { // a single server computes no hash
+		return nil
+	}
+	if len(w.members()) == 1 { // a single server computes none
 		return nil
 	}
 	var first *api.StateHash

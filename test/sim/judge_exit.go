@@ -28,8 +28,11 @@ func (w *world) judgeExit(s *machine, err error) {
 	since := time.Now().Add(-noticeTime)
 	bridged := s.stalledSince(since) && s.healthySince(since)
 	switch {
-	case s.original.Load() != nil && errors.Is(err, node.ErrCopy):
+	case s.identity().copied.Load() && errors.Is(err, node.ErrCopy):
 		w.Count("exits of copies")
+		if errors.Is(err, node.ErrFailed) {
+			w.judgeDuplicateReport(s)
+		}
 	case s.explains(err):
 		w.Count("exits that name a damaged file")
 	case bridged && !w.config.ExitIfQuorum && !s.removed.Load() && !s.abandoned.Load():
@@ -75,10 +78,10 @@ func (w *world) judgeStalls() {
 }
 
 // judgeCopy is called when a machine's engine has started. A copy must not start if it can reach the running original.
-// That does not apply if addresses are fixed, because no server then connects to the copy.
+// It looks for the original only if servers locate each other, and learns its address from another server.
 func (w *world) judgeCopy(s *machine) {
 	original, since := s.original.Load(), time.Now().Add(-noticeTime)
-	if original != nil && w.config.Locate && original.healthySince(since) && w.connectedSince([]*machine{s, original}, since) {
+	if original != nil && w.config.Locate && original.healthySince(since) && w.connectedSince([]*machine{s, original}, since) && len(w.observersOf(s, since)) > 0 {
 		w.Fail("%s runs on a copy of the disks of %s, which is running too", s.name, original.name)
 	}
 }

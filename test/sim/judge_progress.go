@@ -44,6 +44,7 @@ func (w *world) monitor() (stop func()) {
 	}
 	running.Go(func() { judge.Every(time.Second, end, w.judgeAlarms) })
 	running.Go(func() { judge.Every(time.Second, end, w.judgeStalls) })
+	running.Go(func() { judge.Every(time.Second, end, (&statusJudge{w: w}).check) })
 	running.Go(func() { w.claims().Judge(end) })
 	return func() {
 		close(end)
@@ -132,7 +133,7 @@ func (w *world) claims() *judge.Claims {
 }
 
 func (w *world) healthySince(t time.Time) []*machine {
-	return slices.DeleteFunc(w.members(), func(s *machine) bool { return !s.healthySince(t) || s.abandoned.Load() })
+	return slices.DeleteFunc(w.members(), func(s *machine) bool { return !s.healthySince(t) || s.abandoned.Load() || s.quarantined() })
 }
 
 // majoritySince returns servers that have been healthy and connected since t and are able to elect a leader, or nil.

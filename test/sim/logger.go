@@ -75,14 +75,15 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	case "vote granted":
 		s.w.Count("votes")
 		b := ballot{s.recoveries.Load(), value("partition"), value("term"), value("from")}
-		if other := s.w.ballots.record(b, s.name); other != s.name {
+		if other := s.w.ballots.record(b, s.name); other != s.name && !s.w.mayHaveForgottenVotes() {
 			s.w.Fail("%s voted for %s and for %s in term %s of %s", b.voter, other, s.name, b.term, b.partition)
 		}
 	case "election won":
 		s.w.Count("elections")
 		s.w.unplanned.Add(1)
+		s.w.noteElection(replica{s, value("partition")})
 		b := ballot{s.recoveries.Load(), value("partition"), value("term"), ""}
-		if other := s.w.ballots.record(b, s.name); other != s.name {
+		if other := s.w.ballots.record(b, s.name); other != s.name && !s.w.mayHaveForgottenVotes() {
 			s.w.Fail("%s and %s lead term %s of %s", other, s.name, b.term, b.partition)
 		}
 	case "leadership was transferred":

@@ -4,7 +4,6 @@
 package sim
 
 import (
-	"errors"
 	"sync"
 	"time"
 
@@ -108,23 +107,21 @@ func (s *machine) stepClock(by time.Duration) (end func()) {
 	return func() { s.clockError.Add(-int64(by)) }
 }
 
-// startCopy starts a spare machine with the disks and the configuration of another, except for its own address.
-func (w *world) startCopy(original, spare *machine) (end func()) {
-	if !w.isSpare(spare) {
-		return func() {}
-	}
-	spare.original.Store(original)
-	spare.recoveries.Store(original.recoveries.Load())
-	spare.reload(serverList(append(without(w.members(), original), spare)))
-	spare.withFiles(func() (err error) {
-		for _, d := range baddisk.Disks {
-			err = errors.Join(err, spare.disk(d).CopyFrom(original.disk(d)))
+// durableAsOf returns the time of the state that a power cut would leave, and whether a disk ignores flushes.
+func (s *machine) durableAsOf() (at time.Time, ignoresFlushes bool) {
+	at = time.Now()
+	for _, d := range s.disks.Set {
+		if since, ignores := d.IgnoresFlushesSince(); ignores && !since.After(at) {
+			at, ignoresFlushes = since, true
 		}
-		return err
-	})
-	spare.addDownFaults(-1)
-	return func() {
-		w.stopAndWait(spare, (*machine).crash)
-		spare.original.Store(nil)
+	}
+	return at, ignoresFlushes
+}
+
+// noteEnd tells the judge that the process is about to end. Unless loss is nil, the machine loses power.
+func (s *machine) noteEnd(loss simdisk.Loss) {
+	s.w.sample()
+	if at, ignoresFlushes := s.durableAsOf(); ignoresFlushes && loss != nil {
+		s.w.noteForgetting(s, at)
 	}
 }

@@ -105,6 +105,7 @@ func (w *world) requestRemoval(s *machine) {
 // settle completes the removals, and waits until all nodes work.
 func (w *world) settle() {
 	w.tasks.Wait()
+	w.resolveLosses()
 	for _, s := range w.members() {
 		if s.removed.Load() {
 			w.await(s.name+" is removed", convergeTime, func(ctx context.Context) error { return w.remove(ctx, s) })

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
@@ -49,7 +50,7 @@ func (s *machine) observe() health.Node {
 	if n := s.running(); n != nil {
 		return health.Node{Name: s.name, Engine: health.Running, Report: new(n.Stores())}
 	}
-	if exit := s.lastExit.Load(); exit != nil {
+	if exit := s.lastExit.Load(); exit != nil && !errors.Is(*exit, node.ErrCopy) { // that names a store, and blames no disk
 		return health.Node{Name: s.name, Engine: health.Exited, Reason: (*exit).Error()}
 	}
 	return health.Node{Name: s.name, Engine: health.Stopped}

@@ -68,6 +68,7 @@ func (s *machine) launch() *process {
 }
 
 func (s *machine) start(p *process) (program, error) {
+	s.w.noteLaunch(s)
 	if load := s.w.load.Load(); load != nil && !s.abandoned.Load() {
 		if s.isDamaged() { // it may set its data aside
 			load.Wiped(s.name)
@@ -270,6 +271,7 @@ func (s *machine) crash() { s.end(nil) }
 func (s *machine) end(loss simdisk.Loss) { s.w.whileStill(func() { s.endNow(loss) }) }
 
 func (s *machine) endNow(loss simdisk.Loss) {
+	s.noteEnd(loss)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.disks.Detach(loss, func() {

@@ -31,7 +31,13 @@ type Result struct {
 }
 
 // Run runs a schedule in virtual time, and judges it.
-func Run(t *testing.T, s schedule.Schedule) (r Result) {
+func Run(t *testing.T, s schedule.Schedule) Result {
+	t.Helper()
+	return runJudged(t, s, true)
+}
+
+// runJudged is Run. Without excusesLosses, a lost write is a finding even if the schedule breaks an assumption.
+func runJudged(t *testing.T, s schedule.Schedule, excusesLosses bool) (r Result) {
 	t.Helper()
 	telemetry.Process() // initializes the process-wide metrics outside the bubble
 	var at atomic.Pointer[world]
@@ -39,7 +45,7 @@ func Run(t *testing.T, s schedule.Schedule) (r Result) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, s.Cluster)
 		at.Store(w)
-		w.run(func() { w.exercise(s.Events) })
+		w.run(func() { w.exercise(s.Events, excusesLosses) })
 		r.Summary.Take(w.Journal)
 	})
 	w := at.Load()
@@ -51,7 +57,7 @@ func Run(t *testing.T, s schedule.Schedule) (r Result) {
 }
 
 // exercise runs the events under load, and applies every guarantee during and after them.
-func (w *world) exercise(events []schedule.Event) {
+func (w *world) exercise(events []schedule.Event, excusesLosses bool) {
 	load := workload.Start(workload.Config{
 		Seed: w.config.Seed, Light: !w.config.FullLoad, Began: w.Began, Duration: max(schedule.Length(events), time.Minute), Think: thinkTime,
 		Nodes: w.endpoints, Partitions: w.config.Partitions(), Token: w.token(), Note: w.Note, Fail: w.Fail, Count: w.Count,
@@ -60,6 +66,9 @@ func (w *world) exercise(events []schedule.Event) {
 	defer load.Close()
 	w.load.Store(load)
 	rules := judge.New(w.Journal, w, w.config, judge.Guaranteed)
+	if excusesLosses {
+		w.losses.allow(rules.ForgetWritesSince)
+	}
 	stop := w.monitor()
 	rules.Follow(events)
 	stop()

@@ -80,7 +80,7 @@ func TestKept(t *testing.T) {
 func TestJudgeFinds(t *testing.T) {
 	forEachFile(t, "testdata/findings/*.txt", func(t *testing.T, s schedule.Schedule, text string) {
 		want, _, _ := strings.Cut(strings.TrimPrefix(text, "# "), "\n")
-		found, _, _ := strings.Cut(Run(t, s).Findings, "\n\n")
+		found, _, _ := strings.Cut(runJudged(t, s, false).Findings, "\n\n")
 		if !regexp.MustCompile(want).MatchString(found) {
 			t.Errorf("got %q, want %s", found, want)
 		}

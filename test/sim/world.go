@@ -32,6 +32,7 @@ type world struct {
 	byName    map[string]*machine
 	load      atomic.Pointer[workload.Run] // nil during setup
 	ballots   ballots
+	losses    *losses
 	unplanned atomic.Int64   // elections, excluding leader placement's moves for locality or latency
 	still     chan struct{}  // capacity 1: a lock held around synctest.Wait
 	seconds   atomic.Int64   // of virtual time, for the watchdog outside the bubble
@@ -59,6 +60,7 @@ const clientMachine = "clients"
 // newWorld creates the machines, and starts none of them.
 func newWorld(t *testing.T, config schedule.Cluster) *world {
 	w := &world{Journal: judge.NewJournal(), config: config, dir: simdisk.TempDir(t), byName: map[string]*machine{}, still: make(chan struct{}, 1)}
+	w.losses = newLosses()
 	w.state.wiped = map[raftID]bool{}
 	w.state.committed = map[string]time.Time{}
 	w.net = virtual.NewNetwork(cmp.Or(config.Hop, virtual.LocalHop), map[string]string{})

@@ -127,6 +127,7 @@ var Files = []File{
 	{Name: "snapshot-metadata", Disk: Data, glob: "raft/default/snapshots/*/meta.json"},
 	{Name: "lineage", Disk: Data, glob: "raft/default/lineage.json"},
 	{Name: "failover-record", Disk: Data, glob: "raft/default/failover.json"},
+	{Name: "applied", Disk: Data, Disposable: true, glob: "raft/default/applied"},
 	{Name: "probe", Disk: Side, Disposable: true, glob: "side/.probe"},
 	{Name: "journal-inventory", Disk: Side, Disposable: true, glob: "side/*/default/inventory.jnl.new"},
 }

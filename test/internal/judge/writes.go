@@ -21,7 +21,10 @@ const (
 	maxPadding = 120 << 10
 )
 
-type write struct{ partition, key, value string }
+type write struct {
+	partition, key, value string
+	acknowledged          time.Time
+}
 
 // put writes a new key, and remembers it if the write is acknowledged.
 func (j *Judge) put(ctx context.Context, server, partition, value string) error {
@@ -31,7 +34,7 @@ func (j *Judge) put(ctx context.Context, server, partition, value string) error 
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.mu.acknowledged = append(j.mu.acknowledged, write{partition, key, value})
+	j.mu.acknowledged = append(j.mu.acknowledged, write{partition, key, value, time.Now()})
 	delete(j.mu.waiting, partition)
 	return nil
 }
@@ -117,6 +120,13 @@ func (j *Judge) ForgetWrites() {
 	j.mu.acknowledged = nil
 }
 
+// ForgetWritesSince excepts the writes from rule 1 that were acknowledged from t until now.
+func (j *Judge) ForgetWritesSince(t time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.mu.acknowledged = slices.DeleteFunc(j.mu.acknowledged, func(w write) bool { return !w.acknowledged.Before(t) })
+}
+
 // judgeKeys applies rule 1.
 func (j *Judge) judgeKeys(servers []string) {
 	for _, server := range servers {
@@ -139,7 +149,7 @@ func (j *Judge) hasAll(ctx context.Context, server string) error {
 	defer j.mu.Unlock()
 	lost := slices.DeleteFunc(slices.Clone(j.mu.acknowledged), func(w write) bool { return has[w.partition][w.key] == w.value })
 	if len(lost) > 0 {
-		return fmt.Errorf("it lacks %d of %d, first %v", len(lost), len(j.mu.acknowledged), lost[0])
+		return fmt.Errorf("it lacks %d of %d, first %s in %s", len(lost), len(j.mu.acknowledged), lost[0].key, lost[0].partition)
 	}
 	return nil
 }

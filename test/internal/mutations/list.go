@@ -78,6 +78,22 @@ var mutations = []mutation{
 		to:        `false`,
 	},
 	{
+		name:      "applied",
+		guarantee: "Applied entries are never replaced",
+		removes:   "the comparison of a leader's log with the applied entries",
+		file:      "engine/internal/consensus/applied/tracker.go",
+		from:      `!t.mu.log.contradicts(c.log, index)`,
+		to:        `true`,
+	},
+	{
+		name:      "duplicate",
+		guarantee: "One process per server ID",
+		removes:   "the refusal of a process that another has replaced",
+		file:      "engine/internal/peer/peernet/process.go",
+		from:      `slices.Contains(s.former, p.ID)`,
+		to:        `false`,
+	},
+	{
 		name:      "entry-checksum",
 		guarantee: "Corrupt data is not applied, served or replicated",
 		removes:   "the comparison of a log entry with its checksum",

@@ -37,8 +37,6 @@ func (s *scope) check(e Event) error {
 		return oneOf("label", s.labels, e.Label)
 	case e.Verb == Cast:
 		s.names = append(s.names, e.On...)
-	case e.Verb == Copy && s.cluster.Side:
-		return errors.New("copy needs a cluster without side, because a store records the path of its side disk")
 	case e.Percent < 0 || e.Percent > 100:
 		return errors.New("a percentage is between 0 and 100")
 	case e.Calls == baddisk.Reads && e.Fault != baddisk.Stall && e.Fault != baddisk.Pauses:

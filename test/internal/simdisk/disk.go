@@ -94,6 +94,18 @@ func (d *Disk) Impair(how baddisk.Impairment) (end func() (felt bool)) {
 	}
 }
 
+// IgnoresFlushesSince returns when the disk began to ignore flushes, if it does.
+func (d *Disk) IgnoresFlushesSince() (since time.Time, ignores bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, f := range d.mu.faults {
+		if f.flushed != nil {
+			return f.began, true
+		}
+	}
+	return time.Time{}, false
+}
+
 // CheckSectors makes reads fail where a file has a baddisk.ReadError. It is optional, because it doubles the cost of a read.
 func (d *Disk) CheckSectors() { d.badSectors.Store(true) }
 
