@@ -47,10 +47,16 @@ type knowledge struct {
 	committed position
 	recorded  position // the server must remember it after any restart
 
-	// pending is an applied entry that becomes recorded if the same raft still runs after recordTime.
-	pending position
+	// The rest belongs to one run of raft.
 	raft    *raft.Raft
-	since   time.Time
+	last    position   // the end of its log in the previous sample
+	pending []sighting // become recorded after recordTime
+}
+
+// A sighting is an entry, and a time at which it had been applied.
+type sighting struct {
+	position
+	at time.Time
 }
 
 // A fork is an election whose winner lacks committed entries.
@@ -170,14 +176,14 @@ func (k *knowledge) update(at replica) {
 	}
 	last := lastEntryOf(r)
 	k.committed = position{last[0], r.CommitIndex()}
-	if r == k.raft && time.Since(k.since) < recordTime {
-		return
+	if r != k.raft || at.hadRecentDiskFault() {
+		k.raft, k.pending = r, nil
+	} else if k.last[0] == last[0] && k.last[1] <= r.AppliedIndex() { // raft reports only the term of its last entry
+		k.pending = append(k.pending, sighting{k.last, time.Now()})
 	}
-	if r == k.raft && !at.hadRecentDiskFault() {
-		k.recorded = k.pending
-	}
-	if r.AppliedIndex() == last[1] { // the term of any other entry is unknown
-		k.pending, k.raft, k.since = position(last), r, time.Now()
+	k.last = position(last)
+	for len(k.pending) > 0 && time.Since(k.pending[0].at) >= recordTime {
+		k.recorded, k.pending = k.pending[0].position, k.pending[1:]
 	}
 }
 
@@ -238,6 +244,7 @@ func (w *world) witnesses() (all []replica) {
 	l := w.losses
 	l.Lock()
 	defer l.Unlock()
+	w.sampleLocked()
 	for _, f := range l.forks {
 		for _, at := range f.witnesses {
 			if f.committed && w.remembersLocked(at.machine) {

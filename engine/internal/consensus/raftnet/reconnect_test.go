@@ -94,6 +94,7 @@ func TestFailedFollowerIsRedialed(t *testing.T) {
 			const down = time.Minute
 			start, dials := time.Now(), 0
 			tr := &Transport{ctx: t.Context(), appends: newAppendConns(), dependencies: dependencies{
+				applied:    applied.NewTracker(new(Handle)),
 				lease:      newLease("a"),
 				replicates: func(raft.ServerID, uint64) bool { return time.Since(start) < 2*down },
 				dial: func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error) {
