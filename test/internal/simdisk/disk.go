@@ -170,7 +170,7 @@ func (d *Disk) accept(call iohook.Call) error {
 		}
 		return err
 	}
-	if d.mu.size > 0 && baddisk.Growth(call) > d.freeLocked() {
+	if d.mu.size > 0 && !d.fitsLocked(baddisk.Growth(call)) {
 		if ofSnapshot(call) && call.Op == iohook.Write {
 			d.mu.overflows++
 		}
@@ -290,6 +290,9 @@ func (d *Disk) Size() (total, free int64) {
 	}
 	return cmp.Or(d.mu.size, ampleBytes), free
 }
+
+// fitsLocked measures the files only for a call that needs space.
+func (d *Disk) fitsLocked(growth int64) bool { return growth <= 0 || growth <= d.freeLocked() }
 
 func (d *Disk) freeLocked() int64 {
 	if d.mu.size == 0 {
