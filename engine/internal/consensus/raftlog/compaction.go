@@ -138,6 +138,7 @@ type Compactor struct {
 
 	incoming  atomic.Int64 // space.Usage.Incoming
 	refused   atomic.Int64 // space.Usage.Refused
+	closing   atomic.Int64 // the size of a written snapshot, until the oldest has been freed
 	savedData atomic.Int64 // the result of data at the newest snapshot
 }
 
@@ -227,7 +228,7 @@ func (c *Compactor) retain(entries uint64) func(*raft.ReloadableConfig) {
 // usage returns what the compactor knows about the contents of the disk.
 func (c *Compactor) usage() space.Usage {
 	u := space.Usage{
-		Data: c.data(), Written: c.files.written(), Incoming: c.incoming.Load(), Refused: c.refused.Load(),
+		Data: c.data(), Written: max(c.files.written(), c.closing.Load()), Incoming: c.incoming.Load(), Refused: c.refused.Load(),
 		WasFull: c.full.Load() != nil, Failed: c.SnapshotFacts().WriteError != "",
 	}
 	if _, older, ok := c.files.newestTwo(); ok {

@@ -90,6 +90,8 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	for _, one := range s.c.files.list() {
 		earlier = append(earlier, filepath.Join(s.c.files.path(one.id), stateFile))
 	}
+	s.c.closing.Store(size)
+	defer s.c.closing.Store(0)
 	if err := reclaim.After(sink.Close, earlier...); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -100,10 +101,14 @@ func (r *Replica) DiskSpare() int64 {
 	return spare
 }
 
-// DiskCapacity returns the space.Budget.Capacity of this server and, if it leads, of a majority.
+// DiskCapacity returns the space.Budget.Capacity of the disks that make this leader refuse new data. A shortage that another
+// leader or a newer report may end sets no limit.
 func (r *Replica) DiskCapacity() int64 {
-	capacity := r.opts.Log.Budget().Capacity
-	if majority := r.troubles.majority.Load(); majority != nil {
+	capacity := int64(math.MaxInt64)
+	if r.troubles.staysFull.Load() {
+		capacity = r.opts.Log.Budget().Capacity
+	}
+	if majority := r.troubles.majority.Load(); majority != nil && majority.lasting {
 		return min(capacity, majority.Capacity)
 	}
 	return capacity
