@@ -136,10 +136,11 @@ type Compactor struct {
 	purge  atomic.Bool                 // Purge is in progress
 	next   time.Time                   // the earliest next snapshot on a full disk
 
-	incoming  atomic.Int64 // space.Usage.Incoming
-	refused   atomic.Int64 // space.Usage.Refused
-	closing   atomic.Int64 // the size of a written snapshot, until the oldest has been freed
-	savedData atomic.Int64 // the result of data at the newest snapshot
+	incoming    atomic.Int64 // space.Usage.Incoming
+	refused     atomic.Int64 // space.Usage.Refused
+	closing     atomic.Int64 // the size of a written snapshot, until the oldest has been freed
+	savedData   atomic.Int64 // the result of data at the newest snapshot
+	undelivered atomic.Bool  // a follower has failed to receive the newest snapshot
 }
 
 // NewCompactor returns the compactor of the log in dir. data returns the size of the state in memory.
@@ -231,6 +232,7 @@ func (c *Compactor) usage() space.Usage {
 		Data: c.data(), Written: max(c.files.written(), c.closing.Load()), Incoming: c.incoming.Load(), Refused: c.refused.Load(),
 		WasFull: c.full.Load() != nil, Failed: c.SnapshotFacts().WriteError != "",
 	}
+	u.SmallerWanted = c.undelivered.Load() && c.shrunk()
 	if _, older, ok := c.files.newestTwo(); ok {
 		u.Older = older.meta.Size
 	}

@@ -46,8 +46,11 @@ func (c *Compactor) Offered(size int64) error {
 // shrinkShare is the part of the data, as a divisor, whose deletion is worth a new snapshot for a follower.
 const shrinkShare = 16
 
-// Shrunk implements raftnet.SnapshotSpace.
-func (c *Compactor) Shrunk() bool {
+// TransferFailed implements raftnet.SnapshotSpace.
+func (c *Compactor) TransferFailed() { c.undelivered.Store(true) }
+
+// shrunk reports whether a new snapshot would be notably smaller than the newest, and so may fit on a follower's disk.
+func (c *Compactor) shrunk() bool {
 	saved := c.savedData.Load()
 	return c.data() < saved-saved/shrinkShare
 }
@@ -97,6 +100,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	}
 	s.c.log.saved(s.upTo, size)
 	s.c.savedData.Store(s.data)
+	s.c.undelivered.Store(false)
 	return nil
 }
 

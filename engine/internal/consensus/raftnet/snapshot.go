@@ -25,8 +25,8 @@ func (t *Transport) isOutdatedSnapshot(rpc raft.RPC) bool {
 type SnapshotSpace interface {
 	// Offered returns an error unless this server has space for its leader's snapshot of that many bytes.
 	Offered(size int64) error
-	// Shrunk reports whether a new snapshot would be notably smaller than this server's newest.
-	Shrunk() bool
+	// TransferFailed reports that a follower has not installed this server's snapshot, perhaps for lack of space.
+	TransferFailed()
 }
 
 // checkSpace returns an error if a request would install a snapshot that does not fit. Raft does not pass the size to its store.
@@ -49,14 +49,13 @@ func (t *Transport) rejectSnapshot(rpc raft.RPC, reason error) {
 }
 
 // InstallSnapshot implements raft.Transport. If the follower rejects the snapshot, it takes a new one for raft's next attempt.
-// It also does so after a failure if data has been deleted, because a smaller snapshot may fit on the follower's disk.
 func (t *Transport) InstallSnapshot(
 	id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	t.pauseIfClosed()
 	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr), t.applied.StateSnapshot(args), resp, data)
-	if err != nil && t.space != nil && t.space.Shrunk() {
-		return errors.Join(err, t.await(t.raft.Load().Snapshot()))
+	if err != nil && t.space != nil {
+		t.space.TransferFailed()
 	}
 	if err != nil || resp.Success || resp.Term > args.Term || t.raft.Applied() <= args.LastLogIndex {
 		return err

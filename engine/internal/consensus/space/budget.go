@@ -81,6 +81,8 @@ type Usage struct {
 	Failed         bool // the disk has rejected a snapshot, and only another can show that it works again
 	AwaitsSnapshot bool // the log's backlog exceeds Backlog, and stays on the side disk
 	Shared         bool // the disk holds a store, and the journal of another one
+	// SmallerWanted means that a follower could not receive the newest snapshot, and that the data has shrunk since.
+	SmallerWanted bool
 }
 
 // A Budget is how many bytes the users of a disk may take.
@@ -152,7 +154,7 @@ func Plan(u Usage) Budget {
 		b.Keep /= 8
 	}
 	holdsDeleted := b.Full && u.Older > u.Snapshot // deleted data takes space until both snapshots are replaced
-	b.SnapshotDue = u.Since > b.Keep || u.AwaitsSnapshot || u.Failed || holdsDeleted
+	b.SnapshotDue = u.Since > b.Keep || u.AwaitsSnapshot || u.Failed || u.SmallerWanted || holdsDeleted
 	b.DropOlder = (b.SnapshotDue || u.Incoming > 0) && fitsOnlyWithoutOlder(u)
 
 	// A snapshot is worth its bytes once the log counts for as many. A state that has shrunk is cheap to write.
