@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"syscall"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Status is a snapshot of a log's state. Counts and cumulative durations start when the log is opened.
@@ -25,7 +27,7 @@ type Status struct {
 
 	// Outlasting means that the primary is beyond MaxSync, and that Config.Outlast keeps the log running.
 	Outlasting bool
-	// PrimaryCorrupt means that a corrupt file prevents all further writes to the primary.
+	// PrimaryCorrupt means that a corrupt or unreadable file prevents writes to the primary.
 	PrimaryCorrupt bool
 	// AwaitsSnapshot means that the primary has responded, but the backlog exceeds Config.Room.
 	AwaitsSnapshot bool
@@ -91,7 +93,7 @@ func (l *Log) Status() Status {
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 		PrimaryFull: errors.Is(l.mu.primaryErr, syscall.ENOSPC) || errors.Is(l.mu.primaryErr, syscall.EDQUOT),
 	}
-	s.PrimaryCorrupt = l.corruptLocked()
+	s.PrimaryCorrupt = errors.Is(l.mu.call.err, vfs.ErrCorrupt) && !l.mu.call.chore
 	if l.mu.hedge.concurrent() {
 		s.Hedge = 0
 	}

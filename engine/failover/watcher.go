@@ -109,13 +109,10 @@ func (l *Log) idleLocked() bool { return !l.pendingLocked() && l.mu.call.since.I
 // outlastEvery is how often Config.Outlast is called during a stall.
 const outlastEvery = time.Second
 
-// corruptLocked reports whether the primary's current call can never succeed. A compaction is abandoned instead.
-func (l *Log) corruptLocked() bool { return permanent(l.mu.call.err) && !l.mu.call.chore }
-
 // beyondMaxSyncLocked returns the error for Fatal if the primary has stalled or failed for longer than MaxSync.
 func (l *Log) beyondMaxSyncLocked(now time.Time) error {
 	c := &l.mu.call
-	if l.corruptLocked() { // it will still fail at MaxSync
+	if permanent(c.err) && !c.chore { // it will still fail at MaxSync; a compaction is abandoned instead
 		return c.err
 	}
 	busy := c.age(now)
