@@ -54,7 +54,8 @@ func (r *replay) restore() error {
 // run applies the entries after the snapshot up to the first unusable one, and describes the rest.
 func (r *replay) run(ctx context.Context) error {
 	r.committed = r.Snapshot
-	r.EndKnown = r.log.EndKnown
+	// A start replaces a lost log with an empty one, which looks intact.
+	r.EndKnown = r.log.EndKnown && r.log.Last >= r.Snapshot
 	r.Unverified = r.log.Unverified
 	last := r.Snapshot
 	if !r.superseded() {

@@ -74,3 +74,11 @@ func TestReplay(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptyLogHidesItsEnd(t *testing.T) {
+	p := &Partition{Snapshot: 3, Entry: 3, Term: 1}
+	r := replay{Partition: p, machine: kv.New(), log: remains.Log{Entries: terms(""), EndKnown: true}}
+	if err := r.run(t.Context()); err != nil || p.EndKnown {
+		t.Errorf("got %+v, %v", p, err)
+	}
+}
