@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/statehash"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -38,6 +39,10 @@ type Offline struct {
 // membership.ErrRejoinLater if a later attempt may succeed without an operator.
 func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	l := o.Log
+	if statehash.MayHoldLostWrites(l.Dir) {
+		return fmt.Errorf("the store is quarantined, and may have the last copy of some writes. "+
+			"Save them with `holdfast snapshot salvage %s FILE` before you replace it", l.StorePath)
+	}
 	server := membership.Rejoiner{Node: l.Identity.Node, ID: cmp.Or(l.Identity.ServerID, l.Identity.Node), Servers: o.Servers, Endpoint: o.Endpoint}
 	load := func() (lineage.Record, error) { return lineage.LoadExisting(l.Dir, l.Identity) }
 	if record, err := Confirmed(ctx, load); err == nil {

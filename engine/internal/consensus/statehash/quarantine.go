@@ -45,6 +45,16 @@ func Quarantined(dir string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+// MayHoldLostWrites reports whether the partition in dir, which is not running, may have the last copy of acknowledged writes.
+func MayHoldLostWrites(dir string) bool {
+	data, err := vfs.OS{}.ReadFile(filepath.Join(dir, quarantineFile))
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	q, err := divergence.ParseQuarantine(data)
+	return err != nil || q.Lost != nil
+}
+
 // quarantine stops raft and records why. Requests are already being refused.
 func (c *Checker) quarantine(q *divergence.Quarantine) {
 	r := c.r
