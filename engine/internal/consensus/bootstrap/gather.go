@@ -67,6 +67,11 @@ const (
 	// bootstrapVoteTime is how long a server keeps its promise to bootstrap with a set of servers while one of them does
 	// not respond, or announces another set.
 	bootstrapVoteTime = 30 * time.Second
+	// listenTime is how long a server with bootstrap_expect waits for a call from an existing cluster before it counts
+	// servers without that setting.
+	listenTime = 3 * time.Second
+	// clusterCallTTL is how long such a call shows that the cluster exists. It spans several searches of a Locator.
+	clusterCallTTL = 4 * maxSearchPause
 	// maxAddresses limits the number of addresses that are contacted.
 	maxAddresses = 256
 )
@@ -92,6 +97,8 @@ type Gatherer struct {
 		kept      map[string]bool      // addresses from Join, and of the servers that this one has promised to bootstrap with
 		responses []announcement       // of the last round
 		why       string               // the server is still waiting
+
+		clusterCalled time.Time // when a server that has a cluster of this name last contacted this one
 	}
 }
 
@@ -156,8 +163,32 @@ func (g *Gatherer) handle(asked *announcement) announcement {
 	if len(g.mu.callers) < maxAddresses && asked.Address != "" && (asked.ClusterID == "" || asked.Invites) {
 		g.mu.callers[asked.Address] = time.Now()
 	}
+	if asked.ClusterID != "" && asked.Cluster == g.cfg.Cluster {
+		g.mu.clusterCalled = time.Now()
+	}
 	g.mu.Unlock()
 	return g.announce()
+}
+
+// decide calls quorum.Gather. Servers without Expect do not count while the cluster may exist: they may be waiting to join it
+// through a member that has lost its disk. began is when this server started to listen.
+func (g *Gatherer) decide(self quorum.Founder, others []quorum.Founder, began time.Time) (set []string, step quorum.Step, why string) {
+	g.mu.Lock()
+	called := g.mu.clusterCalled
+	g.mu.Unlock()
+	exists := time.Since(called) < clusterCallTTL
+	if exists || self.Expect > 0 && time.Since(began) < listenTime {
+		self.Assists = false
+		others = slices.Clone(others)
+		for i := range others {
+			others[i].Assists = false
+		}
+	}
+	set, step, why = quorum.Gather(self, others)
+	if exists && step == quorum.Wait {
+		why += "; a cluster of this name has contacted this server, so only servers with bootstrap_expect count: add its servers to retry_join"
+	}
+	return set, step, why
 }
 
 func (g *Gatherer) announce() announcement {
@@ -183,7 +214,8 @@ func (g *Gatherer) report(why string) {
 func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string) (Founding, error) {
 	tick := time.NewTicker(gatherInterval)
 	defer tick.Stop()
-	complete := time.Now() // when all servers of the set last responded with it
+	began := time.Now()
+	complete := began // when all servers of the set last responded with it
 	for {
 		responses, foreign := g.round(ctx, join(ctx))
 		if i := slices.IndexFunc(responses, func(a announcement) bool { return a.ClusterID != "" }); i >= 0 {
@@ -203,7 +235,7 @@ func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string)
 			others = append(others, a.Founder)
 		}
 		self := g.announce()
-		set, step, why := quorum.Gather(self.Founder, others)
+		set, step, why := g.decide(self.Founder, others, began)
 		if missing(set, others, self.Name) == 0 {
 			complete = time.Now()
 		}
