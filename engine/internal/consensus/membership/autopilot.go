@@ -229,24 +229,31 @@ func (a *autopilot) currentRules() quorum.Rules {
 		rules.Settle = max(d, time.Nanosecond) // even with 0s, a server must have caught up
 	}
 	if a.m.opts.Discovers {
-		rules.Expect = max(a.m.opts.Expect, expectedVoters(a.m.health.state.Load().Servers))
+		rules.Expect = expectedVoters(a.m.opts.Expect, a.m.health.state.Load().Servers)
 		rules.DeadAfter = max(contract.FailAfter, rules.Answering)
 	}
 	return rules
 }
 
 // expectedVoters returns the highest bootstrap_expect of the servers. The leader may have none of its own. Dead servers count
-// only if no live one has a number, because their configuration may be outdated.
-func expectedVoters(servers []contract.Member) int {
+// only if no live one has a number, because their configuration may be outdated. A number below quorum.LeastVoters does not
+// state the size of the cluster. Without any other, the result is 0.
+func expectedVoters(own int, servers []contract.Member) int {
 	ofLive, ofAll := 0, 0
 	for i := range servers {
 		s := &servers[i]
+		if s.Expect < quorum.LeastVoters {
+			continue
+		}
 		ofAll = max(ofAll, s.Expect)
 		if s.Alive {
 			ofLive = max(ofLive, s.Expect)
 		}
 	}
-	return cmp.Or(ofLive, ofAll, quorum.LeastVoters)
+	if own < quorum.LeastVoters {
+		own = 0
+	}
+	return max(own, cmp.Or(ofLive, ofAll))
 }
 
 // view returns what the leader knows about the servers. The caller holds a.changing.

@@ -37,12 +37,13 @@ func TestExpectedVoters(t *testing.T) {
 		servers []contract.Member
 		want    int
 	}{
-		"no server has a number":     {[]contract.Member{live(0)}, 3},
+		"no server has a number":     {[]contract.Member{live(0)}, 0},
+		"the numbers are too low":    {[]contract.Member{live(1), live(2)}, 0},
 		"the numbers differ":         {[]contract.Member{live(0), live(5), live(3)}, 5},
 		"only a dead server has one": {[]contract.Member{live(0), dead}, 7},
 		"the number was lowered":     {[]contract.Member{live(5), dead}, 5},
 	} {
-		if got := expectedVoters(tc.servers); got != tc.want {
+		if got := expectedVoters(tc.servers[0].Expect, tc.servers); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
 	}

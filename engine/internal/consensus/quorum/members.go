@@ -53,7 +53,7 @@ type Rules struct {
 	Settle       time.Duration // how long a server must be caught up before it is promoted
 
 	// Expect is the configured number of voters of a cluster whose servers are interchangeable. It is 0 if the configuration
-	// lists the servers by name: each of them is then meant to vote, so none replaces another.
+	// lists the servers by name: each of them is then meant to vote, so none replaces another. It is also 0 if the number is unknown.
 	Expect    int
 	DeadAfter time.Duration // how long a voter in excess of Expect must be unresponsive before it is demoted
 }
