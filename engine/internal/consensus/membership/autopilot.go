@@ -165,7 +165,7 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	if now.Before(a.noDemoteUntil) {
 		rules.DemoteAfter = 0
 	}
-	change, why := quorum.Next(view, rules)
+	change, why := nextVerified(view, rules, a.verifyRequest)
 	if change.Kind != quorum.None {
 		if err := a.apply(change); err != nil {
 			if change.Kind == quorum.Demote && errors.Is(err, peernet.ErrRejected) { // until an upgrade
@@ -180,6 +180,21 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	a.mu.Lock()
 	a.mu.why = why
 	a.mu.Unlock()
+}
+
+// nextVerified is like quorum.Next, but drops the requests that verify refuses from view, so that they block no other change.
+func nextVerified(view *quorum.Membership, rules quorum.Rules, verify func(quorum.Server) error) (quorum.Change, map[string]string) {
+	change, why := quorum.Next(view, rules)
+	if change.Kind == quorum.None || change.Kind == quorum.Demote { // a server can undo its demotion
+		return change, why
+	}
+	request := change.Request
+	if err := verify(request); err != nil {
+		view.Requests = slices.DeleteFunc(view.Requests, func(s quorum.Server) bool { return s.ID == request.ID })
+		change, why = nextVerified(view, rules, verify)
+		why[request.ID] = err.Error()
+	}
+	return change, why
 }
 
 // asking returns the servers whose requests are current, and forgets the others.
@@ -329,11 +344,6 @@ func (a *autopilot) apply(c quorum.Change) error {
 	m := a.m
 	if err := a.verifyVersions(); err != nil {
 		return err
-	}
-	if c.Kind != quorum.Demote { // a server can undo its demotion
-		if err := a.verifyRequest(c.Request); err != nil {
-			return err
-		}
 	}
 	id, addr := raft.ServerID(c.Server.ID), raft.ServerAddress(c.Server.Address)
 	var f raft.Future

@@ -4,8 +4,10 @@
 package membership
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -45,6 +47,29 @@ func TestExpectedVoters(t *testing.T) {
 	} {
 		if got := expectedVoters(tc.servers[0].Expect, tc.servers); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+func TestUnverifiedRequestBlocksNothing(t *testing.T) {
+	voter := func(id string) quorum.Server { return quorum.Server{ID: id, Node: id, Address: id + ":1", Voter: true} }
+	verify := func(s quorum.Server) error {
+		if s.ID == "e" {
+			return errors.New("unreachable")
+		}
+		return nil
+	}
+	for want, requests := range map[string][]quorum.Server{
+		"f added as a non-voter":   {voter("e"), voter("f")},
+		"d demoted to a non-voter": {voter("e")},
+	} {
+		view := &quorum.Membership{
+			Self: "a", Servers: []quorum.Server{voter("a"), voter("b"), voter("c"), voter("d")},
+			Health: map[string]quorum.Health{"d": {Silent: time.Hour}}, Requests: requests,
+		}
+		change, why := nextVerified(view, quorum.Rules{DemoteAfter: time.Minute}, verify)
+		if describe(change) != want || why["e"] != "unreachable" {
+			t.Errorf("got %q and %v, want %q", describe(change), why, want)
 		}
 	}
 }
