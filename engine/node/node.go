@@ -238,7 +238,7 @@ func (n *Node) prepare(ctx context.Context, clock *stores.Deadline) error {
 	if err := n.front.CheckPorts(); err != nil {
 		return err
 	}
-	if !n.cfg.locatesServers() { // the other servers reach it only at its configured address
+	if !n.cfg.locatesServers() { // the other servers refuse a copy while the original responds at its configured address
 		return nil
 	}
 	return clock.Extend(askTimeout, func() error { return n.refuseTwin(ctx) })

@@ -66,6 +66,8 @@ func (n *Node) trackServers() {
 	if cfg.locatesServers() {
 		n.front.Every(locateInterval, func(time.Time) { n.locateServers(locator) })
 		n.front.Every(locateInterval, n.greetMoved)
+	} else {
+		n.front.Mux().FixAddresses()
 	}
 	if !cfg.FindServers {
 		return

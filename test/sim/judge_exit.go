@@ -27,7 +27,10 @@ var diskErrors = []error{failover.ErrHung, syscall.EIO, syscall.ENOSPC, syscall.
 func (w *world) judgeExit(s *machine, err error) {
 	since := time.Now().Add(-noticeTime)
 	bridged := s.stalledSince(since) && s.healthySince(since)
+	fixedAddresses := !w.config.Locate && len(w.config.Expect) == 0
 	switch {
+	case fixedAddresses && s == s.identity() && !s.wasPaused.Load() && errors.Is(err, node.ErrCopy):
+		w.Fail("a copy has displaced %s, which runs at its configured address and was never paused: %v", s.name, err)
 	case s.identity().copied.Load() && errors.Is(err, node.ErrCopy):
 		w.Count("exits of copies")
 		if errors.Is(err, node.ErrFailed) {

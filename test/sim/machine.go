@@ -36,6 +36,7 @@ type machine struct {
 	recoveries atomic.Int64            // how many recoveries its log descends from
 	lastExit   atomic.Pointer[error]   // the error of its last exit, until it runs or is stopped
 	original   atomic.Pointer[machine] // the machine of which this one is a copy
+	wasPaused  atomic.Bool             // a copy may have taken its place meanwhile
 	copied     atomic.Bool             // a copy of it has been started, so it may have to yield
 	clockError atomic.Int64            // in nanoseconds, by which its time of day is ahead
 	// onSnapshot is called once, after a snapshot is stored and before raft truncates the log or restores from it.

@@ -96,6 +96,7 @@ func (w *world) stopAndWait(s *machine, stop func(*machine)) (end func()) {
 
 // pause stops all I/O of a process. Its timers keep running.
 func (s *machine) pause() (end func()) {
+	s.wasPaused.Store(true)
 	resumed := s.w.load.Load().Paused(s.name)
 	thaw := s.impair(schedule.Event{Disks: baddisk.Disks, Impairment: baddisk.Impairment{Fault: baddisk.Stall}})
 	reconnect := s.w.separate([]string{s.name}, append(namesOf(s.w.all), clientMachine))

@@ -62,9 +62,10 @@ type Mux struct {
 	node      string
 	log       hclog.Logger
 
-	address, processID string    // of this process
-	processes          processes // of the other servers; its lock precedes mu
-	knowsLineages      sync.Map  // has the names of nodes
+	address, processID string      // of this process
+	processes          processes   // of the other servers; its lock precedes mu
+	fixedAddresses     atomic.Bool // see FixAddresses
+	knowsLineages      sync.Map    // has the names of nodes
 	onCopy             func(error)
 	timeOfDay          func() time.Time
 

@@ -21,6 +21,8 @@ import (
 // A new process replaces the previous one immediately, whose connections are closed. That is an ordinary restart, unless the
 // previous one completes another handshake: it was then alive both before and after its successor. It is refused from then on,
 // and exits, because it lacks what its successor has promised. Only the order of handshakes matters, and not their times.
+//
+// With fixed addresses, a caller does not replace a process that responds at the configured address (fixed_addresses.go).
 
 var (
 	// ErrCopy means that another process runs, or has run, under the same server ID during the life of this one.
@@ -98,6 +100,14 @@ func (ps *processes) accept(partition string, p process, after moment) (*ConnSet
 	ps.mu.now++
 	s.current, s.since, s.conns = p, ps.mu.now, new(ConnSet)
 	return s.conns, nil
+}
+
+// wouldReplace reports whether p is a new process of a server that already has one.
+func (ps *processes) wouldReplace(partition string, p process) bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	s := ps.mu.servers[serverKey{partition, p.Server}]
+	return s != nil && p.ID != s.current.ID && !slices.Contains(s.former, p.ID)
 }
 
 func (ps *processes) successionLocked(key serverKey) *succession {

@@ -79,6 +79,9 @@ func (m *Mux) identifyCaller(conn net.Conn, p *preamble, own *process, serve fun
 	case verdict != callerAccepts:
 		return nil, fmt.Errorf("%w: it responded with %x", errHandshake, verdict)
 	}
+	if err := m.callBack(p.partition, *p.process); err != nil {
+		return nil, err
+	}
 	conns, err := m.processes.accept(p.partition, *p.process, after) // screenCaller informs it of a refusal when it retries
 	return func(conn net.Conn, from string) {
 		if conn, ok := conns.Add(conn); ok {

@@ -107,3 +107,44 @@ func TestTwoLiveProcesses(t *testing.T) {
 		})
 	}
 }
+
+func TestCopyWithFixedAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &mesh{listeners: map[string]*Listener{}, open: map[[2]string][]net.Conn{}}
+		route, served := Route{KindRaft, "default"}, make(chan string, 16)
+		start := func(node, address, peer string) *Mux {
+			n.listeners[address] = NewListener(Addr(address))
+			m := NewMux(Options{
+				Node: node, Address: node, Servers: []contract.Server{{Name: peer, Address: peer}}, Network: meshPort{n, address},
+				Logger: hclog.NewNullLogger(), OnCopy: func(err error) { t.Errorf("%s exits: %v", address, err) },
+			})
+			if err := m.Listen(address); err != nil {
+				t.Fatal(err)
+			}
+			m.FixAddresses()
+			m.Handle(route, node, func(_ net.Conn, from string) {
+				if node == "a" {
+					served <- from
+				}
+			})
+			m.Endpoint("default").SetKnowsLineages(peer, true)
+			m.Serve()
+			t.Cleanup(m.Close)
+			return m
+		}
+		accepted := func(m *Mux) bool {
+			before := len(served)
+			_, _ = m.Dial(t.Context(), Peer{"a", "a"}, route)
+			synctest.Wait()
+			return len(served) > before
+		}
+		start("a", "a", "b")
+		original, copied := start("b", "b", "a"), start("b", "elsewhere", "a")
+		if !accepted(original) || accepted(copied) || !accepted(original) {
+			t.Fatal("the copy has displaced the original")
+		}
+		if !accepted(start("b", "b", "a")) {
+			t.Error("a new process at the configured address has to wait")
+		}
+	})
+}
