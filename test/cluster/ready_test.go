@@ -340,6 +340,7 @@ func TestReadyOnSlowDisks(t *testing.T) {
 				for _, name := range c.Names() {
 					Eventually(t, name+" to be ready", c.Node(name).Ready)
 				}
+				time.Sleep(2 * time.Second) // a background flush of the start would double the first slow one, which counts as a stall
 				c.SlowDisks(time.Second)
 				ctx, stop := context.WithTimeout(t.Context(), 15*time.Second)
 				var writers sync.WaitGroup

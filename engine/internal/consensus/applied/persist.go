@@ -15,17 +15,20 @@ const (
 	// writeInterval is how far the file lags after a kill, and syncInterval how far after a power failure.
 	writeInterval = 100 * time.Millisecond
 	syncInterval  = time.Second
+	// A call of the log that takes lateCall postpones the next sync, which would take a slow disk away from the log.
+	lateCall = 50 * time.Millisecond
 	// finalWait is how long a stalled data disk delays a shutdown.
 	finalWait = 250 * time.Millisecond
 )
 
 // Persist keeps the file current until stop is closed, and then saves it once more. It writes nothing while no entry is
-// applied. A write that hangs is abandoned; what it may store later is still true.
-func (t *Tracker) Persist(stop <-chan struct{}, file File, log hclog.Logger) {
+// applied. A write that hangs is abandoned; what it may store later is still true. callAge returns how long the log's current
+// call on the same disk has taken.
+func (t *Tracker) Persist(stop <-chan struct{}, file File, callAge func() time.Duration, log hclog.Logger) {
 	done := make(chan struct{}) // closed by the writer
 	go func() {
 		defer close(done)
-		t.keepSaving(stop, file, log)
+		t.keepSaving(stop, file, callAge, log)
 	}()
 	<-stop
 	select {
@@ -34,7 +37,7 @@ func (t *Tracker) Persist(stop <-chan struct{}, file File, log hclog.Logger) {
 	}
 }
 
-func (t *Tracker) keepSaving(stop <-chan struct{}, file File, log hclog.Logger) {
+func (t *Tracker) keepSaving(stop <-chan struct{}, file File, callAge func() time.Duration, log hclog.Logger) {
 	t.mu.Lock()
 	written, synced := t.mu.applied, t.mu.applied
 	t.mu.Unlock()
@@ -44,6 +47,9 @@ func (t *Tracker) keepSaving(stop <-chan struct{}, file File, log hclog.Logger) 
 		case <-alignedtick.Next(writeInterval):
 		case <-stop:
 			final = true
+		}
+		if callAge() >= lateCall {
+			nextSync = time.Now().Add(syncInterval)
 		}
 		index := t.raft.Applied()
 		sync := index > synced && (final || !time.Now().Before(nextSync))

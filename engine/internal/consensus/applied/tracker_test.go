@@ -164,7 +164,7 @@ func TestRestart(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			dir, stop := t.TempDir(), make(chan struct{})
 			close(stop)
-			trackerOf("1223333", &progress{5, 3}).Persist(stop, File{dir, "a"}, hclog.NewNullLogger())
+			trackerOf("1223333", &progress{5, 3}).Persist(stop, File{dir, "a"}, func() time.Duration { return 0 }, hclog.NewNullLogger())
 			log, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 			must(t, log.StoreLogs(logOf(c.log)[c.snapshot:]))
 			if c.snapshot > 0 {

@@ -92,7 +92,8 @@ func (r *Replica) Start(id string, peers Peers) error {
 	counts := raftlog.Counts{Trailing: o.Timing.TrailingLogs, Threshold: o.Timing.SnapshotThreshold}
 	r.tasks.start(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, counts, r.Wait) })
 	r.tasks.start(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
-	r.tasks.start(func() { r.applied.Persist(r.raftStopped, r.appliedFile(), r.log) })
+	callAge := func() time.Duration { return r.opts.Log.Status().Hung }
+	r.tasks.start(func() { r.applied.Persist(r.raftStopped, r.appliedFile(), callAge, r.log) })
 	r.startHooks()
 	return nil
 }
