@@ -69,7 +69,7 @@ const (
 	bootstrapVoteTime = 30 * time.Second
 	// listenTime is how long a server with bootstrap_expect waits for a call from an existing cluster before it counts
 	// servers without that setting.
-	listenTime = 3 * time.Second
+	listenTime = maxSearchPause + 3*time.Second
 	// clusterCallTTL is how long such a call shows that the cluster exists. It spans several searches of a Locator.
 	clusterCallTTL = 4 * maxSearchPause
 	// maxAddresses limits the number of addresses that are contacted.

@@ -37,7 +37,7 @@ func TestSeedWaitsWhileItsClusterMayExist(t *testing.T) {
 		"it has just started":        {want: quorum.Wait},
 		"a new server has called":    {caller: announcement{Cluster: "orders"}, after: listenTime, want: quorum.Promise},
 		"another cluster has called": {caller: announcement{Cluster: "other", ClusterID: "2"}, after: listenTime, want: quorum.Promise},
-		"its cluster has called":     {caller: ours, after: maxSearchPause, want: quorum.Wait},
+		"its cluster has called":     {caller: ours, after: listenTime, want: quorum.Wait},
 		"its cluster is gone":        {caller: ours, after: clusterCallTTL, want: quorum.Promise},
 		"all have bootstrap_expect":  {caller: ours, expect: 3, want: quorum.Promise},
 	} {
