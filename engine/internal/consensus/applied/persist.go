@@ -17,6 +17,8 @@ const (
 	syncInterval  = time.Second
 	// A call of the log that takes lateCall postpones the next sync, which would take a slow disk away from the log.
 	lateCall = 50 * time.Millisecond
+	// maxSyncDelay limits that postponement.
+	maxSyncDelay = 30 * time.Second
 	// finalWait is how long a stalled data disk delays a shutdown.
 	finalWait = 250 * time.Millisecond
 )
@@ -42,17 +44,21 @@ func (t *Tracker) keepSaving(stop <-chan struct{}, file File, callAge func() tim
 	written, synced := t.mu.applied, t.mu.applied
 	t.mu.Unlock()
 	var nextSync time.Time
+	current := time.Now() // when the synced file last had every applied entry
 	for final := false; !final; {
 		select {
 		case <-alignedtick.Next(writeInterval):
 		case <-stop:
 			final = true
 		}
-		if callAge() >= lateCall {
+		if callAge() >= lateCall && time.Since(current) < maxSyncDelay {
 			nextSync = time.Now().Add(syncInterval)
 		}
 		index := t.raft.Applied()
 		sync := index > synced && (final || !time.Now().Before(nextSync))
+		if sync || index <= synced {
+			current = time.Now()
+		}
 		if index <= written && !sync {
 			continue
 		}
