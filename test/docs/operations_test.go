@@ -42,6 +42,8 @@ var procedures = map[string]func(*operator){
 // onMachines has the sections and quoted commands that need dedicated hosts, with the test that follows them there.
 var onMachines = map[string]string{
 	"Apply while a machine is down":             "gce.TestDeadServer, which also replaces that machine",
+	"A server runs twice":                       "sim.TestKept, on simulated machines",
+	"The cluster has lost writes":               "sim.TestKept, on simulated machines and without the restore of keys",
 	"Patch the operating system":                "gce.TestRebootOverSSH and gce.TestMachineRollouts",
 	"sudo holdfast agent remove -cluster-id ID": "vm.TestMachineAgent",
 }

@@ -90,8 +90,8 @@ var mutations = []mutation{
 		guarantee: "One process per server ID",
 		removes:   "the refusal of a process that another has replaced",
 		file:      "engine/internal/peer/peernet/process.go",
-		from:      `slices.Contains(s.former, p.ID)`,
-		to:        `false`,
+		from:      `case slices.Contains(s.former, p.ID):`,
+		to:        `case false:`,
 	},
 	{
 		name:      "entry-checksum",

@@ -36,7 +36,7 @@ func TestOutdatedSnapshot(t *testing.T) {
 			t.Fatalf("as the receiver: %+v, %v, applied %d", resp, err, b.raft.Applied())
 		}
 
-		go func() { b.rejectSnapshot(<-others.Consumer()) }()
+		go func() { b.rejectSnapshot(<-others.Consumer(), nil) }()
 		err = b.InstallSnapshot("a", "a", req, &resp, bytes.NewReader(state))
 		if err != nil || resp.Success || b.raft.SnapshotPosition().Index != 3 {
 			t.Errorf("as the sender: %+v, %v, snapshot at %v", resp, err, b.raft.SnapshotPosition())
