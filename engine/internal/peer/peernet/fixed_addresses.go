@@ -5,12 +5,15 @@ package peernet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 )
 
 // callBackTimeout is how long an unreachable configured address delays a new process. It allows for one retransmission.
 const callBackTimeout = 1500 * time.Millisecond
+
+var errOriginalResponds = errors.New("another process responds")
 
 // FixAddresses declares that servers do not move from the addresses in SetServers.
 func (m *Mux) FixAddresses() { m.fixedAddresses.Store(true) }
@@ -39,13 +42,16 @@ func (m *Mux) callBack(partition string, p process) error {
 		return nil
 	}
 	m.knowsLineages.Store(node, true) // it has stated a process
-	ctx, cancel := context.WithTimeout(m.ctx, callBackTimeout)
+	ctx, cancel := context.WithCancel(m.ctx) // a deadline would not limit the preamble
 	defer cancel()
-	if conn, err := m.Dial(ctx, Peer{p.Server, address}, Route{KindRaft, partition}); err == nil {
+	defer time.AfterFunc(callBackTimeout, cancel).Stop()
+	conn, err := m.Dial(ctx, Peer{p.Server, address}, Route{KindRaft, partition})
+	if err == nil {
 		_ = conn.Close()
-		if m.processes.wouldReplace(partition, p) {
-			return fmt.Errorf("another process responds as server %s at %s: stop the caller, which may run on a copy of its store", p.Server, address)
-		}
+	}
+	responds := err == nil || !errors.Is(err, ErrRejected) && m.Reaches(node, address)
+	if responds && m.processes.wouldReplace(partition, p) {
+		return fmt.Errorf("%w as server %s, at %s: stop the new one, which may run on a copy of its store", errOriginalResponds, p.Server, address)
 	}
 	return nil
 }

@@ -468,7 +468,12 @@ func (m *Mux) permitFor(r Route) (permit, error) {
 // Dial connects to another node and performs the handshake for a route. Canceling ctx aborts it, but the deadline of ctx
 // limits only connecting and TLS.
 func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
-	return m.dial(ctx, m.connectorFor(to, r), to, r)
+	conn, err := m.dial(ctx, m.connectorFor(to, r), to, r)
+	if errors.Is(err, errOriginalResponds) { // a copy has announced this address
+		to.Addr = m.fixedAddress(NodeOf(to.ID))
+		return m.dial(ctx, m.connectorFor(to, r), to, r)
+	}
+	return conn, err
 }
 
 // A connectFunc opens a connection to the server port at an address.
@@ -535,7 +540,7 @@ func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) (net.Con
 	switch n := binary.LittleEndian.Uint16(response[1:]); {
 	case response[0] == 0 && n == 0:
 	case response[0] == processFollows && n == 0 && p.process != nil:
-		conn, err = m.identifyAcceptor(conn, node, r.Partition, began)
+		conn, err = m.identifyAcceptor(conn, to, r.Partition, began)
 		if err != nil {
 			return nil, err
 		}

@@ -22,7 +22,7 @@ import (
 // previous one completes another handshake: it was then alive both before and after its successor. It is refused from then on,
 // and exits, because it lacks what its successor has promised. Only the order of handshakes matters, and not their times.
 //
-// With fixed addresses, a caller does not replace a process that responds at the configured address (fixed_addresses.go).
+// With fixed addresses, no process replaces one that responds at the configured address (fixed_addresses.go).
 
 var (
 	// ErrCopy means that another process runs, or has run, under the same server ID during the life of this one.

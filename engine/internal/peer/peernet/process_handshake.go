@@ -92,7 +92,8 @@ func (m *Mux) identifyCaller(conn net.Conn, p *preamble, own *process, serve fun
 
 // identifyAcceptor is the caller's part of the handshake. It returns a connection that is closed when the accepting process is
 // replaced.
-func (m *Mux) identifyAcceptor(conn net.Conn, node, partition string, after moment) (net.Conn, error) {
+func (m *Mux) identifyAcceptor(conn net.Conn, to Peer, partition string, after moment) (net.Conn, error) {
+	node := NodeOf(to.ID)
 	var p process
 	if err := ReadMessage(conn, &p); err != nil {
 		return nil, err
@@ -102,6 +103,9 @@ func (m *Mux) identifyAcceptor(conn net.Conn, node, partition string, after mome
 	}
 	var conns *ConnSet
 	err := m.processes.screen(partition, p, m.Reaches)
+	if err == nil && to.Addr != m.fixedAddress(node) {
+		err = m.callBack(partition, p)
+	}
 	if err == nil {
 		conns, err = m.processes.accept(partition, p, after)
 	}

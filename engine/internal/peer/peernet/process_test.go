@@ -122,9 +122,13 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 				t.Fatal(err)
 			}
 			m.FixAddresses()
+			m.WatchPaths()
 			m.Handle(route, node, func(_ net.Conn, from string) {
-				if node == "a" {
+				switch address {
+				case "a":
 					served <- from
+				case "elsewhere":
+					t.Error("the copy serves a connection")
 				}
 			})
 			m.Endpoint("default").SetKnowsLineages(peer, true)
@@ -138,10 +142,22 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 			synctest.Wait()
 			return len(served) > before
 		}
-		start("a", "a", "b")
+		observer := start("a", "a", "b")
 		original, copied := start("b", "b", "a"), start("b", "elsewhere", "a")
 		if !accepted(original) || accepted(copied) || !accepted(original) {
 			t.Fatal("the copy has displaced the original")
+		}
+		if _, err := observer.Dial(t.Context(), Peer{"b", "elsewhere"}, route); err != nil || !accepted(original) {
+			t.Fatalf("the address that the copy announces has displaced the original: %v", err)
+		}
+		time.Sleep(suspectAfter) // for the first ping
+		original.Pause()
+		_ = accepted(copied)
+		time.Sleep(callBackTimeout)
+		synctest.Wait()
+		original.Serve()
+		if !accepted(original) {
+			t.Fatal("one failed call has displaced the original, which responds to pings")
 		}
 		if !accepted(start("b", "b", "a")) {
 			t.Error("a new process at the configured address has to wait")
