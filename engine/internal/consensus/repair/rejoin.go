@@ -100,7 +100,8 @@ func nextStep(refusal error, store string) string {
 			"If that does not help, copy every store, and run `holdfast operator recover` on a server that starts; " +
 			"it keeps the writes that the running servers have. " + salvage + " saves what is intact in this store"
 	case errors.Is(refusal, membership.ErrRejoinLater):
-		return "Keep this store, and start any servers that are down: this one then repairs itself"
+		return "Keep this store, and start any servers that are down: this one repairs itself once the others are a majority. " +
+			"A cluster of two needs a third server for that"
 	case errors.Is(refusal, membership.ErrRepairDisabled):
 		return "If the other servers have a leader, set it to true, or stop the engine and run " + reset +
 			". Otherwise keep this store, create the file " + filepath.Join(store, allowFile) + ", and start the engine again"
