@@ -52,13 +52,9 @@ var notRun = map[ref]string{
 	{guide("migrate-from-consul"), "-server=false"}:     needsConsulNodes,
 	{guide("migrate-from-consul"), "consul agent"}:      needsConsulNodes,
 	{guide("failover"), "make drill"}:                   "needs root: the script stall.txtar of the command line stalls all servers",
-	{guide("operations"), "store lost.snap"}:            needsLostWrites,
-	{guide("operations"), "-from-snapshot lost.snap"}:   needsLostWrites,
 	{guide("tls"), "export-pkcs12"}:                     "needs root on a dedicated host: certs.TestExportPKCS12",
 	{guide("tls"), "tls revoke web-7"}:                  "the script acl.txtar of the command line runs it",
 }
-
-const needsLostWrites = "needs a disk that ignores flushes: salvageStore runs the command on a damaged store"
 
 const needsConsulNodes = "needs the machines of a Consul cluster: consul.TestMigrationGuide"
 

@@ -30,6 +30,7 @@ var procedures = map[string]func(*operator){
 	"Replace a store":                  replaceStore,
 	"A side disk is lost":              replaceSideDisks,
 	"A server has different data":      replaceQuarantinedStore,
+	"The cluster has lost writes":      recoverLostWrites,
 	"Salvage a store":                  salvageStore,
 	"Stop a machine for maintenance":   stopForMaintenance,
 	"Upgrade":                          upgrade,
@@ -43,7 +44,6 @@ var procedures = map[string]func(*operator){
 var onMachines = map[string]string{
 	"Apply while a machine is down":             "gce.TestDeadServer, which also replaces that machine",
 	"A server runs twice":                       "sim.TestKept, on simulated machines",
-	"The cluster has lost writes":               "sim.TestKept, on simulated machines and without the restore of keys",
 	"Patch the operating system":                "gce.TestRebootOverSSH and gce.TestMachineRollouts",
 	"sudo holdfast agent remove -cluster-id ID": "vm.TestMachineAgent",
 }

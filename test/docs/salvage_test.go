@@ -5,7 +5,11 @@
 
 package docs
 
-var salvage = toRun(guide("operations"), "snapshot salvage /srv/holdfast/data1/store salvaged.snap")
+var (
+	salvage           = toRun(guide("operations"), "snapshot salvage /srv/holdfast/data1/store salvaged.snap")
+	salvageLostWrites = toRun(guide("operations"), "store lost.snap")
+	restoreLostWrites = toRun(guide("operations"), "-from-snapshot lost.snap")
+)
 
 func salvageStore(o *operator) {
 	o.create(withSideDisks)
@@ -26,5 +30,44 @@ func salvageStore(o *operator) {
 	o.ops.fails("holdfast kv get app/later")
 	o.ops.run(o.quoted("holdfast acl token list"))
 	o.engine("b", "start")
+	o.recovered()
+}
+
+// loseWrite leaves b with the only copy of a key: c is down during the write, and a then returns to an earlier copy of its disk.
+func (o *operator) loseWrite(key string) {
+	o.t.Helper()
+	raft := o.path("a", "data1/store/raft")
+	o.engine("c", "stop")
+	o.engine("a", "stop")
+	o.owner.run("cp -a " + raft + " earlier")
+	o.engine("a", "start")
+	o.ops.until("holdfast kv put " + key + " hello")
+	o.ops.until("holdfast kv get -stale -http-addr " + o.endpoints["b"] + " " + key)
+	o.engine("b", "stop")
+	o.engine("a", "stop")
+	o.owner.run("rm -r " + raft + " && mv earlier " + raft)
+	o.engine("a", "start")
+	o.engine("c", "start")
+	o.ops.until("holdfast kv put app/later hello")
+	o.engine("b", "start")
+}
+
+func recoverLostWrites(o *operator) {
+	const attributes = threeServers + `settings = { "storage.max_sync_exit" = "if-blocked" }`
+	o.create(attributes)
+	o.loseWrite("config/greeting")
+	o.ops.until(prints(o.quoted("holdfast status")+" -json", "lost_writes"))
+	o.ops.fails("holdfast kv get config/greeting")
+	o.owner.until("grep config/greeting " + o.path("b", "data1/store/raft/default/diverged.txt"))
+
+	o.engine("b", "stop")
+	server := o.on("b")
+	server.follow(salvageLostWrites)
+	o.ops.run("cp " + server.dir + "/lost.snap .")
+	o.ops.follow(restoreLostWrites)
+
+	o.apply(o.replacingStoreOfB("terraform plan"))
+	o.awaitKey("config/greeting")
+	o.awaitKey("app/later")
 	o.recovered()
 }
