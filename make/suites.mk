@@ -45,6 +45,11 @@ skipped:
 	@echo "Skipped tests, by reason ($(SKIPPED) has their names):"
 	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
 
+# Oldest first: 0.1.0, 0.1.1, 0.2.0, 0.3.0 and 0.4.0.
+RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f 2a9bb818
+# The binary of the latest release, if this clone has its commit.
+LATEST_RELEASE := $(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES)))
+
 GCE := ./internal/cluster/platform/gce
 SIM := ./test/sim
 # These packages have exhaustive tests.
@@ -71,7 +76,8 @@ sim: ## run the simulator with the schedule in a file, and print its journal (SC
 .PHONY: testbaddisk testbaddisk-processes
 testbaddisk: $(BIN)/testreport ## every disk fault in every place and situation, judged by four rules; CELLS=truncated/journal selects cells
 	@HOLDFAST_SWEEP=all $(UNIT) -count=1 -timeout 3h $(SIM) -run '$(call suite,testbaddisk,./test/sim)/$(CELLS)' | $(REPORT)
-testbaddisk-processes: deps $(BIN)/testreport ## as root: one random cell for each fault, or CELLS, with real processes and file systems
+testbaddisk-processes: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)
+testbaddisk-processes: deps $(BIN)/testreport $(LATEST_RELEASE) ## as root: one random cell for each fault and each second event, or CELLS, with real processes and file systems
 	@HOLDFAST_SWEEP=$(if $(CELLS),all,sample) HOLDFAST_FAULT_LOGS=$(BIN) $(TEST) -count=1 -timeout 90m ./test/fault -run '$(call suite,testbaddisk-processes,./test/fault)/$(CELLS)' | $(REPORT)
 
 .PHONY: teststartup testoutage
@@ -113,10 +119,6 @@ soak: ## age a cluster through ten times its internal bounds; memory, goroutines
 	HOLDFAST_SOAK=$(or $(SCALE),1) HOLDFAST_SOAK_PROFILES=$(BIN)/soak $(GO) test -vet=off -count=1 -v -timeout 60m ./test/soak
 
 .PHONY: compat
-# Oldest first: 0.1.0, 0.1.1, 0.2.0, 0.3.0 and 0.4.0.
-RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f 2a9bb818
-# The binary of the latest release, if this clone has its commit.
-LATEST_RELEASE := $(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES)))
 compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
 	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
 	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released

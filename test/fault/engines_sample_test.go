@@ -4,20 +4,13 @@
 package fault
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"math/rand/v2"
-	"path/filepath"
+	"os"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
@@ -35,13 +28,8 @@ var sampleLimits = judge.Limits{Outage: 30 * time.Second, Naming: processWriteTi
 //
 //holdfast:suite testbaddisk-processes
 func TestDiskSample(t *testing.T) {
-	sweep := sample.Read(t)
-	if sweep.Extent == sample.Default {
-		t.Skip("run by make testbaddisk-processes")
-	}
-	if err := faultdisk.Available(); err != nil {
-		t.Skip(err)
-	}
+	sweep := readSweep(t)
+	t.Parallel()
 	// The test itself cannot change a file system that hangs.
 	cells := slices.DeleteFunc(baddisk.Cells(), func(c baddisk.Cell) bool { return c.Failover && c.Disk == baddisk.Data && !c.PowerCut })
 	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", sweep.Seed)
@@ -51,200 +39,66 @@ func TestDiskSample(t *testing.T) {
 			continue
 		}
 		drawn[cell.Fault] = true
-		t.Run(cell.String(), func(t *testing.T) {
-			es := newEngines(t, "")
-			es.cell = &cell
-			script := generate.Cell(cell)
-			es.partitions = script.Cluster.Partitions()
-			es.start(t, seed, 3)
-			if script.Cluster.Scrub > 0 {
-				es.set(kv.SettingScrubInterval, script.Cluster.Scrub.String())
-			}
-			rules := judge.New(es.Journal, &stage{es: es, restart: map[string]func(){}}, script.Cluster, sampleLimits)
-			rules.Follow(script.Events)
-			rules.Conclude()
-			es.background.Wait()
-			es.report(t, seed+uint64(i))
-		})
+		t.Run(cell.String(), func(t *testing.T) { newEngines(t, "").mustHold(t, generate.Cell(cell), seed+uint64(i)) })
 	}
 }
 
-// stage implements judge.Cluster with real processes, for the verbs that the schedules of cells use.
-type stage struct {
-	es      *engines
-	restart map[string]func() // by stopped server
-	damaged baddisk.Damages
-}
-
-func (s *stage) Begin(e schedule.Event) (end func()) {
-	var err error
-	switch e.Verb {
-	case schedule.Stop:
-		for _, name := range e.On {
-			s.signal(s.es.named(name), syscall.SIGTERM)
-			s.awaitExit(s.es.named(name))
+// TestSecondEventSample does the same for sim.TestSecondEvents, with one pair for each kind of event. A rolling restart is an
+// upgrade from HOLDFAST_RELEASED_BINARY.
+//
+//holdfast:suite testbaddisk-processes
+func TestSecondEventSample(t *testing.T) {
+	sweep := readSweep(t)
+	t.Parallel()
+	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", sweep.Seed)
+	drawn := map[generate.Second]bool{}
+	for i, pair := range chance.Shuffled(rand.New(rand.NewPCG(seed, 0)), generate.Pairs()) {
+		if needsSimulator(pair) || drawn[pair.Second] && sweep.Extent != sample.All {
+			continue
 		}
-		return func() { s.start(e.On) }
-	case schedule.PowerCut:
-		s.cutPower()
-		return func() { s.start(e.On) }
-	case schedule.Disk:
-		return s.impair(s.es.named(e.On[0]), e.Disks[0], e.Fault)
-	case schedule.Start:
-		s.start(e.On)
-	case schedule.Snapshot:
-		err = s.snapshot()
-	case schedule.Damage:
-		err = s.damage(s.es.named(e.On[0]), e)
-	case schedule.RestoreFiles:
-		err = s.damaged.Restore()
-	case schedule.Settle: // the judge waits for a healthy status
-	default:
-		err = errors.ErrUnsupported
-	}
-	if err != nil {
-		s.es.Fail("%v: %v", e, err)
-	}
-	return nil
-}
-
-func (s *stage) Resolve(name, partition string) schedule.Names {
-	if name != schedule.Leader {
-		return s.es.names()
-	}
-	leaders := health.Judge(s.Observe(), time.Now()).Leaders
-	return schedule.Names{cmp.Or(leaders[partition], s.es.all[0].name)}
-}
-
-// Tidy has nothing to do, because only the judge writes.
-func (s *stage) Tidy() {}
-
-func (s *stage) Servers() (all []judge.Server) {
-	for _, e := range s.es.servers() {
-		all = append(all, judge.Server{Name: e.name, Dirs: e.dirs()})
-	}
-	return all
-}
-
-// dirs returns the directory that the engine is configured with on each disk.
-func (e *engine) dirs() map[baddisk.Disk]string {
-	dirs := map[baddisk.Disk]string{baddisk.Data: e.storeDir("default"), baddisk.Side: e.side}
-	if len(e.in.partitions) > 1 {
-		dirs[baddisk.Side] = e.storeDir(e.in.partitions[1])
-	}
-	return dirs
-}
-
-func (s *stage) Observe() (all []health.Node) {
-	for _, e := range s.es.servers() {
-		all = append(all, e.observe())
-	}
-	return all
-}
-
-func (e *engine) observe() health.Node {
-	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
-	defer cancel()
-	report, err := e.api.Stores(ctx)
-	if err == nil {
-		return health.Node{Name: e.name, Engine: health.Running, Report: &report}
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return health.Node{Name: e.name, Engine: health.Exited, Reason: e.mu.lastExit}
-}
-
-func (s *stage) Put(ctx context.Context, server, partition, key, value string) error {
-	ctx, cancel := context.WithTimeout(ctx, processRequestTime)
-	defer cancel()
-	return s.es.named(server).api.Put(ctx, key, []byte(value), api.Write{Partition: partition})
-}
-
-func (s *stage) List(ctx context.Context, server, partition, prefix string) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, processRequestTime)
-	defer cancel()
-	pairs, _, err := s.es.named(server).api.List(ctx, prefix, api.Read{Partition: partition, Consistency: api.Stale})
-	values := map[string]string{}
-	for _, p := range pairs {
-		values[p.Key] = string(p.Value)
-	}
-	return values, err
-}
-
-// snapshot causes the cluster's first snapshots.
-func (s *stage) snapshot() error {
-	running := slices.DeleteFunc(slices.Clone(s.es.servers()), func(e *engine) bool { return s.restart[e.name] != nil })
-	for i := range snapshotThreshold {
-		if err := s.Put(context.Background(), running[0].name, "default", "padding", fmt.Sprint(i)); err != nil {
-			return err
+		drawn[pair.Second] = true
+		released := ""
+		if pair.Second == generate.RollingRestart {
+			released = os.Getenv("HOLDFAST_RELEASED_BINARY")
 		}
-	}
-	lacksSnapshot := func(e *engine) bool {
-		found, _ := filepath.Glob(filepath.Join(e.raftDir("default"), "snapshots", "*", "meta.crc")) // the pattern is valid
-		return len(found) == 0
-	}
-	if !poll(processWriteTime, func() bool { return !slices.ContainsFunc(running, lacksSnapshot) }) {
-		return errors.New("a server has taken no snapshot")
-	}
-	return nil
-}
-
-func (s *stage) signal(e *engine, signal syscall.Signal) {
-	if s.restart[e.name] == nil {
-		s.restart[e.name] = s.es.down(signal, e)
+		// The seed names the log of a failure, so it differs from those of the cells.
+		t.Run(pair.String(), func(t *testing.T) { newEngines(t, released).mustHold(t, generate.Paired(pair), seed-uint64(i+1)) })
 	}
 }
 
-func (s *stage) awaitExit(e *engine) {
-	if !poll(processConvergeTime, func() bool { return e.current() == nil }) {
-		s.es.Fail("%s does not exit", e.name)
-	}
+// needsSimulator reports whether a pair needs a spare machine, the simulator's rules for lost writes and damage, or errors
+// inside the process of a release.
+func needsSimulator(p generate.Pair) bool {
+	changesMachines := slices.ContainsFunc(generate.Paired(p).Events, func(e schedule.Event) bool {
+		return e.Verb == schedule.Copy || e.Verb == schedule.Add || e.Verb == schedule.Remove
+	})
+	injected := p.Fault == baddisk.WriteError || p.Fault == baddisk.ReadOnly
+	return changesMachines || p.Fault == baddisk.IgnoredFlushes || p.Fault.Damages() || injected && p.Second == generate.RollingRestart
 }
 
-func (s *stage) cutPower() {
-	for _, e := range s.es.servers() {
-		s.signal(e, syscall.SIGKILL)
+// readSweep skips the test unless its target runs it on a machine that can simulate devices.
+func readSweep(t *testing.T) sample.Sweep {
+	sweep := sample.Read(t)
+	if sweep.Extent == sample.Default {
+		t.Skip("run by make testbaddisk-processes")
 	}
-	var err error
-	for _, d := range s.es.devices {
-		err = errors.Join(err, d.CutPower())
+	if err := faultdisk.Available(); err != nil {
+		t.Skip(err)
 	}
-	for _, e := range s.es.servers() {
-		s.awaitExit(e)
-	}
-	for _, d := range s.es.devices {
-		fault := d.Fault()
-		err = errors.Join(err, d.PowerOn(), d.Set(fault))
-	}
-	if err != nil {
-		s.es.Fail("cutting the power: %v", err)
-	}
+	return sweep
 }
 
-func (s *stage) start(servers schedule.Names) {
-	for _, name := range servers {
-		if restart := s.restart[name]; restart != nil {
-			delete(s.restart, name)
-			restart()
-		}
+// mustHold starts the cluster of a schedule, and has the judge follow it.
+func (es *engines) mustHold(t *testing.T, script schedule.Schedule, seed uint64) {
+	es.scheduled = &script.Cluster
+	es.partitions = script.Cluster.Partitions()
+	es.start(t, seed, script.Cluster.Servers)
+	if script.Cluster.Scrub > 0 {
+		es.set(kv.SettingScrubInterval, script.Cluster.Scrub.String())
 	}
-}
-
-// impair cannot see the engine's calls. A fault without an effect fails rule 3 instead.
-func (s *stage) impair(e *engine, d baddisk.Disk, f baddisk.Fault) (end func()) {
-	if f != baddisk.Stall {
-		return e.impair(d, f, baddisk.SlowFlush)
-	}
-	e.addDiskFaults(1)
-	return s.es.impair(e.point(d), faultdisk.Fault{Stall: true}) // a frozen file system would keep a killed process through a power cut
-}
-
-func (s *stage) damage(e *engine, how schedule.Event) error {
-	e.addDiskFaults(1) // the four rules judge its exits
-	// Each append moves bbolt's last page, so the damage could otherwise hit only outdated copies of it.
-	e.signal(syscall.SIGSTOP)
-	defer e.signal(syscall.SIGCONT)
-	done, err := how.Damage(e.dirs())
-	s.damaged = append(s.damaged, done...)
-	return err
+	rules := judge.New(es.Journal, &stage{es: es, restart: map[string]func(){}}, script.Cluster, sampleLimits)
+	rules.Follow(script.Events)
+	rules.Conclude()
+	es.background.Wait()
+	es.report(t, seed)
 }

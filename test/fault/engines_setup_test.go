@@ -76,7 +76,7 @@ func (e *engine) configuration(o engineOptions) config.File {
 		}
 		f.Limits.Memory = "512MiB" // so that a careless client reaches the limits
 		f.RaftSnapshotThreshold, f.RaftSnapshotInterval, f.RaftTrailingLogs = snapshotThreshold, "5s", 300
-		if e.in.cell != nil {
+		if e.in.scheduled != nil {
 			f.RaftLogStore.WAL.SegmentSizeMB = 1
 			f.RaftTrailingLogs = snapshotThreshold / 4
 		}

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/workload"
 )
 
@@ -38,9 +39,9 @@ type engines struct {
 	*judge.Journal
 	partitions []string
 	dir        string
-	all        []*engine     // the servers, then the client node
-	released   string        // the binary that the cluster has yet to be upgraded from, or empty
-	cell       *baddisk.Cell // nil except in TestDiskSample
+	all        []*engine         // the servers, then the client node
+	released   string            // the binary that the cluster has yet to be upgraded from, or empty
+	scheduled  *schedule.Cluster // nil unless it follows a schedule
 	tls        *tls.Config
 	thawer     *stall.Thawer              // nil without root
 	network    *netns.Network             // nil without root
@@ -113,8 +114,8 @@ func (es *engines) prepare(rnd *rand.Rand, servers int) (err error) {
 			e.namespace, e.host = es.network.Hosts[i], es.network.Hosts[i].Addr.String()
 		}
 		e.mu.changed, e.mu.options = make(chan struct{}), engineOptions{binary: es.released, boltdb: chance.OneIn(rnd, 3), multiplier: 1}
-		if es.cell != nil {
-			e.mu.options.boltdb = es.cell.Backend == baddisk.BoltDB
+		if es.scheduled != nil {
+			e.mu.options.boltdb = es.scheduled.Backend == baddisk.BoltDB
 		}
 		es.all = append(es.all, e)
 	}

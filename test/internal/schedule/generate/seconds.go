@@ -14,6 +14,9 @@ import (
 // A Second is a kind of event that meets a bad disk.
 type Second string
 
+// RollingRestart is an upgrade on real processes.
+const RollingRestart Second = "rolling-restart"
+
 const behindLabel = "behind"
 
 var seconds = map[Second]struct {
@@ -29,7 +32,7 @@ var seconds = map[Second]struct {
 	"copy":                  {servers: []int{2, 3}, begin: (*pairScript).copyPeer},
 	"addition":              {servers: []int{1, 2, 3}, begin: (*pairScript).addSpare},
 	"removal":               {servers: []int{3, 5}, begin: (*pairScript).removePeer},
-	"rolling-restart":       {servers: []int{1, 2, 3, 5}, begin: (*pairScript).restartInTurn},
+	RollingRestart:          {servers: []int{1, 2, 3, 5}, begin: (*pairScript).restartInTurn},
 }
 
 func (s *pairScript) spare() string { return schedule.ServerNames[s.Servers] }
