@@ -66,6 +66,7 @@ func recoverLostWrites(o *operator) {
 	o.ops.run("cp " + server.dir + "/lost.snap .")
 	o.ops.follow(restoreLostWrites)
 
+	o.engine("b", "start")
 	o.apply(o.replacingStoreOfB("terraform plan"))
 	o.awaitKey("config/greeting")
 	o.awaitKey("app/later")

@@ -33,6 +33,7 @@ func lostWrites(n *Node, nodes []Node) (all []Finding) {
 			for _, l := range lostIn(p.StateHash) {
 				f := LostWritesOf(p.Name, l)
 				f.Node, f.Role = n.Name, n.Role
+				f.Remedy += " " + howToReplace(n.Report, p.Name)
 				if nodename.OfServer(l.Server) == n.Name && !slices.Contains(all, f) {
 					all = append(all, f)
 				}
@@ -40,6 +41,19 @@ func lostWrites(n *Node, nodes []Node) (all []Finding) {
 		}
 	}
 	return all
+}
+
+// howToReplace names the store of a partition. Only a running server reports its ID, so r may be nil.
+func howToReplace(r *api.NodeStores, partition string) string {
+	if r != nil {
+		for i := range r.Stores {
+			s := &r.Stores[i]
+			if slices.ContainsFunc(s.Partitions, func(p api.Partition) bool { return p.Name == partition }) {
+				return fmt.Sprintf("Once its data is saved, set replace_store = %q for this node and apply.", s.ID)
+			}
+		}
+	}
+	return "To see the ID of its store, start its engine, which stays quarantined."
 }
 
 func lostIn(h *api.StateHash) []api.LostWrites {
